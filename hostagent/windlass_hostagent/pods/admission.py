@@ -3,9 +3,9 @@
 A refused pod ends as Failed with the reason that kubelet gives (OutOfcpu, NodeAffinity, ...); its owner makes another.
 """
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Collection, Mapping
 from dataclasses import dataclass
-from typing import Any
+from typing import Any, Protocol
 
 from windlass.apis.core.v1.node_selection import matches_node
 from windlass.apis.core.v1.pod_resources import pod_requests, resource_amount
@@ -25,7 +25,18 @@ class Refusal:
     message: str
 
 
-def refusal(pod: Obj, others: Sequence[Obj], allocatable: Mapping[str, str], node: Obj | None) -> Refusal | None:
+class Taken(Protocol):
+    """A pod that the node has taken."""
+
+    pod: Obj
+
+    @property
+    def requests(self) -> Mapping[str, int]:
+        """The sum of its requests, which never changes."""
+        ...
+
+
+def refusal(pod: Obj, others: Collection[Taken], allocatable: Mapping[str, str], node: Obj | None) -> Refusal | None:
     """Return why the node cannot take a pod beside the `others` that it has taken; None when it can.
 
     `node` is the Node object, None while unknown (nothing is then said about labels).
@@ -39,19 +50,16 @@ def refusal(pod: Obj, others: Sequence[Obj], allocatable: Mapping[str, str], nod
     room = int(allocatable.get("pods", "110"))
     if len(others) < room and not any(wanted.values()):
         return None
-    live = [p for p in others if (p.get("status") or {}).get("phase") not in ("Succeeded", "Failed")]
+    live = [other.requests for other in others if (other.pod.get("status") or {}).get("phase") not in ("Succeeded", "Failed")]
     if len(live) + 1 > room:
         return _out_of("pods", 1, len(live), room)
-    used: dict[str, int] = {}
-    for other in live:
-        for name, amount in pod_requests(other["spec"]).items():
-            used[name] = used.get(name, 0) + amount
     for name, amount in sorted(wanted.items()):
         if is_extended(name) and name not in allocatable:
             continue  # an operator's or a device plugin's: counted by the scheduler from the Node object
         capacity = resource_amount(name, allocatable.get(name, "0"))
-        if amount and used.get(name, 0) + amount > capacity:
-            return _out_of(name, amount, used.get(name, 0), capacity)
+        used = sum(requests.get(name, 0) for requests in live)
+        if amount and used + amount > capacity:
+            return _out_of(name, amount, used, capacity)
     return None
 
 

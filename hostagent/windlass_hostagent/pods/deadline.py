@@ -56,6 +56,9 @@ async def first(*coroutines: Coroutine[Any, Any, Any]) -> set[int]:
 
 async def every(*coroutines: Coroutine[Any, Any, Any]) -> None:
     """Run all to their ends, then raise the first error there was: one that fails does not hold up the others."""
+    if len(coroutines) == 1:
+        await coroutines[0]
+        return
     results = await asyncio.gather(*coroutines, return_exceptions=True)
     for result in results:
         if isinstance(result, BaseException):

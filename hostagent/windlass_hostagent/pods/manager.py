@@ -157,7 +157,7 @@ class PodManager:
         if self.closed():
             return Refusal("NodeShutdown", "Pod was rejected as the node is shutting down.")
         never = unsupported(pod, self._context.options)
-        return never or refusal(pod, self.pods(), self._context.allocatable, self._context.node)
+        return never or refusal(pod, self._workers.values(), self._context.allocatable, self._context.node)
 
     async def _work(self, uid: str, worker: PodWorker, earlier: asyncio.Task[None] | None) -> None:
         if earlier is not None:

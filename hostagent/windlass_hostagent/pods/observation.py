@@ -2,6 +2,7 @@
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
+from operator import attrgetter
 
 from windlass.plugin.interfaces.runtime import ContainerState, ContainerStatus, SandboxStatus
 
@@ -38,6 +39,7 @@ class Health:
 
 
 HEALTHY = Health()
+_ATTEMPT, _AGE = attrgetter("attempt"), attrgetter("attempt", "created_at")
 
 
 @dataclass(frozen=True, slots=True)
@@ -62,12 +64,12 @@ class PodObservation:
     def sandbox(self) -> SandboxStatus | None:
         """The newest sandbox that is ready."""
         ready = [s for s in self.sandboxes if s.ready]
-        return max(ready, key=lambda s: s.attempt, default=None)
+        return max(ready, key=_ATTEMPT) if ready else None
 
     def history(self, name: str) -> list[ContainerStatus]:
         """Return the attempts of one container, newest first."""
         found = [c for c in self.containers if c.name == name]
-        return sorted(found, key=lambda c: (c.attempt, c.created_at), reverse=True)
+        return sorted(found, key=_AGE, reverse=True) if len(found) > 1 else found
 
     def latest(self, name: str) -> ContainerStatus | None:
         """Return the newest attempt of one container."""

@@ -4,6 +4,7 @@ from collections.abc import Iterable
 from typing import Any
 
 from windlass.apimachinery.quantity import cpu_millis, int_value
+from windlass.apimachinery.remembering import once_for_equals
 from windlass.apis.core.v1.pod_resources import pod_requests
 from windlass.apis.core.v1.qos import qos_class
 from windlass.plugin.interfaces.runtime import ContainerResources
@@ -15,8 +16,7 @@ OOM_BEST_EFFORT = 1000
 LEAST_CPU_MILLIS = 2
 
 
-def _containers(pod: Obj) -> Iterable[Obj]:
-    spec = pod["spec"]
+def _containers(spec: Obj) -> Iterable[Obj]:
     return [*(spec.get("initContainers") or ()), *(spec.get("containers") or ())]
 
 
@@ -66,13 +66,17 @@ def _with_limits(spec: Obj) -> Obj:
 
 def pod_resources(pod: Obj, max_pids: int = 0) -> ContainerResources:
     """Return the limits of a pod's cgroup: a resource that one container may take freely has none."""
-    spec = pod["spec"]
+    return _pod_resources(pod["spec"], max_pids)
+
+
+@once_for_equals
+def _pod_resources(spec: Obj, max_pids: int) -> ContainerResources:
     requests, limits = pod_requests(spec), pod_requests(_with_limits(spec))
     bounded = {
-        name: all(name in ((c.get("resources") or {}).get("limits") or {}) for c in _containers(pod))
+        name: all(name in ((c.get("resources") or {}).get("limits") or {}) for c in _containers(spec))
         for name in ("cpu", "memory")
     }
-    least = LEAST_CPU_MILLIS if qos_class(pod["spec"]) == "BestEffort" else 0
+    least = LEAST_CPU_MILLIS if qos_class(spec) == "BestEffort" else 0
     return ContainerResources(
         cpu_request_millis=requests.get("cpu", 0) or least,
         cpu_limit_millis=limits.get("cpu", 0) if bounded["cpu"] else 0,

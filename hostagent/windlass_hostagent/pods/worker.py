@@ -6,10 +6,12 @@ that a new agent goes on where a killed one stopped. Times are the monotonic clo
 """
 
 import asyncio
-from collections.abc import Callable, Coroutine, Sequence
+from collections.abc import Callable, Coroutine, Mapping, Sequence
 from dataclasses import replace
+from functools import cached_property
 from typing import Any
 
+from windlass.apis.core.v1.pod_resources import pod_requests
 from windlass.clock import parse_rfc3339, rfc3339
 from windlass.errors import ApiError, NetworkDriverError, RuntimeDriverError, VolumeDriverError
 from windlass.logs import get_logger
@@ -99,6 +101,11 @@ class PodWorker:
         self._retry = RETRY_SECONDS
         if self._deleted():
             self._interrupt.set()
+
+    @cached_property
+    def requests(self) -> Mapping[str, int]:
+        """What the pod takes of the node. Each pod that comes later is held against it."""
+        return pod_requests(self.pod["spec"])
 
     def _deleted(self) -> bool:
         return self.is_gone or bool(self.pod["metadata"].get("deletionTimestamp"))
@@ -255,7 +262,8 @@ class PodWorker:
         for name in plan.waiting.keys() - self._observed.waiting.keys():
             self._tell_waiting(name, plan.waiting[name])
         waiting = {**plan.waiting, **self._failures.waiting(now)}
-        self._observed = replace(self._observed, waiting=waiting)
+        if waiting != self._observed.waiting:
+            self._observed = replace(self._observed, waiting=waiting)
         return plan
 
     def _tell_waiting(self, name: str, waiting: Waiting) -> None:
@@ -271,7 +279,7 @@ class PodWorker:
         """Look at what the runtime has of this pod."""
         waiting = self._observed.waiting
         found = await self._observer.look(self.pod)
-        self._observed = replace(found, waiting=waiting)
+        self._observed = replace(found, waiting=waiting) if waiting else found
         for container in found.containers:
             if container.state is ContainerState.RUNNING:
                 self._failures.forget(container.name)

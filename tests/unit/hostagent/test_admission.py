@@ -1,11 +1,18 @@
 """What a node refuses of what was bound to it."""
 
+from types import SimpleNamespace
+
 import pytest
 
+from windlass.apis.core.v1.pod_resources import pod_requests
 from windlass_hostagent.pods.admission import refusal
 
 ALLOCATABLE = {"cpu": "2", "memory": "1Gi", "pods": "3"}
 NODE = {"metadata": {"name": "n1", "labels": {"zone": "a"}}}
+
+
+def taken(*pods):
+    return [SimpleNamespace(pod=one, requests=pod_requests(one["spec"])) for one in pods]
 
 
 def pod(phase="Running", selector=None, **requests):
@@ -32,12 +39,12 @@ def pod(phase="Running", selector=None, **requests):
     ],
 )
 def test_refusal(new, others, reason):
-    found = refusal(new, others, ALLOCATABLE, NODE)
+    found = refusal(new, taken(*others), ALLOCATABLE, NODE)
     assert (found.reason if found else None) == reason
 
 
 def test_the_message_has_the_numbers():
-    found = refusal(pod(cpu="1"), [pod(cpu="1500m")], ALLOCATABLE, None)
+    found = refusal(pod(cpu="1"), taken(pod(cpu="1500m")), ALLOCATABLE, None)
     assert found is not None
     assert found.message.endswith("resource: cpu, requested: 1000, used: 1500, capacity: 2000")
 

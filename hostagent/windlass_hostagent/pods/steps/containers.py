@@ -138,7 +138,8 @@ async def start_container(
             user = await image_user(context, pod, start.spec)
             config = container_config(context, pod, start, env, [*files, *mounts, *message_log], user)
             given = node_devices(start.spec, context.options.devices)
-            config = replace(config, devices=[*container_devices(context, pod, start.spec), *given])
+            if devices := [*container_devices(context, pod, start.spec), *given]:
+                config = replace(config, devices=devices)
             container_id = await to_its_end(context.runtime.create_container(sandbox_id, config))
         except (RuntimeDriverError, OSError) as error:
             context.event(pod, "Warning", "Failed", f"Error: {error}", name)

@@ -7,6 +7,8 @@ from contextlib import contextmanager
 
 YOUNG = 50_000
 """How many new objects are there before any is looked at."""
+YOUNG_IN_BLOCKS = 500_000
+"""The same where no client's latency depends on how long one collection takes."""
 OLDER = (50, 100)
 """How many collections of each sort there are before one that looks at older objects, too."""
 _lock = threading.Lock()
@@ -34,7 +36,7 @@ def seldom_collecting() -> Iterator[None]:
     with _lock:
         _thresholds.append(gc.get_threshold())
         if _thresholds[0][0]:  # 0 is off
-            gc.set_threshold(*map(max, _thresholds[0], (YOUNG, *OLDER)))
+            gc.set_threshold(*map(max, _thresholds[0], (YOUNG_IN_BLOCKS, *OLDER)))
     try:
         yield
     finally:

@@ -2,7 +2,7 @@
 
 import gc
 
-from windlass.collector import OLDER, YOUNG, seldom_collecting
+from windlass.collector import OLDER, YOUNG_IN_BLOCKS, seldom_collecting
 
 
 def test_thresholds_come_back_with_the_end_of_the_last_block():
@@ -12,9 +12,9 @@ def test_thresholds_come_back_with_the_end_of_the_last_block():
         gc.set_threshold(700, 10, 10)
         one.__enter__()
         other.__enter__()
-        assert gc.get_threshold() == (YOUNG, *OLDER)
+        assert gc.get_threshold() == (YOUNG_IN_BLOCKS, *OLDER)
         one.__exit__(None, None, None)
-        assert gc.get_threshold() == (YOUNG, *OLDER)
+        assert gc.get_threshold() == (YOUNG_IN_BLOCKS, *OLDER)
         other.__exit__(None, None, None)
         assert gc.get_threshold() == (700, 10, 10)
         gc.set_threshold(0)

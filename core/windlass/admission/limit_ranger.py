@@ -1,6 +1,6 @@
 """Limit ranges at work: defaults for new pods' containers, bounds for pods and claims."""
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Mapping, Sequence
 from typing import Any
 
 from windlass.apis.core.v1.limits import claim_problems, give_defaults, pod_problems
@@ -35,10 +35,10 @@ class LimitRanger:
                 details = ErrorDetails(kind=request.resource, name=request.name)
                 raise ForbiddenError(f'{request.resource} "{request.name}" is forbidden: {text}', details=details)
 
-    def _ranges(self, request: AdmissionRequest) -> Iterator[Mapping[str, Any]]:
+    def _ranges(self, request: AdmissionRequest) -> Sequence[Mapping[str, Any]]:
         operations = {PODS: ("CREATE",), CLAIMS: ("CREATE", "UPDATE")}.get(request.resource, ())
         if request.group or request.subresource or request.operation not in operations or request.obj is None:
-            return
+            return ()
         if request.obj["metadata"].get("deletionTimestamp"):
-            return  # on its way out: only finalizers change
-        yield from request.reader.list(RANGES, request.namespace)
+            return ()  # on its way out: only finalizers change
+        return request.reader.list(RANGES, request.namespace)

@@ -74,15 +74,12 @@ class DefaultTolerations:
         if not _is_new_pod(request) or request.obj is None:
             return
         tolerations = request.obj["spec"].setdefault("tolerations", [])
+        covered = {one.get("key", "") for one in tolerations if one.get("effect", "") in ("", "NoExecute")}
         for key in NODE_LOST_TAINTS:
-            if not any(_covers(toleration, key) for toleration in tolerations):
+            if key not in covered and "" not in covered:
                 tolerations.append(
                     {"key": key, "operator": "Exists", "effect": "NoExecute", "tolerationSeconds": NODE_LOST_SECONDS}
                 )
 
     def validate(self, request: AdmissionRequest) -> None:
         """Refuse nothing."""
-
-
-def _covers(toleration: dict[str, Any], key: str) -> bool:
-    return toleration.get("key", "") in ("", key) and toleration.get("effect", "") in ("", "NoExecute")

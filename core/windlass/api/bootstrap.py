@@ -90,7 +90,7 @@ async def _keep_policy(store: Store, clock: Clock, key: str, default: dict[str, 
     if new is None:
         return
     try:
-        await store.update(key, envelope.join(orjson.dumps(envelope.last(new)), managed), revision=stored.revision)
+        await store.update(key, envelope.encode(new, managed), revision=stored.revision)
     except RevisionMismatchError:
         log.debug("mended_by_another_server", key=key)
 

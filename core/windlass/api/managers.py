@@ -13,8 +13,8 @@ def manager_of(request: ApiRequest) -> str:
     if named:
         _check(named, {"POST": "CreateOptions", "PATCH": "PatchOptions"}.get(request.method, "UpdateOptions"))
         return named
-    agent = request.header(b"user-agent").split("/", 1)[0]
-    return "".join(char for char in agent[:MAX_MANAGER] if char.isprintable()) or UNKNOWN
+    agent = request.header(b"user-agent").partition("/")[0][:MAX_MANAGER]
+    return (agent if agent.isprintable() else "".join(filter(str.isprintable, agent))) or UNKNOWN
 
 
 def check_patch_options(request: ApiRequest, *, applies: bool) -> bool:

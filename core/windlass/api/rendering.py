@@ -12,6 +12,7 @@ from windlass.apimachinery import table
 from windlass.apimachinery.scheme import KindDefinition
 from windlass.clock import Clock
 from windlass.errors import BadRequestError
+from windlass.registry.options import Written
 from windlass.registry.reading import Listing
 from windlass.store.watchcache import CachedObject
 
@@ -51,11 +52,13 @@ class Renderer:
         self.representation = representation
         self._clock = clock
         self._include = include
-
-    @property
-    def plain(self) -> bool:
+        self.plain = not representation.form and not representation.yaml and kind.from_storage is None
         """Whether cached bytes can be sent as they are."""
-        return not self.representation.form and not self.representation.yaml and self.kind.from_storage is None
+
+    def written(self, written: Written) -> ApiResponse:
+        """Render the outcome of a write."""
+        status = 201 if written.created else 200
+        return ApiResponse(written.encoded, status) if self.plain else self.single(written.obj, status)
 
     def cached(self, cached: CachedObject) -> ApiResponse:
         """Render one cached object."""

@@ -37,6 +37,9 @@ class ParsedPath(NamedTuple):
     tail: str = ""
 
 
+_UNREAD = ParsedPath("")
+
+
 @lru_cache(maxsize=8192)
 def parse_path(raw: bytes) -> ParsedPath:
     """Read an undecoded path. Raises 400 for segments that can be no name, 404 for empty ones."""
@@ -97,12 +100,12 @@ class ApiRequest:
         self.scope = scope
         self.chunks = chunks
         self.method: str = "GET" if scope.get("method", "GET") == "HEAD" else scope.get("method", "GET")
-        self.path = ParsedPath("")
+        self.path = _UNREAD
         self.user: UserInfo = ANONYMOUS
         self.verb = ""
         self.audit_id = ""
-        self._query: dict[str, list[str]] | None = None
-        self._headers: dict[bytes, bytes] | None = None
+        self._query: dict[str, list[str]] | None = None if scope.get("query_string") else {}
+        self._headers: dict[bytes, bytes] = dict(scope["headers"])
 
     @property
     def is_websocket(self) -> bool:
@@ -119,14 +122,12 @@ class ApiRequest:
 
     def header(self, name: bytes) -> str:
         """Return a header by its lower-case name, '' when absent; the last one wins."""
-        if self._headers is None:
-            self._headers = dict(self.scope["headers"])
         return self._headers.get(name, b"").decode("latin-1")
 
     def values(self, name: str) -> list[str]:
         """Return all values of a query parameter. Raises 400 for a query that cannot be read."""
         if self._query is None:
-            self._query = _parse_query(self.scope.get("query_string", b""))
+            self._query = _parse_query(self.scope["query_string"])
         return self._query.get(name, [])
 
     def value(self, name: str) -> str:
@@ -156,8 +157,6 @@ class ApiRequest:
 
 
 def _parse_query(raw: bytes) -> dict[str, list[str]]:
-    if not raw:
-        return {}
     try:
         pairs = parse_qsl(raw.decode("ascii"), keep_blank_values=True, errors="strict", max_num_fields=MAX_QUERY_FIELDS)
     except (ValueError, UnicodeError) as error:

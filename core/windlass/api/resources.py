@@ -252,7 +252,7 @@ class ResourceHandler:
         )
 
     def _written(self, renderer: Renderer, context: RequestContext, written: Written) -> ApiResponse:
-        response = renderer.single(written.obj, 201 if written.created else 200)
+        response = renderer.written(written)
         response.headers += warning_headers(context.warnings)
         return response
 

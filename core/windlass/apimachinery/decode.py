@@ -205,6 +205,7 @@ def _object_decoder(schema: type[ObjectSchema]) -> ObjectDecoder:  # noqa: C901 
     fields = schema.wire_fields()
     plain = {name: found for name, field in fields.items() if (found := plain_type(field)) is not None}
     decoders = {name: field_decoder(field) for name, field in fields.items()}
+    decoders |= {name: _decoding_equals_once(decoders[name]) for name in schema.often_equal}
     demands = tuple(
         _demand(name, field.default_value, decoders[name])
         for name, field in fields.items()
@@ -240,21 +241,21 @@ def _object_decoder(schema: type[ObjectSchema]) -> ObjectDecoder:  # noqa: C901 
                 report.add(error)
         return decoded
 
-    return _decoding_equals_once(decode_object) if schema.often_equal else decode_object
+    return decode_object
 
 
-def _decoding_equals_once(decode_object: ObjectDecoder) -> ObjectDecoder:
-    """Remember objects in which nothing was wrong or unknown; what to say of the others depends on where they stand."""
+def _decoding_equals_once(decoder: Decoder) -> Decoder:
+    """Remember values in which nothing was wrong or unknown; what to say of the others depends on where they stand."""
 
     @once_for_equals
     def sound(value: Any) -> bytes | None:
         report = Report("")
-        decoded = decode_object(value, report, None)
+        decoded = decoder(value, report, None, "")
         return None if report.errors or report.unknown else orjson.dumps(decoded)
 
-    def decode_once(value: Any, report: Report, node: Node) -> Any:
+    def decode_once(value: Any, report: Report, node: Node, step: Any) -> Any:
         known = sound(value)
-        return decode_object(value, report, node) if known is None else orjson.loads(known)
+        return decoder(value, report, node, step) if known is None else orjson.loads(known)
 
     return decode_once
 

@@ -33,7 +33,7 @@ _BRACKET = re.compile(rb'"(?:[^"\\]|\\.)*"|([\[{])|([\]}])', re.DOTALL)
 _NUL = re.compile(rb"(?<!\\)(?:\\\\)*\\u0000")
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(slots=True)
 class Parsed:
     """A parsed body. `duplicates`: paths of keys that an object repeats (the last value wins)."""
 
@@ -43,15 +43,29 @@ class Parsed:
 
 def parse_object(body: bytes, *, find_duplicates: bool = True) -> Parsed:
     """Parse a JSON object, or an array (a JSON Patch). Raises BadRequestError naming the place."""
+    if (value := _harmless(body)) is not None:
+        return Parsed(value)
     value = parse_value(body)
     if not isinstance(value, dict | list):
         raise BadRequestError(f"the body must be a JSON object, not {_describe(value)}")
-    if body.count(b"{") + body.count(b"[") <= MAX_DEPTH and orjson.dumps(value) == body:
-        return Parsed(value)  # it comes out as it went in, as what most clients send: nothing in it came twice
     keys = _check_nesting(value, body)
     if not find_duplicates or len(_KEY.findall(body)) == keys:
         return Parsed(value)  # no more colons after quotes than keys: nothing can have come twice
     return Parsed(value, _duplicates(body))
+
+
+def _harmless(body: bytes) -> dict[str, Any] | None:
+    """Return an object that needs no closer look, as what most clients send; else None.
+
+    It comes out as it went in, so no key came twice and no number lost a digit. Of the integers that orjson writes
+    "strictly" none is near the end of int64.
+    """
+    try:
+        value = orjson.loads(body)
+        same = type(value) is dict and orjson.dumps(value, option=orjson.OPT_STRICT_INTEGER) == body
+    except (orjson.JSONDecodeError, orjson.JSONEncodeError):
+        return None
+    return value if same and b"\\u0000" not in body and body.count(b"{") + body.count(b"[") <= MAX_DEPTH else None
 
 
 def parse_value(body: bytes) -> Any:

@@ -1,6 +1,7 @@
 """Reading and building object metadata: owners, conditions, copies."""
 
 import random
+import secrets
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Any
 
@@ -8,6 +9,8 @@ import orjson
 
 from windlass.apimachinery.scheme import Obj
 
+SUFFIX_ALPHABET = "bcdfghjklmnpqrstvwxz2456789"
+SUFFIX_LENGTH = 5
 _UUID_FREE = (1 << 128) - 1 ^ (0xF000 << 64 | 0xC000 << 48)
 _UUID_VERSION_4 = 0x4000 << 64 | 0x8000 << 48
 
@@ -18,6 +21,11 @@ def new_uid() -> str:
     # Every create makes one, and `uuid.UUID` takes three times as long.
     text = f"{random.getrandbits(128) & _UUID_FREE | _UUID_VERSION_4:032x}"
     return f"{text[:8]}-{text[8:12]}-{text[12:16]}-{text[16:20]}-{text[20:]}"
+
+
+def random_suffix() -> str:
+    """Return five letters and digits that spell no word, as `generateName` appends them."""
+    return "".join([SUFFIX_ALPHABET[byte % len(SUFFIX_ALPHABET)] for byte in secrets.token_bytes(SUFFIX_LENGTH)])
 
 
 def deep_copy_json(value: Any) -> Any:
@@ -46,11 +54,12 @@ def is_being_deleted(obj: Mapping[str, Any]) -> bool:
     return bool((obj.get("metadata") or {}).get("deletionTimestamp"))
 
 
-def get_controller_of(obj: Mapping[str, Any]) -> Obj | None:
+def get_controller_of(obj: Mapping[str, Any]) -> Mapping[str, Any] | None:
     """Return the owner reference with `controller: true`, or None."""
-    for reference in (obj.get("metadata") or {}).get("ownerReferences") or ():
+    references: Iterable[Obj] = (obj.get("metadata") or {}).get("ownerReferences") or ()
+    for reference in references:
         if reference.get("controller"):
-            return dict(reference)
+            return reference
     return None
 
 
@@ -74,7 +83,10 @@ def new_controller_ref(owner: Mapping[str, Any]) -> Obj:
 
 def find_condition(conditions: Iterable[Mapping[str, Any]] | None, condition_type: str) -> Mapping[str, Any] | None:
     """Return the condition of that type, or None."""
-    return next((item for item in conditions or () if item.get("type") == condition_type), None)
+    for item in conditions or ():
+        if item.get("type") == condition_type:
+            return item
+    return None
 
 
 def get_condition(obj: Mapping[str, Any], condition_type: str) -> Mapping[str, Any] | None:

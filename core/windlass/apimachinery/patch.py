@@ -110,7 +110,10 @@ def _encode(value: Any) -> bytes:
 
 
 def apply_merge_patch(original: Any, patch: Any) -> Any:
-    """Return `original` with a merge patch applied; neither is changed. Raises TooLargeError for deep nesting."""
+    """Return `original` with a merge patch applied. Raises TooLargeError for deep nesting.
+
+    Neither is changed, and the result shares parts with both.
+    """
     return _merge(original, patch, 0)
 
 
@@ -118,7 +121,7 @@ def _merge(original: Any, patch: Any, depth: int) -> Any:
     if depth > MAX_DEPTH:
         raise TooLargeError(f"the merge patch nests deeper than {MAX_DEPTH} levels")
     if not isinstance(patch, dict):
-        return deep_copy_json(patch)
+        return patch
     merged = dict(original) if isinstance(original, dict) else {}
     for key, value in patch.items():
         if value is None:

@@ -251,8 +251,8 @@ class ObjectSchema(marshmallow.Schema):
     """"atomic": server-side apply owns the object as a whole (`x-kubernetes-map-type`)."""
     keeps_unknown: ClassVar[bool] = False
     """Whether fields that are not declared are kept, as some custom kinds do."""
-    often_equal: ClassVar[bool] = False
-    """Whether many objects of this schema are equal, so that it pays to decode each of them once."""
+    often_equal: ClassVar[Sequence[str]] = ()
+    """Fields, as named on the wire, that are equal in many objects, so that it pays to decode each value once."""
     object_checks: ClassVar[Sequence[Callable[[Mapping[str, Any], str], Sequence[FieldError]]]] = ()
     """Checks across the fields of this one object; they get the decoded object and its path."""
 

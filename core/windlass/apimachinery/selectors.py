@@ -234,7 +234,10 @@ class FieldSelector:
 
     def matches(self, fields: Mapping[str, str]) -> bool:
         """Say whether an object's selectable fields are selected; a field that is not there is ''."""
-        return all((fields.get(name, "") == value) == (operator == "=") for name, operator, value in self.requirements)
+        for name, operator, value in self.requirements:  # noqa: SIM110 - asked for each watcher and change
+            if (fields.get(name, "") == value) != (operator == "="):
+                return False
+        return True
 
     def __str__(self) -> str:
         return ",".join(f"{name}{operator}{_escape(value)}" for name, operator, value in self.requirements)

@@ -113,11 +113,11 @@ class Client:
         timeout_seconds: int = 0,
         allow_bookmarks: bool = True,
         metadata_only: bool = False,
-        managed_fields: bool = True,
+        parser: envelope.SharingParser | None = None,
     ) -> AsyncGenerator[WatchEvent, None]:
         """Yield events until the server ends the watch. Raises GoneError when the version is too old.
 
-        `managed_fields` False leaves the record of owners out, which spares parsing it.
+        With a `parser`, as informers have it, objects share parts and lack their managed fields, which spares parsing.
         A watch that is not read to its end must be closed: `async with contextlib.aclosing(client.watch(...))`.
         """
         params = _params(
@@ -135,7 +135,7 @@ class Client:
                 body = b"".join([chunk async for chunk in stream.chunks])
                 raise error_of(HttpResponse(stream.status, stream.headers, body))
             async for line in _lines(stream.chunks):
-                yield _event(line) if managed_fields else _bare_event(line)
+                yield _event(line) if parser is None else _bare_event(line, parser)
 
     # -- writing
 
@@ -347,12 +347,12 @@ async def _lines(chunks: AsyncIterator[bytes]) -> AsyncIterator[bytes]:
                 yield line
 
 
-def _bare_event(line: bytes) -> WatchEvent:
+def _bare_event(line: bytes, parser: envelope.SharingParser) -> WatchEvent:
     """Read an event without its object's managed fields."""
     begin = _EVENT.match(line)
     if begin is not None and line[-1:] == b"}":
         try:
-            return WatchEvent(begin[1].decode(), envelope.parse(line[begin.end() : -1])[0])
+            return WatchEvent(begin[1].decode(), parser.parse(line[begin.end() : -1])[0])
         except ValueError:
             pass  # more follows the object: another server's way to write
     event = _event(line)

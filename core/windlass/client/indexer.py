@@ -1,6 +1,6 @@
 """The objects that an informer knows, by name, by namespace and by what indexes say."""
 
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Iterable, KeysView, Mapping
 from typing import Any
 
 Obj = dict[str, Any]
@@ -23,13 +23,15 @@ class Indexer:
         self._by_namespace: dict[str, dict[Key, Obj]] = {}
         self._functions: dict[str, IndexFunction] = {}
         self._indexes: dict[str, dict[str, dict[Key, Obj]]] = {}
+        self._entered: dict[Key, list[tuple[str, str]]] = {}
+        """Under which indexes and values an object stands."""
 
     def __len__(self) -> int:
         return len(self._objects)
 
-    def keys(self) -> set[Key]:
-        """Return all keys."""
-        return set(self._objects)
+    def keys(self) -> KeysView[Key]:
+        """Return all keys: a view that stays current."""
+        return self._objects.keys()
 
     def get(self, key: Key) -> Obj | None:
         """Return one object, or None."""
@@ -47,7 +49,7 @@ class Indexer:
         self._functions[name] = function
         self._indexes[name] = {}
         for key, obj in self._objects.items():
-            self._enter(name, key, obj)
+            self._enter({name: function}, key, obj)
 
     def by_index(self, name: str, value: str) -> Objects:
         """Return the objects for which the index function gave the value."""
@@ -63,8 +65,7 @@ class Indexer:
         old = self.remove(key)
         self._objects[key] = obj
         self._by_namespace.setdefault(key[0], {})[key] = obj
-        for name in self._functions:
-            self._enter(name, key, obj)
+        self._enter(self._functions, key, obj)
         return old
 
     def remove(self, key: Key) -> Obj | None:
@@ -73,14 +74,15 @@ class Indexer:
         if old is None:
             return None
         _leave(self._by_namespace, key[0], key)
-        for name, function in self._functions.items():
-            for value in function(old):
-                _leave(self._indexes[name], value, key)
+        for name, value in self._entered.pop(key, ()):
+            _leave(self._indexes[name], value, key)
         return old
 
-    def _enter(self, name: str, key: Key, obj: Obj) -> None:
-        for value in self._functions[name](obj):
-            self._indexes[name].setdefault(value, {})[key] = obj
+    def _enter(self, functions: Mapping[str, IndexFunction], key: Key, obj: Obj) -> None:
+        for name, function in functions.items():
+            for value in function(obj):
+                self._indexes[name].setdefault(value, {})[key] = obj
+                self._entered.setdefault(key, []).append((name, value))
 
 
 def _leave(index: dict[str, dict[Key, Obj]], value: str, key: Key) -> None:

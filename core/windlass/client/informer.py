@@ -7,12 +7,13 @@ allow: the connection is taken for dead. Waiting between attempts grows and is j
 
 import asyncio
 import random
-from collections.abc import Callable
+from collections.abc import Callable, Iterable, KeysView
 from contextlib import aclosing
 from typing import Any
 
 from prometheus_client import Counter
 
+from windlass.apimachinery.apply.envelope import SharingParser
 from windlass.apimachinery.scheme import Resource
 from windlass.client.client import Client, WatchEvent
 from windlass.client.indexer import Indexer, IndexFunction, Objects, key_of
@@ -81,6 +82,11 @@ class Informer:
         """Return the objects of a namespace; of all, with ''. Never mutate them."""
         return self._indexer.list(namespace)
 
+    @property
+    def keys(self) -> KeysView[tuple[str, str]]:
+        """Namespace and name of all objects: a view that stays current."""
+        return self._indexer.keys()
+
     def add_index(self, name: str, function: IndexFunction) -> None:
         """Keep an index: `function` gives the values under which an object is found by `by_index`."""
         self._indexer.add_index(name, function)
@@ -98,7 +104,7 @@ class Informer:
         self._handlers.append(handler)
         if replay:
             for obj in self.list():
-                self._call(handler, "ADDED", None, obj)
+                self._tell((handler,), "ADDED", None, obj)
 
         def stop() -> None:
             if handler in self._handlers:
@@ -203,7 +209,7 @@ class Informer:
         seconds = random.randint(WATCH_SECONDS // 2, WATCH_SECONDS)  # noqa: S311 - jitter, so that not all end at once
         watch = self._client.watch(
             self.resource, self._namespace, resource_version=self._version, timeout_seconds=seconds,
-            managed_fields=False, **self._options,
+            parser=SharingParser(self._parts.share), **self._options,
         )
         async with aclosing(watch) as events:
             async for event in events:
@@ -225,7 +231,7 @@ class Informer:
         if event.type == "DELETED":
             self._drop(key_of(event.object), event.object)
         elif event.type in {"ADDED", "MODIFIED"}:
-            self._set(self._parts.share(event.object))
+            self._set(event.object)
         self._counts["events"] += 1
         counter = self._counters.get(event.type)
         if counter is None:  # found once: there are thousands a second
@@ -241,23 +247,20 @@ class Informer:
         if old is not None and old["metadata"].get("resourceVersion") == obj["metadata"].get("resourceVersion"):
             return
         self._indexer.put(obj)
-        self._tell("ADDED" if old is None else "MODIFIED", old, obj)
+        self._tell(self._handlers, "ADDED" if old is None else "MODIFIED", old, obj)
 
     def _drop(self, key: tuple[str, str], last: Obj | None) -> None:
         old = self._indexer.remove(key)
         if old is not None:
-            self._tell("DELETED", last or old, None)
+            self._tell(self._handlers, "DELETED", last or old, None)
 
-    def _tell(self, event_type: str, old: Obj | None, new: Obj | None) -> None:
-        for handler in list(self._handlers):
-            self._call(handler, event_type, old, new)
-
-    def _call(self, handler: Handler, event_type: str, old: Obj | None, new: Obj | None) -> None:
-        try:
-            handler(event_type, old, new)
-        except Exception:
-            # One broken handler must neither stop the others nor the copy that they all read.
-            log.exception("informer_handler_failed", resource=self.resource.qualified, type=event_type)
+    def _tell(self, handlers: Iterable[Handler], event_type: str, old: Obj | None, new: Obj | None) -> None:
+        for handler in tuple(handlers):
+            try:
+                handler(event_type, old, new)
+            except Exception:
+                # One broken handler must neither stop the others nor the copy that they all read.
+                log.exception("informer_handler_failed", resource=self.resource.qualified, type=event_type)
 
 
 def _typed_items(page: Obj) -> list[Obj]:

@@ -4,7 +4,7 @@ import asyncio
 from collections.abc import Awaitable, Callable, Iterable, Mapping
 from typing import Any
 
-from windlass.client.informer import Informer
+from windlass.client.informer import Handler, Informer
 from windlass.client.reconcile import reconcile_loop
 from windlass.client.workqueue import WorkQueue
 from windlass.clock import Clock
@@ -31,25 +31,33 @@ class KeyedLoop:
         self.queue = WorkQueue(clock)
         self._workers = workers
         self._gather_seconds = gather_seconds
-        self._feeds: list[tuple[Informer, Keys]] = []
+        self._feeds: list[tuple[Informer, Handler]] = []
 
-    def feed(self, informer: Informer, keys: Keys) -> None:
-        """Add to the queue the keys that an object, before or after a change, concerns."""
-        self._feeds.append((informer, keys))
+    def feed(self, informer: Informer, keys: Keys, *, among: Informer | None = None) -> None:
+        """Add to the queue the keys that an object, before or after a change, concerns.
+
+        `among`: the keys follow from objects of that informer, which feeds the queue too. While it has none, `keys` is not
+        asked: every pod's every change comes by every controller.
+        """
+        self._feeds.append((informer, self._handler(keys, among)))
 
     async def run(self, reconcile: Callable[[str], Awaitable[float | None]]) -> None:
         """Wait for the informers, then reconcile whatever there is and whatever changes, until cancelled."""
         stops = []
         try:
             await asyncio.gather(*(informer.wait_synced() for informer, _ in self._feeds))
-            stops = [informer.on_event(self._handler(keys), replay=True) for informer, keys in self._feeds]
+            stops = [informer.on_event(handler, replay=True) for informer, handler in self._feeds]
             await reconcile_loop(self.queue, reconcile, controller=self.name, workers=self._workers)
         finally:
             for stop in stops:
                 stop()
 
-    def _handler(self, keys: Keys) -> Callable[[str, Obj | None, Obj | None], None]:
+    def _handler(self, keys: Keys, among: Informer | None) -> Handler:
+        candidates = None if among is None else among.keys
+
         def handle(_event_type: str, old: Obj | None, new: Obj | None) -> None:
+            if candidates is not None and not candidates:
+                return
             for obj in (old, new):
                 if obj is not None:
                     for key in keys(obj):

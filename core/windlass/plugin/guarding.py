@@ -17,6 +17,7 @@ from typing import Any
 
 from prometheus_client import Counter
 
+from windlass.apimachinery.meta import deep_copy_json
 from windlass.errors import ApiError, InternalServerError
 from windlass.logs import get_logger
 from windlass.plugin.interfaces.admission import AdmissionRequest
@@ -148,11 +149,15 @@ class GuardedAdmission:
 
     async def admit(self, request: AdmissionRequest) -> None:
         """See `AdmissionPlugin.admit`."""
-        await self._calls.call("admit", self._plugin.admit, request)
+        await self._ask("admit", request)
 
     async def validate(self, request: AdmissionRequest) -> None:
         """See `AdmissionPlugin.validate`."""
-        await self._calls.call("validate", self._plugin.validate, request)
+        await self._ask("validate", request)
+
+    async def _ask(self, method: str, request: AdmissionRequest) -> None:
+        request.old = deep_copy_json(request.old)  # it shares parts with other objects
+        await self._calls.call(method, getattr(self._plugin, method), request)
 
 
 class GuardedMethods:

@@ -23,7 +23,7 @@ from windlass.registry.managedfields import shape_for
 from windlass.registry.objectmeta import place
 from windlass.registry.options import Body, Patch, RequestContext, Written
 from windlass.registry.refusals import conflict, not_found
-from windlass.registry.update import modify
+from windlass.registry.update import modify, with_managers
 
 CONFLICT_CAUSE = "FieldManagerConflict"
 KUBECTL = "kubectl"
@@ -52,7 +52,7 @@ async def apply_patch(backend: Backend, context: RequestContext, target: Target,
 async def apply_config(backend: Backend, context: RequestContext, target: Target, config: Obj) -> Written:
     """Apply to an object that is there."""
     step = _Step(backend, context, target, config)
-    return await modify(backend, context, target, step.transform, recorder=step.record, with_managers=True)
+    return await modify(backend, context, target, step.transform, recorder=step.record, view=with_managers)
 
 
 async def _create(backend: Backend, context: RequestContext, target: Target, config: Obj) -> Written:

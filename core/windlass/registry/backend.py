@@ -6,7 +6,9 @@ from functools import lru_cache
 from typing import TYPE_CHECKING, Any
 
 from windlass.admission.chain import AdmissionChain
-from windlass.admission.webhooks.dispatcher import Webhooks
+from windlass.admission.policies import BINDINGS
+from windlass.admission.webhooks.dispatcher import MUTATING, VALIDATING, Webhooks
+from windlass.apimachinery.apply.envelope import SharingParser
 from windlass.apimachinery.scheme import KindDefinition, Resource, Scheme
 from windlass.apimachinery.selectors import parse_field_selector
 from windlass.apis.resources import PRIORITYCLASSES
@@ -18,15 +20,21 @@ from windlass.store.interface import Store
 
 if TYPE_CHECKING:
     from windlass.store.cached import CachedObject
-    from windlass.store.watchcache import WatchCache
+    from windlass.store.watchcache import KindCache, WatchCache
 
 OFTEN_READ = frozenset({"namespaces", "serviceaccounts", PRIORITYCLASSES.qualified})
+OFTEN_LISTED = frozenset({PRIORITYCLASSES.qualified, MUTATING, VALIDATING, BINDINGS})
+"""Small collections that admission goes through at each write."""
 
 
 @lru_cache(maxsize=256)
 def _parsed(cached: "CachedObject") -> Mapping[str, Any]:
     """Return an object that most creates ask for, some several times, parsed once. Nobody changes what readers give."""
     return cached.bare
+
+
+def _all_parsed(cache: "KindCache", _changes: int) -> Sequence[Mapping[str, Any]]:
+    return tuple(cached.bare for cached in cache.select()[0])
 
 
 def _bare(cached: "CachedObject") -> Mapping[str, Any]:
@@ -55,6 +63,8 @@ class CacheReader:
         self._cache = cache
         self._scheme = scheme
         self._kinds: Mapping[str, KindDefinition] = scheme.by_name
+        self._parser = SharingParser()
+        self._all_parsed = lru_cache(2 * len(OFTEN_LISTED))(_all_parsed)
 
     def get(self, resource: str, namespace: str, name: str) -> Mapping[str, Any] | None:
         """Return the newest cached object, or None (also for a resource that nobody serves)."""
@@ -62,7 +72,7 @@ class CacheReader:
         cached = self._cache.kind_cache(kind).get(namespace, name) if kind else None
         if cached is None:
             return None
-        return _parsed(cached) if resource in OFTEN_READ else cached.bare
+        return _parsed(cached) if resource in OFTEN_READ else self._parser.parse(cached.encoded)[0]
 
     def list(self, resource: str, namespace: str = "", field_selector: str = "") -> Sequence[Mapping[str, Any]]:
         """Return cached objects; '' means all namespaces."""
@@ -70,10 +80,12 @@ class CacheReader:
         if kind is None:
             return ()
         cache = self._cache.kind_cache(kind)
-        if not len(cache):
+        if not cache.changes:
             return ()
+        if resource in OFTEN_LISTED and not (namespace or field_selector):
+            return self._all_parsed(cache, cache.changes)
         fields = parse_field_selector(field_selector) if field_selector else None
-        found = cache.select(namespace, fields=fields)[0]
+        found = cache.select(namespace, fields=fields)[0] if len(cache) else ()
         return _ParsedWhenRead(found, _parsed if resource in OFTEN_READ else _bare)
 
     def changed(self, resource: str, since: int) -> tuple[int, Iterable[tuple[str, str]] | None]:
@@ -108,3 +120,4 @@ class Backend:
     access: AuthorizerChain | None = None
     quotas: QuotaLedger = field(default_factory=QuotaLedger)
     webhooks: Webhooks = field(default_factory=Webhooks)
+    parser: SharingParser = field(default_factory=SharingParser)

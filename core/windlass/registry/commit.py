@@ -1,8 +1,6 @@
 """The last step of every write: encode, bound, fence, commit. With dryRun the store is only read."""
 
-from typing import Any
-
-import orjson
+from functools import partial
 
 from windlass.apimachinery.apply import envelope
 from windlass.apimachinery.scheme import KindDefinition, Obj
@@ -11,27 +9,27 @@ from windlass.registry.backend import Backend
 from windlass.registry.fencing import Fence, fenced
 from windlass.registry.options import RequestContext
 from windlass.registry.refusals import already_exists
+from windlass.store.cached import Draft
 from windlass.store.interface import MAX_VALUE_BYTES
 
 MAX_OBJECT_BYTES = MAX_VALUE_BYTES
 """Bound of one encoded object: what every store takes."""
 
 
-def encode(kind: KindDefinition, obj: Obj, managed: bytes = b"") -> bytes:
-    """Encode an object for the store, without resourceVersion. Raises TooLargeError, BadRequestError."""
-    metadata: dict[str, Any] = {key: value for key, value in obj["metadata"].items() if key != "resourceVersion"}
-    plain = {**obj, "metadata": metadata}
+def _draft(backend: Backend, kind: KindDefinition, key: str, obj: Obj, managed: bytes) -> Draft:
+    """Encode an object for the store. Raises TooLargeError, BadRequestError."""
     if kind.to_storage is not None:
-        plain = kind.to_storage(plain)
+        metadata = {name: value for name, value in obj["metadata"].items() if name != "resourceVersion"}
+        obj = kind.to_storage({**obj, "metadata": metadata})
     try:
-        encoded = envelope.join(orjson.dumps(envelope.last(plain)), managed)
+        draft = backend.cache.draft(kind, key, obj, managed)
     except (TypeError, ValueError, RecursionError) as error:
         raise BadRequestError(f"the object cannot be encoded as JSON: {error}") from error
-    if len(encoded) > MAX_OBJECT_BYTES:
+    if (size := len(draft.value)) > MAX_OBJECT_BYTES:
         raise TooLargeError(
-            f"{kind.kind} is too large: {len(encoded)} bytes when encoded, the limit is {MAX_OBJECT_BYTES}; split it up"
+            f"{kind.kind} is too large: {size} bytes when encoded, the limit is {MAX_OBJECT_BYTES}; split it up"
         )
-    return encoded
+    return draft
 
 
 def with_revision(obj: Obj, revision: int) -> Obj:
@@ -41,30 +39,28 @@ def with_revision(obj: Obj, revision: int) -> Obj:
 
 async def commit_create(
     backend: Backend, context: RequestContext, kind: KindDefinition, obj: Obj, *, managed: bytes
-) -> Obj:
+) -> bytes:
     """Commit a new object with its managed fields; return it as clients see it. Raises AlreadyExistsError."""
     name = obj["metadata"]["name"]
     key = kind.key(obj["metadata"].get("namespace"), name)
     if kind.conversion is not None:
         await kind.conversion.prepare((obj,), for_storage=True)
-    encoded = encode(kind, obj, managed)
+    draft = _draft(backend, kind, key, obj, managed)
     if context.dry_run:
         await _check_fence(backend, context)
         if await backend.store.get(key) is not None:
             raise already_exists(kind, name)
-        return envelope.shown(obj, managed)
+        return envelope.encode(obj, managed)
     try:
-        revision = await fenced(
-            backend, context.fence, lambda guard: backend.store.create(key, encoded, guard=guard)
-        )
+        revision = await fenced(backend, context.fence, partial(backend.store.create, key, draft.value))
     except KeyExistsError:
         raise already_exists(kind, name) from None
-    return envelope.shown(with_revision(obj, revision), managed)
+    return _as_written(kind, obj, managed, draft, revision)
 
 
 async def commit_update(
     backend: Backend, context: RequestContext, kind: KindDefinition, obj: Obj, revision: int, *, managed: bytes
-) -> Obj:
+) -> bytes:
     """Replace an object that is at `revision`; return it as clients see it. Raises RevisionMismatchError (a dry run, too).
 
     `managed`: its managed fields from now on.
@@ -72,14 +68,18 @@ async def commit_update(
     key = kind.key(obj["metadata"].get("namespace"), obj["metadata"]["name"])
     if kind.conversion is not None:
         await kind.conversion.prepare((obj,), for_storage=True)
-    encoded = encode(kind, obj, managed)
+    draft = _draft(backend, kind, key, obj, managed)
     if context.dry_run:
         await _check_fence(backend, context)
-        return envelope.shown(with_revision(obj, revision), managed)
-    new_revision = await fenced(
-        backend, context.fence, lambda guard: backend.store.update(key, encoded, revision=revision, guard=guard)
-    )
-    return envelope.shown(with_revision(obj, new_revision), managed)
+    else:
+        commit = partial(backend.store.update, key, draft.value, revision=revision)
+        revision = await fenced(backend, context.fence, commit)
+    return _as_written(kind, obj, managed, draft, revision)
+
+
+def _as_written(kind: KindDefinition, obj: Obj, managed: bytes, draft: Draft, revision: int) -> bytes:
+    """Return the object, encoded, in the version of its writer: mostly the stored one."""
+    return draft.encoded(revision) if kind.to_storage is None else envelope.encode(with_revision(obj, revision), managed)
 
 
 async def commit_delete(
@@ -90,7 +90,7 @@ async def commit_delete(
     if context.dry_run:
         await _check_fence(backend, context)
         return
-    await fenced(backend, context.fence, lambda guard: backend.store.delete(key, revision=revision, guard=guard))
+    await fenced(backend, context.fence, partial(backend.store.delete, key, revision=revision))
 
 
 async def _check_fence(backend: Backend, context: RequestContext) -> None:

@@ -13,6 +13,7 @@ from windlass.registry.options import Body, RequestContext, Written
 from windlass.registry.quota_charging import charged
 from windlass.registry.refusals import invalid
 from windlass.registry.service_allocation import allocated
+from windlass.stages import next_stage
 
 MAX_GENERATED_NAMES = 8
 
@@ -26,6 +27,7 @@ async def create(
     """
     if context.authorize_create is not None:
         context.authorize_create()
+    await next_stage()
     obj, errors = decode_body(target.kind, body, context)
     place(target.kind, obj, target.namespace, target.name)
     generated = "" if obj["metadata"].get("name") else obj["metadata"].get("generateName", "")
@@ -34,6 +36,7 @@ async def create(
         await backend.cache.read_barrier(backend.barrier_timeout_seconds)
     record = recorder or update_recorder(backend, context, target)
     obj, managed = await _prepare(backend, context, target, obj, errors, record=record)
+    await next_stage()
     named = Target(target.kind, target.namespace, obj["metadata"]["name"])
     async with charged(backend, context, named, obj, None), allocated(backend, context, target.kind, obj, None):
         stored = await _commit(backend, context, target, obj, generated, managed=managed)
@@ -53,7 +56,7 @@ def _names_unheard(backend: Backend, target: Target, obj: Obj) -> bool:
 
 async def _commit(
     backend: Backend, context: RequestContext, target: Target, obj: Obj, generated: str, *, managed: bytes
-) -> Obj:
+) -> bytes:
     for _ in range(MAX_GENERATED_NAMES - 1 if generated else 0):
         try:
             return await commit_create(backend, context, target.kind, obj, managed=managed)
@@ -80,6 +83,7 @@ async def _prepare(
         raise invalid(kind, name, [*validate_metadata(kind, obj), *errors])
     strategy.default(obj)
     managed = record(obj, None, obj["metadata"].pop("managedFields", None))
+    await next_stage()
     located = Target(kind, target.namespace, name)
     request = admission_request(backend, context, located, obj=obj, old=None)
     obj, errors = await admitted(backend, request, kind, strategy)

@@ -17,13 +17,15 @@ from windlass.registry.options import Written
 from windlass.registry.refusals import conflict, not_found
 
 MAX_ATTEMPTS = 64
+LEAVING_THE_SPEC = ("status", "binding")
+"""Subresources whose writes only read the current spec, so that objects may share theirs."""
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(slots=True)
 class Current:
-    """A private copy of the stored object, its revision, and whether it was just read from the store.
+    """The stored object, its revision, and whether it was just read from the store.
 
-    `managed`: its managed fields, encoded; `obj` is without them.
+    `managed`: its managed fields, encoded; `obj` is without them. It is a private copy, but see `LEAVING_THE_SPEC`.
     """
 
     obj: Obj
@@ -42,7 +44,8 @@ async def load(backend: Backend, target: Target, *, fresh: bool) -> Current | No
     if not fresh:
         cached = backend.cache.kind_cache(kind).get(target.namespace, target.name)
         if cached is not None:
-            obj, managed = envelope.parse(cached.encoded)
+            shares = target.subresource in LEAVING_THE_SPEC and kind.from_storage is None
+            obj, managed = (backend.parser if shares else envelope).parse(cached.encoded)
             return Current(await _present(kind, obj, cached.revision), cached.revision, False, managed)
     stored = await backend.store.get(kind.key(target.namespace, target.name))
     if stored is None:

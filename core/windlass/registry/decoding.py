@@ -24,8 +24,8 @@ def check_kind(kind: KindDefinition, value: Any) -> Obj:
         raise BadRequestError(f"the kind in the data ({said_kind}) does not match the expected kind ({kind.kind})")
     if not isinstance(value.get("metadata", {}) or {}, dict):
         raise cannot_handle(kind, "metadata must be an object", [FieldError("metadata", "must be an object", WRONG_TYPE)])
-    return {"apiVersion": kind.api_version, "kind": kind.kind,
-            **{key: item for key, item in value.items() if key not in ("apiVersion", "kind")}}
+    typed = {"apiVersion": kind.api_version, "kind": kind.kind}
+    return {**typed, **value, **typed}  # they come first, and are ours
 
 
 def decode_body(kind: KindDefinition, body: Body, context: RequestContext) -> tuple[Obj, list[FieldError]]:
@@ -35,9 +35,10 @@ def decode_body(kind: KindDefinition, body: Body, context: RequestContext) -> tu
     wrong type is a 400, as the object cannot be understood.
     """
     decoded = decode(kind.schema, check_kind(kind, body.value))
-    report_unknown(kind, decoded.unknown, list(body.duplicates), context)
-    refuse_wrong_types(kind, decoded.errors)
-    return decoded.obj, list(decoded.errors)
+    if decoded.unknown or body.duplicates or decoded.errors:
+        report_unknown(kind, decoded.unknown, list(body.duplicates), context)
+        refuse_wrong_types(kind, decoded.errors)
+    return decoded.obj, decoded.errors
 
 
 def report_unknown(kind: KindDefinition, unknown: list[str], duplicates: list[str], context: RequestContext) -> None:

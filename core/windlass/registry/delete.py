@@ -125,9 +125,9 @@ async def _commit(
     if is_ready_to_go(kind, marked):
         async with allocated(backend, context, kind, None, current.obj):
             await commit_delete(backend, context, kind, marked, current.revision)
-        return Written(envelope.shown(current.obj, current.managed), gone=True)
+        return Written(envelope.encode(current.obj, current.managed), gone=True)
     if marked == current.obj:
         if not current.fresh:
             raise StaleError("nothing would change, says the cache")
-        return Written(envelope.shown(current.obj, current.managed))
+        return Written(envelope.encode(current.obj, current.managed))
     return Written(await commit_update(backend, context, kind, marked, current.revision, managed=current.managed))

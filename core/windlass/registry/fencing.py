@@ -6,8 +6,9 @@ is the cache's: the guard holds only if that was the Lease's newest state, and w
 """
 
 import re
-from collections.abc import Awaitable, Callable
+from collections.abc import Awaitable
 from functools import lru_cache
+from typing import Protocol
 
 import orjson
 
@@ -72,16 +73,25 @@ def _leader_of(lease: bytes) -> tuple[str, int]:
     return spec.get("holderIdentity") or "", int(spec.get("leaseTransitions") or 0)
 
 
-async def fenced(backend: Backend, header: str, commit: Callable[[Guard | None], Awaitable[int]]) -> int:
+class Commit(Protocol):
+    """A write of the store that lacks only its guard."""
+
+    def __call__(self, *, guard: Guard | None) -> Awaitable[int]:
+        """Commit and return the revision."""
+        ...
+
+
+def fenced(backend: Backend, header: str, commit: Commit) -> Awaitable[int]:
     """Run a commit under the fence of `header` ('' for none). Raises ConflictError when the leader has changed."""
-    if not header:
-        return await commit(None)
-    fence = Fence(backend, header)
+    return _guarded(Fence(backend, header), commit) if header else commit(guard=None)
+
+
+async def _guarded(fence: Fence, commit: Commit) -> int:
     cached = fence.cached_guard()
     for _ in range(MAX_RENEWALS_MET):
         guard, cached = cached or await fence.guard(), None
         try:
-            return await commit(guard)
+            return await commit(guard=guard)
         except GuardError:
             continue
     raise _refuse("the Lease keeps changing")

@@ -64,7 +64,8 @@ class Registry:
         if patch.media_type == APPLY_PATCH:
             return await applying.apply_patch(self.backend, context, target, patch)
         transform = patch_transform(self.kind, context, patch)
-        return await update.modify(self.backend, context, target, transform, with_managers=sees_managers(patch))
+        view = update.with_managers if sees_managers(patch) else update.read_only
+        return await update.modify(self.backend, context, target, transform, view=view)
 
     async def delete(self, context: RequestContext, target: Target, options: DeleteOptions) -> Written:
         """Delete an object, or mark it deleted."""
@@ -97,12 +98,12 @@ class Registry:
     async def update_scale(self, context: RequestContext, target: Target, body: Body) -> dict[str, Any]:
         """Set the replicas from a Scale; return the new Scale."""
         written = await scale.update_scale(self.backend, context, target, body)
-        return scale.scale_of(self.kind, dict(written.obj))
+        return scale.scale_of(self.kind, written.obj)
 
     async def patch_scale(self, context: RequestContext, target: Target, patch: Patch) -> dict[str, Any]:
         """Patch an object's Scale; return the new Scale."""
         written = await scale.patch_scale(self.backend, context, target, patch)
-        return scale.scale_of(self.kind, dict(written.obj))
+        return scale.scale_of(self.kind, written.obj)
 
     async def bind(self, context: RequestContext, target: Target, body: Body) -> None:
         """Bind a pod to a node."""

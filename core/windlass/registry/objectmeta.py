@@ -1,15 +1,11 @@
 """The parts of `metadata` that belong to the server, and what clients may put into the rest."""
 
-import secrets
-
-from windlass.apimachinery.meta import new_uid
+from windlass.apimachinery.meta import SUFFIX_LENGTH, new_uid, random_suffix
 from windlass.apimachinery.scheme import KindDefinition, Obj
 from windlass.clock import Clock, rfc3339
 from windlass.errors import BadRequestError, FieldError
 from windlass.registry.refusals import conflict
 
-SUFFIX_ALPHABET = "bcdfghjklmnpqrstvwxz2456789"
-SUFFIX_LENGTH = 5
 MAX_NAME = 253
 MAX_GENERATED_BASE = 63 - SUFFIX_LENGTH
 SERVER_OWNED = ("uid", "creationTimestamp", "deletionTimestamp", "deletionGracePeriodSeconds", "generation", "selfLink")
@@ -17,7 +13,7 @@ SERVER_OWNED = ("uid", "creationTimestamp", "deletionTimestamp", "deletionGraceP
 
 def generate_name(base: str) -> str:
     """Return `base` (cut to leave room) with a random suffix without vowels, as Kubernetes does."""
-    return base[:MAX_GENERATED_BASE] + "".join(secrets.choice(SUFFIX_ALPHABET) for _ in range(SUFFIX_LENGTH))
+    return base[:MAX_GENERATED_BASE] + random_suffix()
 
 
 def place(kind: KindDefinition, obj: Obj, namespace: str, name: str) -> None:

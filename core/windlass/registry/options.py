@@ -1,8 +1,10 @@
 """What a request says beside its object: who asks, and with which options."""
 
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
 from typing import Any
+
+import orjson
 
 from windlass.plugin.interfaces.authn import UserInfo
 
@@ -26,7 +28,7 @@ class RequestContext:
     authorize_create: Callable[[], None] | None = None
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(slots=True)
 class Body:
     """A parsed request body. `duplicates` are the paths of keys that stood twice in one object."""
 
@@ -64,10 +66,15 @@ class DeleteOptions:
     resource_version: str = ""
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(slots=True)
 class Written:
-    """Outcome of a write: the object as stored. `created`: it was not there before; `gone`: it is no more."""
+    """Outcome of a write: the object as clients see it. `created`: it was not there before; `gone`: it is no more."""
 
-    obj: Mapping[str, Any]
+    encoded: bytes
     created: bool = False
     gone: bool = False
+
+    @property
+    def obj(self) -> dict[str, Any]:
+        """The object, parsed afresh."""
+        return orjson.loads(self.encoded)  # type: ignore[no-any-return]

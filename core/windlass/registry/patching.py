@@ -2,13 +2,12 @@
 
 from typing import Any
 
-from windlass.apimachinery.decode import decode
 from windlass.apimachinery.patch import JSON_PATCH, MERGE_PATCH, apply_json_patch, apply_merge_patch, patch_types
 from windlass.apimachinery.scheme import KindDefinition, Obj
 from windlass.apimachinery.strategic import apply_strategic_patch
 from windlass.errors import BadRequestError, FieldError, UnsupportedMediaTypeError
-from windlass.registry.decoding import check_kind, refuse_wrong_types, report_unknown
-from windlass.registry.options import Patch, RequestContext
+from windlass.registry.decoding import decode_body
+from windlass.registry.options import Body, Patch, RequestContext
 from windlass.registry.update import Transform
 
 
@@ -26,12 +25,9 @@ def patch_transform(kind: KindDefinition, context: RequestContext, patch: Patch)
     check_patch_type(patch.media_type, custom=kind.custom)
 
     def transform(old: Obj) -> tuple[Obj, list[FieldError]]:
-        patched = check_kind(kind, apply_patch(kind.schema, old, patch))
-        decoded = decode(kind.schema, patched)
-        report_unknown(kind, decoded.unknown, list(patch.body.duplicates), context)
-        refuse_wrong_types(kind, decoded.errors)
-        decoded.obj.setdefault("metadata", {})
-        return decoded.obj, list(decoded.errors)
+        new, errors = decode_body(kind, Body(apply_patch(kind.schema, old, patch), patch.body.duplicates), context)
+        new.setdefault("metadata", {})
+        return new, errors
 
     return transform
 

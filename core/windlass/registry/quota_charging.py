@@ -20,7 +20,7 @@ from windlass.registry.admit import Target
 from windlass.registry.backend import Backend
 from windlass.registry.commit import commit_update, with_revision
 from windlass.registry.current import Current, load
-from windlass.registry.options import RequestContext
+from windlass.registry.options import RequestContext, Written
 from windlass.registry.refusals import conflict, forbidden
 
 QUOTAS = "resourcequotas"
@@ -61,7 +61,7 @@ def _quotas(backend: Backend, target: Target) -> list[str]:
     kind = target.kind
     if target.subresource or not kind.namespaced or (kind.group, kind.plural) in IGNORED:
         return []
-    return sorted(quota["metadata"]["name"] for quota in backend.reader.list(QUOTAS, target.namespace))
+    return [quota["metadata"]["name"] for quota in backend.reader.list(QUOTAS, target.namespace)]
 
 
 class _Charges:
@@ -134,7 +134,7 @@ class _Charges:
                 fresh = True
                 continue
             if not self._context.dry_run:
-                revision = int(written["metadata"]["resourceVersion"])
+                revision = int(Written(written).obj["metadata"]["resourceVersion"])
                 plain = with_revision(new, revision)
                 self._backend.quotas.written[place.namespace, place.name] = (plain, revision, current.managed)
             return

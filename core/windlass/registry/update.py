@@ -24,7 +24,24 @@ from windlass.registry.refusals import conflict, invalid
 from windlass.registry.service_allocation import allocated
 
 Transform = Callable[[Obj], tuple[Obj, list[FieldError]]]
-"""From a private copy of the current object to the proposed one, with what its fields have wrong. May run again."""
+"""From the current object to the proposed one, with what its fields have wrong. May run again."""
+
+
+def own_copy(current: Current) -> Obj:
+    """Return a private copy of the current object, without its managed fields."""
+    obj: Obj = deep_copy_json(current.obj)
+    return obj
+
+
+def with_managers(current: Current) -> Obj:
+    """Return a private copy of the current object with its managed fields."""
+    obj: Obj = orjson.loads(envelope.encode(current.obj, current.managed))
+    return obj
+
+
+def read_only(current: Current) -> Obj:
+    """Return the current object itself: for a transformation that leaves it alone and whose result shares nothing with it."""
+    return current.obj
 
 
 async def update(backend: Backend, context: RequestContext, target: Target, body: Body) -> Written:
@@ -42,7 +59,7 @@ async def update(backend: Backend, context: RequestContext, target: Target, body
             new["metadata"]["managedFields"] = sent
         return new, list(errors)
 
-    return await modify(backend, context, target, replace)
+    return await modify(backend, context, target, replace, view=read_only)
 
 
 async def modify(
@@ -52,17 +69,17 @@ async def modify(
     transform: Transform,
     *,
     recorder: Recorder | None = None,
-    with_managers: bool = False,
+    view: Callable[[Current], Obj] = own_copy,
 ) -> Written:
     """Apply a transformation to the newest object. A resourceVersion in its result must be the current one (409).
 
-    `recorder` says who owns what then; without one the writer owns what it changes. The transformation sees the managed
-    fields only `with_managers`.
+    `recorder` says who owns what then; without one the writer owns what it changes. `view` says what the transformation
+    gets of the current object.
     """
     record = recorder or update_recorder(backend, context, target)
 
     async def step(current: Current) -> Written:
-        new, errors = transform(_copy(current, with_managers=with_managers))
+        new, errors = transform(view(current))
         version = new["metadata"].get("resourceVersion")
         if version and version != str(current.revision):
             raise conflict(target.kind, target.name)
@@ -70,13 +87,6 @@ async def modify(
         return await _commit(backend, context, target, prepared, current)
 
     return await attempt(backend, target, step)
-
-
-def _copy(current: Current, *, with_managers: bool) -> Obj:
-    obj: Obj = deep_copy_json(current.obj)
-    if with_managers and current.managed:
-        obj["metadata"]["managedFields"] = orjson.loads(current.managed)
-    return obj
 
 
 async def _prepare(
@@ -128,7 +138,7 @@ def _status_only(new: Obj, old: Obj) -> Obj:
     metadata = dict(old["metadata"])
     if "annotations" in new["metadata"]:
         metadata["annotations"] = new["metadata"]["annotations"]
-    merged = {**deep_copy_json(old), "metadata": metadata}
+    merged = {**deep_copy_json({**old, "metadata": None, "status": None}), "metadata": metadata}
     if "status" in new:
         merged["status"] = new["status"]
     else:
@@ -143,11 +153,11 @@ async def _commit(
     if is_ready_to_go(kind, new):
         async with allocated(backend, context, kind, None, current.obj):
             await commit_delete(backend, context, kind, new, current.revision)
-        return Written(envelope.shown(new, managed), gone=True)
+        return Written(envelope.encode(new, managed), gone=True)
     if managed == current.managed and new == current.obj:
         if not current.fresh:
             raise StaleError("nothing would change, says the cache")
-        return Written(envelope.shown(new, managed))
+        return Written(envelope.encode(new, managed))
     async with charged(backend, context, target, new, current.obj), allocated(backend, context, kind, new, current.obj):
         return Written(await commit_update(backend, context, kind, new, current.revision, managed=managed))
 

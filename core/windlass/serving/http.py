@@ -18,6 +18,7 @@ import httptools
 from uvicorn.protocols.http.httptools_impl import STATUS_LINE, HttpToolsProtocol, RequestResponseCycle
 
 from windlass.serving.websocket import PEER_CERTIFICATE, peer_certificate
+from windlass.stages import next_stage
 
 HEAD_SECONDS = 30.0
 """How long a client may take from connecting, or from a request's first byte, to the end of its head."""
@@ -52,10 +53,8 @@ class Exchange(RequestResponseCycle):
     async def send(self, message: Any) -> None:
         """Take the application's next message. Raises RuntimeError when its body is not as long as its head said."""
         more = message.get("more_body", False)
-        if self._head and not more and self.scope["method"] == "GET":
-            # The answers of one turn of the loop leave one after the other. Between two requests, TLS and the kernel
-            # push the handlers out of the processor's caches. Writes come back from their commit together anyway.
-            await asyncio.sleep(0)
+        if self._head and not more:
+            await next_stage()  # TLS and the kernel
         if self.flow.write_paused and not self.disconnected:
             await self.flow.drain()
         if self.disconnected:

@@ -2,12 +2,40 @@
 
 import sys
 from collections.abc import Mapping, Sequence
+from functools import lru_cache
 from typing import Any, NamedTuple
 
 import orjson
 
 from windlass.apimachinery.apply import envelope
 from windlass.apimachinery.scheme import KindDefinition
+
+
+class Draft:
+    """An object that lacks nothing but its revision. It is encoded once: for the store, the cache and the writer's answer.
+
+    `value`: what a store keeps. The other attributes are those of `CachedObject`.
+    """
+
+    __slots__ = ("_end_of_metadata", "labels", "name", "namespace", "selectable", "value")
+
+    def __init__(self, obj: dict[str, Any], selectable: Mapping[str, str], managed: bytes = b"") -> None:
+        """Take an object without its managed fields, and those as they are encoded. Raises TypeError for what is no JSON."""
+        obj = obj.copy()
+        metadata = obj["metadata"] = obj.pop("metadata").copy()
+        metadata.pop("resourceVersion", None)
+        plain = orjson.dumps(obj)
+        self._end_of_metadata = len(plain) - len(b"}}")
+        self.value = envelope.join(plain, managed)
+        self.namespace: str = sys.intern(metadata.get("namespace", ""))
+        self.name: str = metadata["name"]
+        self.labels = _shared_labels(tuple((metadata.get("labels") or {}).items()))
+        self.selectable = selectable
+
+    def encoded(self, revision: int) -> bytes:
+        """Return the object as clients see it."""
+        value, at = self.value, self._end_of_metadata
+        return b"".join((value[:at], b',"resourceVersion":"%d"' % revision, value[at:]))
 
 
 class CachedObject:
@@ -21,25 +49,14 @@ class CachedObject:
         "create_revision", "encoded", "labels", "name", "namespace", "position", "revision", "selectable",
     )
 
-    def __init__(
-        self,
-        obj: dict[str, Any],
-        selectable: Mapping[str, str],
-        revision: int,
-        create_revision: int,
-        managed: bytes = b"",
-    ) -> None:
-        """Take an object without its managed fields, and those as they are encoded."""
-        metadata = obj["metadata"]
-        metadata["resourceVersion"] = str(revision)
-        self.namespace: str = sys.intern(metadata.get("namespace", ""))
-        self.name: str = metadata["name"]
+    def __init__(self, draft: Draft, revision: int, create_revision: int) -> None:
+        self.namespace = draft.namespace
+        self.name = draft.name
         self.revision = revision
         self.create_revision = create_revision
-        # orjson's result keeps the buffer it was written in, 8 KiB for a small object: keep a copy of the right size.
-        self.encoded: bytes = bytes(memoryview(envelope.join(orjson.dumps(obj), managed)))
-        self.labels: Mapping[str, str] = _interned(metadata.get("labels") or {})
-        self.selectable = selectable
+        self.encoded = draft.encoded(revision)
+        self.labels = draft.labels
+        self.selectable = draft.selectable
         self.position = f"{self.namespace}/{self.name}"
 
     @property
@@ -60,15 +77,21 @@ class CachedObject:
     def at(self, revision: int) -> "CachedObject":
         """Return the same object with another resourceVersion, as the event of its going carries it."""
         obj, managed = envelope.parse(self.encoded)
-        return CachedObject(obj, self.selectable, revision, self.create_revision, managed)
+        return CachedObject(Draft(obj, self.selectable, managed), revision, self.create_revision)
 
 
-def _interned(pairs: Mapping[str, str]) -> dict[str, str]:
-    return {sys.intern(key): sys.intern(value) for key, value in pairs.items()}
+@lru_cache(maxsize=256)
+def _shared_labels(pairs: tuple[tuple[str, str], ...]) -> Mapping[str, str]:
+    return {_interned(key): _interned(value) for key, value in pairs}
 
 
-_shared: dict[tuple[tuple[str, str], ...], Mapping[str, str]] = {}
-_SHARED_MAXIMUM = 50_000
+@lru_cache(maxsize=50_000)
+def _shared_fields(names: tuple[str, ...], values: tuple[str, ...]) -> Mapping[str, str]:
+    return dict(zip(names, values, strict=True))
+
+
+def _interned(text: str) -> str:
+    return sys.intern(str.__str__(text))  # a plugin's default may be a StrEnum
 
 
 def selectable(kinds: Sequence[KindDefinition], obj: dict[str, Any]) -> Mapping[str, str]:
@@ -79,13 +102,7 @@ def selectable(kinds: Sequence[KindDefinition], obj: dict[str, Any]) -> Mapping[
             continue  # nobody is asked for each change; the stored version has its fields
         shown = kind.from_storage(obj) if kind.from_storage is not None else obj
         fields.update(kind.strategy.selectable_fields(shown))
-    key = tuple(fields.items())
-    shared = _shared.get(key)
-    if shared is None:
-        if len(_shared) >= _SHARED_MAXIMUM:
-            _shared.clear()
-        shared = _shared[key] = _interned(fields)
-    return shared
+    return _shared_fields(tuple(fields), tuple(fields.values()))
 
 
 class CacheEvent(NamedTuple):
@@ -97,52 +114,35 @@ class CacheEvent(NamedTuple):
     line: bytes
 
 
-def make_event(event_type: str, cached: CachedObject, revision: int) -> CacheEvent:
-    """Encode an event."""
-    line = b'{"type":"%b","object":%b}\n' % (event_type.encode(), cached.encoded)
-    return CacheEvent(event_type, cached, revision, line)
-
-
 class CacheChange:
-    """One change of one object, and the events that it can be to different watchers, each encoded once."""
+    """One change of one object.
 
-    __slots__ = ("_events", "new", "old", "revision")
+    `replaced`: old and new are different objects of one name (deleted and created again unseen).
+    `size`: roughly what keeping the change costs, in bytes.
+    """
+
+    __slots__ = ("new", "old", "replaced", "revision", "size")
 
     def __init__(self, old: CachedObject | None, new: CachedObject | None, revision: int) -> None:
         self.old = old
         self.new = new
         self.revision = revision
-        self._events: dict[str, CacheEvent] = {}
+        self.replaced = old is not None and new is not None and old.create_revision != new.create_revision
+        self.size = (len(old.encoded) if old else 0) + (len(new.encoded) if new else 0)
 
-    def added(self) -> CacheEvent:
-        """Return the event for who did not see the object before."""
-        return self._event("ADDED", self.new)
 
-    def modified(self) -> CacheEvent:
-        """Return the event for who saw it before and still does."""
-        return self._event("MODIFIED", self.new)
+class ChangeEvents(dict[str, CacheEvent]):
+    """The events that one change is to different watchers, by type; each is encoded when the first of them wants it."""
 
-    def deleted(self) -> CacheEvent:
-        """Return the event for who saw it before and no longer does: the old object at the new revision."""
-        known = self._events.get("DELETED")
-        if known is None and self.old is not None:
-            known = self._events["DELETED"] = make_event("DELETED", self.old.at(self.revision), self.revision)
-        assert known is not None
-        return known
+    __slots__ = ("change",)
 
-    def _event(self, event_type: str, cached: CachedObject | None) -> CacheEvent:
-        known = self._events.get(event_type)
-        if known is None:
-            assert cached is not None
-            known = self._events[event_type] = make_event(event_type, cached, self.revision)
-        return known
+    def __init__(self, change: CacheChange) -> None:
+        self.change = change
 
-    @property
-    def replaced(self) -> bool:
-        """Whether old and new are different objects of one name (deleted and created again unseen)."""
-        return self.old is not None and self.new is not None and self.old.create_revision != self.new.create_revision
-
-    @property
-    def size(self) -> int:
-        """Roughly what keeping the change costs, in bytes."""
-        return sum(len(cached.encoded) for cached in (self.old, self.new) if cached is not None)
+    def __missing__(self, event_type: str) -> CacheEvent:
+        old, new, revision = self.change.old, self.change.new, self.change.revision
+        cached = old.at(revision) if old and event_type == "DELETED" else new
+        assert cached is not None
+        line = b"".join((b'{"type":"', event_type.encode(), b'","object":', cached.encoded, b"}\n"))
+        event = self[event_type] = CacheEvent(event_type, cached, revision, line)
+        return event

@@ -8,7 +8,7 @@ from itertools import islice
 
 from windlass.apimachinery.selectors import FieldSelector, LabelSelector
 from windlass.errors import CompactedError
-from windlass.store.cached import CacheChange, CachedObject
+from windlass.store.cached import CacheChange, CachedObject, ChangeEvents
 from windlass.store.watcher import Watcher
 
 HISTORY_CHANGES = 8192
@@ -46,9 +46,11 @@ class _Index:
 
     def change(self, before: Mapping[str, str], after: Mapping[str, str], position: str) -> None:
         """Note what an object has now instead of what it had: mostly the same."""
-        if before != after:
-            self.remove(before.items() - after.items(), position)
-            self.add(after.items() - before.items(), position)
+        if not before:
+            self.add(after.items(), position)
+        elif before is not after:
+            self.remove([pair for pair in before.items() if after.get(pair[0]) != pair[1]], position)
+            self.add([pair for pair in after.items() if before.get(pair[0]) != pair[1]], position)
 
     def find(self, key: str, values: Iterable[str]) -> AbstractSet[str]:
         index = self._positions.get(key, {})
@@ -160,7 +162,7 @@ class KindCache:
         watcher = Watcher(namespace, labels, fields, self._forget)
         start = bisect.bisect_right(self._history, since, key=lambda change: change.revision)
         for index in range(start, len(self._history)):
-            watcher.offer(self._history[index])
+            watcher.offer(ChangeEvents(self._history[index]))
         key = watcher.index_key
         (self._watchers if key is None else self._indexed_watchers.setdefault(key, set())).add(watcher)
         return watcher
@@ -176,8 +178,9 @@ class KindCache:
             self.put(position, new)
         change = CacheChange(old, new, revision)
         self._remember(change)
+        events = ChangeEvents(change)
         for watcher in self._concerned(change):
-            watcher.offer(change)
+            watcher.offer(events)
 
     def put(self, position: str, new: CachedObject) -> None:
         """Put an object without telling anybody, as a listing does."""

@@ -13,18 +13,20 @@ from functools import lru_cache
 from itertools import count
 
 from windlass.apimachinery.apply import envelope
-from windlass.apimachinery.scheme import KindDefinition, Scheme
+from windlass.apimachinery.scheme import KindDefinition, Obj, Scheme
 from windlass.clock import Clock
 from windlass.deadlines import Deadlines
 from windlass.errors import CompactedError, StoreUnavailableError
 from windlass.logs import get_logger
-from windlass.store.cached import CachedObject, CacheEvent, selectable
+from windlass.store.cached import CachedObject, CacheEvent, Draft, selectable
 from windlass.store.interface import Change, ChangeType, Progress, Store, Stored
 from windlass.store.kindcache import KindCache
 from windlass.store.watcher import SlowWatcherError, Watcher
 
 __all__ = ["CacheEvent", "CachedObject", "KindCache", "SlowWatcherError", "WatchCache", "Watcher"]
 LIST_PAGE = 500
+DRAFTS, DRAFT_BYTES = 1024, 16 * 1024
+"""How many drafts wait for their commits, some of which never come, and how large they are at most."""
 RETRY_SECONDS = (0.05, 0.1, 0.2, 0.5, 1.0)
 log = get_logger(__name__)
 
@@ -52,6 +54,7 @@ class WatchCache:
         self._clock = clock
         self._caches: dict[str, KindCache] = {}
         self._kinds: dict[str, list[KindDefinition]] = {}
+        self._drafts: dict[str, Draft] = {}
         self.revision = 0
         self._newest = 0
         self.bad_values: Counter[str] = Counter()
@@ -72,6 +75,18 @@ class WatchCache:
         prefix, position = split_key(key)
         namespace, _, name = position.partition("/")
         return self._cache(prefix).get(namespace, name)
+
+    def draft(self, kind: KindDefinition, key: str, obj: Obj, managed: bytes) -> Draft:
+        """Encode an object, in its stored form, that is about to be committed. Raises TypeError for what is no JSON.
+
+        Should the store tell of these very bytes under that key, they need not be parsed.
+        """
+        draft = Draft(obj, selectable(self._kinds_of(kind.storage_prefix), obj), managed)
+        if len(self._drafts) >= DRAFTS:
+            self._drafts.clear()
+        if len(draft.value) <= DRAFT_BYTES:
+            self._drafts[key] = draft
+        return draft
 
     async def search(self, prefix: str, timeout_seconds: float) -> list[CachedObject]:
         """Return what there is now under keys of one namespace that begin so: some stores would read all their names."""
@@ -103,12 +118,13 @@ class WatchCache:
     def redefine(self, prefix: str) -> None:
         """Find the selectable fields of a stored kind's objects anew: its definition has changed."""
         self._kinds.pop(prefix, None)
+        self._drafts.clear()
         kinds, cache = self._kinds_of(prefix), self._cache(prefix)
         for cached in cache.select()[0]:
             obj, managed = envelope.parse(cached.encoded)
             fields = selectable(kinds, obj)
             if fields != cached.selectable:
-                cache.put(cached.position, CachedObject(obj, fields, cached.revision, cached.create_revision, managed))
+                cache.put(cached.position, CachedObject(Draft(obj, fields, managed), cached.revision, cached.create_revision))
 
     @property
     def is_synced(self) -> bool:
@@ -223,9 +239,12 @@ class WatchCache:
         log.warning("bad_value_in_store", key=key, error=error)
 
     def _decode(self, prefix: str, key: str, value: bytes, revision: int, create_revision: int) -> CachedObject | None:
+        draft = self._drafts.pop(key, None)
         try:
-            obj, managed = envelope.parse(value)
-            return CachedObject(obj, selectable(self._kinds_of(prefix), obj), revision, create_revision, managed)
+            if draft is None or draft.value != value:
+                obj, managed = envelope.parse(value)
+                draft = Draft(obj, selectable(self._kinds_of(prefix), obj), managed)
+            return CachedObject(draft, revision, create_revision)
         except (ValueError, KeyError, TypeError, AttributeError) as error:
             self._note_bad(key, str(error))
             return None

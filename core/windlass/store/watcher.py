@@ -6,7 +6,7 @@ from collections.abc import AsyncIterator, Callable
 
 from windlass.apimachinery.selectors import FieldSelector, LabelSelector
 from windlass.errors import CompactedError, WindlassError
-from windlass.store.cached import CacheChange, CachedObject, CacheEvent
+from windlass.store.cached import CachedObject, CacheEvent, ChangeEvents
 
 BUFFER_EVENTS = 8192
 
@@ -48,14 +48,15 @@ class Watcher:
                     return name, value
         return None
 
-    def offer(self, change: CacheChange) -> None:
+    def offer(self, events: ChangeEvents) -> None:
         """Take a change if it concerns the selection: as an object that comes, changes or goes."""
+        change = events.change
         before = change.old is not None and self._selects(change.old)
         after = change.new is not None and self._selects(change.new)
         if before and (not after or change.replaced):
-            self._append(change.deleted())
+            self._append(events["DELETED"])
         if after:
-            self._append(change.modified() if before and not change.replaced else change.added())
+            self._append(events["MODIFIED" if before and not change.replaced else "ADDED"])
 
     async def next_batch(self) -> list[CacheEvent]:
         """Wait for events and take all that are there. [] when closed. Raises SlowWatcherError, CompactedError."""
@@ -102,7 +103,8 @@ class Watcher:
             self.fail(SlowWatcherError(f"{BUFFER_EVENTS} events were waiting to be taken"))
             return
         self._events.append(event)
-        self._wake()
+        if self._waiter is not None:
+            self._wake()
 
     def _wake(self) -> None:
         if self._waiter is not None and not self._waiter.done():

@@ -4,11 +4,11 @@ import asyncio
 from collections.abc import Callable
 from typing import Any
 
+from windlass.apimachinery.meta import random_suffix
 from windlass.apis.resources import PODS
 from windlass.errors import AlreadyExistsError, ApiError, NotFoundError, RequestTimeoutError, UnavailableError
 from windlass.plugin.interfaces.controller import ControllerContext
 from windlass_controllers.expectations import Expectations
-from windlass_controllers.pods import random_suffix
 
 Obj = dict[str, Any]
 Build = Callable[[str], Obj]

@@ -1,6 +1,5 @@
 """What controllers ask about pods. Pure."""
 
-import secrets
 from collections.abc import Mapping
 from datetime import datetime
 from typing import Any
@@ -9,7 +8,6 @@ from windlass.apimachinery.meta import find_condition, is_being_deleted, is_cond
 from windlass.clock import parse_rfc3339
 
 Pod = Mapping[str, Any]
-ALPHABET = "bcdfghjklmnpqrstvwxz2456789"
 
 
 def is_active(pod: Pod) -> bool:
@@ -44,8 +42,3 @@ def seconds_until_available(pod: Pod, min_ready_seconds: int, now: datetime) -> 
         return 0.0
     since = ready_since(pod)
     return max(0.0, min_ready_seconds - (now - since).total_seconds()) if since is not None else None
-
-
-def random_suffix() -> str:
-    """Return five letters and digits that spell no word, as generateName appends them."""
-    return "".join(secrets.choice(ALPHABET) for _ in range(5))

@@ -10,11 +10,10 @@ from typing import Any
 
 import orjson
 
-from windlass.apimachinery.meta import new_controller_ref
+from windlass.apimachinery.meta import SUFFIX_ALPHABET, new_controller_ref
 
 Obj = dict[str, Any]
 HASH_LABEL = "controller-revision-hash"
-ALPHABET = "bcdfghjklmnpqrstvwxz2456789"
 HASH_LENGTH = 10
 
 
@@ -39,8 +38,8 @@ def template_hash(owner: Mapping[str, Any], collisions: int) -> str:
     number = int.from_bytes(hashlib.sha256(text).digest()[:8], "big")
     letters = ""
     for _ in range(HASH_LENGTH):
-        number, place = divmod(number, len(ALPHABET))
-        letters += ALPHABET[place]
+        number, place = divmod(number, len(SUFFIX_ALPHABET))
+        letters += SUFFIX_ALPHABET[place]
     return letters
 
 

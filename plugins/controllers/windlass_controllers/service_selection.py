@@ -7,6 +7,7 @@ from windlass.client.informer import Informer
 from windlass_controllers.keyed import own_key
 
 Obj = dict[str, Any]
+SELECTING = "selecting"
 
 
 def selects_pods(service: Mapping[str, Any]) -> bool:
@@ -21,20 +22,30 @@ def is_selected(selector: Mapping[str, str], pod: Mapping[str, Any]) -> bool:
     return all(labels.get(key) == value for key, value in selector.items())
 
 
+def _selecting(service: Mapping[str, Any]) -> list[str]:
+    """Index Services by one of the labels that their pods must have."""
+    if not selects_pods(service):
+        return []
+    key, value = min(service["spec"]["selector"].items())
+    return [f"{service['metadata']['namespace']}/{key}={value}"]
+
+
 class ServiceSelection:
     """Reads the caches of Services and pods."""
 
     def __init__(self, services: Informer, pods: Informer) -> None:
         self._services = services
         self._pods = pods
+        services.add_index(SELECTING, _selecting)
 
     def services_of(self, pod: Obj) -> list[str]:
         """Return the keys of the Services that select a pod."""
+        namespace, labels = pod["metadata"]["namespace"], pod["metadata"].get("labels") or {}
         return [
-            key
-            for service in self._services.list(pod["metadata"]["namespace"])
-            if selects_pods(service) and is_selected(service["spec"]["selector"], pod)
-            for key in own_key(service)
+            own_key(service)[0]
+            for key, value in labels.items()
+            for service in self._services.by_index(SELECTING, f"{namespace}/{key}={value}")
+            if is_selected(service["spec"]["selector"], pod)
         ]
 
     def pods_of(self, service: Mapping[str, Any]) -> list[Obj]:

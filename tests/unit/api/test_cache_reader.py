@@ -19,3 +19,18 @@ async def test_a_selector_finds_few_of_many(api, make):
     assert names("default", "spec.nodeName=n0") == ["p0", "p2"]
     assert names("", "spec.nodeName=n1") == ["p1"]
     assert names("other", "spec.nodeName=n1") == []
+
+
+async def test_what_is_listed_at_each_write_follows_changes(api):
+    classes, reader = "/apis/scheduling.k8s.io/v1/priorityclasses", CacheReader(api.cache, builtin_scheme())
+
+    async def described():
+        await api.get(classes)
+        return [one["description"] for one in reader.list("priorityclasses.scheduling.k8s.io") if one["value"] == 7]
+
+    made = await api.ok("POST", classes, {"metadata": {"name": "seven"}, "value": 7, "description": "old"})
+    assert await described() == ["old"]
+    await api.ok("PUT", f"{classes}/seven", {**made, "description": "new"})
+    assert await described() == ["new"]
+    await api.ok("DELETE", f"{classes}/seven")
+    assert await described() == []

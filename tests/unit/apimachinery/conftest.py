@@ -58,7 +58,7 @@ def _ordered(obj, path):
 class Spec(GadgetBase):
     """What is wanted."""
 
-    often_equal = True
+    often_equal = ("children", "limits", "ports")
 
     object_checks = (_ordered,)
 
@@ -89,6 +89,8 @@ class Spec(GadgetBase):
 
 class Gadget(GadgetBase):
     """A gadget, for tests."""
+
+    often_equal = ("spec",)
 
     api_version = Str("Version.")
     kind = Str("Kind.")

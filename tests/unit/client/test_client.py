@@ -1,5 +1,6 @@
 import pytest
 
+from windlass.apimachinery.apply.envelope import SharingParser
 from windlass.apimachinery.scheme import Resource
 from windlass.client.client import Fence, path_of
 from windlass.errors import AlreadyExistsError, BadRequestError, ConflictError, NotFoundError, UnavailableError
@@ -77,7 +78,7 @@ async def test_a_watch_leaves_the_owners_of_fields_out_on_demand(api, client, sp
     api.put(WHERE, OWNED if spec is None else {**OWNED, "spec": spec})
     version = first["metadata"]["resourceVersion"]
     for wanted in (True, False):
-        watch = client.watch(PODS, "default", resource_version=version, managed_fields=wanted)
+        watch = client.watch(PODS, "default", resource_version=version, parser=None if wanted else SharingParser())
         event = await anext(watch)
         await watch.aclose()
         assert event.type == "MODIFIED"

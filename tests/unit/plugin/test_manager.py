@@ -1,6 +1,7 @@
 """Plugins are loaded one at a time, by contract, and every one ends in a state that says why (P84, P85, P86)."""
 
 import sys
+from types import SimpleNamespace
 
 import pytest
 
@@ -246,11 +247,11 @@ async def test_a_foreign_admission_plugin_is_guarded_and_its_record_says_what_it
     plugin = manager.drivers("register_admission_plugins")["stuck"].value.build({})
     assert (plugin.name, manager.is_foreign("stuck")) == ("stuck", True)
     with pytest.raises(InternalServerError, match="SystemExit: 3"):
-        await plugin.validate(None)
+        await plugin.validate(SimpleNamespace(old=None))
     record = manager.records["stuck"].as_dict()["status"]
     assert (record["state"], record["reason"]) == ("loaded", "validate raised SystemExit: 3")
     with pytest.raises(InternalServerError, match="admit did not return within 3 s"):
-        await plugin.admit(None)
+        await plugin.admit(SimpleNamespace(old=None))
     record = manager.records["stuck"].as_dict()["status"]
     assert (record["state"], record["reason"]) == ("failed", "admit did not return within 3 s")
     assert manager.owner_of("plug_stuck.inner") == "stuck"

@@ -7,6 +7,7 @@ import pytest
 from windlass.admission.chain import AdmissionChain
 from windlass.admission.plugin import register_admission_plugins
 from windlass.admission.webhooks.dispatcher import Webhooks
+from windlass.plugin.guarding import GuardedAdmission
 from windlass.registry.admit import admit
 
 
@@ -52,3 +53,16 @@ async def test_only_what_a_plugin_did_not_answer_for_is_checked_again(plugins, a
 
 def test_every_built_in_plugin_answers_for_its_changes():
     assert all(driver.build({}).keeps_schema for driver in register_admission_plugins())
+
+
+@pytest.mark.parametrize("method", ["admit", "validate"])
+async def test_a_foreign_plugin_cannot_change_what_is_stored(method):
+    """The spec of a pod that is being bound is that of all pods of its template."""
+
+    async def call(_name, function, request):
+        function(request)
+
+    careless = SimpleNamespace(**{method: lambda request: request.old["spec"].clear()})
+    stored = {"spec": {"priority": 1}}
+    await getattr(GuardedAdmission(careless, SimpleNamespace(name="careless", call=call)), method)(SimpleNamespace(old=stored))
+    assert stored == {"spec": {"priority": 1}}

@@ -4,7 +4,7 @@ import orjson
 
 from windlass.apis.scheme import builtin_scheme
 from windlass.registry.backend import CacheReader
-from windlass.store.cached import CachedObject
+from windlass.store.cached import CachedObject, Draft
 from windlass.store.watchcache import WatchCache
 
 
@@ -15,7 +15,7 @@ def test_only_what_is_looked_at_is_parsed(monkeypatch):
     pods = cache.kind_cache(scheme.by_resource("", "v1", "pods"))
     for name in ("a", "b", "c"):
         obj = orjson.loads(b'{"metadata":{"namespace":"default","name":"%b"}}' % name.encode())
-        pods.put(f"default/{name}", CachedObject(obj, {}, 1, 1))
+        pods.put(f"default/{name}", CachedObject(Draft(obj, {}), 1, 1))
     bare = CachedObject.bare.fget
     monkeypatch.setattr(CachedObject, "bare", property(lambda cached: parsed.append(cached.name) or bare(cached)))
     found = CacheReader(cache, scheme).list("pods")

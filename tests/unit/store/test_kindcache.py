@@ -7,7 +7,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from windlass.apimachinery.selectors import parse_field_selector, parse_label_selector
-from windlass.store.cached import CachedObject
+from windlass.store.cached import CachedObject, Draft
 from windlass.store.kindcache import KindCache
 
 LABEL_SELECTORS = [None, "app=a", "app=a,tier=b", "app in (a,b)", "app!=a", "tier", "!tier", "app=none", "app notin (a)"]
@@ -16,7 +16,7 @@ FIELD_SELECTORS = [None, "spec.nodeName=n1", "spec.nodeName!=n1", "metadata.name
 
 def cached(namespace, name, labels, node, revision):
     obj = {"metadata": {"namespace": namespace, "name": name, "labels": labels}}
-    return CachedObject(obj, {"spec.nodeName": node}, revision, revision)
+    return CachedObject(Draft(obj, {"spec.nodeName": node}), revision, revision)
 
 
 OPERATIONS = st.lists(
@@ -96,7 +96,7 @@ def test_memory_per_object_is_bounded():
     for number in range(count):
         labels = {"app": f"a{number % 50}", "hash": f"h{number % 150}", "only": f"v{number}"}
         obj = {"metadata": {"namespace": "x", "name": f"p{number:06}", "labels": dict(labels)}, "pad": "x" * 900}
-        cache.put(f"x/p{number:06}", CachedObject(obj, {"spec.nodeName": "n"}, number + 1, number + 1))
+        cache.put(f"x/p{number:06}", CachedObject(Draft(obj, {"spec.nodeName": "n"}), number + 1, number + 1))
         del obj
     gc.collect()
     used, _ = tracemalloc.get_traced_memory()

@@ -5,6 +5,7 @@ import asyncio
 import orjson
 import pytest
 
+from windlass.apimachinery.apply import envelope
 from windlass.apimachinery.selectors import parse_field_selector, parse_label_selector
 from windlass.errors import CompactedError, StoreUnavailableError
 from windlass.store import kindcache, watcher
@@ -226,3 +227,20 @@ async def test_keys_of_others_are_not_ours(fixture):
     await fixture.put("good")
     await fixture.seen()
     assert fixture.names() == ["good"]
+
+
+async def test_what_this_server_has_drafted_is_not_parsed(fixture, monkeypatch):
+    key, draft = fixture.draft("web", app="ours")
+    monkeypatch.delattr(envelope, "parse")
+    revision = await fixture.store.create(key, draft.value)
+    await fixture.seen()
+    assert fixture.names("", parse_label_selector("app=ours")) == ["web"]
+    assert fixture.pods.get("default", "web").obj["metadata"]["resourceVersion"] == str(revision)
+
+
+async def test_a_draft_that_lost_its_race_is_not_believed(fixture):
+    fixture.draft("web", app="ours")
+    await fixture.put("web", app="theirs")
+    await fixture.seen()
+    cached = fixture.pods.get("default", "web")
+    assert cached.labels == cached.obj["metadata"]["labels"] == {"app": "theirs"}

@@ -26,6 +26,8 @@ class Webhooks:
 
     async def admit(self, request: AdmissionRequest) -> bool:
         """Let webhooks change `request.obj`, one after the other; say whether one did. Raises what refuses the write."""
+        if not request.reader.list(MUTATING):
+            return False
         curious: list[tuple[Part, bytes]] = []
         changed = False
         for webhook in _concerned(MUTATING, request):
@@ -51,6 +53,8 @@ class Webhooks:
 
     async def validate(self, request: AdmissionRequest) -> None:
         """Ask validating webhooks, all at once. Raises what refuses the write."""
+        if not request.reader.list(VALIDATING):
+            return
         meant = [webhook for webhook in _concerned(VALIDATING, request) if _is_meant(webhook, request)]
         if meant:
             outcomes = await asyncio.gather(*(self._answer(webhook, request) for webhook in meant), return_exceptions=True)
@@ -79,10 +83,9 @@ def _encoded(request: AdmissionRequest) -> bytes:
 
 def _concerned(resource: str, request: AdmissionRequest) -> Iterator[Part]:
     """Yield the webhooks of all configurations, by name, whose rules and selectors mean the write."""
-    configurations = request.reader.list(resource)
-    if not configurations or is_exempt(request):
+    if is_exempt(request):
         return
-    for configuration in sorted(configurations, key=lambda one: str(one["metadata"]["name"])):
+    for configuration in sorted(request.reader.list(resource), key=lambda one: str(one["metadata"]["name"])):
         for webhook in configuration.get("webhooks") or ():
             exact = webhook.get("matchPolicy") == "Exact"
             named = any(matches_rule(rule, request, exact=exact) for rule in webhook.get("rules") or ())

@@ -4,6 +4,7 @@ The record of who owns what is about as long as the object itself and of no inte
 of `metadata`, which is the last key of the object; cut off there, the rest is the object. See decision note 0005.
 """
 
+from collections.abc import Callable
 from functools import lru_cache
 from typing import Any
 
@@ -16,11 +17,13 @@ _BEGIN = _KEY + b'[{"manager":'
 _END = b"}}"
 _TIME, _TIME_LENGTH = b'"time":"', len("2006-01-02T15:04:05Z")
 _SKELETONS = 1024
+_STATUS = b',"status":{'
+_HEADS, _HEAD_BYTES = 64, 16 * 1024
 
 
 def join(plain: bytes, managed: bytes) -> bytes:
     """Return an encoded object, whose last key is `metadata`, with its managed fields (b'': it has none)."""
-    return plain[:-2] + _KEY + managed + _END if managed else plain
+    return b"".join((plain[:-2], _KEY, managed, _END)) if managed else plain
 
 
 def parse(encoded: bytes) -> tuple[dict[str, Any], bytes]:
@@ -37,6 +40,32 @@ def parse(encoded: bytes) -> tuple[dict[str, Any], bytes]:
     metadata = obj.get("metadata") if isinstance(obj, dict) else None
     entries = metadata.pop("managedFields", None) if isinstance(metadata, dict) else None
     return obj, dump(entries) if entries else b""
+
+
+class SharingParser:
+    """Parses as `parse` does, but what stands before `status` once for all objects that have the same: pods of one template.
+
+    So only `status` and `metadata` of an object are the caller's own; the rest must never be changed.
+    `prepare` sees each piece that was parsed anew, and may change it.
+    """
+
+    def __init__(self, prepare: Callable[[dict[str, Any]], dict[str, Any]] = lambda piece: piece) -> None:
+        self._prepare = prepare
+        self._head = lru_cache(_HEADS)(self._parse_head)
+
+    def parse(self, encoded: bytes) -> tuple[dict[str, Any], bytes]:
+        """Return an object without its managed fields, and those, still encoded. Raises ValueError for what is no JSON."""
+        at = encoded.find(_STATUS, 0, _HEAD_BYTES)
+        head = self._head(encoded[:at]) if at > 0 else None
+        rest, managed = parse(b"{" + encoded[at + 1 :] if head else encoded)
+        return (head | self._prepare(rest) if head else self._prepare(rest)), managed
+
+    def _parse_head(self, text: bytes) -> dict[str, Any] | None:
+        try:
+            head = orjson.loads(text + b"}")
+        except orjson.JSONDecodeError:
+            return None  # that was the status of something inside
+        return None if "metadata" in head else self._prepare(head)
 
 
 def last(obj: dict[str, Any]) -> dict[str, Any]:
@@ -82,8 +111,6 @@ def dump(entries: list[Entry]) -> bytes:
     return orjson.dumps(entries) if entries else b""
 
 
-def shown(obj: dict[str, Any], managed: bytes) -> dict[str, Any]:
-    """Return the object as clients see it; the managed fields in it are for orjson only."""
-    if not managed:
-        return obj
-    return {**obj, "metadata": {**obj["metadata"], "managedFields": orjson.Fragment(managed)}}
+def encode(obj: dict[str, Any], managed: bytes) -> bytes:
+    """Return an object and its managed fields, encoded: what `parse` takes apart."""
+    return join(orjson.dumps(last(obj)), managed)

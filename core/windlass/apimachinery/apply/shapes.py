@@ -51,6 +51,7 @@ class Comparison(NamedTuple):
 
 
 _KNOWN_STEPS = 4096
+_PLAIN_KEYS = frozenset({str, int})
 _ABSENT: Any = object()
 WHOLE = Comparison(LEAF, None)
 SAME = Comparison(None, None)
@@ -255,7 +256,7 @@ class ItemsShape:
         if type(item) is not dict:
             return value_step(item)
         keys = self.keys_of(item)
-        if not all(type(key) is str or type(key) is int for key in keys):
+        if not _PLAIN_KEYS.issuperset(map(type, keys)):
             return key_step(self.names, keys)  # true equals 1 as a dict's key, and what is no scalar is none
         known = self._known.get(keys)
         if known is None:

@@ -70,6 +70,8 @@ class ManagedFieldsEntry(MetaSchema):
 class ObjectMeta(MetaSchema):
     """Metadata that every stored object carries."""
 
+    often_equal = ("labels", "ownerReferences")
+
     annotations = MapOf("Free notes for tools and people; not usable in selectors.", Str("Text of the note."),
                         checks=(validate_annotations,))
     creation_timestamp = Time("When the server stored the object first; set by the server.")

@@ -39,6 +39,7 @@ def connect(path: Path) -> sqlite3.Connection:
     connection.execute(f"PRAGMA page_size = {PAGE_BYTES}")
     connection.execute("PRAGMA journal_mode = WAL")
     connection.execute("PRAGMA synchronous = FULL")
+    connection.execute("PRAGMA temp_store = MEMORY")  # else a statement of many rows makes a file, to undo itself by
     return connection
 
 

@@ -32,7 +32,7 @@ UPSERT = (
 T = TypeVar("T")
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(slots=True)
 class Operation:
     """One commit to make. `value` None deletes. `revision` is the one that the key must be at; 0 means that it creates."""
 

@@ -62,7 +62,7 @@ class AttachDetachController:
         self.loop.feed(self._volumes, own_key)
         self.loop.feed(self._attachments, _volume_of)
         self.loop.feed(self._claims, _volume_of_claim)
-        self.loop.feed(self._pods, self._volumes_of_pod)
+        self.loop.feed(self._pods, self._volumes_of_pod, among=self._claims)
         self.loop.feed(self._nodes, self._volumes_of_node)
         self.loop.feed(self._drivers, self._volumes_of_driver)
 

@@ -47,7 +47,7 @@ class DaemonSetController:
         self.loop = KeyedLoop("daemonset", context.clock, gather_seconds=gathering(self._sets, self._pods))
         self.loop.feed(self._sets, own_key)
         self.loop.feed(self._nodes, lambda _node: [key for one in self._sets.list() for key in own_key(one)])
-        self.loop.feed(self._pods, keys_of_owner("DaemonSet", self._possible_owners))
+        self.loop.feed(self._pods, keys_of_owner("DaemonSet", self._possible_owners), among=self._sets)
         self.loop.feed(self._revisions, keys_of_owner("DaemonSet", lambda _revision: ()))
 
     async def run(self) -> None:

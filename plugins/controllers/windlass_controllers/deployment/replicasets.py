@@ -6,8 +6,7 @@ from typing import Any
 
 import orjson
 
-from windlass.apimachinery.meta import new_controller_ref
-from windlass_controllers.pods import ALPHABET
+from windlass.apimachinery.meta import SUFFIX_ALPHABET, new_controller_ref
 
 Obj = dict[str, Any]
 HASH_LABEL = "pod-template-hash"
@@ -80,7 +79,7 @@ def _says_nothing(key: str, value: Any) -> bool:
 def template_hash(template: Mapping[str, Any], collision_count: int) -> str:
     """Return ten letters that name a template; another count gives another name for the same one."""
     digest = hashlib.sha256(_comparable(template) + str(collision_count or "").encode()).digest()
-    return "".join(ALPHABET[byte % len(ALPHABET)] for byte in digest[:10])
+    return "".join(SUFFIX_ALPHABET[byte % len(SUFFIX_ALPHABET)] for byte in digest[:10])
 
 
 def new_replica_set(deployment: Mapping[str, Any], replicas: int, annotations: Mapping[str, str]) -> Obj:

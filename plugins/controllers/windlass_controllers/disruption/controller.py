@@ -52,7 +52,7 @@ class DisruptionController:
         self._scales = Scales(context.client, context.clock)
         self.loop = KeyedLoop("disruption", context.clock)
         self.loop.feed(self._budgets, own_key)
-        self.loop.feed(self._pods, self._budgets_of)
+        self.loop.feed(self._pods, self._budgets_of, among=self._budgets)
         for informer in self._owners.values():
             self.loop.feed(informer, self._budgets_of_template)
 

@@ -44,7 +44,7 @@ class NetworkPolicyController:
         self._writer = SliceWriter(context.client, self._slices, context.clock)
         self.loop = KeyedLoop("networkpolicy", context.clock)
         self.loop.feed(self._policies, own_key)
-        self.loop.feed(self._pods, self._speaking_of)
+        self.loop.feed(self._pods, self._speaking_of, among=self._policies)
         self.loop.feed(self._namespaces, lambda _: self._looking_at_namespaces())
         self.loop.feed(self._slices, policy_of)
 

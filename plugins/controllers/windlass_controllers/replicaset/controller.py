@@ -59,7 +59,7 @@ class ReplicaSetController:
         self._writer = PodWriter(context, self._expected)
         self.loop = KeyedLoop(replica_kind.controller, context.clock, gather_seconds=gathering(self._sets, self._pods))
         self.loop.feed(self._sets, own_key)
-        self.loop.feed(self._pods, keys_of_owner(replica_kind.kind, self._possible_owners))
+        self.loop.feed(self._pods, keys_of_owner(replica_kind.kind, self._possible_owners), among=self._sets)
 
     async def run(self) -> None:
         """Work until cancelled."""

@@ -49,7 +49,7 @@ class StatefulSetController:
         self._history = RevisionHistory(context.client, self._revisions, STATEFULSETS, context.clock)
         self.loop = KeyedLoop("statefulset", context.clock, gather_seconds=gathering(self._sets, self._pods))
         self.loop.feed(self._sets, own_key)
-        self.loop.feed(self._pods, keys_of_owner("StatefulSet", self._possible_owners))
+        self.loop.feed(self._pods, keys_of_owner("StatefulSet", self._possible_owners), among=self._sets)
         self.loop.feed(self._claims.informer, self._sets_of_claim)
         self.loop.feed(self._revisions, keys_of_owner("StatefulSet", lambda _revision: ()))
 

@@ -44,7 +44,7 @@ class ClaimProtection:
         self._pods.add_index(USED_CLAIMS, claim_keys)
         self.loop = KeyedLoop("persistentvolumeclaim-protection", context.clock)
         self.loop.feed(self._claims, own_key)
-        self.loop.feed(self._pods, claim_keys)
+        self.loop.feed(self._pods, claim_keys, among=self._claims)
 
     async def run(self) -> None:
         """Work until cancelled."""

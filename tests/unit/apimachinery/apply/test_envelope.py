@@ -60,5 +60,31 @@ def test_other_times(time):
 def test_metadata_goes_last():
     obj = {"metadata": {"name": "n"}, "spec": {}}
     assert list(envelope.last(obj)) == ["spec", "metadata"]
-    assert envelope.shown(obj, b"") is obj
-    assert orjson.loads(orjson.dumps(envelope.shown(obj, MANAGED)))["metadata"]["managedFields"] == [ENTRY]
+    assert orjson.loads(envelope.encode(obj, b"")) == obj
+    assert orjson.loads(envelope.encode(obj, MANAGED))["metadata"]["managedFields"] == [ENTRY]
+
+
+PARTS = st.recursive(
+    st.sampled_from([',"status":{', "}", 1]),
+    lambda inner: st.lists(inner, max_size=2) | st.dictionaries(st.sampled_from(["status", 'x,"status', "x"]), inner),
+    max_leaves=6,
+)
+
+
+@given(st.permutations(["kind", "spec", "status", "metadata"]), st.lists(PARTS, min_size=4, max_size=4))
+def test_sharing_changes_nothing_of_what_is_parsed(order, parts):
+    obj = dict(zip(order, parts, strict=True))
+    obj["metadata"] = {"name": "n", "status": obj["metadata"], "managedFields": [ENTRY]}
+    encoded, parser = orjson.dumps(obj), envelope.SharingParser()
+    for _ in range(2):
+        parsed = parser.parse(encoded)
+        assert parsed == envelope.parse(encoded)
+        parsed[0]["metadata"].clear()
+
+
+def test_objects_of_one_template_share_their_spec_alone():
+    parser = envelope.SharingParser()
+    objects = [{"spec": {"a": 1}, "status": {}, "metadata": {"name": name}} for name in "ab"]
+    one, other = (parser.parse(envelope.encode(obj, MANAGED))[0] for obj in objects)
+    assert [one, other] == objects
+    assert [one[key] is other[key] for key in one] == [True, False, False]

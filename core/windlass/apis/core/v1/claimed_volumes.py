@@ -1,6 +1,6 @@
 """Which claims a pod uses, whether they are bound, and where their volumes can be used. Pure."""
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from typing import Any
 
 from windlass.apimachinery.quantity import int_value
@@ -35,14 +35,13 @@ def claim_of(pod: Obj, volume: Obj) -> str:
     return ""
 
 
-def claims_of(pod: Obj) -> Iterator[tuple[str, bool]]:
-    """Yield (name, whether it is ephemeral) of each claim that a pod uses, each once."""
-    seen = set()
+def claims_of(pod: Obj) -> Collection[tuple[str, bool]]:
+    """Return (name, whether it is ephemeral) of each claim that a pod uses, each once."""
+    found: dict[str, bool] = {}
     for volume in (pod.get("spec") or {}).get("volumes") or ():
-        name = claim_of(pod, volume)
-        if name and name not in seen:
-            seen.add(name)
-            yield name, bool(volume.get("ephemeral"))
+        if name := claim_of(pod, volume):
+            found.setdefault(name, bool(volume.get("ephemeral")))
+    return found.items()
 
 
 def is_owned(claim: Obj, pod: Obj) -> bool:

@@ -25,6 +25,8 @@ GATED_CONDITION = {"type": "PodScheduled", "status": "False", "reason": "Schedul
 class Pod(CoreObject):
     """Containers that live and run together on one node."""
 
+    often_equal = ("spec",)
+
     spec = Nested("What is asked of the pod.", PodSpec, default={})
     status = Nested("How the pod fares.", PodStatus)
 

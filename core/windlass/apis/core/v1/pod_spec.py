@@ -62,8 +62,6 @@ class PodSchedulingGate(CoreSchema):
 class PodSpec(CoreSchema):
     """Everything that a user asks of a pod."""
 
-    often_equal = True
-
     active_deadline_seconds = Int("Seconds after its start when the pod is ended as failed.", bits=64)
     affinity = Nested("Rules on where the pod may and should run.", Affinity)
     automount_service_account_token = Bool("Whether a token of the service account is mounted.")

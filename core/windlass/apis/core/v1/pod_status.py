@@ -38,6 +38,8 @@ class PodResourceClaimStatus(CoreSchema):
 class PodStatus(CoreSchema):
     """How a pod fares."""
 
+    often_equal = ("conditions",)
+
     conditions = ListOf("Aspects of the pod's state.", PodCondition, list_type="map", list_map_keys=("type",),
                         patch_strategy="merge", patch_merge_key="type")
     container_statuses = ListOf("How each container fares.", ContainerStatus)

@@ -15,6 +15,8 @@ from windlass.errors import FieldError
 class PodTemplateSpec(CoreSchema):
     """What a pod made from the template is to be."""
 
+    often_equal = ("spec",)
+
     metadata = Nested("Labels and annotations of the pods.", ObjectMeta, default={})
     spec = Nested("What is asked of the pods.", PodSpec)
 

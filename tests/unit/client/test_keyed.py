@@ -1,0 +1,23 @@
+"""Informers feed a controller's queue."""
+
+from windlass.apis.resources import PODS, SERVICES
+from windlass.client.informer import Informer
+from windlass.client.keyed import KeyedLoop, own_key
+
+
+async def test_keys_are_asked_for_only_while_there_is_something_that_they_can_follow_from(api, client, clock, background):
+    pods, services, reconciled = Informer(client, PODS, clock=clock), Informer(client, SERVICES, clock=clock), []
+    loop = KeyedLoop("test", clock)
+    loop.feed(services, own_key)
+    loop.feed(pods, own_key, among=services)
+
+    async def reconcile(key):
+        reconciled.append(key)
+
+    for work in (pods.run(), services.run(), loop.run(reconcile)):
+        background(work)
+    await clock.settle()
+    for plural, name in (("pods", "early"), ("services", "web"), ("pods", "late")):
+        api.put(f"/api/v1/{plural}", {"metadata": {"name": name, "namespace": "default"}})
+        await clock.settle()
+    assert reconciled == ["default/web", "default/late"]

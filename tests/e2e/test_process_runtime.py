@@ -110,7 +110,9 @@ def test_each_replica_serves_its_own_name(process_cluster, namespace, kubectl):
         assert process_cluster.fetch(f"http://{pod['status']['podIP']}:8080/name").decode().strip() == name
 
 
-def test_a_restored_cluster_converges_with_what_still_runs(process_cluster, namespace, kubectl, web, tmp_path):
+@pytest.mark.usefixtures("web")
+@pytest.mark.parametrize("stopped", ["apiserver", "all but pods"])
+def test_a_restored_cluster_converges_with_what_still_runs(process_cluster, namespace, kubectl, tmp_path, stopped):
     """R22: containers of pods that are in the backup go on, a pod deleted since is run again, what is newer goes."""
     before = {pod["metadata"]["name"]: pod["metadata"]["uid"] for pod in pods(process_cluster, namespace)}
     mains, file = processes(namespace), str(tmp_path / "all.backup")
@@ -123,8 +125,11 @@ def test_a_restored_cluster_converges_with_what_still_runs(process_cluster, name
     survivors = mains.items() & processes(namespace).items()
     assert len(survivors) == 2
     newer = processes(namespace).items() - survivors
-    assert "stop it first" in process_cluster.windlass("restore", file, "--force", *where, check=False).stderr
-    ProcessTable(process_cluster.data_dir / "run", process_cluster.data_dir / "logs").stop("apiserver", 20)
+    assert "down --keep-pods" in process_cluster.windlass("restore", file, "--force", *where, check=False).stderr
+    if stopped == "apiserver":
+        ProcessTable(process_cluster.data_dir / "run", process_cluster.data_dir / "logs").stop("apiserver", 20)
+    else:
+        process_cluster.windlass("down", "--keep-pods", *where)
     assert "restored" in process_cluster.windlass("restore", file, "--force", *where).stdout
     process_cluster.up()
 

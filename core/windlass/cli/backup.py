@@ -58,12 +58,18 @@ def backup(file: Path, store: str, data_dir: DataDir, config_path: Path | None) 
 @data_dir_option
 @config_option
 def restore(file: Path, store: str, force: bool, data_dir: DataDir, config_path: Path | None) -> None:  # noqa: FBT001
-    """Put the backup FILE into a store that no API server has open. Containers that run meanwhile are kept if they fit."""
+    """Put the backup FILE into a store that no API server has open.
+
+    After `windlass down --keep-pods` containers run on meanwhile; the next `up` keeps those whose pods are in the backup.
+    """
     from windlass.store.transfer import restore as put_back  # noqa: PLC0415
 
     server = ProcessTable(data_dir.run, data_dir.logs).get("apiserver")
     if server is not None and server.running:
-        raise ConfigError(f"the API server runs, pid {server.pid}: stop it first, and every other one of this store")
+        raise ConfigError(
+            f"the API server runs, pid {server.pid}: stop it first, and every other one of this store; "
+            "`windlass down --keep-pods` leaves the containers running"
+        )
     data_dir.prepare()
     with file.open("rb") as opened:
         summary = _with_store(store, data_dir, config_path, lambda found: put_back(found, opened, force=force))

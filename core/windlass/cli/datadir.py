@@ -45,6 +45,11 @@ class DataDir:
         """How the cluster was started, for `down`, `status` and the next `up`."""
         return self.root / "cluster.json"
 
+    @property
+    def pods_kept(self) -> Path:
+        """Exists from `down --keep-pods` until the cluster is up again, or all of it down."""
+        return self.run / "pods-kept"
+
     def agent(self, node: str) -> Path:
         """State of a host agent, its runtime and its network."""
         return self.root / "agent" / node

@@ -1,4 +1,4 @@
-"""`windlass down`: stop what `up` started and leave nothing behind."""
+"""`windlass down`: stop what `up` started and leave nothing behind, or only the pods."""
 
 import errno
 
@@ -20,6 +20,7 @@ POD_GRACE_SECONDS = 30.0
 
 @click.command()
 @click.option("--purge", is_flag=True, help="Remove the data directory as well: objects, volumes, certificates, logs.")
+@click.option("--keep-pods", is_flag=True, help="Stop Windlass' own processes only; the next `up` adopts what runs on.")
 @click.option(
     "--grace",
     type=click.FloatRange(0),
@@ -27,19 +28,46 @@ POD_GRACE_SECONDS = 30.0
     help="Most seconds that a pod has to end by itself.",
 )
 @data_dir_option
-def down(*, purge: bool, grace: float | None, data_dir: DataDir) -> None:
+def down(*, purge: bool, keep_pods: bool, grace: float | None, data_dir: DataDir) -> None:
     """Stop every process, container, link and mount of the cluster; its objects stay unless --purge.
 
     Each pod has its terminationGracePeriodSeconds to end, but no more than --grace. preStop hooks do not run.
     """
+    if keep_pods and (purge or grace is not None):
+        raise click.UsageError(f"--keep-pods contradicts {'--purge' if purge else '--grace'}, which is for ending the pods")
     cluster = Cluster.load(data_dir)
     processes = ProcessTable(data_dir.run, data_dir.logs)
-    started = bool(processes.all())
+    if keep_pods:
+        _stop_all_but_pods(cluster, data_dir, processes)
+        return
+    if grace is None:
+        grace = 0.0 if purge else POD_GRACE_SECONDS
+    _stop_all(cluster, data_dir, processes, grace)
+    if purge and cluster is not None:
+        _forget(data_dir)
+    click.echo("Windlass is down" + (" and its data removed" if purge else "") if cluster else "Nothing runs here")
+
+
+def _stop_all_but_pods(cluster: Cluster | None, data_dir: DataDir, processes: ProcessTable) -> None:
+    """Stop our own processes; containers, networks, hosts and their daemons stay."""
+    if cluster is None or not _was_started(data_dir, processes):
+        click.echo("Nothing runs here")
+        return
+    data_dir.pods_kept.touch(0o600)
+    stop_ingress(processes)
+    processes.stop("manager", GRACE_SECONDS)
+    for member in members(cluster, data_dir):
+        stop_agent(member, processes)
+    processes.stop("apiserver", GRACE_SECONDS)
+    click.echo("Windlass is down and its pods run on: `windlass up` adopts them, `windlass down` stops them")
+
+
+def _stop_all(cluster: Cluster | None, data_dir: DataDir, processes: ProcessTable, grace: float) -> None:
+    """Stop our processes, and remove pods, networks and hosts. Raises WindlassError, having done what it can."""
+    started = _was_started(data_dir, processes)
     stop_ingress(processes)
     processes.stop("manager", GRACE_SECONDS)
     problems: list[str] = []
-    if grace is None:
-        grace = 0.0 if purge else POD_GRACE_SECONDS
     try:
         if cluster is not None:
             for member in members(cluster, data_dir):
@@ -54,9 +82,11 @@ def down(*, purge: bool, grace: float | None, data_dir: DataDir) -> None:
         processes.stop("apiserver", GRACE_SECONDS)
     if problems:
         raise WindlassError("\n".join(problems))
-    if purge and cluster is not None:
-        _forget(data_dir)
-    click.echo("Windlass is down" + (" and its data removed" if purge else "") if cluster else "Nothing runs here")
+    data_dir.pods_kept.unlink(missing_ok=True)
+
+
+def _was_started(data_dir: DataDir, processes: ProcessTable) -> bool:
+    return bool(processes.all()) or data_dir.pods_kept.exists()
 
 
 def _forget(data_dir: DataDir) -> None:

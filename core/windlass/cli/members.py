@@ -137,6 +137,7 @@ def run_joined(cluster: Cluster, data_dir: DataDir) -> None:
     except WindlassError:
         stop_agent(member, processes)
         raise
+    data_dir.pods_kept.unlink(missing_ok=True)
 
 
 def stop_agent(member: Member, processes: ProcessTable) -> None:

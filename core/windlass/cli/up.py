@@ -144,6 +144,7 @@ def up(  # noqa: PLR0913, PLR0917 - one per option
     except WindlassError:
         _take_back(cluster, data_dir, processes, running)
         raise
+    data_dir.pods_kept.unlink(missing_ok=True)
     names = ", ".join(member.name for member in members(cluster, data_dir))
     click.echo(
         f"Windlass is ready after {time.monotonic() - started:.1f} s: {cluster.server}, node{'s' * (nodes > 1)} {names}, "
@@ -245,7 +246,7 @@ def _take_back(cluster: Cluster, data_dir: DataDir, processes: ProcessTable, run
     for name in (PROCESS, "manager", *agents, "apiserver"):
         if name not in running:
             (processes.end if name in agents else processes.stop)(name, STOP_SECONDS)
-    if cluster.nodes and not running:
+    if cluster.nodes and not running and not data_dir.pods_kept.exists():
         remove_members(cluster, data_dir, processes)
 
 
@@ -287,9 +288,20 @@ def _docker_answers() -> bool:
 
 def _refuse_other_choices(data_dir: DataDir, cluster: Cluster) -> None:
     known = Cluster.load(data_dir)
-    running = any(record.running for record in ProcessTable(data_dir.run, data_dir.logs).all())
-    if known is not None and running and known != cluster:
-        raise ConfigError(f"a cluster with other options runs from {data_dir.root}; `windlass down` stops it first")
+    if known is None or known == cluster:
+        return
+    pods_can_stay = cluster == replace(known, store=cluster.store, ingress=cluster.ingress, max_pods=cluster.max_pods)
+    running = {record.name for record in ProcessTable(data_dir.run, data_dir.logs).all() if record.running}
+    if data_dir.pods_kept.exists():
+        if not pods_can_stay:
+            raise ConfigError(
+                f"pods were kept in {data_dir.root}, so only --store, --ingress and --max-pods may change; "
+                "`windlass down` stops them first"
+            )
+        running -= {host_docker.process_name(member.host) for member in members(known, data_dir) if member.host}
+    if running:
+        command = "windlass down --keep-pods" if pods_can_stay else "windlass down"
+        raise ConfigError(f"a cluster with other options runs from {data_dir.root}; `{command}` stops it first")
 
 
 def _start_control_plane(cluster: Cluster, data_dir: DataDir, processes: ProcessTable) -> None:

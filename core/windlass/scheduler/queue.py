@@ -2,6 +2,9 @@
 
 A pod that found no node waits in the unschedulable set until something changes that may help, or for five minutes. A
 pod whose attempt failed for another reason backs off. Back-off is 1, 2, 4, 8, 10, 10, ... seconds after each attempt.
+
+A change of nodes that does not help may still make the reason untrue that a pod was told. It cuts the five minutes to ten
+seconds, not to nothing: many changes then cost one attempt.
 """
 
 import asyncio
@@ -18,6 +21,7 @@ from windlass.plugin.interfaces.scheduler import Code, PluginStatus
 INITIAL_BACKOFF_SECONDS = 1.0
 MAX_BACKOFF_SECONDS = 10.0
 UNSCHEDULABLE_TIMEOUT_SECONDS = 300.0
+STALE_REASON_SECONDS = 10.0
 
 
 class Place(StrEnum):
@@ -35,7 +39,7 @@ class QueuedPod:
     """A pod in the queue. `entry` numbers its newest heap entry: older ones are dead.
 
     `refused_by` is the plugin that refused it although its filters let it pass. `missed_news`: something that may help
-    happened while it was on its way to a node.
+    happened while it was on its way to a node. `node_changes`: how many the queue had counted when it was parked.
     """
 
     pod: PodInfo
@@ -48,6 +52,7 @@ class QueuedPod:
     message: str = ""
     refused_by: str = ""
     missed_news: bool = False
+    node_changes: int = 0
 
 
 def _group(queued: QueuedPod) -> tuple[PodRequirements, str]:
@@ -74,6 +79,7 @@ class SchedulingQueue:
         self._held: set[QueuedPod] = set()
         self._entries = 0
         self._sequence = 0
+        self._node_changes = 0
         self._has_active = asyncio.Event()
 
     # -- what the informer says
@@ -103,6 +109,10 @@ class SchedulingQueue:
                 self._leave_unschedulable(queued)
             self._held.discard(queued)
             queued.entry = -1
+
+    def note_node_change(self) -> None:
+        """Take note that a node came, went, or changed in what matters for scheduling."""
+        self._node_changes += 1
 
     def get(self, uid: str) -> QueuedPod | None:
         """Return a waiting pod, or None."""
@@ -168,6 +178,7 @@ class SchedulingQueue:
             self._set_backoff(queued)
             queued.place = Place.UNSCHEDULABLE
             queued.refused_by = refused_by
+            queued.node_changes = self._node_changes
             queued.since = self._clock.monotonic()
             self._unschedulable.setdefault(_group(queued), {})[queued.pod.uid] = queued
 
@@ -205,7 +216,7 @@ class SchedulingQueue:
             if queued.entry == entry:
                 self._enter(queued)
         for queued in [
-            queued for queued in self._all_unschedulable() if now - queued.since >= UNSCHEDULABLE_TIMEOUT_SECONDS
+            queued for queued in self._all_unschedulable() if now - queued.since >= self._timeout_seconds(queued)
         ]:
             self._move(queued)
 
@@ -224,6 +235,10 @@ class SchedulingQueue:
 
     def _all_unschedulable(self) -> Iterator[QueuedPod]:
         return (queued for pods in self._unschedulable.values() for queued in pods.values())
+
+    def _timeout_seconds(self, queued: QueuedPod) -> float:
+        stale = queued.node_changes != self._node_changes and not queued.refused_by
+        return STALE_REASON_SECONDS if stale else UNSCHEDULABLE_TIMEOUT_SECONDS
 
     def _leave_unschedulable(self, queued: QueuedPod) -> None:
         pods = self._unschedulable[_group(queued)]

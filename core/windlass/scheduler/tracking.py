@@ -123,6 +123,7 @@ class ClusterTracker:
         if new is None:
             if old is not None:
                 self._table.remove_node(old["metadata"]["name"])
+                self._queue.note_node_change()
             return
         try:
             changed = self._table.set_node(new)
@@ -131,6 +132,7 @@ class ClusterTracker:
             self._table.remove_node(new["metadata"]["name"])
             return
         if changed:
+            self._queue.note_node_change()
             self.note_row(self._table.rows[new["metadata"]["name"]])
 
     # -- namespaces

@@ -25,10 +25,13 @@ async def test_only_news_that_lets_it_pass_wakes_a_pod(cluster):
         cluster.node("n1", cpu="1", labels={"a": "b"})
         cluster.node("n2", cpu="1")
         cluster.pod("small", requests={"cpu": "1"})
-        await settle(scheduler, 30)
+        await settle(scheduler, 5)
+        assert attempts(scheduler) == 1
+        await settle(scheduler, 25)
+        assert cluster.patches[-1][1]["message"].startswith("0/3 nodes")
         cluster.pods.remove("small", "default")
         await settle(scheduler, 30)
-        assert attempts(scheduler) == 1
+        assert attempts(scheduler) == 2  # the second put its reason right
         cluster.pods.remove("big", "default")
         await settle(scheduler)
         assert cluster.where("p") == "n0"

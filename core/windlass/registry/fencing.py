@@ -39,14 +39,14 @@ class Fence:
     """One leader's claim."""
 
     def __init__(self, backend: Backend, header: str) -> None:
-        self._key, self._holder, self._transitions = parse_claim(header)
+        self._header, self._key = header, parse_claim(header)[0]
         self._store, self._cache = backend.store, backend.cache
 
     def cached_guard(self) -> Guard | None:
         """Return the guard that follows from the cache; None when the cache knows of no such leader."""
         cached = self._cache.lookup(self._key)
         try:
-            return None if cached is None else self._checked(cached.encoded, cached.revision)
+            return None if cached is None else _guard(self._header, cached.encoded, cached.revision)
         except ConflictError:
             return None
 
@@ -55,22 +55,20 @@ class Fence:
         stored = await self._store.get(self._key)
         if stored is None:
             raise _refuse("the Lease does not exist")
-        return self._checked(stored.value, stored.revision)
-
-    def _checked(self, lease: bytes, revision: int) -> Guard:
-        holder, transitions = _leader_of(lease)
-        if holder != self._holder:
-            raise _refuse(f"the Lease is held by {holder or 'nobody'}")
-        if transitions != self._transitions:
-            raise _refuse(f"the Lease is in term {transitions}")
-        return Guard(self._key, revision)
+        return _guard(self._header, stored.value, stored.revision)
 
 
 @lru_cache(maxsize=16)
-def _leader_of(lease: bytes) -> tuple[str, int]:
-    """Return a Lease's holder and term. Thousands of writes may come between two renewals."""
+def _guard(header: str, lease: bytes, revision: int) -> Guard:
+    """Hold a claim against its Lease. Thousands of writes may come between two renewals."""
+    key, claimant, claimed_term = parse_claim(header)
     spec = orjson.loads(lease).get("spec", {})
-    return spec.get("holderIdentity") or "", int(spec.get("leaseTransitions") or 0)
+    holder, term = spec.get("holderIdentity"), int(spec.get("leaseTransitions") or 0)
+    if holder != claimant:
+        raise _refuse(f"the Lease is held by {holder or 'nobody'}")
+    if term != claimed_term:
+        raise _refuse(f"the Lease is in term {term}")
+    return Guard(key, revision)
 
 
 class Commit(Protocol):

@@ -49,6 +49,8 @@ class Binder:
             return status
         if not self._table.has_node(node_name):
             return PluginStatus(Code.ERROR, f'node "{node_name}" not found')
+        if not self._framework.has("bind"):
+            return await self._post_binding(pod, node_name)
         async with self._writes:
             status = await self._framework.run_async("bind", pod, node_name)
         return await self._post_binding(pod, node_name) if status.code is Code.SKIP else status

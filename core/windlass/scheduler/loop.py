@@ -338,7 +338,7 @@ class Scheduler:
         pod, profile = queued.pod, self.profiles.of(queued.pod)
         status = await profile.binder.bind(pod, node_name, skipped)
         if status.code is Code.SUCCESS:
-            metrics.SCHEDULE_ATTEMPTS.labels("scheduled").inc()
+            metrics.SCHEDULED.inc()
             self.queue.done(queued)
             self._recorder.event(pod.obj, "Normal", "Scheduled", f"Successfully assigned {pod.key} to {node_name}")
             profile.framework.post_bind(pod, node_name)

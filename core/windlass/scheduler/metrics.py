@@ -22,3 +22,4 @@ BATCH_SECONDS = Histogram(
     "Time to decide on one batch of equal pods.",
     buckets=(0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.5, 1.0),
 )
+SCHEDULED = SCHEDULE_ATTEMPTS.labels("scheduled")

@@ -87,7 +87,7 @@ def _shared_labels(pairs: tuple[tuple[str, str], ...]) -> Mapping[str, str]:
 
 @lru_cache(maxsize=50_000)
 def _shared_fields(names: tuple[str, ...], values: tuple[str, ...]) -> Mapping[str, str]:
-    return dict(zip(names, values, strict=True))
+    return {name: value for name, value in zip(names, values, strict=True) if value}
 
 
 def _interned(text: str) -> str:
@@ -95,7 +95,10 @@ def _interned(text: str) -> str:
 
 
 def selectable(kinds: Sequence[KindDefinition], obj: dict[str, Any]) -> Mapping[str, str]:
-    """Return the kind's own selectable fields, over all kinds that share the stored object; equal ones are one dict."""
+    """Return the kind's own selectable fields, over all kinds that share the stored object; equal ones are one dict.
+
+    Empty ones are left out: to a selector that is the same.
+    """
     fields: dict[str, str] = {}
     for kind in kinds:
         if kind.conversion is not None:

@@ -44,7 +44,7 @@ class Watcher:
         """A (field, value) that every selected object has, for finding this watcher quickly; None without one."""
         if self.fields is not None:
             for name, operator, value in self.fields.requirements:
-                if operator == "=":
+                if operator == "=" and value:
                     return name, value
         return None
 

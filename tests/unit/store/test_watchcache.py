@@ -244,3 +244,12 @@ async def test_a_draft_that_lost_its_race_is_not_believed(fixture):
     await fixture.seen()
     cached = fixture.pods.get("default", "web")
     assert cached.labels == cached.obj["metadata"]["labels"] == {"app": "theirs"}
+
+
+async def test_a_watcher_of_an_empty_field_sees_objects_come_and_go(fixture):
+    unbound = fixture.pods.watch(fixture.cache.revision, fields=parse_field_selector("spec.nodeName="))
+    made = await fixture.put("web")
+    bound = await fixture.put("web", node="n1", revision=made)
+    await fixture.seen()
+    assert unbound.pending
+    assert told(await unbound.next_batch()) == [("ADDED", "web", made), ("DELETED", "web", bound)]

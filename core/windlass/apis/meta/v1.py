@@ -70,7 +70,7 @@ class ManagedFieldsEntry(MetaSchema):
 class ObjectMeta(MetaSchema):
     """Metadata that every stored object carries."""
 
-    often_equal = ("labels", "ownerReferences")
+    often_equal = ("finalizers", "labels", "ownerReferences")
 
     annotations = MapOf("Free notes for tools and people; not usable in selectors.", Str("Text of the note."),
                         checks=(validate_annotations,))

@@ -67,6 +67,7 @@ async def admitted(
     if not await admit(backend, request):
         return before, []
     request.obj, errors = redecode(kind, request.obj or before)
+    request.obj.get("metadata", {}).pop("managedFields", None)  # the owners were recorded before
     if not errors:
         strategy.default(request.obj)
         for plugin in backend.admission.admitting(request):

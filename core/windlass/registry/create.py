@@ -37,6 +37,8 @@ async def create(
     record = recorder or update_recorder(backend, context, target)
     obj, managed = await _prepare(backend, context, target, obj, errors, record=record)
     await next_stage()
+    if not backend.cache.is_synced:  # quotas may be among what it lacks
+        await backend.cache.read_barrier(backend.barrier_timeout_seconds)
     named = Target(target.kind, target.namespace, obj["metadata"]["name"])
     async with charged(backend, context, named, obj, None), allocated(backend, context, target.kind, obj, None):
         stored = await _commit(backend, context, target, obj, generated, managed=managed)

@@ -2,13 +2,16 @@
 
 import sys
 from collections.abc import Mapping, Sequence
-from functools import lru_cache
+from functools import _lru_cache_wrapper, lru_cache
 from typing import Any, NamedTuple
 
 import orjson
 
 from windlass.apimachinery.apply import envelope
 from windlass.apimachinery.scheme import KindDefinition
+
+SHARED_LENGTH = 512
+"""Labels or fields that are longer together are not remembered for others to share: their write may yet be refused."""
 
 
 class Draft:
@@ -29,7 +32,7 @@ class Draft:
         self.value = envelope.join(plain, managed)
         self.namespace: str = sys.intern(metadata.get("namespace", ""))
         self.name: str = metadata["name"]
-        self.labels = _shared_labels(tuple((metadata.get("labels") or {}).items()))
+        self.labels = _shared(_labels, metadata.get("labels") or {})
         self.selectable = selectable
 
     def encoded(self, revision: int) -> bytes:
@@ -80,13 +83,18 @@ class CachedObject:
         return CachedObject(Draft(obj, self.selectable, managed), revision, self.create_revision)
 
 
+def _shared(make: "_lru_cache_wrapper[Mapping[str, str]]", pairs: Mapping[str, str]) -> Mapping[str, str]:
+    names, values = tuple(pairs), tuple(pairs.values())
+    return (make if len("".join(names + values)) <= SHARED_LENGTH else make.__wrapped__)(names, values)
+
+
 @lru_cache(maxsize=256)
-def _shared_labels(pairs: tuple[tuple[str, str], ...]) -> Mapping[str, str]:
-    return {_interned(key): _interned(value) for key, value in pairs}
+def _labels(names: tuple[str, ...], values: tuple[str, ...]) -> Mapping[str, str]:
+    return dict(zip(map(_interned, names), map(_interned, values), strict=True))
 
 
 @lru_cache(maxsize=50_000)
-def _shared_fields(names: tuple[str, ...], values: tuple[str, ...]) -> Mapping[str, str]:
+def _fields(names: tuple[str, ...], values: tuple[str, ...]) -> Mapping[str, str]:
     return {name: value for name, value in zip(names, values, strict=True) if value}
 
 
@@ -105,7 +113,7 @@ def selectable(kinds: Sequence[KindDefinition], obj: dict[str, Any]) -> Mapping[
             continue  # nobody is asked for each change; the stored version has its fields
         shown = kind.from_storage(obj) if kind.from_storage is not None else obj
         fields.update(kind.strategy.selectable_fields(shown))
-    return _shared_fields(tuple(fields), tuple(fields.values()))
+    return _shared(_fields, fields)
 
 
 class CacheEvent(NamedTuple):

@@ -72,6 +72,8 @@ class KindCache:
         self._labels = _Index()
         self._fields = _Index()
         self._history: deque[CacheChange] = deque()
+        self._replayed: dict[CacheChange, ChangeEvents] = {}
+        """Events of the history that somebody asked for: after a broken connection many watchers come back at once."""
         self._history_bytes = 0
         self._history_start = 0
         self._watchers: set[Watcher] = set()
@@ -161,8 +163,10 @@ class KindCache:
             raise CompactedError(f"history begins after revision {self._history_start}")
         watcher = Watcher(namespace, labels, fields, self._forget)
         start = bisect.bisect_right(self._history, since, key=lambda change: change.revision)
-        for index in range(start, len(self._history)):
-            watcher.offer(ChangeEvents(self._history[index]))
+        for change in islice(self._history, start, None):
+            if change not in self._replayed:
+                self._replayed[change] = ChangeEvents(change)
+            watcher.offer(self._replayed[change])
         key = watcher.index_key
         (self._watchers if key is None else self._indexed_watchers.setdefault(key, set())).add(watcher)
         return watcher
@@ -245,6 +249,7 @@ class KindCache:
         self._history_bytes += change.size
         while len(self._history) > HISTORY_CHANGES or (self._history_bytes > HISTORY_BYTES and len(self._history) > 1):
             dropped = self._history.popleft()
+            self._replayed.pop(dropped, None)
             self._history_bytes -= dropped.size
             self._history_start = dropped.revision
 

@@ -37,9 +37,10 @@ class Fixture:
             return await self.store.create(key, value)
         return await self.store.update(key, value, revision=revision)
 
-    def draft(self, name, **labels):
+    def draft(self, name, node="", **labels):
         key = PODS.key("default", name)
-        return key, self.cache.draft(PODS, key, {"metadata": {"name": name, "namespace": "default", "labels": labels}}, b"")
+        obj = {"metadata": {"name": name, "namespace": "default", "labels": labels}, "spec": {"nodeName": node}}
+        return key, self.cache.draft(PODS, key, obj, b"")
 
     async def delete(self, name, revision, namespace="default"):
         return await self.store.delete(PODS.key(namespace, name), revision=revision)

@@ -1,6 +1,7 @@
 """The watch cache: consistent reads, watchers, selectors, lost history."""
 
 import asyncio
+import weakref
 
 import orjson
 import pytest
@@ -10,7 +11,7 @@ from windlass.apimachinery.selectors import parse_field_selector, parse_label_se
 from windlass.errors import CompactedError, StoreUnavailableError
 from windlass.store import kindcache, watcher
 from windlass.store.memory import MemoryStore
-from windlass.store.watchcache import SlowWatcherError
+from windlass.store.watchcache import DRAFT_BYTES, SlowWatcherError
 
 
 def told(events):
@@ -253,3 +254,22 @@ async def test_a_watcher_of_an_empty_field_sees_objects_come_and_go(fixture):
     await fixture.seen()
     assert unbound.pending
     assert told(await unbound.next_batch()) == [("ADDED", "web", made), ("DELETED", "web", bound)]
+
+
+async def test_watchers_that_come_back_share_their_events(fixture):
+    since = fixture.cache.revision
+    await fixture.delete("web", await fixture.put("web"))
+    await fixture.seen()
+    one, other = [await fixture.pods.watch(since).next_batch() for _ in range(2)]
+    assert [ours.line is theirs.line for ours, theirs in zip(one, other, strict=True)] == [True, True]
+
+
+async def test_nothing_large_stays_of_a_write_that_is_never_committed(fixture):
+    class Text(str):  # noqa: SLOT000 - to be referred to weakly
+        pass
+
+    large = Text("x" * DRAFT_BYTES)
+    kept = weakref.ref(large)
+    fixture.draft("web", node=large, app=large)
+    del large
+    assert kept() is None

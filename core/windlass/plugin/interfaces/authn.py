@@ -76,10 +76,7 @@ class Rules:
 
 
 class ObjectReader(Protocol):
-    """Synchronous reads of the API server's caches, for authorisers and admission (e.g. pods of a node).
-
-    What it returns is shared with other readers and other objects: never change it.
-    """
+    """Synchronous reads of the API server's caches, for authorisers and admission. What it returns is shared: never change it."""
 
     def get(self, resource: str, namespace: str, name: str) -> Mapping[str, Any] | None:
         """Return the newest cached object of `pods`, `namespaces`, ... (`plural.group` outside core), or None."""

@@ -44,6 +44,7 @@ def status(data_dir: DataDir) -> None:
         for node, is_ready in ready.items():
             click.echo(
                 f"node {node}: {'Ready' if is_ready else 'NotReady'}; runtime {cluster.runtime}"
+                + (f", network {cluster.network}" if cluster.network and cluster.runtime != "hollow" else "")
                 + (f", store {cluster.store.split('://')[0]}" if cluster.store else "")
             )
     sys.exit(0 if well else 1)

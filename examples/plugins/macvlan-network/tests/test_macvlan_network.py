@@ -4,7 +4,7 @@ import os
 import subprocess
 
 import pytest
-from windlass_macvlan_network.plugin import MacvlanDriver
+from windlass_macvlan_network.plugin import FORWARDING, MacvlanDriver
 
 from windlass import NetworkDriverError, NodeNetworkConfig
 from windlass.testing.conformance.network import NetworkConformance
@@ -33,6 +33,7 @@ class TestMacvlan(NetworkConformance):
             ip("link", "add", "wire0", "type", "veth", "peer", "name", "wire1")
             for link in ("wire0", "wire1"):
                 ip("link", "set", link, "up")
+            FORWARDING.write_text("0")  # a namespace begins with what the machine has
             driver = MacvlanDriver({"parent": "wire0"})
             await driver.setup(
                 NodeNetworkConfig("node1", "192.0.2.1", ("10.9.1.0/24",), ("10.9.0.0/16",), (), str(tmp_path))
@@ -54,6 +55,14 @@ class TestMacvlan(NetworkConformance):
         for inside in ([], ["nsenter", f"--net={one}"]):
             assert " via " not in told(*inside, "ip", "route", "get", "10.9.2.2")
         assert "ct status dnat ip saddr 10.9.0.0/16 ip daddr 10.9.0.0/16 masquerade" in told("nft", "list", "ruleset")
+
+    async def test_a_pod_reaches_another_by_a_service_address(self, driver, netns):
+        one, two = netns(), netns()
+        await driver.add("one", one)
+        there = await driver.add("two", two)
+        rule = f"type nat hook prerouting priority dstnat; ip daddr 10.96.0.7 dnat to {there.ips[0]};"
+        told("nft", f"add table ip services; add chain ip services web {{ {rule} }}")
+        assert ping(one, "10.96.0.7")
 
 
 async def test_without_a_default_route_the_error_says_what_to_do(tmp_path):

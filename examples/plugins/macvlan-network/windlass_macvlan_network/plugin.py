@@ -20,6 +20,7 @@ from windlass.plugin.hostnet.ipam import FileIpam
 HOST_LINK = "wlmacvlan0"
 """The node's own link among its pods: a macvlan's parent and its children do not hear each other."""
 
+FORWARDING = Path("/proc/sys/net/ipv4/ip_forward")
 TABLE = f"ip {HOST_LINK}"
 FORGET = (f"add table {TABLE}", f"delete table {TABLE}")
 
@@ -51,6 +52,7 @@ class MacvlanDriver:
             )
         await _run("ip", "address", "replace", f"{self._gateway}/{self._range.prefixlen}", "dev", HOST_LINK)
         await _run("ip", "link", "set", HOST_LINK, "up")
+        _forward()
         self._wire = [one for one in config.cluster_cidrs if ":" not in one]
         for pods in self._wire:
             await _run("ip", "route", "replace", pods, "dev", HOST_LINK)
@@ -118,6 +120,11 @@ class MacvlanDriver:
         if self._ipam is None:
             raise NetworkDriverError("the node's pod network has not been set up")
         return self._ipam
+
+
+def _forward() -> None:
+    """Let the node pass on what its pods send to Services."""
+    FORWARDING.write_text("1")
 
 
 def _answer_through_the_node(pods: str) -> str:

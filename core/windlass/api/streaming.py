@@ -5,6 +5,7 @@ relays messages. SPDY itself (`Upgrade: SPDY/3.1`) is refused: kubectl uses WebS
 after a WebSocket was refused, so the refusal repeats what stood in the way.
 """
 
+import asyncio
 from collections.abc import Mapping, Sequence
 from contextlib import AbstractAsyncContextManager
 from typing import Any, Protocol
@@ -19,6 +20,7 @@ from windlass.apimachinery.channels import (
     ERROR,
     PORT_FORWARD,
     REMOTE_COMMAND,
+    V5,
     Codec,
     choose_protocol,
     error_message,
@@ -31,6 +33,11 @@ from windlass.registry.generic import Registry
 from windlass.serving.websocket import WebSocketPeer
 
 STREAM_FLAGS = ("stdin", "stdout", "stderr", "tty")
+HEAD_START_SECONDS = 0.05
+"""kubectl 1.32 reads before it has made its streams, and drops what came too early (kubernetes/kubernetes#131189).
+
+It does not say when it is ready, so there is nothing to wait for but time.
+"""
 NO_SPDY = (
     "unable to upgrade: SPDY is not served; use a client that streams over WebSockets (kubectl 1.30 or newer does) "
     "with one of the subprotocols: {}"
@@ -119,6 +126,8 @@ class StreamingHandler:
         backend = await opened.__aenter__()
 
         async def run(peer: WebSocketPeer) -> None:
+            if backend.protocol == V5:
+                await asyncio.sleep(HEAD_START_SECONDS)
             await Relay(peer, backend, self._idle_seconds).run()
 
         async def close() -> None:

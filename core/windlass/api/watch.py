@@ -23,7 +23,7 @@ from windlass.apimachinery.scheme import KindDefinition
 from windlass.apimachinery.status import to_status
 from windlass.clock import Clock
 from windlass.deadlines import Deadlines
-from windlass.errors import ApiError, BadRequestError, CompactedError, FieldError, GoneError
+from windlass.errors import ApiError, BadRequestError, CompactedError, FieldError, GoneError, NotFoundError
 from windlass.logs import get_logger
 from windlass.registry.generic import Registry
 from windlass.registry.options import ListOptions
@@ -67,12 +67,14 @@ class WatchHandler:
         return 0.0 if self.active < CROWD else min(self.active * PAUSE_PER_WATCH_SECONDS, MAX_PAUSE_SECONDS)
 
     async def handle(self, request: ApiRequest, registry: Registry) -> Stream:
-        """Check a watch request and return its stream. Raises 400, 410, 422, 504 before anything is sent."""
+        """Check a watch request and return its stream. Raises 400, 404, 410, 422, 504 before anything is sent."""
         representation = negotiate(request.header(b"accept").replace(";stream=watch", ""))
         renderer = Renderer(registry.kind, representation, self.clock, include=request.value("includeObject"))
         if representation.yaml:
             raise BadRequestError("a watch can only be sent as JSON")
         options = await self._options(request, registry)
+        if registry.kind.custom and registry.backend.scheme.by_resource(*registry.kind.resource[:3]) is None:
+            raise NotFoundError("the server could not find the requested resource")  # it went while we waited
         watch = _open(self, registry, renderer, options)
         return Stream(watch.run, content_type=renderer.representation.content_type, close=watch.close)
 

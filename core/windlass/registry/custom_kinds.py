@@ -87,6 +87,8 @@ class CustomKinds:
         kinds = known.kinds
         if said != known.said:
             kinds = self._replace(known.kinds, [self._converting(kind, definition) for kind in _kinds_of(definition)])
+            if _as_served(definition) != _as_served(known.cached.bare):
+                self._end(known.kinds)  # of every version, as in Kubernetes: each shows objects by the old definition
         self._known[name] = _Known(cached, said, kinds)
 
     def _converting(self, kind: KindDefinition, definition: Obj) -> KindDefinition:
@@ -126,6 +128,11 @@ def _kinds_of(definition: Obj) -> list[KindDefinition]:
     except (KeyError, TypeError, ValueError, AttributeError) as error:
         log.warning("definition_not_understood", name=definition["metadata"].get("name"), exc_info=error)
         return []
+
+
+def _as_served(definition: Obj) -> tuple[object, ...]:
+    """Return what no watch outlasts. Deletion is not among it: watchers are to see the objects go."""
+    return definition["spec"], (definition.get("status") or {}).get("acceptedNames"), is_established(definition)
 
 
 def _what_matters(definition: Obj) -> bytes:

@@ -251,3 +251,27 @@ async def test_a_server_that_is_late_spares_the_next_definition_of_the_name(api,
     new = await api.get(path)
     assert new["metadata"]["uid"] != old["metadata"]["uid"]
     assert "Terminating" not in [one["type"] for one in new["status"]["conditions"]]
+
+
+async def stop_serving(api, custom):
+    await api.patch(f"{custom.definitions}/{CERTS}", [{"op": "replace", "path": "/spec/versions/0/served", "value": False}], "json-patch")
+    await api.get("/apis")
+
+
+async def test_watches_end_when_their_version_is_served_no_more(api, certificates):
+    async with api.watch(f"{certificates.collection}?watch=1") as events:
+        await api.patch(f"{certificates.definitions}/{CERTS}", {"metadata": {"labels": {"ends": "nothing"}}})
+        await api.ok("POST", certificates.collection, certificates.certificate())
+        assert (await events.next())["type"] == "ADDED"
+        await stop_serving(api, certificates)
+        assert await events.next() is None
+
+
+async def test_no_watch_begins_of_a_version_that_went_while_it_waited(api, certificates, monkeypatch):
+    async def overtaken(_seconds):
+        monkeypatch.undo()
+        await stop_serving(api, certificates)
+
+    await api.get(certificates.collection)
+    monkeypatch.setattr(api.cache, "read_barrier", overtaken)
+    assert (await api.call("GET", f"{certificates.collection}?watch=1")).status == 404

@@ -9,6 +9,8 @@ from windlass.plugin.interfaces.admission import AdmissionRequest
 
 Obj = Mapping[str, Any]
 HOSTNAME = "kubernetes.io/hostname"
+GROWTH = frozenset({"capacity", "conditions", "allocatedResources", "allocatedResourceStatuses"})
+"""What of a claim's status is a node's to write."""
 
 
 def check_volume(request: AdmissionRequest, node: str) -> None:
@@ -59,14 +61,22 @@ def check_content(request: AdmissionRequest, node: str) -> None:
 
 
 def check_claim(request: AdmissionRequest, node: str) -> None:
-    """Refuse whatever a node changes of a claim beside giving back that it was selected for it."""
+    """Refuse whatever a node changes of a claim beside giving back that it was selected for it, and how far it has grown."""
     claim, old = request.obj, request.old
-    if claim is None or old is None or request.subresource:
+    if claim is None or old is None:
         return
-    if annotations(old).get(SELECTED_NODE) != node or _without_selection(claim) != _without_selection(old):
-        raise ForbiddenError(
-            f'persistentvolumeclaims "{request.name}" is forbidden: node {node} may only take back its own selection'
-        )
+    selected = annotations(claim).get(SELECTED_NODE)
+    if request.subresource:
+        allowed = selected == node and _without_growth(claim) == _without_growth(old)
+        what = "say how far its own claims have grown"
+    else:
+        allowed, what = selected in (None, node), "take back its own selection"
+    if not allowed or annotations(old).get(SELECTED_NODE) != node or _without_selection(claim) != _without_selection(old):
+        raise ForbiddenError(f'persistentvolumeclaims "{request.name}" is forbidden: node {node} may only {what}')
+
+
+def _without_growth(claim: Obj) -> Obj:
+    return {key: value for key, value in (claim.get("status") or {}).items() if value and key not in GROWTH}
 
 
 def _without_selection(claim: Obj) -> tuple[Any, ...]:

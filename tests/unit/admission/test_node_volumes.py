@@ -33,10 +33,10 @@ def volume(made_by="n1", claim_name="data", **spec):
     return {"metadata": {"name": "pv", "annotations": {MADE_BY: made_by}}, "spec": {"claimRef": reference, **source}}
 
 
-def write(resource, obj, old=None):
+def write(resource, obj, old=None, subresource=""):
     operation = "UPDATE" if old else "CREATE"
     request = AdmissionRequest(
-        operation, "", "v1", "", resource, "", "", "x", obj, old, NODE, False, Reader(), []
+        operation, "", "v1", "", resource, subresource, "", "x", obj, old, NODE, False, Reader(), []
     )
     NodeRestriction().validate(request)
 
@@ -70,6 +70,7 @@ def test_volumes_of_others_are_refused(obj, old, words):
     ("new", "old"),
     [
         (claim(annotations={}), claim()),
+        (claim("n2"), claim()),
         (claim(labels={"a": "b"}), claim()),
         ({**claim(), "spec": {"volumeName": "pv"}}, claim()),
         (claim(annotations={"a": "b"}), claim("n2")),
@@ -78,3 +79,22 @@ def test_volumes_of_others_are_refused(obj, old, words):
 def test_of_a_claim_only_the_selection_is_given_back(new, old):
     with pytest.raises(ForbiddenError, match="may only take back its own selection"):
         write("persistentvolumeclaims", new, old)
+
+
+def test_a_node_says_how_far_a_claim_has_grown():
+    old = {**claim(), "status": {"phase": "Bound", "conditions": [{"type": "Resizing"}]}}
+    write("persistentvolumeclaims", {**old, "status": {"phase": "Bound", "capacity": {"storage": "2Gi"}}}, old, "status")
+
+
+@pytest.mark.parametrize(
+    ("new", "old"),
+    [
+        (claim(annotations={SELECTED: "n1", "a": "other"}), claim()),
+        (claim("n2"), claim()),
+        ({**claim(), "status": {"phase": "Lost"}}, claim()),
+        ({**claim("n2"), "status": {"capacity": {"storage": "2Gi"}}}, claim("n2")),
+    ],
+)
+def test_nothing_else_goes_through_a_claims_status(new, old):
+    with pytest.raises(ForbiddenError, match="may only say how far its own claims have grown"):
+        write("persistentvolumeclaims", new, old, "status")

@@ -101,3 +101,14 @@ async def test_what_admission_adds_to_claims_and_refuses(api):
     await api.get(f"{GROUP}/storageclasses")
     assert (await api.patch(f"{CLAIMS}/c", larger))["spec"]["resources"]["requests"] == {"storage": "2Gi"}
     assert (await api.ok("DELETE", f"{CLAIMS}/c"))["metadata"]["deletionTimestamp"]
+
+
+async def test_a_node_writes_a_claims_size_but_no_annotations_through_its_status(api):
+    claims, node = "/api/v1/namespaces/default/persistentvolumeclaims", {"user": "system:node:n1", "groups": ("system:nodes",)}
+    metadata = {"name": "data", "annotations": {"volume.kubernetes.io/selected-node": "n1"}}
+    spec = {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "2Gi"}}}
+    await api.ok("POST", claims, {"metadata": metadata, "spec": spec})
+    grown = {"metadata": {"labels": {"a": "b"}}, "status": {"capacity": {"storage": "2Gi"}, "conditions": []}}
+    assert "labels" not in (await api.patch(f"{claims}/data/status", grown, **node))["metadata"]
+    patch, headers = {"metadata": {"annotations": {"a": "b"}}}, {"content-type": "application/merge-patch+json"}
+    assert (await api.call("PATCH", f"{claims}/data/status", patch, headers=headers, **node)).status == 403

@@ -1,5 +1,10 @@
-"""Empties namespaces that are being deleted, then lets them go. Safe to be killed at any point: it starts over."""
+"""Empties namespaces that are being deleted, then lets them go. Safe to be killed at any point: it starts over.
 
+A create that was admitted before the deletion may be committed after the last look. Kubernetes waits five seconds before
+it begins; here the namespace goes at once and is swept afterwards. Sweeps that are due are forgotten with the process.
+"""
+
+import asyncio
 from typing import Any
 
 from windlass.apimachinery.scheme import Resource
@@ -18,6 +23,8 @@ CHUNK = 500
 CONCURRENCY = 16
 AGAIN_SECONDS = 1.0
 MAX_AGAIN_SECONDS = 15.0
+SWEEP_SECONDS = (5, 65)
+"""When an emptied namespace is looked at again: soon, and when every request of that time has met its deadline."""
 log = get_logger(__name__)
 
 
@@ -31,10 +38,13 @@ class NamespaceController:
         self._rounds: dict[str, int] = {}
         self.loop = KeyedLoop("namespace", context.clock)
         self.loop.feed(self._namespaces, own_key)
+        self._sweeps = KeyedLoop("namespace-sweep", context.clock, workers=1)
 
     async def run(self) -> None:
         """Work until cancelled."""
-        await self.loop.run(self.reconcile)
+        async with asyncio.TaskGroup() as group:
+            group.create_task(self._sweeps.run(self.sweep))
+            await self.loop.run(self.reconcile)
 
     async def reconcile(self, name: str) -> float | None:
         """Empty one namespace as far as possible now; ask to be called again while something is left."""
@@ -51,12 +61,30 @@ class NamespaceController:
         found = await self._empty(name)
         namespace = await self._report(namespace, found)
         if found.is_empty:
+            for seconds in SWEEP_SECONDS:
+                self._sweeps.queue.add_after(f"{name}/{namespace['metadata']['uid']}/{seconds}", seconds)
             path = f"/api/v1/namespaces/{name}/finalize"
             await self._client.raw("PUT", path, body=finalized(namespace))
             self._rounds.pop(name, None)
             return None
         self._rounds[name] = rounds = self._rounds.get(name, 0) + 1
         return min(MAX_AGAIN_SECONDS, AGAIN_SECONDS * rounds)
+
+    async def sweep(self, key: str) -> None:
+        """Delete what came into a namespace after it was emptied. The key is its name, a slash and what tells sweeps apart."""
+        name = key.partition("/")[0]
+        for item in filter(_is_content, (await self._served.get()).resources):
+            items = (await self._client.list(item.resource, name, metadata_only=True)).get("items") or []
+            # Asked after the listing, and deleted by uid: nothing of a new namespace of that name is touched.
+            if items and await self._is_active(name):
+                return
+            await self._delete_each(item.resource, name, items)
+
+    async def _is_active(self, name: str) -> bool:
+        try:
+            return not (await self._client.get(NAMESPACES, name))["metadata"].get("deletionTimestamp")
+        except NotFoundError:
+            return False
 
     async def _report(self, namespace: Obj, found: Emptying) -> Obj:
         status = plan_status(namespace, found, rfc3339(self._clock.now()))
@@ -67,9 +95,7 @@ class NamespaceController:
     async def _empty(self, namespace: str) -> Emptying:
         discovery = await self._served.get()
         found = Emptying(discovery_failures=discovery.failures)
-        for item in discovery.resources:
-            if not item.resource.namespaced or not {"list", "delete"} <= item.verbs:
-                continue
+        for item in filter(_is_content, discovery.resources):
             try:
                 await self._empty_resource(namespace, item, found)
             except ApiError as error:
@@ -122,6 +148,10 @@ class NamespaceController:
         error = await slow_start(items, delete, first=CONCURRENCY)
         if error is not None:
             raise error
+
+
+def _is_content(item: DiscoveredResource) -> bool:
+    return item.resource.namespaced and {"list", "delete"} <= item.verbs
 
 
 def _has_fresh(items: list[Obj]) -> bool:

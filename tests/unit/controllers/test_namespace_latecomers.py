@@ -1,0 +1,60 @@
+"""A create that was admitted before its namespace was deleted may be committed after it has gone."""
+
+import asyncio
+
+import pytest
+
+from windlass.api.config import ApiConfig
+from windlass.apis.resources import CONFIGMAPS, NAMESPACES
+from windlass.plugin.interfaces.controller import ControllerContext
+from windlass.testing.clock import FakeClock
+from windlass_controllers.namespace.controller import SWEEP_SECONDS, NamespaceController
+
+
+@pytest.fixture
+def clock():
+    return FakeClock()
+
+
+@pytest.fixture
+def controller(cluster, clock):
+    return NamespaceController(ControllerContext(cluster.client, cluster.informers, None, clock))
+
+
+async def commit(cluster):
+    """This cluster has no admission: every create is one that has passed it."""
+    await cluster.client.create(CONFIGMAPS, {"metadata": {"name": "late", "namespace": "brief"}})
+
+
+async def test_latecomers_are_deleted_as_long_as_a_request_may_take(cluster, controller, clock, monkeypatch):
+    assert SWEEP_SECONDS[-1] > ApiConfig().request_timeout_seconds
+    sweep, swept = controller.sweep, asyncio.Semaphore(0)
+
+    async def noticed(key):
+        await sweep(key)
+        swept.release()
+
+    monkeypatch.setattr(controller, "sweep", noticed)
+    await cluster.client.create(NAMESPACES, {"metadata": {"name": "brief"}})
+    await cluster.client.delete(NAMESPACES, "brief")
+    cluster.start(controller.run())
+    await cluster.eventually(lambda: cluster.is_gone(NAMESPACES, "brief", ""))
+    for seconds in SWEEP_SECONDS:
+        await commit(cluster)
+        await clock.advance(seconds - clock.monotonic())
+        await asyncio.wait_for(swept.acquire(), 30)
+        assert await cluster.is_gone(CONFIGMAPS, "late", "brief")
+
+
+async def test_a_namespace_that_is_made_anew_during_a_sweep_keeps_its_objects(cluster, controller, monkeypatch):
+    listing = cluster.client.list
+
+    async def overtaken(resource, *arguments, **options):
+        if resource == CONFIGMAPS:
+            await cluster.client.create(NAMESPACES, {"metadata": {"name": "brief"}})
+            await commit(cluster)
+        return await listing(resource, *arguments, **options)
+
+    monkeypatch.setattr(cluster.client, "list", overtaken)
+    await controller.sweep("brief/uid/5")
+    assert not await cluster.is_gone(CONFIGMAPS, "late", "brief")

@@ -8,6 +8,7 @@ name is taken by making the Node with its addresses, in one write, so that of tw
 import base64
 import ipaddress
 from collections.abc import Iterable, Mapping, Sequence
+from contextlib import suppress
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
@@ -19,7 +20,7 @@ from windlass.apimachinery.names import is_ip_address
 from windlass.apimachinery.schema import ListOf, Nested, ObjectSchema, Str
 from windlass.apimachinery.scheme import KindDefinition
 from windlass.apis.meta.v1 import ApiObject
-from windlass.errors import AlreadyExistsError, FieldError, UnavailableError
+from windlass.errors import AlreadyExistsError, ConflictError, FieldError, UnavailableError
 from windlass.plugin.interfaces.authn import ObjectReader
 from windlass.registry.decoding import decode_body
 from windlass.registry.generic import Registry
@@ -30,7 +31,7 @@ if TYPE_CHECKING:
     from windlass.auth.pki import CertificateAuthority
 
 JOIN_KEY = "windlass.dev/join-key"
-"""Annotation of a Node: the hash of the key that its name was given to. The same machine may ask again."""
+"""Annotation of a Node: the hash of the key that its name was given to. The same machine may ask again, for the Node's addresses."""
 
 
 class NodeJoinSpec(ObjectSchema):
@@ -75,7 +76,7 @@ class NodeJoinHandler:
         self._max_bytes = max_bytes
 
     async def handle(self, request: ApiRequest) -> ApiResponse:
-        """Answer a NodeJoin. Raises 404, 405, 409 (the name is another node's), 422, 503 (no CA key here)."""
+        """Answer a NodeJoin. Raises 404, 405, 409 (the Node has another key or other addresses), 422, 503 (no CA key here)."""
         context = creation_context(request)
         asked, errors = decode_body(NODE_JOINS, await read_body(request, self._max_bytes), context)
         name = (asked.get("metadata") or {}).get("name") or ""
@@ -114,18 +115,36 @@ class NodeJoinHandler:
             known = (await self._nodes.get("", name)).obj
             if (known["metadata"].get("annotations") or {}).get(JOIN_KEY) != fingerprint:
                 raise
+            if unknown := {str(_parsed(text)) for text in asked["spec"]["addresses"]} - _addresses_of(known):
+                raise ConflictError(
+                    f"node {name} has joined without the address {min(unknown)}: delete the Node to join with other addresses"
+                ) from None
 
     def _address_errors(self, asked: Mapping[str, Any]) -> list[FieldError]:
         name = (asked.get("metadata") or {}).get("name")
         others = {
-            one["address"]: node["metadata"]["name"]
+            address: node["metadata"]["name"]
             for node in self._reader.list("nodes")
             if node["metadata"]["name"] != name
-            for one in (node.get("status") or {}).get("addresses") or ()
+            for address in _addresses_of(node)
         }
         subsets = (self._reader.get("endpoints", "default", "kubernetes") or {}).get("subsets") or ()
         servers = [ipaddress.ip_network(one["ip"]) for subset in subsets for one in subset.get("addresses") or ()]
         return list(_check_addresses(asked["spec"].get("addresses") or (), others, [*self._taken, *servers]))
+
+
+def _parsed(text: str) -> ipaddress.IPv4Address | ipaddress.IPv6Address:
+    address = ipaddress.ip_address(text)
+    return getattr(address, "ipv4_mapped", None) or address  # in a certificate Go takes one for the other
+
+
+def _addresses_of(node: Mapping[str, Any]) -> set[str]:
+    """Return a Node's IP addresses, each in its usual spelling."""
+    found = set()
+    for one in (node.get("status") or {}).get("addresses") or ():
+        with suppress(ValueError):  # a host's name
+            found.add(str(_parsed(one["address"])))
+    return found
 
 
 def _check_addresses(
@@ -139,8 +158,7 @@ def _check_addresses(
         if is_ip_address(text):
             yield FieldError(field, f'Invalid value: "{text}": must be an IP address')
             continue
-        address = ipaddress.ip_address(text)
-        address = getattr(address, "ipv4_mapped", None) or address  # in a certificate Go takes one for the other
+        address = _parsed(text)
         if address.is_loopback or address.is_link_local or address.is_multicast or address.is_unspecified:
             yield FieldError(field, f'Invalid value: "{text}": other nodes cannot reach this one there')
         elif str(address) in others:

@@ -117,3 +117,17 @@ async def test_nobody_is_certified_for_the_address_of_another_api_server(api, jo
     await api.ok("POST", "/api/v1/namespaces/default/endpoints", {"metadata": {"name": "kubernetes"}, "subsets": subsets})
     refused = await join()
     assert (refused.status, "belongs to the cluster" in refused.json["message"]) == (422, True)
+
+
+async def test_who_asks_again_gets_only_addresses_that_its_node_has(join):
+    assert (await join(addresses=("192.0.2.7", "2001:db8::7"))).status == 201
+    assert (await join(addresses=("2001:DB8:0::7",))).status == 201
+    refused = await join(addresses=("192.0.2.7", "192.0.2.8"))
+    assert refused.status == 409
+    assert "has joined without the address 192.0.2.8" in refused.json["message"]
+
+
+@pytest.mark.parametrize(("first", "second"), [("::ffff:192.0.2.7", "192.0.2.7"), ("2001:DB8:0::7", "2001:db8::7")])
+async def test_an_address_is_taken_however_it_was_spelt(join, first, second):
+    assert (await join(addresses=(first,))).status == 201
+    assert (await join("second", addresses=(second,), machine="two")).status == 422

@@ -12,8 +12,8 @@ from windlass.registry.refusals import already_exists
 from windlass.store.cached import Draft
 from windlass.store.interface import MAX_VALUE_BYTES
 
-MAX_OBJECT_BYTES = MAX_VALUE_BYTES
-"""Bound of one encoded object: what every store takes."""
+MAX_OBJECT_BYTES = MAX_VALUE_BYTES - 4096
+"""Bound of one encoded object: what every store takes, less room for what its deletion adds (timestamp, finalizers, conditions)."""
 
 
 def _draft(backend: Backend, kind: KindDefinition, key: str, obj: Obj, managed: bytes) -> Draft:
@@ -25,11 +25,19 @@ def _draft(backend: Backend, kind: KindDefinition, key: str, obj: Obj, managed: 
         draft = backend.cache.draft(kind, key, obj, managed)
     except (TypeError, ValueError, RecursionError) as error:
         raise BadRequestError(f"the object cannot be encoded as JSON: {error}") from error
-    if (size := len(draft.value)) > MAX_OBJECT_BYTES:
+    if (size := len(draft.value)) > MAX_OBJECT_BYTES and not _may_use_room(backend, key, obj, draft):
         raise TooLargeError(
             f"{kind.kind} is too large: {size} bytes when encoded, the limit is {MAX_OBJECT_BYTES}; split it up"
         )
     return draft
+
+
+def _may_use_room(backend: Backend, key: str, obj: Obj, draft: Draft) -> bool:
+    """Say whether an object may pass the bound: it is being deleted, or an older release stored it so and it does not grow."""
+    if obj["metadata"].get("deletionTimestamp"):
+        return len(draft.value) <= MAX_VALUE_BYTES
+    stored = backend.cache.lookup(key)
+    return stored is not None and len(draft.encoded(stored.revision)) <= len(stored.encoded)
 
 
 def with_revision(obj: Obj, revision: int) -> Obj:

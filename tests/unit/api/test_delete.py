@@ -1,5 +1,8 @@
 """Deletion: grace, finalizers, propagation, preconditions, collections, namespaces."""
 
+from windlass.registry import commit
+from windlass.store.interface import MAX_VALUE_BYTES
+
 CMS = "/api/v1/namespaces/default/configmaps"
 PODS = "/api/v1/namespaces/default/pods"
 DEPLOYMENTS = "/apis/apps/v1/namespaces/default/deployments"
@@ -124,3 +127,29 @@ async def test_a_pod_whose_grace_outlasts_the_calendar_can_be_deleted(api, make)
     assert (await api.ok("DELETE", f"{PODS}/web"))["metadata"]["deletionTimestamp"] > "2090"
     shorter = await api.ok("DELETE", f"{PODS}/web?gracePeriodSeconds=5")
     assert shorter["metadata"]["deletionTimestamp"] == "2026-01-01T00:00:05Z"
+
+
+async def make_largest(api, make):
+    await api.ok("POST", CMS, make.config_map(finalizers=["example.com/a"]))
+    room = commit.MAX_OBJECT_BYTES - len((await api.store.get("core/configmaps/default/one")).value)
+    return await api.patch(f"{CMS}/one", {"data": {"key": "value" + "x" * room}})
+
+
+async def test_the_largest_object_can_be_marked_deleted(api, make):
+    largest = await make_largest(api, make)
+    largest["data"]["key"] += "x"
+    assert (await api.call("PUT", f"{CMS}/one", largest)).status == 413
+    marked = await api.ok("DELETE", f"{CMS}/one?propagationPolicy=Foreground")
+    assert marked["metadata"]["deletionTimestamp"]
+    for left in (["example.com/a"], None):
+        await api.patch(f"{CMS}/one", {"metadata": {"finalizers": left}})
+    assert (await api.call("GET", f"{CMS}/one")).status == 404
+
+
+async def test_a_larger_object_of_an_older_release_can_lose_its_finalizers(api, make, monkeypatch):
+    with monkeypatch.context() as older:
+        older.setattr(commit, "MAX_OBJECT_BYTES", MAX_VALUE_BYTES)
+        await make_largest(api, make)
+    await api.get(f"{CMS}/one")
+    await api.patch(f"{CMS}/one", {"metadata": {"finalizers": None}})
+    await api.ok("DELETE", f"{CMS}/one")

@@ -14,7 +14,7 @@ import falcon.asgi
 
 from windlass.api.pipeline import Pipeline
 from windlass.api.request import RECEIVE, ApiRequest
-from windlass.api.response import ApiResponse, Stream, Upgraded, as_api_error, error_response
+from windlass.api.response import ApiResponse, BrokenOffError, Stream, Upgraded, as_api_error, error_response
 from windlass.api.websockets import WebSocketEntry
 from windlass.errors import ApiError, BadRequestError, NotFoundError
 from windlass.logs import get_logger
@@ -163,6 +163,8 @@ class _Pushed:
     async def _produce(self) -> None:
         try:
             await self._stream.run(self._push)
+        except BrokenOffError:
+            raise  # out of the application: ASGI has no other way to have a connection closed
         except Exception as error:
             log.warning("stream_failed", exc_info=error)
 

@@ -15,6 +15,7 @@ from windlass.errors import (
     StoreUnavailableError,
     UnavailableError,
     UnknownOutcomeError,
+    WindlassError,
 )
 from windlass.serving.websocket import WebSocketPeer
 
@@ -32,6 +33,10 @@ class ApiResponse:
     status: int = 200
     content_type: str = JSON
     headers: list[tuple[str, str]] = field(default_factory=list)
+
+
+class BrokenOffError(WindlassError):
+    """Raised by a stream's `run` when the client must not take what it got for the whole: its connection is closed."""
 
 
 @dataclass(slots=True)

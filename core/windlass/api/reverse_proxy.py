@@ -10,7 +10,7 @@ from windlass.api.agents import CONNECT_TIMEOUT_SECONDS, MAX_MESSAGE_BYTES, refu
 from windlass.api.proxy_rules import Headers, request_headers, response_headers
 from windlass.api.relay import Relay
 from windlass.api.request import RECEIVE, ApiRequest
-from windlass.api.response import ApiResponse, SendChunk, Stream, Upgraded
+from windlass.api.response import ApiResponse, BrokenOffError, SendChunk, Stream, Upgraded
 from windlass.errors import BadRequestError, UnavailableError
 from windlass.logs import get_logger
 from windlass.serving.websocket import WebSocketPeer
@@ -97,10 +97,17 @@ class ReverseProxy:
             return ApiResponse(b"", response.status, content_type, headers)
 
         async def run(send: SendChunk) -> None:
-            async for chunk in response.content.iter_any():
-                await send(chunk)
+            try:
+                async for chunk in response.content.iter_any():
+                    await send(chunk)
+            except Exception as error:  # aiohttp's parser has errors that are no ClientError
+                raise BrokenOffError(f"{target.origin}: {error!r}") from error
 
-        return Stream(run, content_type, headers, session.close, response.status)
+        async def close() -> None:
+            response.close()  # one that was not read to its end still holds its connection
+            await session.close()
+
+        return Stream(run, content_type, headers, close, response.status)
 
     async def _upgrade(self, session: "aiohttp.ClientSession", request: ApiRequest, target: ProxyTarget) -> Upgraded:
         import aiohttp  # noqa: PLC0415 - see above

@@ -1,11 +1,14 @@
 """`pods/proxy` and `services/proxy` through the whole server, to a backend at an address of this machine."""
 
+import asyncio
+
 import aiohttp.web
 import pytest
 
 from windlass.api.config import ApiConfig
 from windlass.api.kubernetes_service import advertised_address
 from windlass.api.proxy_rules import parse_name, service_origins, store_authorities
+from windlass.api.response import BrokenOffError
 from windlass.errors import UnavailableError
 
 BASE = "/api/v1/namespaces/default"
@@ -25,6 +28,12 @@ async def backend():
         pytest.skip("this machine has no address but loopback")
 
     async def answer(request):
+        if request.path == "/half":
+            response = aiohttp.web.StreamResponse()
+            await response.prepare(request)
+            await response.write(b"half")
+            request.transport.close()
+            return response
         body = (await request.read()).decode()
         return aiohttp.web.Response(status=218, text=f"{request.method} {request.path_qs} {body}".strip())
 
@@ -108,3 +117,16 @@ def test_endpoints_that_nobody_proxies_to(address):
 def test_where_stores_are():
     assert store_authorities("zookeeper://me:secret@10.0.0.1:2181,zk2:2181/windlass") == ("10.0.0.1:2181", "zk2:2181")
     assert store_authorities("sqlite") == store_authorities("sqlite:///var/lib/x:1/db") == ()
+
+
+async def test_an_answer_that_the_backend_breaks_off_is_not_ended(api, web):
+    sent = []
+
+    async def send(message):
+        sent.append(message)
+
+    with pytest.raises(ExceptionGroup) as raised:
+        await api.app(api.scope("GET", f"{BASE}/pods/web:{web}/proxy/half"), asyncio.Event().wait, send)
+    assert raised.group_contains(BrokenOffError)
+    assert sent[0]["status"] == 200
+    assert all(message["more_body"] for message in sent[1:])

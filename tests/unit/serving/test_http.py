@@ -263,3 +263,14 @@ async def test_a_connection_that_waits_for_its_answer_is_not_idle(elapse):
     turns.release()
     await elapse(0)
     assert (len(wire.writes), wire.closed) == (2, False)
+
+
+async def test_an_answer_that_fails_half_way_closes_its_connection_without_a_last_chunk():
+    async def app(_scope, _receive, send):
+        await send({"type": "http.response.start", "status": 200, "headers": []})
+        await send({"type": "http.response.body", "body": b"half", "more_body": True})
+        raise ConnectionResetError
+
+    wire = await exchange(app, b"GET / HTTP/1.1\r\n\r\n")
+    assert wire.closed
+    assert b"".join(wire.writes).endswith(b"4\r\nhalf\r\n")

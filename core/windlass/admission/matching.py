@@ -85,6 +85,8 @@ def _labels(obj: Part) -> Mapping[str, str]:
 def described(request: AdmissionRequest) -> dict[str, Any]:
     """Return what expressions and webhooks see of a write beside its objects."""
     kind = {"group": request.group, "version": request.version, "kind": request.kind}
+    if (request.kind, request.subresource) == ("TokenRequest", "token"):
+        kind["group"] = "authentication.k8s.io"  # not that of its resource
     resource = {"group": request.group, "version": request.version, "resource": request.resource}
     user = {"username": request.user.name, "uid": request.user.uid, "groups": list(request.user.groups),
             "extra": {key: list(values) for key, values in request.user.extra.items()}}  # fmt: skip

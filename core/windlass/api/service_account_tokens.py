@@ -27,8 +27,11 @@ from windlass.errors import (
     UnauthorizedError,
 )
 from windlass.plugin.interfaces.authn import Credentials, ObjectReader, UserInfo
+from windlass.registry.admit import Target, admission_request, admitted, validate
+from windlass.registry.backend import Backend
 from windlass.registry.decoding import decode_body
 from windlass.registry.generic import Registry
+from windlass.registry.options import RequestContext
 from windlass.registry.refusals import invalid
 
 MIN_SECONDS, MAX_SECONDS = 600, 1 << 32
@@ -53,18 +56,17 @@ class TokenRequestHandler:
         self._max_body_bytes = max_body_bytes
 
     async def handle(self, request: ApiRequest, registry: Registry) -> ApiResponse:
-        """Answer a TokenRequest. Raises 400, 403 (a node, for a pod that is not its own), 404, 409, 422."""
+        """Answer a TokenRequest. Raises 400, 403 (admission; a node, for a pod that is not its own), 404, 409, 422."""
         negotiate(request.header(b"accept"), forms=False)
         context, path = context_of(request), request.path
         asked, errors = decode_body(TOKEN_REQUESTS, await read_body(request, self._max_body_bytes), context)
-        errors = errors or _problems(asked["spec"])
         if errors:
             raise invalid(TOKEN_REQUESTS, path.name, errors)
         account = (await registry.get(path.namespace, path.name)).obj
-        bound = self._bound(asked["spec"], account)
+        asked = await self._admitted(registry.backend, context, Target(registry.kind, path.namespace, path.name, "token"), asked)
+        spec = asked["spec"]
+        bound = self._bound(spec, account)
         _check_node(request.user, bound)
-        spec = {"audiences": [self._tokens.issuer], **asked["spec"]}
-        spec["audiences"] = spec["audiences"] or [self._tokens.issuer]
         token, expiry = self._tokens.issue(
             path.namespace,
             path.name,
@@ -78,9 +80,22 @@ class TokenRequestHandler:
             "creationTimestamp": account["metadata"]["creationTimestamp"],
         }
         status = {"token": token, "expirationTimestamp": rfc3339(datetime.fromtimestamp(expiry, UTC))}
-        response = json_response({**asked, "metadata": metadata, "spec": spec, "status": status}, 201)
+        response = json_response({**asked, "metadata": metadata, "status": status}, 201)
         response.headers += warning_headers(context.warnings)
         return response
+
+    async def _admitted(self, backend: Backend, context: RequestContext, target: Target, asked: Obj) -> Obj:
+        """Return a TokenRequest as admission leaves it, with its audiences. Raises 422 and what admission does."""
+        asked["metadata"] = {**(asked.get("metadata") or {}), "name": target.name, "namespace": target.namespace}
+        request = admission_request(backend, context, target, obj=asked, old=None)
+        request.kind = TOKEN_REQUESTS.kind
+        asked, errors = await admitted(backend, request, TOKEN_REQUESTS, TOKEN_REQUESTS.strategy)
+        errors = errors or _problems(asked["spec"])
+        if errors:
+            raise invalid(TOKEN_REQUESTS, target.name, errors)
+        asked["spec"] = {**asked["spec"], "audiences": asked["spec"].get("audiences") or [self._tokens.issuer]}
+        await validate(backend, request)
+        return asked
 
     def _bound(self, spec: Obj, account: Mapping[str, Any]) -> Bound | None:
         ref = spec.get("boundObjectRef")

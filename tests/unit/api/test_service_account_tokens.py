@@ -156,3 +156,26 @@ async def test_discovery_names_the_subresource(api):
     resources = (await api.get("/api/v1"))["resources"]
     token = next(r for r in resources if r["name"] == "serviceaccounts/token")
     assert (token["group"], token["kind"], token["verbs"]) == ("authentication.k8s.io", "TokenRequest", ["create"])
+
+
+async def test_a_webhook_refuses_a_token(api, webhook):
+    webhook.answers["/x"] = webhook.refuse()
+    await webhook.declare(api, "Validating", name="accounts", rules=[{**webhook.rule, "resources": ["serviceaccounts"]}])
+    await get_token(api)
+    await webhook.declare(api, "Validating", rules=[{**webhook.rule, "resources": ["serviceaccounts/token"]}])
+    assert (await api.call("POST", f"{ACCOUNTS}/app/token", request())).status == 403
+    ((_, asked),) = webhook.asked
+    assert asked["kind"] == {"group": "authentication.k8s.io", "version": "v1", "kind": "TokenRequest"}
+    assert asked["resource"] == {"group": "", "version": "v1", "resource": "serviceaccounts"}
+    assert (asked["operation"], asked["subResource"], asked["name"], asked["oldObject"]) == ("CREATE", "token", "app", None)
+    assert asked["object"]["spec"]["audiences"]
+
+
+async def test_what_a_webhook_makes_of_a_request_is_checked_and_signed(api, webhook):
+    await webhook.declare(api, "Mutating", rules=[{**webhook.rule, "resources": ["serviceaccounts/token"]}])
+    shorter = {"op": "replace", "path": "/spec/expirationSeconds", "value": 700}
+    webhook.answers["/x"] = webhook.change(shorter)
+    claims = jwt.decode(await get_token(api), options={"verify_signature": False})
+    assert claims["exp"] - claims["iat"] == 700
+    webhook.answers["/x"] = webhook.change({**shorter, "value": 1})
+    assert (await api.call("POST", f"{ACCOUNTS}/app/token", request())).status == 422

@@ -158,6 +158,8 @@ async def _commit(
         if not current.fresh:
             raise StaleError("nothing would change, says the cache")
         return Written(envelope.encode(new, managed))
+    if not backend.cache.is_synced:  # quotas may be among what it lacks
+        await backend.cache.read_barrier(backend.barrier_timeout_seconds)
     async with charged(backend, context, target, new, current.obj), allocated(backend, context, kind, new, current.obj):
         return Written(await commit_update(backend, context, kind, new, current.revision, managed=managed))
 

@@ -11,10 +11,10 @@ CMS = "/api/v1/namespaces/default/configmaps"
 
 
 @pytest.fixture
-def while_relisting(api, monkeypatch):
-    """Make a request of an emptied cache, whose listing goes on only when somebody waits for it."""
+def empty_cache(api, monkeypatch):
+    """Empty the cache, whose listing goes on only when somebody waits for it."""
 
-    async def call(*request):
+    async def empty():
         emptied, awaited = asyncio.Event(), asyncio.Event()
         listing, barrier = api.store.list, api.store.barrier
 
@@ -38,6 +38,14 @@ def while_relisting(api, monkeypatch):
             await api.store.create("test/changes/_/one", b'{"metadata":{"name":"one"}}')
             while not emptied.is_set():
                 await api.clock.advance(RETRY_SECONDS[0])
+
+    return empty
+
+
+@pytest.fixture
+def while_relisting(api, empty_cache):
+    async def call(*request):
+        await empty_cache()
         return await api.call(*request)
 
     return call
@@ -64,3 +72,24 @@ async def test_a_custom_kind_is_not_denied_by_a_server_that_cannot_read_its_stor
     monkeypatch.setattr(api.cache, "read_barrier", away)
     monkeypatch.setattr(type(api.cache), "is_synced", False)
     assert (await api.call("GET", "/apis/example.com/v1/widgets")).status == 503
+
+
+@pytest.mark.parametrize(("method", "path", "name"), [("POST", "", "two"), ("PUT", "/one", "one")])
+async def test_no_write_slips_past_a_quota(api, webhook, empty_cache, method, path, name):
+    """The cache is emptied at the last moment: while a validating webhook is asked."""
+
+    async def allow(_asked):
+        if len(webhook.asked) == 1:
+            await empty_cache()
+        return {"allowed": True}
+
+    services, quotas = (f"/api/v1/namespaces/default/{plural}" for plural in ("services", "resourcequotas"))
+    none, spec = {"services.nodeports": "0"}, {"ports": [{"port": 80}]}
+    await api.ok("POST", services, {"metadata": {"name": "one"}, "spec": spec})
+    await api.ok("POST", quotas, {"metadata": {"name": "q"}, "spec": {"hard": none}})
+    await api.patch(f"{quotas}/q/status", {"status": {"hard": none, "used": none}})
+    webhook.answers["/x"] = allow
+    await webhook.declare(api, "Validating", rules=[{**webhook.rule, "resources": ["services"]}])
+    answer = await api.call(method, services + path, {"metadata": {"name": name}, "spec": {**spec, "type": "NodePort"}})
+    assert answer.status == 403
+    assert "exceeded quota" in answer.json["message"]

@@ -79,7 +79,7 @@ def build_app(  # noqa: PLR0913 - the parts of a server, all by keyword
     agents = AgentConnections(config)
     connections = Connections(
         logs=LogHandler(log_backend or AgentLogBackend(agents), reader),
-        streams=StreamingHandler(stream_backend or agents, reader, config),
+        streams=StreamingHandler(stream_backend or agents, reader, config, clock),
         proxy=ProxyHandler(agents, reader, config),
     )
     guard = Guard(authenticators, access)

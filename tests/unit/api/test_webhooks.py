@@ -182,3 +182,13 @@ def test_a_service_answers_by_its_endpoints_under_its_own_name():
         place_of({"service": {**service, "name": "other"}}, Reader())
     with pytest.raises(WebhookError, match="has no port 1"):
         place_of({"service": {**service, "port": 1}}, Reader())
+
+
+async def test_owners_that_a_webhook_names_are_not_stored(api, webhook, make):
+    forged = {"manager": "forged", "operation": "Update", "apiVersion": "v1", "fieldsType": "FieldsV1", "fieldsV1": {"f:data": {}}}
+    webhook.answers["/x"] = webhook.change({"op": "add", "path": "/metadata/managedFields", "value": [forged]})
+    await webhook.declare(api, "Mutating")
+    for method, path in (("POST", CONFIGS), ("PUT", f"{CONFIGS}/one")):
+        written = await api.ok(method, f"{path}?fieldManager=writer", make.config_map(labels={"by": method}))
+        assert [one["manager"] for one in written["metadata"]["managedFields"]] == ["writer"]
+        assert b"forged" not in (await api.store.get("core/configmaps/default/one")).value

@@ -15,6 +15,7 @@ from windlass.clock import SystemClock
 from windlass.config import load_config
 from windlass.errors import ConfigError
 from windlass.logs import get_logger
+from windlass.plugin.in_use import write_in_use
 from windlass.plugin.interfaces.network import NetworkDriver, NodeNetworkConfig
 from windlass.plugin.interfaces.policy import PolicyDriver
 from windlass.plugin.interfaces.proxy import ProxyDriver
@@ -238,6 +239,7 @@ def build_agent(config: AgentConfig, client: Any, plugins: PluginManager) -> Hos
         if config.tls_cert and config.tls_key and config.client_ca
         else None,
     )
+    write_in_use(config.data_dir, plugins.built)
     return HostAgent(
         settings, client=client, runtime=runtime, runtime_name=runtime_name, network=network, clock=SystemClock()
     )

@@ -11,10 +11,15 @@ from typing import Any
 
 import click
 
-from windlass.cli.options import config_option
+from windlass.cli.cluster import Cluster
+from windlass.cli.datadir import DataDir
+from windlass.cli.members import members
+from windlass.cli.options import config_option, data_dir_option
+from windlass.cli.processes import ProcessTable
 from windlass.cli.scaffold import SUMMARIES, Scaffold
 from windlass.config import load_config
 from windlass.errors import PluginError
+from windlass.plugin.in_use import read_in_use
 from windlass.plugin.manager import PluginManager
 
 
@@ -40,12 +45,16 @@ def _show(rows: Sequence[Sequence[str]]) -> None:
 
 
 @plugins.command("list")
+@data_dir_option
 @config_option
 @click.option("-o", "--output", type=click.Choice(["table", "json"]), default="table")
-def list_plugins(config_path: Path | None, output: str) -> None:
-    """List every plugin found, loaded or not, and why not."""
+def list_plugins(data_dir: DataDir, config_path: Path | None, output: str) -> None:
+    """List every plugin found, loaded or not, and why not; then the drivers that the nodes running here have chosen."""
     inventory = _loaded(config_path).inventory()
+    in_use = _in_use(data_dir)
     if output == "json":
+        for plugin in inventory:
+            plugin["status"]["inUse"] = in_use.get(plugin["metadata"]["name"], {})
         click.echo(json.dumps(inventory, indent=2))
         return
     rows = [("NAME", "DISTRIBUTION", "VERSION", "STATE", "PROVIDES OR REASON")]
@@ -60,9 +69,30 @@ def list_plugins(config_path: Path | None, output: str) -> None:
         for p in inventory
     ]
     _show(rows)
+    if in_use:
+        used = [(driver, name, ", ".join(nodes)) for name, its in in_use.items() for driver, nodes in its.items()]
+        click.echo()
+        _show([("IN USE", "PLUGIN", "NODES"), *used])
     for plugin in inventory:
         for warning in plugin["status"]["warnings"]:
             click.echo(f"warning: {plugin['metadata']['name']}: {warning}", err=True)
+
+
+def _in_use(data_dir: DataDir) -> dict[str, dict[str, list[str]]]:
+    """Return, by plugin and driver, the nodes of this machine whose running agents use it."""
+    try:
+        cluster = Cluster.load(data_dir)
+    except PermissionError as error:
+        click.echo(f"warning: cannot tell what is in use: {error}", err=True)
+        return {}
+    processes = ProcessTable(data_dir.run, data_dir.logs)
+    found: dict[str, dict[str, list[str]]] = {}
+    for member in members(cluster, data_dir) if cluster else ():
+        record = processes.get(member.process)
+        if record is not None and record.running:
+            for driver, plugin in read_in_use(data_dir.agent(member.name)).items():
+                found.setdefault(plugin, {}).setdefault(driver, []).append(member.name)
+    return found
 
 
 def _summary(status: dict[str, Any]) -> str:

@@ -66,6 +66,8 @@ class PluginManager:
         self._probes_imports = probes_imports
         self.records: dict[str, PluginRecord] = {}
         self.calls: deque[HookCall] = deque(maxlen=KEPT_CALLS)
+        self.built: dict[str, str] = {}
+        """The plugin of each driver that `driver` has built, by names such as `runtimes/docker`."""
         self._modules: dict[str, ModuleType] = {}
         self._sound: set[str] = set()
 
@@ -145,7 +147,10 @@ class PluginManager:
         if name not in known:
             raise PluginError(f"{hook}: no driver named {name!r}; installed: {', '.join(sorted(known)) or 'none'}")
         owned = known[name]
-        return owned.value.build({**self.section(owned.owner), **config})
+        driver = owned.value.build({**self.section(owned.owner), **config})
+        if driver is not None:
+            self.built[f"{hook.removeprefix('register_')}/{name}"] = owned.owner
+        return driver
 
     def section(self, plugin: str) -> dict[str, Any]:
         """Return a plugin's own configuration, validated by its schema. Raises ConfigError naming the plugin."""

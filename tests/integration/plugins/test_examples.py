@@ -130,5 +130,8 @@ def test_all_five_families_replaced_at_once(environment, tmp_path):
         finally:
             run("windlass", "down", "--purge", check=False)
     status = {plugin["metadata"]["name"]: plugin["status"] for plugin in listed}
+    in_use = dict(driver.split("/") for one in status.values() for driver in one["inUse"])
+    assert (in_use["runtimes"], in_use["network_drivers"]) == ("chroot-runtime", "macvlan-network")
+    assert in_use["service_proxies"] in ("nftables", "userspace")
     assert {status[name]["state"] for name in OURS} == {"blocked"}
     assert {name: driver in status[name]["drivers"] for name, driver in THEIRS.items()} == dict.fromkeys(THEIRS, True)

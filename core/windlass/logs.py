@@ -5,7 +5,8 @@ Messages are constant; what varies stands in keys: `logger.info("pod started", n
 
 import logging
 import sys
-from collections.abc import Mapping, MutableMapping
+from collections.abc import Iterator, Mapping, MutableMapping
+from contextlib import contextmanager
 from typing import Any
 
 # structlog pulls in rich, five megabytes, wherever it is installed; the renderer that would use it is not ours.
@@ -109,6 +110,16 @@ def configure_logging(level: str = "info", fmt: str = "json") -> None:
         wrapper_class=structlog.stdlib.BoundLogger,
         cache_logger_on_first_use=False,
     )
+
+
+@contextmanager
+def silenced() -> Iterator[None]:
+    """Log nothing meanwhile: for a command that says in its own words what is wrong."""
+    logging.disable(logging.CRITICAL)
+    try:
+        yield
+    finally:
+        logging.disable(logging.NOTSET)
 
 
 def get_logger(name: str) -> structlog.stdlib.BoundLogger:

@@ -1,7 +1,6 @@
 """`windlass plugins`: what is installed, whether it is well, and how to make and install more."""
 
 import json
-import logging
 import subprocess
 import sys
 from collections.abc import Sequence
@@ -19,6 +18,7 @@ from windlass.cli.processes import ProcessTable
 from windlass.cli.scaffold import SUMMARIES, Scaffold
 from windlass.config import load_config
 from windlass.errors import PluginError
+from windlass.logs import silenced
 from windlass.plugin.in_use import read_in_use
 from windlass.plugin.manager import PluginManager
 
@@ -27,8 +27,7 @@ from windlass.plugin.manager import PluginManager
 @click.pass_context
 def plugins(context: click.Context) -> None:
     """Show, check, make and install plugins."""
-    logging.disable(logging.CRITICAL)  # what is wrong with a plugin stands in the answer, not in a log beside it
-    context.call_on_close(lambda: logging.disable(logging.NOTSET))
+    context.with_resource(silenced())  # what is wrong with a plugin stands in the answer, not in a log beside it
 
 
 def _loaded(config_path: Path | None) -> PluginManager:

@@ -104,4 +104,13 @@ def wait_until(probe: Callable[[], bool], processes: ProcessTable, name: str, ti
 def _tail(processes: ProcessTable, name: str) -> str:
     path = processes.log_path(name)
     lines = path.read_text(errors="replace").splitlines()[-5:] if path.exists() else []
-    return f"last lines of {path}:\n" + "\n".join(lines)
+    return f"last lines of {path}:\n" + "\n".join(line for line in lines if not _is_told_by(line, lines[-1]))
+
+
+def _is_told_by(line: str, last: str) -> bool:
+    """Say whether a line is a log record whose reason stands in the error that the process ended with."""
+    try:
+        reason = orjson.loads(line)["reason"]
+        return bool(reason) and last.startswith("windlass: ") and reason in last
+    except (ValueError, KeyError, TypeError):
+        return False

@@ -23,8 +23,10 @@ from windlass.cli.processes import ProcessTable
 from windlass.cli.ready import ApiReader, admin_context, fetch, wait_until
 from windlass.config import load_config
 from windlass.errors import ConfigError, PluginError, WindlassError
+from windlass.logs import silenced
 from windlass.plugin.hostnet.ranges import check_ranges
 from windlass.plugin.manager import PluginManager
+from windlass.plugin.records import PluginState
 from windlass.registry.service_ranges import ServiceRanges
 
 STORE_PATTERN = re.compile(r"(sqlite|memory|zookeeper://.+)")
@@ -264,10 +266,14 @@ def choose_runtime(asked: str) -> str:
 def _check_plugins(chosen: Mapping[str, str], config_path: Path | None) -> None:
     """Refuse drivers that are not installed, and plugins that cannot start, before anything is made."""
     plugins = PluginManager(load_config(config_path).plugins)
-    plugins.load()
-    plugins.check()
-    for option, hook, besides in (("runtime", "register_runtimes", "auto"), ("network", "register_network_drivers", "none")):
-        installed = {besides, *plugins.drivers(hook)}
+    with silenced():
+        plugins.load()
+        plugins.check()
+        runtimes, networks = plugins.drivers("register_runtimes"), plugins.drivers("register_network_drivers")
+    for record in plugins.records.values():
+        if record.state is PluginState.FAILED:
+            click.echo(f"warning: plugin {record.name} failed: {record.reason}", err=True)
+    for option, installed in (("runtime", {"auto", *runtimes}), ("network", {"none", *networks})):
         if chosen[option] not in installed:
             choice = ", ".join(sorted(installed))
             raise PluginError(f"--{option} {chosen[option]}: no such {option} is installed; choose from {choice}")

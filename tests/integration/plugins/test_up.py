@@ -39,3 +39,24 @@ def test_the_list_tells_what_the_running_nodes_use(windlass):
     assert used == {"windlass-runtime-hollow": {"runtimes/hollow": ["one"]}}
     windlass("down")
     assert "IN USE" not in windlass("plugins", "list").stdout
+
+
+@pytest.mark.parametrize(
+    ("body", "words"),
+    [
+        pytest.param("@hookimpl\ndef register_runtimez(): ...", "register_runtimez", id="stops the start"),
+        pytest.param("raise ValueError('boom')", "boom", id="is why the runtime is missing"),
+        pytest.param(
+            "class Toy:\n    async def run_pod_sandbox(self): ...\n"
+            "@hookimpl\ndef register_runtimes(): return [DriverRegistration('toy', lambda config: Toy())]",
+            "run_pod_sandbox",
+            id="shows only in the agent",
+        ),
+    ],
+)
+def test_a_plugins_error_is_told_once_and_in_words(windlass, tmp_path, body, words):
+    (tmp_path / "toy.py").write_text(HEADER + body)
+    refused = windlass(*up("toy"))
+    assert refused.returncode == 1
+    assert "plugin_failed" not in refused.stderr
+    assert sum(words in line for line in refused.stderr.splitlines()) == 1, refused.stderr

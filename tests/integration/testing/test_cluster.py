@@ -233,3 +233,11 @@ def test_other_peoples_tests_do_not_pay(tmp_path):
         capture_output=True, text=True, check=False, cwd=tmp_path,
     )
     assert done.returncode == 0, done.stdout
+
+
+@pytest.mark.windlass(nodes=3)
+def test_pods_of_different_nodes_have_different_addresses(windlass_cluster):
+    names = ("node1", "node2", "node3")
+    windlass_cluster.apply(*({**pod(name), "spec": {**pod()["spec"], "nodeName": name}} for name in names))
+    running = [windlass_cluster.wait_for("pods", name, lambda it: it["status"].get("podIP")) for name in names]
+    assert len({one["status"]["podIP"] for one in running}) == 3

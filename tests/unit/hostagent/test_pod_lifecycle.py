@@ -21,7 +21,7 @@ async def test_a_pod_runs_and_is_ready(boxes, pod):
     await node.settle()
     status = status_of(node)
     assert status["phase"] == "Running"
-    assert status["podIP"].startswith("100.64.")
+    assert status["podIP"].startswith("100.")
     assert status["hostIP"] == "192.0.2.1"
     assert status["qosClass"] == "BestEffort"
     assert set(conditions_of(status).values()) == {"True"}

@@ -32,6 +32,7 @@ from windlass.plugin.interfaces.runtime import (
     SandboxStatus,
 )
 from windlass_runtime.archive import ImageArchive, normal_name
+from windlass_runtime.hollow.addresses import AddressBlock
 from windlass_runtime.hollow.faults import (
     Behaviour,
     Fault,
@@ -73,7 +74,7 @@ class HollowDriver:
         self._due: list[tuple[float, str]] = []
         self._changed = asyncio.Event()
         self._subscribers: set[asyncio.Queue[RuntimeEvent]] = set()
-        self._address = 0
+        self._addresses = AddressBlock(node_name)
 
     def _now(self) -> float:
         return self._clock.now().timestamp()
@@ -119,8 +120,7 @@ class HollowDriver:
         if found is not None and found.ready:
             return sandbox_id
         await self._act("run_pod_sandbox", config.annotations)
-        self._address = self._address % 0xFFFD + 1
-        ips = () if config.host_network else (f"100.64.{self._address >> 8}.{self._address & 255}",)
+        ips = () if config.host_network else (self._addresses.take(),)
         self._sandboxes[sandbox_id] = SandboxStatus(
             id=sandbox_id,
             ready=True,
@@ -141,6 +141,7 @@ class HollowDriver:
         found = self._sandboxes.get(sandbox_id)
         if found is not None and found.ready:
             self._sandboxes[sandbox_id] = replace(found, ready=False)
+            self._addresses.release(found.ips)
             self._emit("stopped", sandbox_id, "")
 
     async def remove_pod_sandbox(self, sandbox_id: str) -> None:
@@ -148,7 +149,10 @@ class HollowDriver:
         await self._act("remove_pod_sandbox", self._sandbox_annotations.get(sandbox_id))
         for container_id in self._of_sandbox.pop(sandbox_id, {}):
             del self._containers[container_id]
-        if self._sandboxes.pop(sandbox_id, None) is not None:
+        found = self._sandboxes.pop(sandbox_id, None)
+        if found is not None:
+            if found.ready:
+                self._addresses.release(found.ips)
             self._sandbox_annotations.pop(sandbox_id, None)
             self._emit("removed", sandbox_id, "")
 

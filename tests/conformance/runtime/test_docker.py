@@ -24,3 +24,7 @@ class TestDocker(RuntimeConformance):
         await driver.start()
         yield driver
         await driver.close()
+
+    async def test_the_sandboxs_process_has_no_capabilities(self, driver):
+        text = await self.printed(driver, "busybox grep ^Cap /proc/1/status", sandbox={"share_process_namespace": True})
+        assert {int(line.split()[1], 16) for line in text.splitlines()} == {0}

@@ -72,6 +72,8 @@ def sandbox_body(config: SandboxConfig, place: Place) -> dict[str, Any]:
         "IpcMode": "host" if config.host_ipc else "shareable",
         "OomScoreAdj": max(SANDBOX_OOM_SCORE, place.oom_floor),
         "ReadonlyRootfs": True,
+        "CapDrop": ["ALL"],
+        "SecurityOpt": ["no-new-privileges"],
         "LogConfig": {"Type": "none"},
         "CgroupParent": place.cgroup_parent,
     }

@@ -31,7 +31,7 @@ from windlass.plugin.interfaces.runtime import (
     SandboxStatus,
 )
 from windlass_runtime import pause, pod_cgroups
-from windlass_runtime.process import cgroups
+from windlass_runtime.process import cgroups, pausing
 from windlass_runtime.process.commands import Commands
 from windlass_runtime.process.events import DirectoryWatch, EventHub, ProcessWatch
 from windlass_runtime.process.files import read_json
@@ -78,13 +78,7 @@ class ProcessDriver:
     def _prepare(self) -> None:
         self._records.prepare()
         self._images.prepare()
-        program = self._pause()
-        if not program.exists():
-            program.write_bytes(pause.pause_program(platform.machine()))
-            program.chmod(0o700)
-
-    def _pause(self) -> Path:
-        return self._records.root / "pause"
+        pausing.install(self._records.root, pause.pause_program(platform.machine()), isolated=self._settings.isolated)
 
     async def close(self) -> None:
         """Stop watching; every container runs on."""
@@ -109,7 +103,7 @@ class ProcessDriver:
         sandbox_id = digest(config.namespace, config.name, config.uid, config.attempt)
         directory = self._records.sandbox_dir(sandbox_id)
         record = sandbox_record(config, isolated=self._settings.isolated)
-        record |= {"created_at": self._clock.now().timestamp(), "pause": str(self._pause())}
+        record["created_at"] = self._clock.now().timestamp()
         record["shm"] = str(directory / "shm") if self._settings.isolated and not config.host_ipc else ""
         async with self._lock(sandbox_id):
             self._records.create(directory, record)

@@ -17,7 +17,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
-from windlass_runtime.process import become, cgroups, frames, rootfs
+from windlass_runtime.process import become, cgroups, frames, pausing, rootfs
 from windlass_runtime.process import syscalls as sys_
 from windlass_runtime.process.console import Console
 from windlass_runtime.process.crilog import LogWriter
@@ -63,7 +63,7 @@ def run_sandbox(directory: Path, config: Config) -> None:
             write_json(directory / "run.json", {"pid": pid, "start": start_time(pid), "boot": boot_id()})
         become.reset_signals()
         signal.signal(signal.SIGCHLD, signal.SIG_IGN)  # orphans of the pod leave no zombies
-        os.execv(config["pause"], ["/pause"])  # noqa: S606 - our own program, no shell
+        pausing.run(directory.parents[1], isolated=isolated)
     write_json(directory / "run.json", {"pid": child, "start": start_time(child), "boot": boot_id()})
     os.close(go)
 

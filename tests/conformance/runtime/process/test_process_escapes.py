@@ -23,7 +23,7 @@ async def test_a_forged_proc_keeps_no_capability_from_being_dropped(box, tmp_pat
 
 @pytest.mark.parametrize(("user", "place"), [("0", ""), ("1000", "made")])
 async def test_the_working_directory_is_not_the_nodes_by_way_of_the_sandbox(box, tmp_path, user, place):
-    """Process 1 of a pod that shares its processes has the node's root."""
+    """Process 1 of a pod that shares its processes is closed to its containers, though it has no capabilities."""
     await box.pod(share_process_namespace=True)
     with pytest.raises(RuntimeDriverError, match="Permission denied"):
         await box.start(working_dir=f"/proc/1/root{tmp_path}/{place}", user=user)
@@ -75,3 +75,17 @@ async def test_the_nodes_interpreter_cannot_be_changed_through_proc(box):
     assert os.statvfs(f"/proc/{shim}/exe").f_flag & os.ST_RDONLY
     for name in ("ns/mnt", "root", "cwd"):
         assert Path(f"/proc/{shim}/{name}").samefile(f"/proc/self/{name}")
+
+
+@pytest.mark.parametrize("shared", [False, True])
+async def test_the_sandboxs_process_has_no_capabilities(box, shared):
+    sandbox = await box.driver.pod_sandbox_status(await box.pod(share_process_namespace=shared))
+    await box.run("true")  # the exec of the pause program is over by then
+    lines = (Path(sandbox.netns_path).parents[1] / "status").read_text().splitlines()
+    assert {int(line.split()[1], 16) for line in lines if line.startswith("Cap")} == {0}
+
+
+async def test_who_may_trace_the_sandbox_finds_nothing_of_the_node(box):
+    await box.pod(share_process_namespace=True)
+    script = "ls /proc/1/root/; ls /proc/1/cwd/../..; busybox chmod 777 /proc/1/exe 2>/dev/null || echo refused"
+    assert (await box.run(script, add_capabilities=["SYS_PTRACE"])).split() == ["pause", "pause", "refused"]

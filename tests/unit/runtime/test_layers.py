@@ -1,6 +1,7 @@
 """Unpacking layers: what they hold arrives, and nothing leaves its directory (N70). Needs root: owners, overlays."""
 
 import os
+import shutil
 import stat
 import tarfile
 
@@ -242,3 +243,37 @@ def test_many_layers(store, load):
     image = store.find("app:1")
     assert len(image.layers) == 100
     assert len(image.lower) < 4096 - 300
+
+
+@pytest.mark.parametrize("record", [None, ""], ids=["never written", "cut short"])
+def test_a_layer_that_a_crash_left_without_its_record_is_imported_anew(store, load, record):
+    image = Saved([layer(entry("file", b"whole"))])
+    load(image)
+    (top(store) / "file").write_bytes(b"")
+    path = top(store).with_suffix(".json")
+    path.unlink()
+    if record is not None:
+        path.write_text(record)
+    store.prepare()
+    load(image)
+    assert (top(store) / "file").read_bytes() == b"whole"
+
+
+def test_a_layer_that_was_half_removed_is_imported_anew(store, load, monkeypatch):
+    image = Saved([layer(entry("file", b"whole"), entry("other", b"1"))])
+    load(image)
+    directory, rmtree = top(store), shutil.rmtree
+
+    def die_half_way(path, **options):
+        if path == directory:
+            (path / "file").unlink()
+            raise SystemExit
+        rmtree(path, **options)
+
+    with monkeypatch.context() as patch:
+        patch.setattr(shutil, "rmtree", die_half_way)
+        with pytest.raises(SystemExit):
+            store.remove("app:1", ())
+    store.prepare()
+    load(image)
+    assert tree(top(store)) == ["file", "other"]

@@ -122,7 +122,8 @@ class ImageStore:
                 if other.name == found.name or (image == found.id and other.id == image):
                     _discard(self._image_dir(other.name))
             needed = {layer for other in self._all() for layer in other.layers} | set(in_use)
-            for entry in list(self.layers_dir.iterdir()):
+            # Records first: a layer that has one is taken to be whole.
+            for entry in sorted(self.layers_dir.iterdir(), key=Path.is_dir):
                 if entry.name.removesuffix(".json") not in needed:
                     _discard(entry)
 
@@ -182,6 +183,7 @@ class ImageStore:
                 raise ArchiveError(f"a layer's content is {found}, its image says {blob.diff_id}")
             if below:
                 sys_.unmount(str(target))
+            _discard(self.layers_dir / identifier)  # what a crash left without a record may not be whole
             (work / "upper").rename(self.layers_dir / identifier)
         finally:
             _discard(work)

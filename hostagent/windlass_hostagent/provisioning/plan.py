@@ -17,7 +17,7 @@ from windlass.apis.core.v1.claimed_volumes import (
     annotations,
 )
 from windlass.apis.core.v1.volume_matching import capacity, claim_ref, requested
-from windlass.apis.snapshot.v1 import content_to_restore
+from windlass.apis.snapshot.v1 import RESTORED_CONTENT, content_to_restore
 from windlass.errors import VolumeDriverError
 from windlass.plugin.interfaces.volume import CreatedVolume, CreateVolumeRequest
 
@@ -70,7 +70,8 @@ def find_content(claim: Mapping[str, Any], volumes: Iterable[Obj], snapshots: It
         case "PersistentVolumeClaim":
             found = [Content(v, size=capacity(v)) for v in volumes if _is_of(claim_ref(v), key) and _phase(v) == "Bound"]
         case "VolumeSnapshot":
-            ready = content_to_restore(one for one in snapshots if _is_of(one["spec"]["volumeSnapshotRef"], key))
+            its = (one for one in snapshots if _is_of(one["spec"]["volumeSnapshotRef"], key))
+            ready = content_to_restore(its, annotations(claim).get(RESTORED_CONTENT, ""))
             told = ready["status"] if ready else {}
             found = [Content(snapshot=told["snapshotHandle"], size=told.get("restoreSize") or 0)] if told else []
         case kind:

@@ -18,12 +18,14 @@ IS_DEFAULT = "snapshot.storage.kubernetes.io/is-default-class"
 CONTENT_FINALIZER = "snapshot.storage.kubernetes.io/volumesnapshotcontent-bound-protection"
 """Keeps a content whose copy is to go until that has gone."""
 POLICIES = ("Delete", "Retain")
+RESTORED_CONTENT = "windlass.dev/snapshot-content"
+"""On a claim: the content of the snapshot in its dataSource. The binder says it, for nodes may not read snapshots."""
 
 
-def content_to_restore(contents: Iterable[Obj]) -> Obj | None:
-    """Of the contents that refer to one name return the newest, once it is ready: the others outlived earlier snapshots."""
-    newest = max(contents, key=lambda one: one["metadata"]["creationTimestamp"], default=None)
-    return newest if newest and (newest.get("status") or {}).get("readyToUse") else None
+def content_to_restore(contents: Iterable[Obj], name: str) -> Obj | None:
+    """Of the contents that refer to a snapshot's name return the named one, once ready: others outlived earlier snapshots."""
+    found = next((one for one in contents if one["metadata"]["name"] == name), None)
+    return found if found and (found.get("status") or {}).get("readyToUse") else None
 
 
 class SnapshotSchema(ObjectSchema):

@@ -18,6 +18,7 @@ from windlass.apis.resources import (
     PERSISTENTVOLUMES,
     STORAGECLASSES,
     VOLUMESNAPSHOTCONTENTS,
+    VOLUMESNAPSHOTS,
 )
 from windlass.apis.snapshot.v1 import content_to_restore
 from windlass.clock import rfc3339
@@ -75,6 +76,7 @@ class PersistentVolumeBinder:
         self._volumes = informers.informer(PERSISTENTVOLUMES)
         self._classes = informers.informer(STORAGECLASSES)
         self._nodes = informers.informer(NODES)
+        self._snapshots = informers.informer(VOLUMESNAPSHOTS)
         self._contents = informers.informer(VOLUMESNAPSHOTCONTENTS)
         self._volumes.add_index(CLAIM_INDEX, _volume_index)
         self._claims.add_index(WAITING_INDEX, _waiting_index)
@@ -94,11 +96,13 @@ class PersistentVolumeBinder:
             node=lambda name: self._nodes.get("", name),
             makers=lambda provisioner: self._nodes.by_index(MAKER_INDEX, provisioner),
             origin=self._origin,
+            snapshot_content=self._snapshot_content,
         )
         self.loop = KeyedLoop("persistentvolume-binder", context.clock)
         self.loop.feed(self._claims, self._keys_of_claim)
         self.loop.feed(self._volumes, self._keys_of_volume)
         self.loop.feed(self._classes, self._keys_of_class)
+        self.loop.feed(self._snapshots, lambda snapshot: self._keys_of_copies(*own_key(snapshot)))
         self.loop.feed(self._contents, lambda content: self._keys_of_copies(*_snapshot_key(content)))
 
     async def run(self) -> None:
@@ -138,11 +142,21 @@ class PersistentVolumeBinder:
         (key,) = own_key(claim)
         return self._volumes.by_index(CLAIM_INDEX, f"claim/{key}") + self._volumes.by_index(CLAIM_INDEX, class_key(claim))
 
+    def _snapshot_content(self, claim: Mapping[str, Any]) -> Obj | None:
+        """Return the ready content of the very snapshot that now has the name in a claim's dataSource."""
+        kind, key = source_of_content(claim)
+        snapshot = self._snapshots.get(*split_key(key)) if kind == "VolumeSnapshot" else None
+        if snapshot is None:
+            return None
+        uids = (None, "", snapshot["metadata"]["uid"])  # a content made by hand may name none
+        its = (one for one in self._contents.by_index(COPY_INDEX, key) if one["spec"]["volumeSnapshotRef"].get("uid") in uids)
+        return content_to_restore(its, (snapshot.get("status") or {}).get("boundVolumeSnapshotContentName", ""))
+
     def _origin(self, claim: Mapping[str, Any]) -> str | None:
         """Return the node that has the content which a claim's volume starts with; see `View`."""
         kind, key = source_of_content(claim)
         if kind == "VolumeSnapshot":
-            ready = content_to_restore(self._contents.by_index(COPY_INDEX, key))
+            ready = self._snapshot_content(claim)
             return annotations(ready).get(MADE_BY_NODE, "") if ready else None
         if kind != "PersistentVolumeClaim":
             return ""

@@ -31,6 +31,7 @@ from windlass.apis.core.v1.volume_matching import (
     mismatch,
 )
 from windlass.apis.resources import PERSISTENTVOLUMECLAIMS, PERSISTENTVOLUMES
+from windlass.apis.snapshot.v1 import RESTORED_CONTENT
 from windlass.apis.storage.v1.storage_class import is_default_class
 from windlass_controllers.persistentvolume.placement import choose_node
 from windlass_controllers.persistentvolume.steps import (
@@ -58,6 +59,7 @@ class View:
 
     `makers` are the nodes on which a provisioner makes volumes, none for one that works from outside. `origin` is the
     node that alone has the content that a claim's volume starts with: '' for any node, None while there is no content.
+    `snapshot_content` is that content where it is a snapshot's.
     """
 
     volume: Callable[[str], Obj | None]
@@ -67,6 +69,7 @@ class View:
     node: Callable[[str], Obj | None]
     makers: Callable[[str], Iterable[Obj]] = lambda _provisioner: ()
     origin: Callable[[Mapping[str, Any]], str | None] = lambda _claim: ""
+    snapshot_content: Callable[[Mapping[str, Any]], Obj | None] = lambda _claim: None
 
 
 def plan_claim(claim: Obj, view: View, now: str) -> Step:
@@ -156,6 +159,8 @@ def _ask_provisioner(claim: Obj, name: str, storage_class: Obj | None, view: Vie
         "correctly registered.",
     )
     asked = {STORAGE_PROVISIONER: provisioner, BETA_PROVISIONER: provisioner}
+    if content := view.snapshot_content(claim):
+        asked[RESTORED_CONTENT] = content["metadata"]["name"]
     if any(annotations(claim).get(key) != value for key, value in asked.items()):
         return Step(PERSISTENTVOLUMECLAIMS, with_annotations(claim, asked), telling=telling)
     return claim_phase(claim, "Pending", telling)

@@ -77,14 +77,15 @@ def test_only_unclaimed_volumes_of_policy_delete_lose_their_content(phase, polic
 
 
 def test_what_is_retained_of_an_earlier_snapshot_of_that_name_is_not_restored():
-    def content(day, *, ready=True):
+    def content(name, *, ready=True, namespace="ns"):
         return {
-            "metadata": {"creationTimestamp": f"2026-01-{day}T00:00:00Z"},
-            "spec": {"volumeSnapshotRef": {"namespace": "ns", "name": "nightly"}},
-            "status": {"readyToUse": ready, "snapshotHandle": day},
+            "metadata": {"name": name, "creationTimestamp": "2026-01-01T00:00:00Z"},
+            "spec": {"volumeSnapshotRef": {"namespace": namespace, "name": "nightly"}},
+            "status": {"readyToUse": ready, "snapshotHandle": name},
         }
 
-    restored = claim(dataSource={"kind": "VolumeSnapshot", "name": "nightly"})
-    assert find_content(restored, [], [content("01"), content("03"), content("02")]).snapshot == "03"
-    with pytest.raises(VolumeDriverError, match="not on this node"):
-        find_content(restored, [], [content("01"), content("02", ready=False)])
+    restored = claim({"windlass.dev/snapshot-content": "new"}, dataSource={"kind": "VolumeSnapshot", "name": "nightly"})
+    assert find_content(restored, [], [content("old"), content("new")]).snapshot == "new"
+    for other in (content("old"), content("new", ready=False), content("new", namespace="of-others")):
+        with pytest.raises(VolumeDriverError, match="not on this node"):
+            find_content(restored, [], [other])

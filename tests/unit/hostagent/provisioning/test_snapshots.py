@@ -102,3 +102,21 @@ async def test_a_copy_that_cannot_be_removed_says_so(fault, why):
     with pytest.raises(VolumeDriverError):
         await snapshots.reconcile({"metadata": metadata, "spec": spec})
     assert busy.told == [("status", f"Failed to delete snapshot: {why}")]
+
+
+def test_what_is_retained_of_a_deleted_snapshot_does_not_stand_in_for_its_name(windlass_cluster):
+    body = {"driver": "windlass.dev/hostpath", "deletionPolicy": "Retain"}
+    keep = {"apiVersion": GROUP, "kind": "VolumeSnapshotClass", "metadata": {"name": "keep"}, **body}
+    windlass_cluster.apply(NOW, keep, claim(), snapshot(volumeSnapshotClassName="keep"))
+    windlass_cluster.wait_for(SNAPSHOT, "snap", ready)
+    windlass_cluster.delete(SNAPSHOT, "snap")
+    windlass_cluster.apply(snapshot(source="later"))
+    windlass_cluster.wait_for(SNAPSHOT, "snap", lambda it: it.get("status", {}).get("error"))
+    source = {"apiGroup": "snapshot.storage.k8s.io", "kind": "VolumeSnapshot", "name": "snap"}
+    windlass_cluster.apply(claim("restored", dataSource=source), claim("behind-it"))
+    windlass_cluster.wait_for("persistentvolumeclaims", "behind-it", bound)
+    assert not windlass_cluster.get("persistentvolumeclaims", "restored")["metadata"].get("annotations")
+    windlass_cluster.apply(claim("later"))
+    content = windlass_cluster.wait_for(SNAPSHOT, "snap", ready)["status"]["boundVolumeSnapshotContentName"]
+    restored = windlass_cluster.wait_for("persistentvolumeclaims", "restored", bound)
+    assert restored["metadata"]["annotations"]["windlass.dev/snapshot-content"] == content

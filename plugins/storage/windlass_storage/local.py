@@ -36,6 +36,7 @@ from windlass_storage.binding import (
     uninterrupted,
     unpublish,
 )
+from windlass_storage.durable import move_into_place
 
 HOSTPATH_PROVISIONER = "windlass.dev/hostpath"
 EXHAUSTED = "ResourceExhausted"
@@ -253,10 +254,11 @@ def _fill(where: Path, source: str) -> None:
     try:
         if source:
             copy_tree(source, str(unfinished))
+            move_into_place(unfinished, where)
         else:
             unfinished.mkdir()
             unfinished.chmod(MODE)
-        unfinished.rename(where)
+            unfinished.rename(where)
     except BaseException:
         trees.remove(str(unfinished))
         raise

@@ -35,6 +35,7 @@ from windlass_storage.binding import (
     uninterrupted,
     unpublish,
 )
+from windlass_storage.durable import move_into_place
 
 PROVISIONER = "windlass.dev/loop"
 DRIVER = "loop.windlass.dev"
@@ -154,7 +155,7 @@ class LoopDriver:
             elif origin is not None:
                 await _copy(origin, unfinished)
                 await asyncio.to_thread(images.allocate, unfinished, size)
-            await asyncio.to_thread(unfinished.rename, image)
+            await in_own_thread(move_into_place, unfinished, image)
         except OSError as error:
             raise VolumeDriverError(str(error), reason="Internal") from error
         finally:
@@ -176,7 +177,7 @@ class LoopDriver:
                 try:
                     await asyncio.to_thread(lambda: copy.parent.mkdir(parents=True, exist_ok=True, mode=0o700))
                     await _copy(image, unfinished)
-                    await asyncio.to_thread(unfinished.rename, copy)
+                    await in_own_thread(move_into_place, unfinished, copy)
                 except OSError as error:
                     raise VolumeDriverError(str(error), reason="Internal") from error
                 finally:

@@ -225,7 +225,7 @@ class VolumeSnapshotter(Protocol):
     """Copies volumes as they are, whether they are in use or not, on the node that made them.
 
     A volume made from a snapshot (`CreateVolumeRequest.snapshot`) is the user's to change; the snapshot stays as it is,
-    also when its volume is deleted.
+    also when its volume is deleted. It is called ready when `create_snapshot` returns, so by then it must be on the disk.
     """
 
     async def create_snapshot(self, name: str, persistent_volume: Obj) -> CreatedSnapshot:

@@ -79,7 +79,7 @@ def build_app(  # noqa: PLR0913 - the parts of a server, all by keyword
     agents = AgentConnections(config)
     connections = Connections(
         logs=LogHandler(log_backend or AgentLogBackend(agents), reader),
-        streams=StreamingHandler(stream_backend or agents, reader, config, clock),
+        streams=StreamingHandler(stream_backend or agents, reader, config),
         proxy=ProxyHandler(agents, reader, config),
     )
     guard = Guard(authenticators, access)

@@ -5,6 +5,7 @@ relays messages. SPDY itself (`Upgrade: SPDY/3.1`) is refused: kubectl uses WebS
 after a WebSocket was refused, so the refusal repeats what stood in the way.
 """
 
+import asyncio
 from collections.abc import Mapping, Sequence
 from contextlib import AbstractAsyncContextManager
 from typing import Any, Protocol
@@ -25,7 +26,6 @@ from windlass.apimachinery.channels import (
     error_message,
     failure_status,
 )
-from windlass.clock import Clock
 from windlass.errors import ApiError, BadRequestError, NotFoundError
 from windlass.logs import get_logger
 from windlass.plugin.interfaces.authn import ObjectReader
@@ -63,8 +63,7 @@ class AgentStreams(Protocol):
 class StreamingHandler:
     """Serves the streaming subresources of pods."""
 
-    def __init__(self, agents: AgentStreams, reader: ObjectReader, config: ApiConfig, clock: Clock) -> None:
-        self._clock = clock
+    def __init__(self, agents: AgentStreams, reader: ObjectReader, config: ApiConfig) -> None:
         self._agents = agents
         self._reader = reader
         self._idle_seconds = config.stream_idle_seconds
@@ -128,7 +127,7 @@ class StreamingHandler:
 
         async def run(peer: WebSocketPeer) -> None:
             if backend.protocol == V5:
-                await self._clock.sleep(HEAD_START_SECONDS)
+                await asyncio.sleep(HEAD_START_SECONDS)  # kubectl's time, which passes while a virtual clock stands
             await Relay(peer, backend, self._idle_seconds).run()
 
         async def close() -> None:

@@ -2,18 +2,19 @@
 
 import inspect
 import warnings
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from types import ModuleType
 from typing import Any
 
 import pluggy
 
-from windlass.errors import PluginError
 from windlass.plugin import hookspecs
 from windlass.plugin.deprecations import DEPRECATIONS, Deprecation, Step
 
 REGISTERING_HOOKS = tuple(name for name in vars(hookspecs) if name.startswith("register_"))
+WHOLE = ("register_runtimes", "register_network_drivers", "register_service_proxies", "register_policy_drivers")
+"""Hooks whose drivers must have every method of their first Protocol; the other Protocols are optional."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -91,7 +92,8 @@ def judge(
 
 def misfit(hook: str, driver: Any) -> str:
     """Say what of a driver, or of its class, cannot be called as its Protocols have it, '' for nothing."""
-    declared = _declared_methods(hook)
+    protocols = _protocols(hook)
+    declared = methods_of(*protocols)
     cls = driver if isinstance(driver, type) else type(driver)
     written = {name: inspect.getattr_static(cls, name, None) for name in declared if hasattr(driver, name)}
     if hook == "register_scheduler_plugins" and not written:  # none is required there: a misspelt one would never be missed
@@ -100,21 +102,31 @@ def misfit(hook: str, driver: Any) -> str:
         if inspect.isfunction(method) and not _takes(method, declared[name]):
             got, wanted = (", ".join(inspect.signature(one).parameters) for one in (method, declared[name]))
             return f"{cls.__name__} has {name}({got}), which is called as {name}({wanted})"
-    return ""
+    required = methods_of(protocols[0]) if hook in WHOLE and cls is not driver else ()  # an instance may have more than its class
+    missing = [name for name in required if name not in written]
+    return f"{cls.__name__} lacks {', '.join(missing)}, which a {protocols[0].__name__} must have" if missing else ""
 
 
-def _declared_methods(hook: str) -> Mapping[str, Callable[..., Any]]:
+def _protocols(hook: str) -> Sequence[type]:
     # Read where other people's plugins are there to be judged: other processes need no more than their own interfaces.
     from windlass.plugin.interfaces import admission, scheduler  # noqa: PLC0415
-    from windlass.plugin.isolated.contracts import KINDS, DriverKind  # noqa: PLC0415
+    from windlass.plugin.isolated.contracts import KINDS  # noqa: PLC0415
 
-    points = [each for name, each in vars(scheduler).items() if name.endswith("Plugin")]
-    kinds = {
-        **KINDS,
-        "register_scheduler_plugins": DriverKind(points, PluginError),
-        "register_admission_plugins": DriverKind((admission.AdmissionPlugin,), PluginError),
+    if hook == "register_scheduler_plugins":
+        return [each for name, each in vars(scheduler).items() if name.endswith("Plugin")]
+    if hook == "register_admission_plugins":
+        return [admission.AdmissionPlugin]
+    return KINDS[hook].protocols if hook in KINDS else ()
+
+
+def methods_of(*protocols: type) -> dict[str, Callable[..., Any]]:
+    """Return the methods that Protocols declare, by name."""
+    return {
+        name: member
+        for protocol in protocols
+        for name, member in vars(protocol).items()
+        if inspect.isfunction(member) and not name.startswith("_")
     }
-    return kinds[hook].methods() if hook in kinds else {}
 
 
 def _takes(method: Callable[..., Any], declared: Callable[..., Any]) -> bool:

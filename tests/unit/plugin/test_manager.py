@@ -21,7 +21,8 @@ def load(*entry_points, **config):
 GOOD = """
     @hookimpl
     def register_runtimes():
-        return [DriverRegistration("toy", lambda config: ("built", dict(config)))]
+        from unittest.mock import Mock
+        return [DriverRegistration("toy", lambda config: Mock(config=dict(config)))]
 """
 
 
@@ -30,7 +31,7 @@ def test_a_good_plugin_is_loaded_and_its_driver_built_by_name(make_plugin):
     manager.check()
     record = manager.records["good"]
     assert (record.state, record.hooks, record.version) == (PluginState.LOADED, ["register_runtimes"], "1.2")
-    assert manager.driver("register_runtimes", "toy", {"state_dir": "x"}) == ("built", {"state_dir": "x"})
+    assert manager.driver("register_runtimes", "toy", {"state_dir": "x"}).config == {"state_dir": "x"}
     assert record.drivers == ["runtimes/toy"]
 
 
@@ -126,18 +127,31 @@ def test_a_driver_that_cannot_be_called_stops_the_start(make_plugin, hook, metho
 )
 def test_a_driver_that_a_function_builds_is_judged_when_it_is_built(make_plugin, hook, method):
     manager = load(make_plugin("odd", f"""
-        from types import SimpleNamespace
+        from unittest.mock import Mock
         class Odd:
             def {method}(self): ...
         @hookimpl
         def register_{hook}():
-            loose = SimpleNamespace({method}=lambda *arguments: None)
+            loose = Mock({method}=lambda *arguments: None)
             return [DriverRegistration("odd", lambda _: Odd()), DriverRegistration("loose", lambda _: loose)]
     """))  # fmt: skip
     assert manager.driver(f"register_{hook}", "loose", {})
     with pytest.raises(PluginError, match=rf"plugin odd .*Odd has {method}\(self\), which is called as"):
         manager.driver(f"register_{hook}", "odd", {})
     assert manager.records["odd"].state is PluginState.FAILED
+
+
+@pytest.mark.parametrize(("hook", "lacked"), [("runtimes", "run_pod_sandbox.*RuntimeDriver"), ("network_drivers", "add.*NetworkDriver")])
+def test_a_driver_that_lacks_methods_is_refused_before_any_is_called(make_plugin, hook, lacked):
+    manager = load(make_plugin("odd", f"""
+        class Half:
+            async def status(self): ...
+        @hookimpl
+        def register_{hook}():
+            return [DriverRegistration("half", lambda _: Half())]
+    """))  # fmt: skip
+    with pytest.raises(PluginError, match=f"plugin odd .*Half lacks .*{lacked} must have"):
+        manager.driver(f"register_{hook}", "half", {})
 
 
 def test_two_plugins_that_claim_one_driver_are_both_named(make_plugin):
@@ -192,7 +206,7 @@ WITH_CONFIG = (
 
 def test_a_plugin_gets_its_validated_section(make_plugin):
     manager = load(make_plugin("good", WITH_CONFIG), config={"good": {"colour": "green"}})
-    assert manager.driver("register_runtimes", "toy", {}) == ("built", {"colour": "green"})
+    assert manager.driver("register_runtimes", "toy", {}).config == {"colour": "green"}
 
 
 def test_an_unknown_key_is_an_error_that_names_the_plugin(make_plugin):

@@ -7,6 +7,7 @@ from dataclasses import dataclass
 from typing import Any, Union, get_args, get_origin, get_type_hints
 
 from windlass.errors import NetworkDriverError, RuntimeDriverError, VolumeDriverError, WindlassError
+from windlass.plugin.contract import methods_of
 from windlass.plugin.interfaces.network import NetworkDriver, NodeAddressing, PeerRouting
 from windlass.plugin.interfaces.policy import PolicyDriver
 from windlass.plugin.interfaces.proxy import AddressAnnouncing, ProxyDriver
@@ -31,12 +32,7 @@ class DriverKind:
 
     def methods(self) -> dict[str, Any]:
         """Return all declared methods by name."""
-        return {
-            name: member
-            for protocol in self.protocols
-            for name, member in vars(protocol).items()
-            if inspect.isfunction(member) and not name.startswith("_")
-        }
+        return methods_of(*self.protocols)
 
     def attributes(self) -> list[str]:
         """Return the names of all declared attributes."""

@@ -2,6 +2,7 @@
 
 import asyncio
 from collections.abc import Callable, Coroutine, Mapping, Sequence
+from dataclasses import replace
 from functools import partial
 from typing import Any, TypeAlias
 
@@ -93,7 +94,8 @@ def compose(
 def _api_config(options: ServerOptions) -> ApiConfig:
     pki = options.data_dir / "pki"
     host, _, port = options.bind.rpartition(":")
-    return ApiConfig(
+    return replace(
+        options.bounds,
         agent_certificate=str(pki / "apiserver-kubelet-client.crt"),
         agent_key=str(pki / "apiserver-kubelet-client.key"),
         agent_ca=str(pki / "ca.crt"),

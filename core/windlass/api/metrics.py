@@ -1,6 +1,13 @@
 """Metrics of the API server. Every label value comes from a closed set, so that no client can grow the series."""
 
-from prometheus_client import CollectorRegistry, Counter, Gauge, Histogram, generate_latest
+from bisect import bisect_left
+from collections import Counter
+from collections.abc import Iterator
+from itertools import accumulate
+
+from prometheus_client import CollectorRegistry, Gauge, Metric, generate_latest
+from prometheus_client.core import CounterMetricFamily, HistogramMetricFamily
+from prometheus_client.registry import Collector
 
 from windlass.plugin.guarding import PLUGIN_FAILURES
 
@@ -8,40 +15,45 @@ VERBS = frozenset({"get", "list", "watch", "create", "update", "patch", "delete"
 BUCKETS = (0.001, 0.005, 0.025, 0.1, 0.5, 1.0, 5.0, 30.0, 60.0)
 
 
-class Metrics:
-    """Counts of one application. `resource` must be a served plural or ''; anything else is the caller's bug."""
+class Metrics(Collector):
+    """Counts of one application. `resource` must be a served plural or ''; anything else is the caller's bug.
+
+    Only the event loop counts, so these are plain numbers: the library's own would take three locks for each request.
+    """
 
     def __init__(self) -> None:
+        self._requests: Counter[tuple[str, str, str, int]] = Counter()
+        self._buckets = {verb: [0] * (len(BUCKETS) + 1) for verb in (*sorted(VERBS), "other")}
+        self._seconds = dict.fromkeys(self._buckets, 0.0)
         self.registry = CollectorRegistry()
-        self._total = Counter(
-            "apiserver_request",
-            "Requests by verb, resource and code.",
-            ["verb", "group", "resource", "code"],
-            registry=self.registry,
-        )
-        self._duration = Histogram(
-            "apiserver_request_duration_seconds",
-            "Time from request to answer, streams excepted.",
-            ["verb"],
-            buckets=BUCKETS,
-            registry=self.registry,
-        )
+        self.registry.register(self)
+        self.registry.register(PLUGIN_FAILURES)
         self.inflight = Gauge(
             "apiserver_current_inflight_requests", "Requests in work.", ["request_kind"], registry=self.registry
         )
-        self.registry.register(PLUGIN_FAILURES)
-        self._children: dict[tuple[str, str, str, int], Counter] = {}
-        self._durations = {verb: self._duration.labels(verb) for verb in (*VERBS, "other")}
 
     def observe(self, verb: str, group: str, resource: str, code: int, seconds: float) -> None:
         """Count one answered request."""
         verb = verb if verb in VERBS else "other"
-        key = (verb, group, resource, code)
-        child = self._children.get(key)
-        if child is None:
-            child = self._children[key] = self._total.labels(verb, group, resource, str(code))
-        child.inc()
-        self._durations[verb].observe(seconds)
+        self._requests[verb, group, resource, code] += 1
+        self._buckets[verb][bisect_left(BUCKETS, seconds)] += 1
+        self._seconds[verb] += seconds
+
+    def collect(self) -> Iterator[Metric]:
+        """Yield what was counted, for the registry."""
+        total = CounterMetricFamily(
+            "apiserver_request", "Requests by verb, resource and code.", labels=["verb", "group", "resource", "code"]
+        )
+        for labels, count in self._requests.items():
+            total.add_metric([*map(str, labels)], count)
+        yield total
+        duration = HistogramMetricFamily(
+            "apiserver_request_duration_seconds", "Time from request to answer, streams excepted.", labels=["verb"]
+        )
+        bounds = [*map(str, BUCKETS), "+Inf"]
+        for verb, counts in self._buckets.items():
+            duration.add_metric([verb], [*zip(bounds, accumulate(counts), strict=True)], self._seconds[verb])
+        yield duration
 
     def render(self) -> bytes:
         """Return the text exposition."""

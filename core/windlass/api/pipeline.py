@@ -15,6 +15,7 @@ from windlass.api.router import Router
 from windlass.deadlines import Deadlines
 from windlass.errors import ApiError, MethodNotAllowedError
 from windlass.logs import get_logger
+from windlass.stages import next_stage
 
 WRITE_VERBS = {"POST": "create", "PUT": "update", "PATCH": "patch", "DELETE": "delete"}
 CREATED_STREAMS = frozenset({"exec", "attach", "portforward"})
@@ -68,6 +69,7 @@ class Pipeline:
             if _has_its_own_deadline(request.verb, request.path):
                 response = await handle(request)
             else:
+                await next_stage()
                 response = await self._deadlines.run(handle(request))
         finally:
             if not isinstance(response, Stream | Upgraded):

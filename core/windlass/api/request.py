@@ -132,7 +132,7 @@ class ApiRequest:
 
     def value(self, name: str) -> str:
         """Return the first value of a query parameter, '' when absent."""
-        values = self.values(name)
+        values = self.values(name) if self._query is None else self._query.get(name)
         return values[0] if values else ""
 
     def integer(self, name: str) -> int | None:

@@ -110,22 +110,26 @@ class ResourceHandler:
         """Serve one verb of a subresource, of every kind that lists it, by a handler of its own."""
         self._sub[name, verb] = handle
 
-    async def handle(self, request: ApiRequest) -> Response:
+    def handle(self, request: ApiRequest) -> Awaitable[Response]:
         """Serve one request whose `verb` is known."""
         path = request.path
-        key = (path.group, path.version, path.plural)
-        registry = self._fixed.get(key) or await self._registries.find_custom(*key)
+        registry = self._fixed.get((path.group, path.version, path.plural))
+        return self._handle_custom(request) if registry is None else self._dispatch(request, registry)
+
+    async def _handle_custom(self, request: ApiRequest) -> Response:
+        path = request.path
+        registry = await self._registries.find_custom(path.group, path.version, path.plural)
         if registry is None:
             raise NotFoundError(PAGE_NOT_FOUND)
+        return await self._dispatch(request, registry)
+
+    def _dispatch(self, request: ApiRequest, registry: Registry) -> Awaitable[Response]:
+        path = request.path
         check_path(path, registry.kind)
-        if not request.path.subresource:
-            if request.verb == "deletecollection" and request.path.plural == "namespaces":
-                raise MethodNotAllowedError(NOT_ALLOWED)
-            return await self._main[request.verb](request, registry)
-        handle = self._sub.get((request.path.subresource, request.verb))
-        if handle is None:
+        handle = self._sub.get((path.subresource, request.verb)) if path.subresource else self._main[request.verb]
+        if handle is None or (request.verb == "deletecollection" and path.plural == "namespaces"):
             raise MethodNotAllowedError(NOT_ALLOWED)
-        return await handle(request, registry)
+        return handle(request, registry)
 
     def _renderer(self, request: ApiRequest, kind: KindDefinition) -> Renderer:
         representation = negotiate(request.header(b"accept"))
@@ -253,7 +257,8 @@ class ResourceHandler:
 
     def _written(self, renderer: Renderer, context: RequestContext, written: Written) -> ApiResponse:
         response = renderer.written(written)
-        response.headers += warning_headers(context.warnings)
+        if context.warnings:
+            response.headers += warning_headers(context.warnings)
         return response
 
 

@@ -9,7 +9,7 @@ import os
 import signal
 import ssl
 import sys
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
 
@@ -17,6 +17,7 @@ from gunicorn.app.base import BaseApplication
 from gunicorn.workers.base import Worker as GunicornWorker
 
 from windlass.api.arbiter_log import START_REFUSED, ArbiterLogger, say
+from windlass.api.config import ApiConfig
 from windlass.collector import seldom_collecting
 from windlass.errors import ConfigError, WindlassError
 
@@ -38,6 +39,7 @@ class ServerOptions:
     log_level: str = "info"
     service_cidrs: tuple[str, ...] = ("10.96.0.0/12",)
     advertise_address: str = ""
+    bounds: ApiConfig = field(default_factory=ApiConfig)
 
 
 def die_with_parent(arbiter: Any, _worker: Any) -> None:

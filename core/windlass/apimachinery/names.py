@@ -23,6 +23,7 @@ _CONFIG_KEY = "[-._a-zA-Z0-9]+"
 _ENV_NAME = r"[ -<>-~]+"
 _C_IDENTIFIER = "[A-Za-z_][A-Za-z0-9_]*"
 
+_IPV4 = re.compile(r"\.".join(["(?:25[0-5]|2[0-4][0-9]|1[0-9][0-9]|[1-9]?[0-9])"] * 4))
 _LABEL_RE = re.compile(_LABEL)
 _SUBDOMAIN_RE = re.compile(_SUBDOMAIN)
 _LABEL_1035_RE = re.compile(_LABEL_1035)
@@ -212,6 +213,8 @@ def is_path_segment(text: str, *, prefix: bool = False) -> list[str]:
 
 def is_ip_address(text: str) -> list[str]:
     """Check an IPv4 or IPv6 address, without zone."""
+    if _IPV4.fullmatch(text):
+        return []
     try:
         if "%" not in text:
             ipaddress.ip_address(text)

@@ -6,6 +6,7 @@ from typing import Any
 from urllib.parse import unquote
 
 from windlass.errors import UnavailableError
+from windlass.stages import next_stage
 
 BUFFERED_CHUNKS = 64
 _END = b""
@@ -60,6 +61,7 @@ async def whole_answer(app: Any, scope: dict[str, Any], body: bytes) -> tuple[in
         raise UnavailableError(f"the application failed: {error!r}") from error
     if not start:
         raise UnavailableError("the application ended without an answer")
+    await next_stage()
     return start["status"], _decoded(start), b"".join(chunks)
 
 

@@ -58,10 +58,10 @@ class KeyedLoop:
         def handle(_event_type: str, old: Obj | None, new: Obj | None) -> None:
             if candidates is not None and not candidates:
                 return
-            for obj in (old, new):
-                if obj is not None:
-                    for key in keys(obj):
-                        self.queue.add_after(key, self._gather_seconds(key))
+            concerned = (*keys(old), *keys(new)) if old and new else keys(old or new or {})
+            if concerned:
+                for key in dict.fromkeys(concerned):
+                    self.queue.add_after(key, self._gather_seconds(key))
 
         return handle
 

@@ -11,6 +11,7 @@ from collections import OrderedDict
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 from datetime import datetime
+from functools import cache, partial
 from typing import Any
 
 from prometheus_client import Counter
@@ -77,15 +78,19 @@ class EventRecorder:
         self._buckets: OrderedDict[str, _Bucket] = OrderedDict()
         self._queue: asyncio.Queue[_News] = asyncio.Queue(QUEUE)
         self._counts = {"recorded": 0, "written": 0, "dropped": 0}
+        self._dropped = cache(partial(DROPPED.labels, component))
 
     def event(self, obj: Mapping[str, Any], event_type: str, reason: str, message: str) -> None:
         """Tell something about an object: `event_type` is Normal or Warning. Never blocks."""
         reference = _reference(obj)
-        now, wall = self._clock.monotonic(), self._clock.now()
         key = (reference.get("uid", ""), reference.get("namespace", ""), reference.get("name", ""),
                reference.get("fieldPath", ""), event_type, reason, message)
         self._counts["recorded"] += 1
         news = self._news.get(key)
+        if news is None and self._queue.full():
+            self._drop("queue")
+            return
+        now, wall = self._clock.monotonic(), self._clock.now()
         if news is None:
             if not self._bucket(":".join(key[:3]), now).take(now):
                 self._drop("rate")
@@ -122,10 +127,10 @@ class EventRecorder:
 
     def _drop(self, reason: str) -> None:
         self._counts["dropped"] += 1
-        DROPPED.labels(self._component, reason).inc()
+        self._dropped(reason).inc()
 
     def _bucket(self, about: str, now: float) -> _Bucket:
-        bucket = self._buckets.setdefault(about, _Bucket(now))
+        bucket = self._buckets.get(about) or self._buckets.setdefault(about, _Bucket(now))
         self._buckets.move_to_end(about)
         while len(self._buckets) > KNOWN:
             self._buckets.popitem(last=False)

@@ -89,6 +89,7 @@ async def _prepare(
     located = Target(kind, target.namespace, name)
     request = admission_request(backend, context, located, obj=obj, old=None)
     obj, errors = await admitted(backend, request, kind, strategy)
+    await next_stage()
     causes = [*validate_metadata(kind, obj), *errors]
     if not errors:
         causes += [*strategy.validate(obj), *strategy.validate_create(obj)]

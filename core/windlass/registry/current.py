@@ -15,6 +15,7 @@ from windlass.registry.admit import Target
 from windlass.registry.backend import Backend
 from windlass.registry.options import Written
 from windlass.registry.refusals import conflict, not_found
+from windlass.stages import next_stage
 
 MAX_ATTEMPTS = 64
 LEAVING_THE_SPEC = ("status", "binding")
@@ -33,6 +34,11 @@ class Current:
     fresh: bool
     managed: bytes = b""
 
+    async def next_stage(self) -> None:
+        """Let other writes have their turn, unless this is a second try: then they may be after the same object."""
+        if not self.fresh:
+            await next_stage()
+
 
 class StaleError(ConflictError):
     """The cache's word is not enough for this outcome: look at the store."""
@@ -46,16 +52,16 @@ async def load(backend: Backend, target: Target, *, fresh: bool) -> Current | No
         if cached is not None:
             shares = target.subresource in LEAVING_THE_SPEC and kind.from_storage is None
             obj, managed = (backend.parser if shares else envelope).parse(cached.encoded)
-            return Current(await _present(kind, obj, cached.revision), cached.revision, False, managed)
+            return Current(await _present(kind, obj), cached.revision, False, managed)
     stored = await backend.store.get(kind.key(target.namespace, target.name))
     if stored is None:
         return None
     obj, managed = envelope.parse(stored.value)
-    return Current(await _present(kind, obj, stored.revision), stored.revision, True, managed)
+    obj["metadata"]["resourceVersion"] = str(stored.revision)
+    return Current(await _present(kind, obj), stored.revision, True, managed)
 
 
-async def _present(kind: KindDefinition, obj: Obj, revision: int) -> Obj:
-    obj["metadata"]["resourceVersion"] = str(revision)
+async def _present(kind: KindDefinition, obj: Obj) -> Obj:
     if kind.conversion is not None:
         await kind.conversion.prepare((obj,))
     return kind.from_storage(obj) if kind.from_storage is not None else obj
@@ -63,6 +69,7 @@ async def _present(kind: KindDefinition, obj: Obj, revision: int) -> Obj:
 
 async def attempt(backend: Backend, target: Target, step: Callable[[Current], Awaitable[Written]]) -> Written:
     """Run `step` on the current object until it commits or is refused on fresh data. Raises NotFoundError."""
+    await next_stage()
     fresh = False
     for _ in range(MAX_ATTEMPTS):
         current = await load(backend, target, fresh=fresh)

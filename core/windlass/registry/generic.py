@@ -1,7 +1,7 @@
 """The registry of one kind: every verb that the API offers on it."""
 
 import asyncio
-from collections.abc import Iterable, Sequence
+from collections.abc import Awaitable, Iterable, Sequence
 from typing import TYPE_CHECKING, Any
 
 from windlass.apimachinery.patch import APPLY_PATCH
@@ -51,21 +51,21 @@ class Registry:
         if self.kind.conversion is not None:
             await self.kind.conversion.prepare([cached.bare for cached in found])
 
-    async def create(self, context: RequestContext, namespace: str, body: Body) -> Written:
+    def create(self, context: RequestContext, namespace: str, body: Body) -> Awaitable[Written]:
         """Create an object."""
-        return await creating.create(self.backend, context, Target(self.kind, namespace, ""), body)
+        return creating.create(self.backend, context, Target(self.kind, namespace, ""), body)
 
-    async def update(self, context: RequestContext, target: Target, body: Body) -> Written:
+    def update(self, context: RequestContext, target: Target, body: Body) -> Awaitable[Written]:
         """Replace an object, or what a subresource shows of it ('status', 'ephemeralcontainers')."""
-        return await update.update(self.backend, context, target, body)
+        return update.update(self.backend, context, target, body)
 
-    async def patch(self, context: RequestContext, target: Target, patch: Patch) -> Written:
+    def patch(self, context: RequestContext, target: Target, patch: Patch) -> Awaitable[Written]:
         """Patch an object, or what a subresource shows of it ('status', 'ephemeralcontainers')."""
         if patch.media_type == APPLY_PATCH:
-            return await applying.apply_patch(self.backend, context, target, patch)
+            return applying.apply_patch(self.backend, context, target, patch)
         transform = patch_transform(self.kind, context, patch)
         view = update.with_managers if sees_managers(patch) else update.read_only
-        return await update.modify(self.backend, context, target, transform, view=view)
+        return update.modify(self.backend, context, target, transform, view=view)
 
     async def delete(self, context: RequestContext, target: Target, options: DeleteOptions) -> Written:
         """Delete an object, or mark it deleted."""
@@ -105,9 +105,9 @@ class Registry:
         written = await scale.patch_scale(self.backend, context, target, patch)
         return scale.scale_of(self.kind, written.obj)
 
-    async def bind(self, context: RequestContext, target: Target, body: Body) -> None:
+    def bind(self, context: RequestContext, target: Target, body: Body) -> Awaitable[None]:
         """Bind a pod to a node."""
-        await pods.bind(self.backend, context, target, body)
+        return pods.bind(self.backend, context, target, body)
 
     async def evict(self, context: RequestContext, target: Target, body: Body) -> Written:
         """Evict a pod."""

@@ -1,8 +1,7 @@
 """What the watch cache keeps of an object, and the events that it hands to watchers."""
 
 import sys
-from collections.abc import Mapping, Sequence
-from functools import _lru_cache_wrapper, lru_cache
+from collections.abc import Callable, Mapping, Sequence
 from typing import Any, NamedTuple
 
 import orjson
@@ -20,7 +19,7 @@ class Draft:
     `value`: what a store keeps. The other attributes are those of `CachedObject`.
     """
 
-    __slots__ = ("_end_of_metadata", "labels", "name", "namespace", "selectable", "value")
+    __slots__ = ("_encoded", "_end_of_metadata", "_revision", "labels", "name", "namespace", "selectable", "value")
 
     def __init__(self, obj: dict[str, Any], selectable: Mapping[str, str], managed: bytes = b"") -> None:
         """Take an object without its managed fields, and those as they are encoded. Raises TypeError for what is no JSON."""
@@ -32,13 +31,16 @@ class Draft:
         self.value = envelope.join(plain, managed)
         self.namespace: str = sys.intern(metadata.get("namespace", ""))
         self.name: str = metadata["name"]
-        self.labels = _shared(_labels, metadata.get("labels") or {})
+        self.labels = _LABELS.of(metadata.get("labels") or {})
         self.selectable = selectable
+        self._revision, self._encoded = -1, b""
 
     def encoded(self, revision: int) -> bytes:
         """Return the object as clients see it."""
-        value, at = self.value, self._end_of_metadata
-        return b"".join((value[:at], b',"resourceVersion":"%d"' % revision, value[at:]))
+        if revision != self._revision:
+            value, at = self.value, self._end_of_metadata
+            self._revision, self._encoded = revision, b"".join((value[:at], b',"resourceVersion":"%d"' % revision, value[at:]))
+        return self._encoded
 
 
 class CachedObject:
@@ -83,19 +85,27 @@ class CachedObject:
         return CachedObject(Draft(obj, self.selectable, managed), revision, self.create_revision)
 
 
-def _shared(make: "_lru_cache_wrapper[Mapping[str, str]]", pairs: Mapping[str, str]) -> Mapping[str, str]:
-    names, values = tuple(pairs), tuple(pairs.values())
-    return (make if len("".join(names + values)) <= SHARED_LENGTH else make.__wrapped__)(names, values)
+class _Shared:
+    """Equal mappings as one, which `make` derives from the first of them. Knows at most `most` at a time."""
+
+    def __init__(self, make: Callable[[Mapping[str, str]], Mapping[str, str]], most: int) -> None:
+        self._make, self._most = make, most
+        self._known: dict[tuple[str, ...], Mapping[str, str]] = {}
+
+    def of(self, pairs: Mapping[str, str]) -> Mapping[str, str]:
+        key = (*pairs, *pairs.values())
+        shared = self._known.get(key)
+        if shared is None:
+            shared = self._make(pairs)
+            if len(self._known) >= self._most:
+                self._known.clear()
+            if len("".join(key)) <= SHARED_LENGTH:
+                self._known[key] = shared
+        return shared
 
 
-@lru_cache(maxsize=256)
-def _labels(names: tuple[str, ...], values: tuple[str, ...]) -> Mapping[str, str]:
-    return dict(zip(map(_interned, names), map(_interned, values), strict=True))
-
-
-@lru_cache(maxsize=50_000)
-def _fields(names: tuple[str, ...], values: tuple[str, ...]) -> Mapping[str, str]:
-    return {name: value for name, value in zip(names, values, strict=True) if value}
+_LABELS = _Shared(lambda pairs: {_interned(name): _interned(value) for name, value in pairs.items()}, 256)
+_FIELDS = _Shared(lambda pairs: {name: value for name, value in pairs.items() if value}, 50_000)
 
 
 def _interned(text: str) -> str:
@@ -113,7 +123,7 @@ def selectable(kinds: Sequence[KindDefinition], obj: dict[str, Any]) -> Mapping[
             continue  # nobody is asked for each change; the stored version has its fields
         shown = kind.from_storage(obj) if kind.from_storage is not None else obj
         fields.update(kind.strategy.selectable_fields(shown))
-    return _shared(_fields, fields)
+    return _FIELDS.of(fields)
 
 
 class CacheEvent(NamedTuple):

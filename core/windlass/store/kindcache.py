@@ -24,33 +24,25 @@ class _Index:
     def __init__(self) -> None:
         self._positions: dict[str, dict[str, str | set[str]]] = {}
 
-    def add(self, pairs: Iterable[tuple[str, str]], position: str) -> None:
-        for key, value in pairs:
-            values = self._positions.setdefault(key, {})
-            known = values.get(value)
-            if known is None:
-                values[value] = position
-            elif isinstance(known, set):
+    def move(self, key: str, before: str | None, after: str | None, position: str) -> None:
+        """Note which value an object has now under a key instead of which; None is none."""
+        if before == after:
+            return
+        values = self._positions.setdefault(key, {})
+        if before is not None:
+            known = values[before]
+            if isinstance(known, set) and len(known) > 1:
+                known.remove(position)
+            else:
+                del values[before]
+        if after is not None:
+            known = values.setdefault(after, position)
+            if isinstance(known, set):
                 known.add(position)
             elif known != position:
-                values[value] = {known, position}
-
-    def remove(self, pairs: Iterable[tuple[str, str]], position: str) -> None:
-        for key, value in pairs:
-            values = self._positions.get(key, {})
-            known = values.get(value)
-            if isinstance(known, set):
-                known.discard(position)
-            if not known or known == position:
-                values.pop(value, None)
-
-    def change(self, before: Mapping[str, str], after: Mapping[str, str], position: str) -> None:
-        """Note what an object has now instead of what it had: mostly the same."""
-        if not before:
-            self.add(after.items(), position)
-        elif before is not after:
-            self.remove([pair for pair in before.items() if after.get(pair[0]) != pair[1]], position)
-            self.add([pair for pair in after.items() if before.get(pair[0]) != pair[1]], position)
+                values[after] = {known, position}
+        elif not values:
+            del self._positions[key]
 
     def find(self, key: str, values: Iterable[str]) -> AbstractSet[str]:
         index = self._positions.get(key, {})
@@ -71,6 +63,8 @@ class KindCache:
         self._namespaces: Counter[str] = Counter()
         self._labels = _Index()
         self._fields = _Index()
+        self._indexed_fields: list[str] = []
+        """Those that a list has asked for: of a pod's eight it is mostly one."""
         self._history: deque[CacheChange] = deque()
         self._replayed: dict[CacheChange, ChangeEvents] = {}
         """Events of the history that somebody asked for: after a broken connection many watchers come back at once."""
@@ -138,11 +132,18 @@ class KindCache:
             found += [self._labels.find(r.key, r.values) for r in labels.requirements if r.operator == "in"]
         if fields is not None:
             found += [
-                self._named(value) if name == "metadata.name" else self._fields.find(name, (value,))
+                self._named(value) if name == "metadata.name" else self._with_field(name, value)
                 for name, operator, value in fields.requirements
                 if operator == "=" and name != "metadata.namespace" and value
             ]
         return min(found, key=len) if found else None
+
+    def _with_field(self, name: str, value: str) -> AbstractSet[str]:
+        if name not in self._indexed_fields:
+            self._indexed_fields.append(name)
+            for position, cached in self._objects.items():
+                self._fields.move(name, None, cached.selectable.get(name), position)
+        return self._fields.find(name, (value,))
 
     def _named(self, name: str) -> AbstractSet[str]:
         return {position for namespace in self._namespaces if (position := f"{namespace}/{name}") in self._objects}
@@ -190,7 +191,6 @@ class KindCache:
         """Put an object without telling anybody, as a listing does."""
         self.changes += 1
         old = self._objects.get(position)
-        labels, fields = (NOTHING, NOTHING) if old is None else (old.labels, old.selectable)
         if old is None:
             if not self._order or position > self._order[-1]:
                 self._order.append(position)
@@ -201,8 +201,16 @@ class KindCache:
             position = old.position
         new.position = position
         self._objects[position] = new
-        self._labels.change(labels, new.labels, position)
-        self._fields.change(fields, new.selectable, position)
+        self._index(position, old, new)
+
+    def _index(self, position: str, old: CachedObject | None, new: CachedObject | None) -> None:
+        old_labels, old_fields = (old.labels, old.selectable) if old else (NOTHING, NOTHING)
+        new_labels, new_fields = (new.labels, new.selectable) if new else (NOTHING, NOTHING)
+        if old_labels is not new_labels:
+            for key in {**old_labels, **new_labels}:
+                self._labels.move(key, old_labels.get(key), new_labels.get(key), position)
+        for name in self._indexed_fields:
+            self._fields.move(name, old_fields.get(name), new_fields.get(name), position)
 
     def reset(self, history_start: int) -> None:
         """Forget everything before a new listing; watchers end with CompactedError."""
@@ -228,8 +236,7 @@ class KindCache:
         self.changes += 1
         old = self._objects.pop(position)
         del self._order[bisect.bisect_left(self._order, position)]
-        self._labels.remove(old.labels.items(), position)
-        self._fields.remove(old.selectable.items(), position)
+        self._index(position, old, None)
         self._namespaces[old.namespace] -= 1
         if not self._namespaces[old.namespace]:
             del self._namespaces[old.namespace]

@@ -2,10 +2,14 @@
 
 import asyncio
 import heapq
+from collections.abc import Iterator
+from contextlib import contextmanager
 from datetime import UTC, datetime, timedelta
 
 _TURNS = 20
 """How often the event loop turns after each woken sleeper, so that what it does is done before the next one wakes."""
+_MOST_TURNS = 1000
+"""The same for work that does not end by itself: it may be waiting for this clock."""
 
 
 class FakeClock:
@@ -16,6 +20,7 @@ class FakeClock:
         self._elapsed = 0.0
         self._sleepers: list[tuple[float, int, asyncio.Future[None]]] = []
         self._sequence = 0
+        self._holders = 0
 
     def now(self) -> datetime:
         """Return the fake wall time."""
@@ -56,7 +61,20 @@ class FakeClock:
         self._elapsed = target
         await self.settle()
 
+    @contextmanager
+    def held(self) -> Iterator[None]:
+        """Have `settle` and `advance` wait for a block that takes many turns, and for what follows from it."""
+        self._holders += 1
+        try:
+            yield
+        finally:
+            self._holders -= 1
+
     async def settle(self) -> None:
         """Give every task that can run some turns, without moving time."""
-        for _ in range(_TURNS):
+        quiet = 0
+        for _ in range(_MOST_TURNS):
             await asyncio.sleep(0)
+            quiet = 0 if self._holders else quiet + 1
+            if quiet == _TURNS:
+                return

@@ -1,7 +1,7 @@
 """A deadline that may move closer (a grace period that a second delete cuts short), and waiting for several things."""
 
 import asyncio
-from collections.abc import Coroutine
+from collections.abc import Awaitable, Coroutine
 from typing import Any, TypeVar
 
 from windlass.clock import Clock
@@ -38,6 +38,33 @@ class Deadline:
         """Wait until it is over."""
         while (left := self.remaining()) > 0:
             await first(self._clock.sleep(left), self.moved())
+
+
+class Interrupt:
+    """Ends what one task does under it, once and for all. Needs no tasks of its own, as `first` would."""
+
+    def __init__(self) -> None:
+        self._is_set = False
+        self._scope: asyncio.Timeout | None = None
+
+    def set(self) -> None:
+        """Cancel the work that is under way, and all later work where it first waits."""
+        if self._scope is not None and not self._is_set:
+            self._scope.reschedule(0)
+        self._is_set = True
+
+    async def run(self, work: Awaitable[T]) -> T | None:
+        """Return what the work returns, None when it was interrupted. Raises what it raises."""
+        scope = asyncio.timeout_at(0 if self._is_set else None)
+        try:
+            async with scope as self._scope:
+                return await work
+        except TimeoutError:
+            if not scope.expired():
+                raise
+            return None
+        finally:
+            self._scope = None
 
 
 async def first(*coroutines: Coroutine[Any, Any, Any]) -> set[int]:

@@ -16,9 +16,10 @@ from windlass.clock import parse_rfc3339, rfc3339
 from windlass.errors import ApiError, NetworkDriverError, RuntimeDriverError, VolumeDriverError
 from windlass.logs import get_logger
 from windlass.plugin.interfaces.runtime import ContainerState, SandboxStatus
+from windlass.stages import next_stage
 from windlass_hostagent.context import AgentContext, is_newer
 from windlass_hostagent.failpoints import fail_point
-from windlass_hostagent.pods.deadline import Deadline, every, first
+from windlass_hostagent.pods.deadline import Deadline, Interrupt, every, first
 from windlass_hostagent.pods.failures import Failures
 from windlass_hostagent.pods.fate import Fate
 from windlass_hostagent.pods.observation import PodObservation, Waiting
@@ -92,7 +93,7 @@ class PodWorker:
         self._wake = asyncio.Event()
         self._has_news = False
         """Whether something woke the worker that a look at the runtime does not show."""
-        self._interrupt = asyncio.Event()
+        self._interrupt = Interrupt()
         self._on_begin = on_begin
         self._began = rfc3339(context.clock.now())
         self._unannounced = False
@@ -191,11 +192,14 @@ class PodWorker:
 
     async def _unless_interrupted(self, work: Coroutine[Any, Any, Any]) -> bool:
         """Work until done, or until the pod has to end; return whether it was done."""
-        others: list[Coroutine[Any, Any, Any]] = [self._interrupt.wait()]
+        return bool(await self._interrupt.run(self._while_active(work)))
+
+    async def _while_active(self, work: Coroutine[Any, Any, Any]) -> bool:
         left = self._active_seconds_left()
         if left is not None:
-            others.append(self._context.clock.sleep(left))
-        return 0 in await first(work, *others)
+            return 0 in await first(work, self._context.clock.sleep(left))
+        await work
+        return True
 
     def _active_seconds_left(self) -> float | None:
         if self.pod["spec"].get("activeDeadlineSeconds") is None:
@@ -227,6 +231,7 @@ class PodWorker:
             await self._start(plan.start)
         await self._remove(plan.remove)
         if plan.start:
+            await next_stage()
             if not self._has_news:
                 self._wake.clear()  # the runtime told of what was just done: this look sees it
             await self._observe()
@@ -355,6 +360,7 @@ class PodWorker:
         if current is None:
             return
         for batch in start_batches(starts):
+            await next_stage()
             if not await self._unless_interrupted(every(*(self._start_one(s, current.id) for s in batch))):
                 return
 

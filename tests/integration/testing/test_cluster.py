@@ -146,6 +146,33 @@ def test_logs_come_from_the_agent(collected, windlass_kubeconfig, windlass_clust
 
 
 @pytest.mark.windlass(virtual_clock=True)
+def test_requests_take_no_virtual_time(windlass_cluster):
+    windlass_cluster.apply(pod())
+    clock = windlass_cluster._running().clock
+
+    async def label(client):
+        begun, advancing = clock.monotonic(), asyncio.create_task(clock.advance(10))
+        for number in range(10):
+            await client.patch(PODS, "one", {"metadata": {"labels": {"number": str(number)}}}, "default")
+        took = clock.monotonic() - begun
+        await advancing
+        return took
+
+    assert windlass_cluster.run(label) == 0
+
+
+@pytest.mark.windlass(nodes=0, controllers=(), scheduler=False)
+def test_hundreds_may_write_to_one_object_at_once(windlass_cluster):
+    windlass_cluster.apply(pod())
+
+    async def label(client):
+        await asyncio.gather(*(client.patch(PODS, "one", {"metadata": {"labels": {f"l{n}": ""}}}, "default") for n in range(250)))
+
+    windlass_cluster.run(label)
+    assert len(windlass_cluster.get("pods", "one")["metadata"]["labels"]) == 250
+
+
+@pytest.mark.windlass(virtual_clock=True)
 def test_ten_minutes_pass_in_a_blink(windlass_cluster):
     """The pod's container ends after ten minutes of the cluster's time."""
     windlass_cluster.apply(pod(**{"hollow.windlass.dev/run-seconds": "600"}))

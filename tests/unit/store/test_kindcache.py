@@ -38,10 +38,12 @@ def expected(model, namespace, labels, fields):
     ]
 
 
-@given(OPERATIONS)
-def test_select_equals_a_scan(operations):
+@given(OPERATIONS, st.integers(1, 8))
+def test_select_equals_a_scan(operations, first_asked):
     cache, model = KindCache(), {}
     for revision, (namespace, name, labels, node, removed) in enumerate(operations, 1):
+        if revision == first_asked:  # from then on the field has an index
+            cache.select(fields=parse_field_selector("spec.nodeName=n1"))
         position = f"{namespace}/{name}"
         new = None if removed else cached(namespace, name, labels, node, revision)
         cache.apply(position, new, revision)

@@ -1,11 +1,13 @@
 """The SQLite file among other processes."""
 
+import asyncio
 import subprocess
 import sys
 
 import pytest
 
 from windlass.store.sqlite import SqliteStore
+from windlass.store.sqlite.committer import CHECKPOINT_BYTES
 
 READ = """
 import sqlite3, sys
@@ -32,3 +34,23 @@ async def test_commits_reach_the_disk_after_another_process_has_closed_the_file(
         assert keys_seen_by_another_process(path) == ["early", "late"]
     finally:
         await store.close()
+
+
+@pytest.mark.parametrize("shared", [False, True])
+async def test_only_a_lone_writer_makes_checkpoints_of_its_own(tmp_path, shared):
+    path = tmp_path / "state.db"
+    store = SqliteStore(path, shared=shared)
+    await store.start()
+    try:
+        await store.create("large", bytes(CHECKPOINT_BYTES))
+        await store.create("after the checkpoint", b"{}")
+        assert (path.stat().st_size < CHECKPOINT_BYTES) is shared
+    finally:
+        await store.close()
+
+
+async def test_what_is_committed_in_the_turn_of_the_closing_is_kept(tmp_path):
+    store = SqliteStore(tmp_path / "state.db")
+    await store.start()
+    await asyncio.gather(store.create("last", b"{}"), store.close())
+    assert keys_seen_by_another_process(tmp_path / "state.db") == ["last"]

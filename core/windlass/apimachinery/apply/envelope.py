@@ -4,6 +4,7 @@ The record of who owns what is about as long as the object itself and of no inte
 of `metadata`, which is the last key of the object; cut off there, the rest is the object. See decision note 0005.
 """
 
+import re
 from collections.abc import Callable
 from functools import lru_cache
 from typing import Any
@@ -18,6 +19,9 @@ _END = b"}}"
 _TIME, _TIME_LENGTH = b'"time":"', len("2006-01-02T15:04:05Z")
 _SKELETONS = 1024
 _STATUS = b',"status":{'
+_NODE = b',"nodeName":"'
+_NODE_AT_THE_END = re.compile(rb'[a-z0-9.-]+"}')
+"""What a binding appends to a pod's spec, after `_NODE`: before it, pods on different nodes are still equal."""
 _HEADS, _HEAD_BYTES = 64, 16 * 1024
 
 
@@ -61,6 +65,9 @@ class SharingParser:
         return (head | self._prepare(rest) if head else self._prepare(rest)), managed
 
     def _parse_head(self, text: bytes) -> dict[str, Any] | None:
+        unbound, _, node = text.partition(_NODE)
+        if _NODE_AT_THE_END.fullmatch(node) and (head := self._head(unbound + b"}")) and next(reversed(head)) == "spec":
+            return {**head, "spec": {**head["spec"], "nodeName": node[:-2].decode()}}
         try:
             head = orjson.loads(text + b"}")
         except orjson.JSONDecodeError:

@@ -1,10 +1,14 @@
-"""Group commit: one writer thread puts all commits that are waiting into one transaction."""
+"""Group commit: one writer thread puts all commits that are waiting into one transaction.
+
+The thread gets the interpreter's lock mostly when the loop has nothing to do, so what it does before a group is settled adds
+to the loop's own time. Hence the commits of one turn of the loop are handed over together, and checkpoints come afterwards.
+"""
 
 import asyncio
 import queue
 import sqlite3
 import threading
-from collections.abc import Callable, Sequence
+from collections.abc import Awaitable, Callable, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -15,6 +19,8 @@ from windlass.store.sqlite.database import connect
 from windlass.store.sqlite.group import Advance, Compaction, Group, Operation, Outcome, compact
 
 GROUP = 256
+CHECKPOINT_BYTES = 512 * 1024
+"""After values of this size the log is copied to the database: some milliseconds, which the loop needs for the answers."""
 COMPACT_EVERY = 20_000
 KEEP_CHANGES = 50_000
 log = get_logger(__name__)
@@ -23,43 +29,56 @@ log = get_logger(__name__)
 @dataclass(slots=True)
 class _Commit:
     operation: Operation | Compaction | Advance
-    future: "asyncio.Future[Change | None]"
+    future: "asyncio.Future[int]"
 
 
 class Committer:
-    """Commits operations in groups. `on_commit` is told, on the loop, the changes of each group in order."""
+    """Commits operations in groups. `on_commit` is told, on the loop, the changes of each group in order.
 
-    def __init__(
-        self, path: Path, loop: asyncio.AbstractEventLoop, on_commit: Callable[[Sequence[Change]], None]
-    ) -> None:
+    `shared`: other processes write too. Checkpoints are then left to SQLite, which makes few: before 3.51.3 one that meets
+    another connection's write may lose pages (https://sqlite.org/wal.html, "The WAL-Reset Bug").
+    """
+
+    def __init__(self, path: Path, on_commit: Callable[[Sequence[Change]], None], *, shared: bool) -> None:
         self._connection = connect(path)
-        self._loop = loop
+        self._loop = asyncio.get_running_loop()
         self._on_commit = on_commit
+        self._shared = shared
+        self._of_this_turn: list[_Commit] = []
         self._queue: queue.SimpleQueue[_Commit | None] = queue.SimpleQueue()
         self._since_compaction = 0
+        self._bytes_since_checkpoint = 0
         self._thread = threading.Thread(target=self._work, name="sqlite-writer", daemon=True)
         self._thread.start()
 
-    async def commit(self, operation: Operation | Compaction | Advance) -> Change | None:
-        """Run an operation in the next group and wait until it is durable."""
-        future: asyncio.Future[Change | None] = self._loop.create_future()
-        self._queue.put(_Commit(operation, future))
-        return await future
+    def commit(self, operation: Operation | Compaction | Advance) -> Awaitable[int]:
+        """Run an operation in the next group; return its revision (0 for what changes no key) when it is durable."""
+        if not self._of_this_turn:
+            self._loop.call_soon(self._hand_over)
+        future: asyncio.Future[int] = self._loop.create_future()
+        self._of_this_turn.append(_Commit(operation, future))
+        return future
 
-    def close(self) -> None:
+    async def close(self) -> None:
         """Finish what is queued and end the thread."""
+        self._hand_over()
         self._queue.put(None)
-        self._thread.join()
-        self._connection.close()
+        await asyncio.to_thread(self._thread.join)
+
+    def _hand_over(self) -> None:
+        for commit in self._of_this_turn:
+            self._queue.put(commit)
+        self._of_this_turn.clear()
 
     def _work(self) -> None:
-        while True:
+        ended = False
+        while not ended:
             group, ended = self._next_group()
             if group:
                 outcomes = self._run(group)
                 self._loop.call_soon_threadsafe(self._settle, group, outcomes)
-            if ended:
-                return
+                self._checkpoint_if_due(outcomes)
+        self._connection.close()
 
     def _next_group(self) -> tuple[list[_Commit], bool]:
         group: list[_Commit] = []
@@ -90,6 +109,16 @@ class Committer:
             return [StoreUnavailableError(f"SQLite could not commit: {error}")] * len(group)
         return outcomes
 
+    def _checkpoint_if_due(self, outcomes: Sequence[Outcome]) -> None:
+        self._bytes_since_checkpoint += sum(len(outcome.value) for outcome in outcomes if isinstance(outcome, Change))
+        if self._shared or self._bytes_since_checkpoint < CHECKPOINT_BYTES:
+            return
+        self._bytes_since_checkpoint = 0
+        try:
+            self._connection.executescript("PRAGMA wal_checkpoint(PASSIVE)")
+        except sqlite3.Error as error:
+            log.warning("sqlite_checkpoint_failed", error=str(error))  # the log still has it all
+
     def _settle(self, group: list[_Commit], outcomes: Sequence[Outcome]) -> None:
         self._on_commit([outcome for outcome in outcomes if isinstance(outcome, Change)])
         for commit, outcome in zip(group, outcomes, strict=True):
@@ -98,4 +127,4 @@ class Committer:
             if isinstance(outcome, WindlassError):
                 commit.future.set_exception(outcome)
             else:
-                commit.future.set_result(outcome)
+                commit.future.set_result(outcome.revision if outcome else 0)

@@ -58,7 +58,7 @@ class SqliteStore:
         except sqlite3.Error as error:
             raise StoreUnavailableError(f"{self._path}: {error}") from error
         self._revision = self._recent_start = await self._read(database.last_revision)
-        self._committer = Committer(self._path, asyncio.get_running_loop(), self._committed)
+        self._committer = Committer(self._path, self._committed, shared=self._shared)
         if self._shared:
             self._bell = FileBell(self._path.with_name(f"{self._path.name}-wal"), self._stirred.set)
             self._looking = asyncio.create_task(self._look_for_others())
@@ -72,25 +72,25 @@ class SqliteStore:
             self._looking.cancel()
             await asyncio.wait((self._looking,))
         if self._committer is not None:
-            await asyncio.to_thread(self._committer.close)
-            self._committer = None
+            committer, self._committer = self._committer, None
+            await committer.close()
             await self._read(lambda reader: reader.close())
         self._pool.shutdown()
 
     async def create(self, key: str, value: bytes, *, guard: Guard | None = None) -> int:
         """See `Store.create`."""
         _check_size(value)
-        return await self._commit(Operation(key, value, guard=guard))
+        return await self._started().commit(Operation(key, value, guard=guard))
 
     async def update(self, key: str, value: bytes, *, revision: int, guard: Guard | None = None) -> int:
         """See `Store.update`."""
         _check_size(value)
         # No key is ever at revision 0, which would create one.
-        return await self._commit(Operation(key, value, revision or -1, guard))
+        return await self._started().commit(Operation(key, value, revision or -1, guard))
 
     async def delete(self, key: str, *, revision: int, guard: Guard | None = None) -> int:
         """See `Store.delete`."""
-        return await self._commit(Operation(key, None, revision or -1, guard))
+        return await self._started().commit(Operation(key, None, revision or -1, guard))
 
     async def get(self, key: str) -> Stored | None:
         """See `Store.get`."""
@@ -148,11 +148,6 @@ class SqliteStore:
         if self._committer is None:
             raise StoreUnavailableError("the SQLite store is not open")
         return self._committer
-
-    async def _commit(self, operation: Operation) -> int:
-        change = await self._started().commit(operation)
-        assert change is not None
-        return change.revision
 
     async def _in_thread(self, call: Callable[[], T]) -> T:
         return await asyncio.get_running_loop().run_in_executor(self._pool, call)

@@ -9,10 +9,11 @@ from types import ModuleType
 from typing import Any
 
 from windlass.api.composition import compose
+from windlass.api.config import ApiConfig
 from windlass.api.server import ServerOptions
 from windlass.apis.resources import NODES
 from windlass.client.client import Client
-from windlass.client.transport import InProcessTransport
+from windlass.client.transport import HttpRequest, HttpResponse, InProcessTransport, Transport
 from windlass.clock import Clock, SystemClock
 from windlass.config import PluginsConfig
 from windlass.controlplane.main import ManagerOptions, build_manager
@@ -29,6 +30,8 @@ NODE_GROUP = "windlass.testing"
 """Entry points of what the kit cannot import: `hollow-node` builds an agent. The core never imports the agent."""
 DEADLINE_SECONDS = 10.0
 POLL_SECONDS = 0.002
+BOUNDS = ApiConfig(max_write_requests=100_000)
+"""Here all pods may report in one turn of the loop, and on a virtual clock who is told to come back later never does."""
 
 
 def chosen_plugins(wanted: Sequence[str | ModuleType]) -> list[metadata.EntryPoint]:
@@ -50,6 +53,18 @@ def chosen_plugins(wanted: Sequence[str | ModuleType]) -> list[metadata.EntryPoi
     return chosen
 
 
+class _Timeless:
+    """A transport whose requests take no virtual time."""
+
+    def __init__(self, transport: Transport, clock: FakeClock) -> None:
+        self._transport, self._clock = transport, clock
+        self.stream, self.close = transport.stream, transport.close
+
+    async def request(self, request: HttpRequest) -> HttpResponse:
+        with self._clock.held():
+            return await self._transport.request(request)
+
+
 class ClusterParts:
     """Everything that runs. Made and used in the cluster's own thread only."""
 
@@ -66,12 +81,14 @@ class ClusterParts:
         )
         self.plugins.load(chosen_plugins(options.plugins))
         self.plugins.check()
-        self._app = compose(ServerOptions(directory, "memory://", f"{HOST}:{self.port}"), self.plugins, self.clock)
+        server = ServerOptions(directory, "memory://", f"{HOST}:{self.port}", bounds=BOUNDS)
+        self._app = compose(server, self.plugins, self.clock)
         self.client = self._client_of("admin", "system:masters")
         self.runtimes: dict[str, Any] = {}
 
     def _client_of(self, user: str, group: str) -> Client:
-        return Client(InProcessTransport(self._app, user=user, groups=(group,)))
+        transport = InProcessTransport(self._app, user=user, groups=(group,))
+        return Client(_Timeless(transport, self.clock) if isinstance(self.clock, FakeClock) else transport)
 
     def _manager(self) -> Manager:
         options = ManagerOptions(

@@ -19,7 +19,7 @@ from windlass.client.workqueue import WorkQueue
 from windlass.errors import ApiError, ConflictError, NotFoundError
 from windlass.logs import get_logger
 from windlass.plugin.interfaces.controller import ControllerContext
-from windlass_controllers.garbagecollector.graph import FOREGROUND, ORPHAN, Graph, Node, Owner, node_of
+from windlass_controllers.garbagecollector.graph import FOREGROUND, ORPHAN, Graph, Node, Owner, is_same_node, node_of
 from windlass_controllers.garbagecollector.plan import (
     OwnerState,
     blocking_dependents,
@@ -103,9 +103,11 @@ class GarbageCollector:
     def _handler(self, api_version: str, kind: str) -> Callable[[str, Obj | None, Obj | None], None]:
         def handle(_event_type: str, old: Obj | None, new: Obj | None) -> None:
             if new is not None:
-                node = node_of(new, api_version, kind)
                 if kind == "CustomResourceDefinition":
-                    self._definitions.add(node.name)
+                    self._definitions.add(new["metadata"]["name"])
+                if old is not None and is_same_node(old, new) and self.graph.get(new["metadata"]["uid"]):
+                    return
+                node = node_of(new, api_version, kind)
                 before = self.graph.put(node)
                 uids = plan_event(before, node, self.graph)
             else:

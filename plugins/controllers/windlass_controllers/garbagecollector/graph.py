@@ -1,11 +1,11 @@
 """The graph of owner references: who depends on whom. Pure data."""
 
 from collections.abc import Iterable, Mapping
-from dataclasses import dataclass, field
 from typing import Any, NamedTuple
 
 FOREGROUND = "foregroundDeletion"
 ORPHAN = "orphan"
+_CHANGING = ("ownerReferences", "deletionTimestamp", "finalizers")
 
 
 class Owner(NamedTuple):
@@ -18,8 +18,7 @@ class Owner(NamedTuple):
     blocks: bool
 
 
-@dataclass(frozen=True, slots=True)
-class Node:
+class Node(NamedTuple):
     """What is known of one object."""
 
     uid: str
@@ -29,7 +28,7 @@ class Node:
     name: str
     owners: tuple[Owner, ...] = ()
     deleting: bool = False
-    finalizers: frozenset[str] = field(default_factory=frozenset)
+    finalizers: frozenset[str] = frozenset()
 
     @property
     def waits_for_dependents(self) -> bool:
@@ -49,6 +48,11 @@ def node_of(obj: Mapping[str, Any], api_version: str, kind: str) -> Node:
         metadata["uid"], api_version, kind, str(metadata.get("namespace") or ""), metadata["name"],
         owners_of(obj), bool(metadata.get("deletionTimestamp")), frozenset(metadata.get("finalizers") or ()),
     )
+
+
+def is_same_node(old: Mapping[str, Any], new: Mapping[str, Any]) -> bool:
+    """Say whether a change of an object leaves its node as it was, as nearly all do."""
+    return [*map(old["metadata"].get, _CHANGING)] == [*map(new["metadata"].get, _CHANGING)]
 
 
 def owners_of(obj: Mapping[str, Any]) -> tuple[Owner, ...]:

@@ -10,10 +10,12 @@ import hashlib
 import heapq
 from collections import defaultdict
 from collections.abc import AsyncIterator, Mapping, Sequence
+from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Any
 
+from windlass.client.deadline import within
 from windlass.clock import Clock, SystemClock, rfc3339_micro
 from windlass.errors import RuntimeDriverError
 from windlass.plugin.interfaces.runtime import (
@@ -383,26 +385,20 @@ class HollowDriver:
             while True:
                 wait = self._settle()
                 if queue.empty():
-                    await self._wait(queue, wait)
+                    await self._wait(wait)
                     continue
                 yield queue.get_nowait()
         finally:
             self._subscribers.discard(queue)
 
-    async def _wait(self, queue: asyncio.Queue[RuntimeEvent], seconds: float | None) -> None:
+    async def _wait(self, seconds: float | None) -> None:
         """Wait for an event, for another due time, or for the nearest one to come."""
         self._changed.clear()
-        changed = asyncio.ensure_future(self._changed.wait())
-        waiters: set[asyncio.Future[Any]] = {changed}
-        if seconds is not None:
-            waiters.add(asyncio.ensure_future(self._clock.sleep(seconds)))
-        try:
-            if queue.empty():
-                await asyncio.wait(waiters, return_when=asyncio.FIRST_COMPLETED)
-        finally:
-            for waiter in waiters:
-                waiter.cancel()
-            await asyncio.gather(*waiters, return_exceptions=True)
+        if seconds is None:
+            await self._changed.wait()
+            return
+        with suppress(TimeoutError):
+            await within(self._clock, seconds, self._changed.wait())
 
 
 def build(config: Mapping[str, Any]) -> HollowDriver:

@@ -88,3 +88,26 @@ def test_objects_of_one_template_share_their_spec_alone():
     one, other = (parser.parse(envelope.encode(obj, MANAGED))[0] for obj in objects)
     assert [one, other] == objects
     assert [one[key] is other[key] for key in one] == [True, False, False]
+
+
+@pytest.mark.parametrize("head", [
+    {"spec": {"a": 1, "nodeName": "n-1"}},
+    {"spec": {"nodeName": "n-1"}},
+    {"spec": {"a": 1, "nodeName": "n-1", "b": "c"}},
+    {"spec": {"a": 1, "nodeName": 'n"1'}},
+    {"spec": {"a": {"b": 1, "nodeName": "n-1"}}},
+    {"spec": {"a": {"b": 1, "nodeName": "n-1"}, "status": {}}},
+    {"spec": {"a": 1}, "other": {"b": 1, "nodeName": "n-1"}},
+    {"spec": {"a": 1}, "nodeName": "n-1"},
+])  # fmt: skip
+def test_the_name_of_a_node_stays_where_it_stood(head):
+    encoded = orjson.dumps({**head, "status": {}, "metadata": {"name": "p"}})
+    assert orjson.dumps(envelope.SharingParser().parse(encoded)[0]) == encoded
+
+
+def test_pods_on_different_nodes_share_the_rest_of_their_spec():
+    parser = envelope.SharingParser()
+    pods = [{"spec": {"containers": [{}], "nodeName": node}, "status": {}, "metadata": {"name": "p"}} for node in "ab"]
+    one, other = (parser.parse(orjson.dumps(pod))[0] for pod in pods)
+    assert [one, other] == pods
+    assert one["spec"]["containers"] is other["spec"]["containers"]

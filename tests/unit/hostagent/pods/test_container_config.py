@@ -111,6 +111,10 @@ class Services:
         self.found = found
         self.synced = asyncio.Event()
 
+    @property
+    def has_synced(self):
+        return self.synced.is_set()
+
     async def wait_synced(self):
         await self.synced.wait()
 

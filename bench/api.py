@@ -19,6 +19,7 @@ from pathlib import Path
 HERE = Path(__file__).parent
 ROUNDS = int(os.environ.get("BENCH_ROUNDS", "3"))
 GETS, CREATES = 20_000, 6_000
+TARGETS_PACE = 8_000
 BODY = {
     "apiVersion": "v1",
     "kind": "ConfigMap",
@@ -168,6 +169,16 @@ def rounds_etcd(server, round_number):
     key = base64.b64encode(f"r{round_number}-1".encode()).decode()
     get = load(**server, method="POST", path="/v3/kv/range", body=json.dumps({"key": key}), count=GETS, clients=64)
     return put, get
+
+
+def tell_pace() -> None:
+    """Print how fast the machine is just now, by etcd: for benches that have no peer of their own."""
+    if shutil.which("etcd") is None:
+        print("etcd is not installed (Debian: etcd-server): nothing tells the machine's pace")
+        return
+    with etcd() as server:
+        put, _ = rounds_etcd(server, 0)
+    print(f"the machine's pace: etcd takes {put['rate']:,.0f} puts/s; {TARGETS_PACE:,} where the targets were set")
 
 
 def report(name, figures):

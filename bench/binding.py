@@ -19,7 +19,7 @@ from pathlib import Path
 from typing import Any
 
 import aiohttp
-from api import load, windlass
+from api import load, tell_pace, windlass
 from scheduling_workloads import MEASURED, Obj, Workload, chosen
 
 from windlass.apis.resources import NAMESPACES, PODS, PRIORITYCLASSES, SERVICEACCOUNTS
@@ -182,7 +182,7 @@ def main() -> None:
     """Run some rounds of each chosen workload, each in a cluster of its own, and print the medians."""
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--only", default="SchedulingBasic", help="a workload's name, or part of some; '' runs them all")
-    parser.add_argument("--pods", type=int, default=5000, help="measure at most so many")
+    parser.add_argument("--pods", type=int, default=10_000, help="measure at most so many")
     parser.add_argument("--rounds", type=int, default=3)
     options = parser.parse_args()
     print(f"{'workload':<42}{'nodes/there/pods':>18}{'pods/s':>8}{'floor':>7}{'ratio':>7}  seen to bound p50, p99; creates/s")
@@ -201,6 +201,7 @@ def main() -> None:
             flush=True,
         )
     print("Floors: kube-scheduler's own, published, on larger hardware.")
+    tell_pace()
 
 
 if __name__ == "__main__":

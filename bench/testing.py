@@ -8,6 +8,8 @@ import tempfile
 import time
 from pathlib import Path
 
+from api import ROUNDS, tell_pace
+
 PODS, NODES, STARTS = 1000, 4, 10
 
 
@@ -29,6 +31,17 @@ def deployment():
     }  # fmt: skip
 
 
+def until_running(root: str) -> float:
+    """Return the seconds from applying the Deployment, in a new cluster, until it says that all its pods are ready."""
+    cluster, _ = started(root, nodes=NODES, cpu="1000")
+    begun = time.perf_counter()
+    cluster.apply(deployment())
+    cluster.wait_for("deployments", "bench", lambda it: it["status"].get("readyReplicas") == PODS, seconds=120)
+    seconds = time.perf_counter() - begun
+    cluster.stop()
+    return seconds
+
+
 def main(root: str) -> None:
     times = []
     for _ in range(STARTS + 1):
@@ -37,13 +50,10 @@ def main(root: str) -> None:
         times.append(seconds)
     print(f"first start, imports included: {times[0] * 1000:.0f} ms")
     print(f"ready: {statistics.median(times[1:]) * 1000:.0f} ms (at most {max(times[1:]) * 1000:.0f}); target 300 ms")
-    cluster, _ = started(root, nodes=NODES, cpu="1000")
-    begun, worked = time.perf_counter(), time.process_time()
-    cluster.apply(deployment())
-    cluster.wait_for("deployments", "bench", lambda it: it["status"].get("readyReplicas") == PODS, seconds=120)
-    seconds, worked = time.perf_counter() - begun, time.process_time() - worked
-    print(f"{PODS} pods from apply to Running on {NODES} nodes: {seconds:.1f} s; target 2 s; processor time {worked:.1f} s")
-    cluster.stop()
+    times = [until_running(root) for _ in range(ROUNDS)]
+    took = f"{statistics.median(times):.2f} s ({min(times):.2f} to {max(times):.2f})"
+    print(f"{PODS} pods from apply to Running on {NODES} nodes: {took}; target 2 s")
+    tell_pace()
 
 
 if __name__ == "__main__":

@@ -87,7 +87,8 @@ def send_archive(server: str, context: ssl.SSLContext, node: str, archive: Path)
             with urllib.request.urlopen(request, timeout=IDLE_SECONDS, context=context) as answer:  # noqa: S310 - the same
                 return read_answer(answer.readline)
     except urllib.error.HTTPError as error:
-        raise ImagesError(why(error.code, error.read())) from error
+        with error:
+            raise ImagesError(why(error.code, error.read())) from error
     except (OSError, ValueError) as error:
         raise ImagesError(f"cannot send the archive: {error}") from error
 

@@ -155,7 +155,8 @@ def _ask(asked: Joining, path: str, context: ssl.SSLContext, body: dict[str, Any
         with urllib.request.urlopen(request, timeout=TIMEOUT_SECONDS, context=context) as answer:  # noqa: S310
             return dict(json.load(answer))
     except urllib.error.HTTPError as error:
-        text = error.read().decode(errors="replace")
+        with error:
+            text = error.read().decode(errors="replace")
         try:
             text = json.loads(text)["message"]
         except (ValueError, KeyError, TypeError):

@@ -8,10 +8,22 @@ import json
 import os
 import select
 import signal
+import sys
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 from typing import BinaryIO
+
+from windlass.errors import ConfigError
+
+
+def check_python() -> None:
+    """Raise ConfigError for a Python that was built for kernels too old to start and end processes safely."""
+    if not hasattr(os, "pidfd_open"):
+        raise ConfigError(
+            f"{sys.executable} was built without os.pidfd_open, as conda's Pythons are: "
+            "make the virtual environment with your distribution's (/usr/bin/python3 -m venv)"
+        )
 
 
 def _start_ticks(pid: int) -> int:
@@ -83,6 +95,7 @@ class ProcessTable:
 
     def start(self, name: str, command: Sequence[str], environment: Mapping[str, str] | None = None) -> ProcessRecord:
         """Start a command in a session of its own, output appended to LOGS/NAME.log; one that runs is left alone."""
+        check_python()
         known = self.get(name)
         if known is not None and known.running:
             return known

@@ -38,7 +38,8 @@ def fetch(server: str, path: str, context: ssl.SSLContext, timeout: float = ANSW
         with urllib.request.urlopen(server + path, timeout=timeout, context=context) as answer:  # noqa: S310 - https, ours
             return int(answer.status), answer.read()
     except urllib.error.HTTPError as error:
-        return error.code, error.read()
+        with error:
+            return error.code, error.read()
     except (OSError, urllib.error.URLError) as error:
         return 0, str(error).encode()
 

@@ -19,7 +19,7 @@ from windlass.cli.datadir import DataDir
 from windlass.cli.ingress import DEFAULT_PORTS, PROCESS, check_ports, start_ingress
 from windlass.cli.members import WINDLASS, members, remove_members, run_joined, start_agent, wait_alive
 from windlass.cli.options import config_option, data_dir_option
-from windlass.cli.processes import ProcessTable
+from windlass.cli.processes import ProcessTable, check_python
 from windlass.cli.ready import ApiReader, admin_context, fetch, wait_until
 from windlass.config import load_config
 from windlass.errors import ConfigError, PluginError, WindlassError
@@ -120,6 +120,7 @@ def up(  # noqa: PLR0913, PLR0917 - one per option
 
     A cluster that was down comes up as it was last started; options given now change that.
     """
+    check_python()
     if _rejoins(data_dir):
         return
     started = time.monotonic()

@@ -9,6 +9,7 @@ the scheduler: they share a thread, which costs a quarter.
 """
 
 import asyncio
+import inspect
 import threading
 import weakref
 from collections.abc import Callable
@@ -170,6 +171,6 @@ class GuardedMethods:
     def __getattr__(self, name: str) -> Any:
         """Return the plugin's attribute, a synchronous method with its guard."""
         found = getattr(self._plugin, name)
-        if not callable(found) or asyncio.iscoroutinefunction(found):
+        if not callable(found) or inspect.iscoroutinefunction(found):
             return found
         return lambda *arguments: self._calls.call_blocking(name, found, *arguments)

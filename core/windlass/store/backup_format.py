@@ -73,8 +73,8 @@ class BackupWriter:
         self._gzip.close()
         return Summary(self._made, self._objects, self._changes, revision)
 
-    def abandon(self) -> None:
-        """Write nothing more: what is in the file is no backup."""
+    def close(self) -> None:
+        """Write nothing more. Without `end` before, what is in the file is no backup."""
         self._gzip.close()
 
     def _line(self, fields: dict[str, Any]) -> None:

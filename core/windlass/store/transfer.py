@@ -8,7 +8,7 @@ beyond every revision that a client of the old store can have seen: whoever watc
 
 import asyncio
 from collections.abc import Iterable, Iterator
-from contextlib import aclosing
+from contextlib import aclosing, closing, suppress
 from itertools import islice
 from typing import IO
 
@@ -33,11 +33,8 @@ async def back_up(store: Store, file: IO[bytes], clock: Clock) -> Summary:
     for _ in range(MAX_ATTEMPTS):
         file.seek(0)
         file.truncate()
-        writer = BackupWriter(file, rfc3339(clock.now()))
-        try:
+        with closing(BackupWriter(file, rfc3339(clock.now()))) as writer, suppress(CompactedError):
             return await _write(store, writer)
-        except CompactedError:
-            writer.abandon()
     raise BackupError("the store's history was trimmed faster than the backup could follow; try again")
 
 

@@ -24,6 +24,7 @@ from windlass.errors import RuntimeDriverError
 REASON = "InvalidImageArchive"
 MAX_PIECE = 8 << 20
 """The most that is read at once: tar's long headers are read whole, and nothing honest has more of them."""
+LONG_HEADERS = (tarfile.GNUTYPE_LONGNAME, tarfile.GNUTYPE_LONGLINK, tarfile.XHDTYPE, tarfile.XGLTYPE, tarfile.SOLARIS_XHDTYPE)
 MAX_JSON = 4 << 20
 MAX_MEMBERS = 20_000
 MAX_INDEX_DEPTH = 4
@@ -76,7 +77,7 @@ class BoundedReader(io.RawIOBase):
     def read(self, size: int = -1) -> bytes:
         """Read exactly `size` bytes unless the stream ends. Raises ArchiveError over the bounds."""
         if size < 0 or size > MAX_PIECE:
-            raise ArchiveError(f"a header of {size} bytes is more than the {MAX_PIECE} that are allowed")
+            raise ArchiveError(f"a piece of {size} bytes is more than the {MAX_PIECE} that are allowed")
         data = b""
         while len(data) < size and (piece := self._source.read(size - len(data))):
             data = data + piece if data else piece
@@ -198,7 +199,7 @@ class ImageArchive:
         """Note where every file of the archive lies."""
         links: dict[str, str] = {}
         self.file.seek(0)
-        with broken_means_invalid(), tarfile.TarFile(fileobj=_Bounded(self.file)) as tar:
+        with broken_means_invalid(), tarfile.TarFile(fileobj=self.file, tarinfo=BoundedMember) as tar:
             for count, member in enumerate(tar):
                 if count >= MAX_MEMBERS:
                     raise ArchiveError(f"more than {MAX_MEMBERS} files in the archive")
@@ -278,29 +279,14 @@ class ImageArchive:
         return BoundedReader(_unpacked(_slice(self.file, layer.offset, layer.size)), self.limit)
 
 
-class _Bounded(io.RawIOBase):
-    """A file that can be sought in and refuses to be read in large pieces."""
+class BoundedMember(tarfile.TarInfo):
+    """Refuses a long header by the size that it declares: tarfile would keep all of it in memory."""
 
-    def __init__(self, file: IO[bytes]) -> None:
-        super().__init__()
-        self._file = file
-
-    def readable(self) -> bool:
-        return True
-
-    def seekable(self) -> bool:
-        return True
-
-    def read(self, size: int = -1) -> bytes:
-        if size < 0 or size > MAX_PIECE:
-            raise ArchiveError(f"a header of {size} bytes is more than the {MAX_PIECE} that are allowed")
-        return self._file.read(size)
-
-    def seek(self, offset: int, whence: int = io.SEEK_SET) -> int:
-        return self._file.seek(offset, whence)
-
-    def tell(self) -> int:
-        return self._file.tell()
+    def _proc_member(self, tar: tarfile.TarFile) -> Any:
+        # What tarfile's source tells subclasses to override.
+        if self.type in LONG_HEADERS and not 0 <= self.size <= MAX_PIECE:
+            raise ArchiveError(f"a header of {self.size} bytes is more than the {MAX_PIECE} that are allowed")
+        return super()._proc_member(tar)  # type: ignore[misc]
 
 
 def _unpack_whole(packed: IO[bytes], plain: IO[bytes], limit: int) -> None:

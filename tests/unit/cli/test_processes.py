@@ -7,6 +7,7 @@ import sys
 import pytest
 
 from windlass.cli.processes import ProcessRecord, ProcessTable
+from windlass.errors import ConfigError
 
 SLEEPER = [sys.executable, "-c", "import sys, signal; print('up', flush=True); signal.pause()"]
 
@@ -51,3 +52,10 @@ def test_logs_are_private(table):
 def test_records_say_what_was_started(table, tmp_path):
     table.start("a", SLEEPER)
     assert json.loads((tmp_path / "run" / "a.json").read_text())["command"] == SLEEPER
+
+
+def test_a_python_that_could_not_end_a_process_starts_none(tmp_path, monkeypatch):
+    monkeypatch.delattr("os.pidfd_open")
+    with pytest.raises(ConfigError, match=r"without os\.pidfd_open.*-m venv"):
+        ProcessTable(tmp_path, tmp_path).start("one", ["true"])
+    assert list(tmp_path.iterdir()) == []

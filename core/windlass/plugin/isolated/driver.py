@@ -205,7 +205,7 @@ class IsolatedDriver:
 
         if is_plain(declared):
             return plain
-        return call if asyncio.iscoroutinefunction(declared) else stream
+        return call if inspect.iscoroutinefunction(declared) else stream
 
     async def _call(self, name: str, args: tuple[Any, ...], kwargs: dict[str, Any], own_seconds: float) -> Any:
         peer = await self._connected()

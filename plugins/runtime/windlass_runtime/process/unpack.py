@@ -14,7 +14,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import IO, cast
 
-from windlass_runtime.archive import ArchiveError, BoundedReader, broken_means_invalid
+from windlass_runtime.archive import ArchiveError, BoundedMember, BoundedReader, broken_means_invalid
 from windlass_runtime.process import rootfs
 from windlass_runtime.process import syscalls as sys_
 
@@ -40,7 +40,7 @@ class LayerUnpacker:
     def unpack(self, stream: BoundedReader) -> None:
         """Unpack a tar. Raises ArchiveError for one that is hostile, broken or too large; OSError."""
         try:
-            with broken_means_invalid(), tarfile.TarFile(fileobj=cast("IO[bytes]", stream)) as tar:
+            with broken_means_invalid(), tarfile.TarFile(fileobj=cast("IO[bytes]", stream), tarinfo=BoundedMember) as tar:
                 count = 0
                 while (member := tar.next()) is not None:
                     tar.members.clear()  # type: ignore[attr-defined]  # a million of them are not kept

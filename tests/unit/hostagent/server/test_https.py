@@ -41,6 +41,10 @@ def _issue(path, name, common_name, organisation="", issuer=None):
         .not_valid_before(now - dt.timedelta(hours=1))
         .not_valid_after(now + dt.timedelta(days=1))
         .add_extension(x509.BasicConstraints(ca=issuer is None, path_length=None), critical=True)
+        # Python verifies strictly since 3.13.
+        .add_extension(x509.SubjectKeyIdentifier.from_public_key(key.public_key()), critical=False)
+        .add_extension(x509.AuthorityKeyIdentifier.from_issuer_public_key((issuer[1] if issuer else key).public_key()), critical=False)
+        .add_extension(x509.KeyUsage(True, False, False, False, False, issuer is None, False, False, False), critical=True)
     )
     certificate = builder.sign(issuer[1] if issuer else key, hashes.SHA256())
     (path / f"{name}.crt").write_bytes(certificate.public_bytes(serialization.Encoding.PEM))

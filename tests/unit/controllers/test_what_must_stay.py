@@ -1,8 +1,11 @@
 """Whole clusters on a virtual clock: what controllers must not delete, and what they must not keep for ever."""
 
+import asyncio
+
 import pytest
 
 from windlass.apis.resources import CONFIGMAPS, NODES, PODS, STATEFULSETS
+from windlass.client.discovery import ServedResources
 from windlass.client.informer import WATCH_SECONDS, Informer
 from windlass.testing.cluster import ClusterOptions, InProcessCluster
 
@@ -47,6 +50,37 @@ def test_an_owner_whose_version_is_served_no_more_is_not_gone(tmp_path, served, 
         assert cluster.get("secrets", "data")
         cluster.delete(*deleted)
         cluster.wait_for("secrets", "data", is_gone)
+
+
+@pytest.mark.parametrize("noticed", [True, False])
+@pytest.mark.parametrize("policy", ["Background", "Foreground", "Orphan"])
+def test_dependents_whose_kind_is_rolled_back_are_not_forgotten(tmp_path, monkeypatch, policy, noticed):
+    get, answers = ServedResources.get, asyncio.Event()
+
+    async def late(served):
+        await answers.wait()
+        return await get(served)
+
+    async def answer(_client):
+        answers.set()
+
+    with running(tmp_path, "garbagecollector") as cluster:
+        _, owner = cluster.apply(databases("v1"), "{apiVersion: v1, kind: ConfigMap, metadata: {name: owner}}")
+        cluster.apply({**secret_of(owner), "apiVersion": "example.org/v1", "kind": "Database"})
+        cluster.advance(40)
+        cluster.apply(databases("v1", "v2"))
+        cluster.advance(40)
+        if not noticed:
+            monkeypatch.setattr(ServedResources, "get", late)
+        cluster.apply(databases("v1"))
+        cluster.advance(40)
+        cluster.run(lambda client: client.delete(CONFIGMAPS, "owner", "default", propagation_policy=policy))
+        cluster.advance(10)
+        cluster.run(answer)
+        cluster.wait_for("configmaps", "owner", is_gone)
+        cluster.advance(40)
+        left = [one["metadata"].get("ownerReferences") for one in cluster.list("databases")]
+        assert left == ([None] if policy == "Orphan" else [])
 
 
 def test_a_dependent_that_the_collector_has_not_heard_of_is_orphaned_too(tmp_path, monkeypatch):

@@ -52,6 +52,8 @@ class GarbageCollector:
         """The names of all CustomResourceDefinitions that there are or were."""
         self._followed: dict[Resource, Callable[[], None]] = {}
         self._synced: list[Informer] = []
+        self._versions: dict[tuple[str, str], dict[Resource, Informer]] = {}
+        """By group and kind, the versions that are followed: all that were ever preferred."""
         self._absent: dict[tuple[str, str], None] = {}
         self._told: dict[tuple[str, str], None] = {}
 
@@ -90,15 +92,20 @@ class GarbageCollector:
     async def _follow_new_kinds(self) -> None:
         discovery = await self._served.get()
         for item in discovery.resources:
-            resource = item.resource
-            self._kinds[(resource.group, item.kind)] = resource
+            resource, key = item.resource, (item.resource.group, item.kind)
+            is_followed = self._kinds.get(key) == resource and resource in self._followed
+            self._kinds[key] = resource
             ignored = (resource.group, resource.plural) in IGNORED
-            if ignored or resource in self._followed or not {"list", "watch", "delete"} <= item.verbs:
+            if ignored or is_followed or not {"list", "watch", "delete"} <= item.verbs:
                 continue
-            informer = self._informers.informer(resource, metadata_only=True)
-            self._synced.append(informer)
+            if stop := self._followed.get(resource):
+                stop()  # back at an earlier version: the replay makes up for what was asked in vain of the one between
+            versions = self._versions.setdefault(key, {})
+            if resource not in versions:
+                versions[resource] = self._informers.informer(resource, metadata_only=True)
+                self._synced.append(versions[resource])
             handler = self._handler(resource.api_version, item.kind)
-            self._followed[resource] = informer.on_event(handler, replay=True)
+            self._followed[resource] = versions[resource].on_event(handler, replay=True)
 
     def _handler(self, api_version: str, kind: str) -> Callable[[str, Obj | None, Obj | None], None]:
         def handle(_event_type: str, old: Obj | None, new: Obj | None) -> None:
@@ -116,12 +123,23 @@ class GarbageCollector:
                 known = self.graph.get(uid)
                 if known is not None and known.api_version != api_version:
                     return  # only this version of the kind has gone
-                uids = plan_event(self.graph.remove(uid) or node_of(old, api_version, kind), None, self.graph)
+                if known is not None and (other := self._in_another_version(known)):
+                    uids = plan_event(self.graph.put(other), other, self.graph)
+                else:
+                    uids = plan_event(self.graph.remove(uid) or node_of(old, api_version, kind), None, self.graph)
             for uid in uids:
                 if self._needs_look(uid):
                     self.queue.add(uid)
 
         return handle
+
+    def _in_another_version(self, node: Node) -> Node | None:
+        """Return an object that one informer has dropped as another still shows it. If it is gone, that one will tell too."""
+        for resource, informer in self._versions[_group_kind(node)].items():
+            found = informer.get(node.namespace, node.name)
+            if found is not None and found["metadata"]["uid"] == node.uid:
+                return node_of(found, resource.api_version, node.kind)
+        return None
 
     # -- judging one object
 
@@ -160,11 +178,8 @@ class GarbageCollector:
         return OwnerState.WAITING if known.waits_for_dependents else OwnerState.SOLID
 
     async def _live(self, node: Node) -> Obj | None:
-        resource = self._kinds[_group_kind(node)]
-        try:
-            live = await self._client.get(resource, node.name, node.namespace)
-        except NotFoundError:
-            return None
+        """Read an object; None when another has its name. Raises NotFoundError."""
+        live = await self._client.get(self._kinds[_group_kind(node)], node.name, node.namespace)
         return live if live["metadata"]["uid"] == node.uid else None
 
     async def _judge(self, node: Node, live: Obj) -> float | None:
@@ -238,14 +253,13 @@ class GarbageCollector:
     async def _orphan_dependents(self, node: Node, live: Obj) -> float | None:
         """Take the owner reference from every dependent, then the finalizer from the owner."""
         for dependent in await self._all_dependents(node, live["metadata"]["resourceVersion"]):
-            current = await self._live(dependent)
-            if current is None:
-                continue
-            references = without_owners(current["metadata"].get("ownerReferences") or (), [node.uid])
             try:
-                await self._patch(dependent, current, {"ownerReferences": references})
-            except NotFoundError:
-                continue
+                if current := await self._live(dependent):
+                    references = without_owners(current["metadata"].get("ownerReferences") or (), [node.uid])
+                    await self._patch(dependent, current, {"ownerReferences": references})
+            except NotFoundError as error:
+                if error.details.name != dependent.name:
+                    return RETRY_SECONDS  # only its version has gone: left with the reference, it would be collected
         await self._remove_finalizer(node, live, ORPHAN)
         return None
 

@@ -4,7 +4,7 @@ import asyncio
 
 import pytest
 
-from windlass.apis.resources import CONFIGMAPS, NODES, PODS, STATEFULSETS
+from windlass.apis.resources import CONFIGMAPS, NODES, PODS, SECRETS, STATEFULSETS
 from windlass.client.discovery import ServedResources
 from windlass.client.informer import WATCH_SECONDS, Informer
 from windlass.testing.cluster import ClusterOptions, InProcessCluster
@@ -81,6 +81,18 @@ def test_dependents_whose_kind_is_rolled_back_are_not_forgotten(tmp_path, monkey
         cluster.advance(40)
         left = [one["metadata"].get("ownerReferences") for one in cluster.list("databases")]
         assert left == ([None] if policy == "Orphan" else [])
+
+
+def test_any_change_of_a_dependent_has_an_owner_asked_for_whose_kind_is_not_followed(tmp_path, monkeypatch):
+    monkeypatch.setattr("windlass_controllers.garbagecollector.controller.IGNORED", {("", "configmaps")})
+    with running(tmp_path, "garbagecollector") as cluster:
+        (owner,) = cluster.apply("{apiVersion: v1, kind: ConfigMap, metadata: {name: owner}}")
+        cluster.apply(secret_of(owner))
+        cluster.advance(40)
+        cluster.delete("configmaps", "owner")
+        cluster.run(lambda client: client.patch(SECRETS, "data", {"metadata": {"labels": {"a": "b"}}}, "default"))
+        cluster.advance(10)
+        assert not cluster.list("secrets")
 
 
 def test_a_dependent_that_the_collector_has_not_heard_of_is_orphaned_too(tmp_path, monkeypatch):

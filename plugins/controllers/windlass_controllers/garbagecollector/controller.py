@@ -112,7 +112,8 @@ class GarbageCollector:
             if new is not None:
                 if kind == "CustomResourceDefinition":
                     self._definitions.add(new["metadata"]["name"])
-                if old is not None and is_same_node(old, new) and self.graph.get(new["metadata"]["uid"]):
+                uid = new["metadata"]["uid"]
+                if old is not None and is_same_node(old, new) and self.graph.get(uid) and not self._needs_look(uid):
                     return
                 node = node_of(new, api_version, kind)
                 before = self.graph.put(node)

@@ -146,6 +146,8 @@ def _ask_provisioner(claim: Obj, name: str, storage_class: Obj | None, view: Vie
         return claim_phase(claim, "Pending", Telling("ProvisioningFailed", NO_PLUGIN, "Warning"))
     origin = view.origin(claim)
     if origin is None:
+        if RESTORED_CONTENT in annotations(claim):  # or the node would restore an earlier snapshot of that name
+            return Step(PERSISTENTVOLUMECLAIMS, with_annotations(claim, {RESTORED_CONTENT: None}), telling=NO_CONTENT)
         return claim_phase(claim, "Pending", NO_CONTENT)
     selected = annotations(claim).get(SELECTED_NODE)
     if origin or not selected:

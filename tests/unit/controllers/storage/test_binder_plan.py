@@ -1,6 +1,7 @@
 """What the binder does next, from each state."""
 
 import copy
+from dataclasses import replace
 
 import pytest
 
@@ -274,3 +275,14 @@ def test_a_volume_whose_claim_took_another(make):
     assert plan_volume(users, claim, NOW).obj["spec"]["claimRef"] == make.ref()
     made = make.volume(ref=make.ref(uid="uid-c"), annotations=MADE_BY, persistentVolumeReclaimPolicy="Delete")
     assert phase(plan_volume(made, claim, NOW)) == "Released"
+
+
+def test_a_claim_names_no_content_while_its_snapshot_has_none_ready(make):
+    world = World(classes=[{"metadata": {"name": "fast"}, "provisioner": "p.example.com"}])
+    view = replace(world.view, origin=lambda _claim: None)
+    claim = make.claim(storage_class="fast")
+    claim["metadata"]["annotations"] = {SELECTED: "n1", "windlass.dev/snapshot-content": "of-an-earlier-snapshot"}
+    step = plan_claim(claim, view, NOW)
+    assert step.obj is not None
+    assert step.obj["metadata"]["annotations"] == {SELECTED: "n1"}
+    assert plan_claim(step.obj, view, NOW).obj is None

@@ -6,6 +6,7 @@ import pytest
 
 from windlass.api.config import ApiConfig
 from windlass.apis.resources import CONFIGMAPS, NAMESPACES
+from windlass.errors import UnavailableError
 from windlass.plugin.interfaces.controller import ControllerContext
 from windlass.testing.clock import FakeClock
 from windlass_controllers.namespace.controller import SWEEP_SECONDS, NamespaceController
@@ -58,3 +59,32 @@ async def test_a_namespace_that_is_made_anew_during_a_sweep_keeps_its_objects(cl
     monkeypatch.setattr(cluster.client, "list", overtaken)
     await controller.sweep("brief/uid/5")
     assert not await cluster.is_gone(CONFIGMAPS, "late", "brief")
+
+
+async def test_a_sweep_goes_on_past_kinds_that_fail(cluster, controller, monkeypatch):
+    listing = cluster.client.list
+
+    async def failing(resource, *arguments, **options):
+        if resource != CONFIGMAPS:
+            raise UnavailableError("away")
+        return await listing(resource, *arguments, **options)
+
+    await commit(cluster)
+    monkeypatch.setattr(cluster.client, "list", failing)
+    assert await controller.sweep("brief/uid/5")
+    assert await cluster.is_gone(CONFIGMAPS, "late", "brief")
+    monkeypatch.setattr(cluster.client, "list", listing)
+    assert await controller.sweep("brief/uid/5") is None
+
+
+@pytest.mark.parametrize("away", ["/apis", "/apis/apps/v1"])
+async def test_a_sweep_is_repeated_a_few_times_while_discovery_fails(cluster, controller, monkeypatch, away):
+    raw = cluster.client.raw
+
+    async def failing(method, path, **options):
+        if path == away:
+            raise UnavailableError("away")
+        return await raw(method, path, **options)
+
+    monkeypatch.setattr(cluster.client, "raw", failing)
+    assert [await controller.sweep("brief/uid/5") for _ in range(6)] == [2, 10, 60, 300, 900, None]

@@ -25,6 +25,8 @@ AGAIN_SECONDS = 1.0
 MAX_AGAIN_SECONDS = 15.0
 SWEEP_SECONDS = (5, 65)
 """When an emptied namespace is looked at again: soon, and when every request of that time has met its deadline."""
+SWEEP_RETRY_SECONDS = (2, 10, 60, 300, 900)
+"""The waits before a sweep that missed something is repeated. They end: an aggregated API's server may be away for good."""
 log = get_logger(__name__)
 
 
@@ -39,6 +41,7 @@ class NamespaceController:
         self.loop = KeyedLoop("namespace", context.clock)
         self.loop.feed(self._namespaces, own_key)
         self._sweeps = KeyedLoop("namespace-sweep", context.clock, workers=1)
+        self._sweep_retries: dict[str, int] = {}
 
     async def run(self) -> None:
         """Work until cancelled."""
@@ -70,15 +73,36 @@ class NamespaceController:
         self._rounds[name] = rounds = self._rounds.get(name, 0) + 1
         return min(MAX_AGAIN_SECONDS, AGAIN_SECONDS * rounds)
 
-    async def sweep(self, key: str) -> None:
+    async def sweep(self, key: str) -> float | None:
         """Delete what came into a namespace after it was emptied. The key is its name, a slash and what tells sweeps apart."""
-        name = key.partition("/")[0]
-        for item in filter(_is_content, (await self._served.get()).resources):
-            items = (await self._client.list(item.resource, name, metadata_only=True)).get("items") or []
-            # Asked after the listing, and deleted by uid: nothing of a new namespace of that name is touched.
-            if items and await self._is_active(name):
-                return
-            await self._delete_each(item.resource, name, items)
+        name, retries = key.partition("/")[0], self._sweep_retries.pop(key, 0)
+        failures = await self._sweep_once(name)
+        if not failures:
+            return None
+        if retries == len(SWEEP_RETRY_SECONDS):
+            log.warning("namespace_sweep_given_up", namespace=name, failures=failures)
+            return None
+        log.info("namespace_not_swept", namespace=name, failures=failures)
+        self._sweep_retries[key] = retries + 1
+        return SWEEP_RETRY_SECONDS[retries]
+
+    async def _sweep_once(self, name: str) -> dict[str, str]:
+        """Sweep every resource that answers; return what failed, and why."""
+        try:
+            discovery = await self._served.get()
+        except ApiError as error:
+            return {"discovery": str(error)}
+        failures = dict(discovery.failures)
+        for item in filter(_is_content, discovery.resources):
+            try:
+                items = (await self._client.list(item.resource, name, metadata_only=True)).get("items") or []
+                # Asked after the listing, and deleted by uid: nothing of a new namespace of that name is touched.
+                if items and await self._is_active(name):
+                    return {}
+                await self._delete_each(item.resource, name, items)
+            except ApiError as error:
+                failures[item.resource.qualified] = str(error)
+        return failures
 
     async def _is_active(self, name: str) -> bool:
         try:

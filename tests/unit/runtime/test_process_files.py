@@ -8,8 +8,9 @@ import pytest
 
 from windlass.errors import RuntimeDriverError
 from windlass.plugin.interfaces.runtime import ContainerConfig, ContainerResources, Device, Mount, SandboxConfig
-from windlass_runtime.process import cgroups, frames, identity, records, stats, translate
+from windlass_runtime.process import capabilities, cgroups, frames, identity, records, stats, syscalls, translate
 from windlass_runtime.process.crilog import MAX_PIECE, LogWriter, rotated
+from windlass_runtime.process.driver import build
 from windlass_runtime.process.events import DirectoryWatch
 from windlass_runtime.process.images import LocalImage
 from windlass_runtime.process.logfile import LogReader, Wanted, read_log
@@ -352,3 +353,12 @@ def test_a_default_pids_bound():
     assert translate.container_record(container(), HOST, {}, settings)["resources"]["pids_limit"] == 99
     mine = container(resources=ContainerResources(pids_limit=7))
     assert translate.container_record(mine, HOST, {}, settings)["resources"]["pids_limit"] == 7
+
+
+async def test_only_isolation_is_refused_without_sys_ptrace(tmp_path, monkeypatch):
+    monkeypatch.setattr(syscalls, "permitted_capabilities", lambda: ~(1 << capabilities.NAMES.index("SYS_PTRACE")))
+    plain = build({"state_dir": tmp_path, "isolated": False})
+    await plain.start()
+    await plain.close()
+    with pytest.raises(RuntimeDriverError, match="needs CAP_SYS_PTRACE"):
+        await build({"state_dir": tmp_path, "isolated": True}).start()

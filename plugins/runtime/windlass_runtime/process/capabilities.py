@@ -37,6 +37,11 @@ def allowed(add: Sequence[str], drop: Sequence[str], *, privileged: bool = False
     return frozenset(kept - dropped)
 
 
+def is_held(name: str) -> bool:
+    """Say whether this process has a capability."""
+    return bool(sys_.permitted_capabilities() & 1 << NAMES.index(name))
+
+
 def confine(kept: Sequence[str]) -> None:
     """Take every other capability out of the bounding set, which the program's exec then honours. Raises OSError.
 

@@ -31,7 +31,7 @@ from windlass.plugin.interfaces.runtime import (
     SandboxStatus,
 )
 from windlass_runtime import pause, pod_cgroups
-from windlass_runtime.process import cgroups, pausing
+from windlass_runtime.process import capabilities, cgroups, pausing
 from windlass_runtime.process.commands import Commands
 from windlass_runtime.process.events import DirectoryWatch, EventHub, ProcessWatch
 from windlass_runtime.process.files import read_json
@@ -67,6 +67,11 @@ class ProcessDriver:
 
     async def start(self) -> None:
         """Make the directories and the pause program, and watch what an earlier agent left running."""
+        if self._settings.isolated and not capabilities.is_held("SYS_PTRACE"):  # see `pausing.py`
+            raise RuntimeDriverError(
+                "the process runtime needs CAP_SYS_PTRACE to enter its sandboxes: run the agent as root with that "
+                "capability (systemd: add it to CapabilityBoundingSet; in a container: --cap-add SYS_PTRACE)"
+            )
         await self._files(self._prepare)
         for sandbox in await self.list_pod_sandboxes():
             if sandbox.ready:

@@ -28,3 +28,12 @@ class TestDocker(RuntimeConformance):
     async def test_the_sandboxs_process_has_no_capabilities(self, driver):
         text = await self.printed(driver, "busybox grep ^Cap /proc/1/status", sandbox={"share_process_namespace": True})
         assert {int(line.split()[1], 16) for line in text.splitlines()} == {0}
+
+    async def test_a_containers_root_cannot_trace_the_sandboxs_process(self, driver):
+        script = "busybox readlink /proc/1/exe || echo refused; busybox grep ^[UG]id /proc/1/status"
+        text = await self.printed(driver, script, sandbox={"share_process_namespace": True})
+        assert text.split() == ["refused", "Uid:", *["65535"] * 4, "Gid:", *["65535"] * 4]
+
+    async def test_the_sandboxs_shared_memory_is_open_to_every_user(self, driver):
+        text = await self.printed(driver, "echo x > /dev/shm/x && busybox stat -c %a /dev/shm")
+        assert text.strip() == "1777"

@@ -29,6 +29,8 @@ MIN_CPU_QUOTA = 1_000
 MIN_SHARES = 2
 MAX_SHARES = 262_144
 SANDBOX_OOM_SCORE = -998
+SANDBOX_USER = "65535:65535"
+"""Kubernetes' choice. As root without capabilities, pause could be traced by the root of a container that sees it."""
 LOG_CONFIG = {"Type": "json-file", "Config": {"max-size": "10m", "max-file": "5"}}
 _SANDBOX_NAME = "POD"
 
@@ -86,6 +88,7 @@ def sandbox_body(config: SandboxConfig, place: Place) -> dict[str, Any]:
     body: dict[str, Any] = {
         "Image": pause.IMAGE,
         "Entrypoint": [pause.PROGRAM],
+        "User": SANDBOX_USER,
         "Labels": labels,
         "HostConfig": host,
     }

@@ -25,7 +25,7 @@ Send = Callable[[dict[str, Any]], Awaitable[None]]
 log = get_logger(__name__)
 
 
-class AsgiApp(falcon.asgi.App):  # type: ignore[type-arg]
+class AsgiApp(falcon.asgi.App):  # type: ignore[type-arg, unused-ignore]  # its arguments have defaults since Python 3.13
     """Falcon's application, which keeps `receive` and `send` where a stream can find them; WebSockets go past Falcon.
 
     Falcon's own WebSockets read ahead and cannot answer a handshake with an HTTP status.

@@ -4,8 +4,6 @@ from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
 from typing import Any
 
-import falcon.asgi
-
 from windlass.admission.chain import AdmissionChain
 from windlass.api.adapter import Adapter, AsgiApp
 from windlass.api.agents import AgentConnections
@@ -66,7 +64,7 @@ def build_app(  # noqa: PLR0913 - the parts of a server, all by keyword
     tokens: ServiceAccountTokens | None = None,
     custom: CustomKinds | None = None,
     aggregation: Aggregation | None = None,
-) -> falcon.asgi.App:  # type: ignore[type-arg]
+) -> AsgiApp:
     """Build the ASGI application. The caller starts the store and runs the cache (`windlass.api.server` does)."""
     config = config or ApiConfig()
     reader = CacheReader(cache, scheme)

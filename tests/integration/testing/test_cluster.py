@@ -67,7 +67,7 @@ def test_yaml_is_applied_and_applied_again(windlass_cluster):
 
 
 # kr8s and kopf leave connections to the garbage collector.
-UNCLOSED = pytest.mark.filterwarnings("ignore:Exception ignored in:pytest.PytestUnraisableExceptionWarning")
+UNCLOSED = pytest.mark.filterwarnings("ignore:Exception ignored:pytest.PytestUnraisableExceptionWarning")
 
 
 @pytest.fixture

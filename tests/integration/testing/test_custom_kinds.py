@@ -58,7 +58,7 @@ def collected():
 
 
 # kopf leaves connections to the garbage collector.
-@pytest.mark.filterwarnings("ignore:Exception ignored in:pytest.PytestUnraisableExceptionWarning")
+@pytest.mark.filterwarnings("ignore:Exception ignored:pytest.PytestUnraisableExceptionWarning")
 @pytest.mark.windlass(nodes=0)
 def test_a_kopf_operator_of_its_own_kind(collected, windlass_kubeconfig, windlass_cluster):
     windlass_cluster.apply(WEBSITES)

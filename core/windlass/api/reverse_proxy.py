@@ -3,6 +3,7 @@
 import asyncio
 import ssl
 from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
+from contextlib import suppress
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any
 
@@ -129,7 +130,13 @@ class ReverseProxy:
         async def run(peer: WebSocketPeer) -> None:
             await Relay(peer, backend, self._idle_seconds).run()
 
-        return Upgraded(run, backend.protocol or "", close=session.close)
+        async def close() -> None:
+            await session.close()
+            with suppress(TimeoutError):
+                async with asyncio.timeout(0):
+                    await backend.close()  # cut off by now, but one that was never relayed still holds its connection
+
+        return Upgraded(run, backend.protocol or "", close=close)
 
 
 class _Body:

@@ -14,7 +14,7 @@ from windlass.store.zookeeper.layout import Paths, shard_of
 pytestmark = [
     pytest.mark.zookeeper,
     # kazoo leaves the socket of a failed connection attempt to the garbage collector.
-    pytest.mark.filterwarnings("ignore:Exception ignored in. <socket:pytest.PytestUnraisableExceptionWarning"),
+    pytest.mark.filterwarnings("ignore:Exception ignored .*<socket:pytest.PytestUnraisableExceptionWarning"),
 ]
 CANARY = b'{"canary":"in-here"}'
 

@@ -60,7 +60,7 @@ member("getQuery", DYN)(lambda url: parse_qs(url.query, keep_blank_values=True))
 @function("ip", IP)
 def _ip(text: Any) -> ipaddress.IPv4Address | ipaddress.IPv6Address:
     address = ipaddress.ip_address(text)
-    if "%" in text or (address.version == 6 and address.ipv4_mapped):
+    if "%" in text or (isinstance(address, ipaddress.IPv6Address) and address.ipv4_mapped):
         raise EvaluationError(f"IP Address {text!r} parse error during conversion from string: zones and mapped addresses "
                               "are not allowed")  # fmt: skip
     return address

@@ -12,7 +12,6 @@ changed row at once, which costs some 60 microseconds of NumPy calls per decisio
 
 from collections import OrderedDict
 from collections.abc import Sequence
-from collections.abc import Set as AbstractSet
 
 import numpy as np
 
@@ -46,9 +45,9 @@ class _ClassState:
     def __init__(self, shift: int) -> None:
         self.version = -1
         self.shift = shift
-        self.skipped: AbstractSet[str] = frozenset()
-        self.only_local: AbstractSet[str] = frozenset()
-        self.only_others: AbstractSet[str] | None = None
+        self.skipped: frozenset[str] = frozenset()
+        self.only_local: frozenset[str] = frozenset()
+        self.only_others: frozenset[str] | None = None
         self.outdated: set[str] = set()
         self.refused = False
         self.disturbed = False
@@ -84,6 +83,13 @@ class BatchPlanner:
                 return row
         return self.explain(pod)
 
+    def place_on(self, pod: PodInfo, row: int) -> PreFiltered:
+        """Assume the pod on a row whose filters it is known to pass, unless `pre_filter` refuses it: return what that says."""
+        found = self._framework.pre_filter(pod, TableView(self._table, pod.requirements))
+        if not found.refused_by:
+            self._table.assume(pod, row)
+        return found
+
     def _best_row(self, state: _ClassState, pod: PodInfo) -> int | None:
         if state.named is not None:
             return self._best_named(state, pod, state.named)
@@ -103,14 +109,12 @@ class BatchPlanner:
         best = int(scores.argmax())
         return int(rows[best]) if scores[best] > -np.inf else None
 
-    def _with_others(self, pod: PodInfo, total: Scores, only_others: AbstractSet[str]) -> Scores:
+    def _with_others(self, pod: PodInfo, total: Scores, only_others: frozenset[str]) -> Scores:
         """Add what plugins say that look at several rows, and must be asked for each pod."""
         view = TableView(self._table, pod.requirements)
         for _, scores in self._framework.scores(pod, view, only_others):
             total += scores
-        for _, rejections in self._framework.refusals(pod, view, only_others):
-            for rejection in rejections:
-                np.copyto(total, -np.inf, where=rejection.rows)
+        np.putmask(total, ~self._framework.feasible(pod, view, only_others), -np.inf)
         return total
 
     def facts_changed(self, plugin: str) -> None:
@@ -118,7 +122,7 @@ class BatchPlanner:
         for state in self._states.values():
             state.outdated.add(plugin)
 
-    def skipped(self, pod: PodInfo) -> AbstractSet[str]:
+    def skipped(self, pod: PodInfo) -> frozenset[str]:
         """Return the plugins that a pod which was just placed is none of the business of."""
         return self._states[pod.requirements.row_class].skipped
 
@@ -142,7 +146,7 @@ class BatchPlanner:
         return bool(len(rows) and self._framework.feasible(pod, view, found.skipped).any())
 
     def fits(self, pod: PodInfo, row: int) -> bool:
-        """Say whether the pod passes all filters on one row as the table is now. For previews."""
+        """Say whether the pod passes all filters on one row as the table is now."""
         framework, whole = self._framework, TableView(self._table, pod.requirements)
         found = framework.pre_filter(pod, whole)
         if found.refused_by or (found.node_names is not None and self._table.names[row] not in found.node_names):
@@ -233,7 +237,7 @@ class BatchPlanner:
         state.named = named
         return not is_outdated
 
-    def _rows_named(self, names: AbstractSet[str]) -> Counts:
+    def _rows_named(self, names: frozenset[str]) -> Counts:
         rows = (self._table.rows.get(name) for name in names)
         return np.array(sorted(row for row in rows if row is not None), dtype=np.int64)
 

@@ -1,7 +1,7 @@
-"""The binding cycle of one pod: permit, pre_bind, bind."""
+"""The binding cycle: permit, pre_bind, bind. Pods for which no plugin does any of these go through it together."""
 
 import asyncio
-from collections.abc import Set as AbstractSet
+from collections.abc import Sequence
 from typing import TYPE_CHECKING
 
 from windlass.apis.resources import PODS
@@ -10,7 +10,7 @@ from windlass.errors import ConflictError, ForbiddenError, InvalidError, NotFoun
 from windlass.logs import get_logger
 from windlass.plugin.interfaces.cluster_view import PodInfo
 from windlass.plugin.interfaces.scheduler import SUCCESS, Code, PluginStatus
-from windlass.scheduler.binding_writer import BindingWriter
+from windlass.scheduler.binding_writer import Assumed, BindingWriter
 from windlass.scheduler.columns import NodeTable
 from windlass.scheduler.framework import Framework
 
@@ -38,7 +38,7 @@ class Binder:
         self._clock = clock
         self._writes = asyncio.Semaphore(WRITES)
 
-    async def bind(self, pod: PodInfo, node_name: str, skipped: AbstractSet[str]) -> PluginStatus:
+    async def bind(self, pod: PodInfo, node_name: str, skipped: frozenset[str]) -> PluginStatus:
         """Run the cycle; anything but SUCCESS means that the pod is not known to be bound."""
         if self._framework.has("permit", skipped):
             status = await self._permit(pod, node_name, skipped)
@@ -49,17 +49,30 @@ class Binder:
             return status
         if not self._table.has_node(node_name):
             return PluginStatus(Code.ERROR, f'node "{node_name}" not found')
-        if not self._framework.has("bind"):
-            return await self._post_binding(pod, node_name)
-        async with self._writes:
-            status = await self._framework.run_async("bind", pod, node_name)
-        return await self._post_binding(pod, node_name) if status.code is Code.SKIP else status
+        if self._framework.has("bind"):
+            async with self._writes:
+                status = await self._framework.run_async("bind", pod, node_name)
+            if status.code is not Code.SKIP:
+                return status
+        [status] = await self.bind_all([Assumed(pod, node_name)])
+        return status
 
-    def waits(self, skipped: AbstractSet[str]) -> bool:
+    async def bind_all(self, pods: Sequence[Assumed]) -> list[PluginStatus]:
+        """Post Bindings, which is all the cycle of pods that are `is_plain`; return for each what `bind` would."""
+        errors = await self._writer.bind_all(pods)
+        failed = (self._failed(*assumed, error) for assumed, error in zip(pods, errors, strict=True) if error)
+        statuses = iter(await asyncio.gather(*failed))
+        return [next(statuses) if error else SUCCESS for error in errors]
+
+    def is_plain(self, skipped: frozenset[str]) -> bool:
+        """Say whether no plugin takes part in the cycle."""
+        return not (self.waits(skipped) or self._framework.has("bind"))
+
+    def waits(self, skipped: frozenset[str]) -> bool:
         """Say whether the cycle may take long, for reasons that hold up no other pod."""
         return self._framework.has("permit", skipped) or self._framework.has("pre_bind", skipped)
 
-    async def _permit(self, pod: PodInfo, node_name: str, skipped: AbstractSet[str]) -> PluginStatus:
+    async def _permit(self, pod: PodInfo, node_name: str, skipped: frozenset[str]) -> PluginStatus:
         permit = asyncio.ensure_future(self._framework.run_async("permit", pod, node_name, skipped))
         timer = asyncio.ensure_future(self._clock.sleep(PERMIT_TIMEOUT_SECONDS))
         try:
@@ -72,16 +85,12 @@ class Binder:
             timer.cancel()
             await asyncio.gather(permit, timer, return_exceptions=True)
 
-    async def _post_binding(self, pod: PodInfo, node_name: str) -> PluginStatus:
-        try:
-            await self._writer.bind(pod, node_name)
-        except (NotFoundError, ConflictError, InvalidError, ForbiddenError) as error:
+    async def _failed(self, pod: PodInfo, node_name: str, error: Exception) -> PluginStatus:
+        if isinstance(error, NotFoundError | ConflictError | InvalidError | ForbiddenError):
             logger.info("pod was not bound", pod=pod.key, node=node_name, problem=str(error))
             return PluginStatus(Code.ERROR, str(error))
-        except Exception as error:  # noqa: BLE001 - whatever happened, the pod must not stay assumed for nothing
-            logger.warning("outcome of binding unknown", pod=pod.key, node=node_name, problem=repr(error))
-            return await self._settle(pod, node_name, f"binding failed: {error}")
-        return SUCCESS
+        logger.warning("outcome of binding unknown", pod=pod.key, node=node_name, problem=repr(error))
+        return await self._settle(pod, node_name, f"binding failed: {error}")
 
     async def _settle(self, pod: PodInfo, node_name: str, problem: str) -> PluginStatus:
         """Find out whether a bind without answer happened: giving the room away too early would overfill the node."""

@@ -1,7 +1,9 @@
 """Tells the API server which pods are on which nodes: what comes up while a request is under way goes with the next one."""
 
 import asyncio
+from collections import deque
 from collections.abc import Sequence
+from itertools import islice
 from typing import TYPE_CHECKING, NamedTuple
 
 from windlass.errors import ForbiddenError, NotFoundError
@@ -16,10 +18,16 @@ MOST_SINGLE = 64
 """How many are posted at a time where each needs a request of its own."""
 
 
-class _Wanted(NamedTuple):
+class Assumed(NamedTuple):
+    """A pod that has its node in the table, and is still to get it in the API."""
+
     pod: PodInfo
     node_name: str
-    outcome: "asyncio.Future[None]"
+
+
+class _Wanted(NamedTuple):
+    pods: Sequence[Assumed]
+    outcomes: "asyncio.Future[Sequence[Exception | None]]"
 
 
 class BindingWriter:
@@ -27,46 +35,55 @@ class BindingWriter:
 
     def __init__(self, client: "Client") -> None:
         self._client = client
-        self._queue: asyncio.Queue[_Wanted] = asyncio.Queue()
+        self._wanted: deque[_Wanted] = deque()
+        self._has_wanted = asyncio.Event()
         self._together = True
         self._single = asyncio.Semaphore(MOST_SINGLE)
         self.waiting = 0
         """How many bindings have not been answered yet."""
 
-    async def bind(self, pod: PodInfo, node_name: str) -> None:
-        """Bind a pod. Raises what the API server says of it, or what became of the request."""
-        outcome = asyncio.get_running_loop().create_future()
-        self._queue.put_nowait(_Wanted(pod, node_name, outcome))
-        self.waiting += 1
+    async def bind_all(self, pods: Sequence[Assumed]) -> Sequence[Exception | None]:
+        """Bind at most MOST pods. Return for each what the API server said against it, or what became of the request."""
+        wanted = _Wanted(pods, asyncio.get_running_loop().create_future())
+        self._wanted.append(wanted)
+        self._has_wanted.set()
+        self.waiting += len(pods)
         try:
-            await outcome
+            return await wanted.outcomes
         finally:
-            self.waiting -= 1
+            self.waiting -= len(pods)
 
     async def run(self) -> None:
         """Post what is wanted until cancelled."""
         while True:
-            wanted = [await self._queue.get()]
-            while not self._queue.empty() and len(wanted) < MOST:
-                wanted.append(self._queue.get_nowait())
-            for one, error in zip(wanted, await self._post(wanted), strict=True):
-                if one.outcome.done():
-                    continue  # who wanted it has been cancelled
-                if error is None:
-                    one.outcome.set_result(None)
-                else:
-                    one.outcome.set_exception(error)
+            taken = await self._take()
+            outcomes = iter(await self._post([assumed for wanted in taken for assumed in wanted.pods]))
+            for wanted in taken:
+                own = list(islice(outcomes, len(wanted.pods)))
+                if not wanted.outcomes.done():  # or else who wanted them has been cancelled
+                    wanted.outcomes.set_result(own)
 
-    async def _post(self, wanted: Sequence[_Wanted]) -> Sequence[Exception | None]:
+    async def _take(self) -> list[_Wanted]:
+        """Wait until something is wanted; return as much as one request holds."""
+        while not self._wanted:
+            self._has_wanted.clear()
+            await self._has_wanted.wait()
+        taken = [self._wanted.popleft()]
+        room = MOST - len(taken[0].pods)
+        while self._wanted and (room := room - len(self._wanted[0].pods)) >= 0:
+            taken.append(self._wanted.popleft())
+        return taken
+
+    async def _post(self, pods: Sequence[Assumed]) -> Sequence[Exception | None]:
         """Post bindings, by one request if possible; return what went wrong with each."""
-        bindings = [(pod.namespace, pod.name, node_name, pod.uid) for pod, node_name, _ in wanted]
-        if self._together and len(wanted) > 1:
+        bindings = [(pod.namespace, pod.name, node_name, pod.uid) for pod, node_name in pods]
+        if self._together and len(pods) > 1:
             try:
                 return await self._client.bind_all(bindings)
             except (NotFoundError, ForbiddenError):
                 self._together = False
             except Exception as error:  # noqa: BLE001 - handed on to those who wait
-                return [error] * len(wanted)
+                return [error] * len(pods)
         return await asyncio.gather(*(self._post_one(*one) for one in bindings))
 
     async def _post_one(self, *binding: str) -> Exception | None:

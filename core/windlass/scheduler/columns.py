@@ -4,6 +4,7 @@ A node keeps its row for as long as it, or a pod that names it, exists; freed ro
 its row a new version, so that what was computed from the table can be brought up to date row by row.
 """
 
+from collections import defaultdict
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any, NamedTuple, Protocol
 
@@ -18,7 +19,8 @@ from windlass.scheduler.placements import Placements, grown
 from windlass.scheduler.podinfo import MEMORY
 
 PODS_RESOURCE = "pods"
-_NONZERO_ROW = {CPU: 0, MEMORY: 1}
+POD_COUNT, NONZERO, REQUESTED = 0, {CPU: 1, MEMORY: 2}, 3
+"""The lines of `NodeTable.held`: pods; cpu and memory as scores count them; from here on each resource's requests."""
 
 
 def _read_taints(spec: Mapping[str, Any]) -> tuple[Taint, ...]:
@@ -31,10 +33,9 @@ def _read_allocatable(status: Mapping[str, Any]) -> dict[str, int]:
 
 
 class Gone(NamedTuple):
-    """Pods that are imagined away from some rows: what they hold, a column per row, and who they are."""
+    """Pods that are imagined away from some rows: what they hold, as in `NodeTable.held`, and who they are."""
 
-    requested: Counts
-    nonzero: Counts
+    held: Counts
     pods: Sequence[Sequence[PodInfo]]
 
     def summed(self, weigh: Callable[[PodInfo], int]) -> Counts:
@@ -57,6 +58,7 @@ class NodeTable:
 
     `size` rows are in use; `valid` says which hold a node. `version` grows with each change and `row_versions` holds
     each row's last one; `whole_version` is that of the last change that may concern all. Arrays are longer than `size`.
+    All that pods hold of a node is one column of `held`, so that a pod comes or goes by one addition.
     """
 
     def __init__(self) -> None:
@@ -67,9 +69,7 @@ class NodeTable:
         self.node_count = 0
         self.resources: dict[str, int] = {}
         self.allocatable: Counts = np.zeros((4, capacity), dtype=np.int64)
-        self.requested: Counts = np.zeros((4, capacity), dtype=np.int64)
-        self.nonzero: Counts = np.zeros((2, capacity), dtype=np.int64)
-        self.pod_counts: Counts = np.zeros(capacity, dtype=np.int64)
+        self.held: Counts = np.zeros((REQUESTED + 4, capacity), dtype=np.int64)
         self.allowed_pods: Counts = np.zeros(capacity, dtype=np.int64)
         self.valid: Mask = np.zeros(capacity, dtype=np.bool_)
         self.unschedulable: Mask = np.zeros(capacity, dtype=np.bool_)
@@ -87,9 +87,20 @@ class NodeTable:
         self._free: list[int] = []
         self._objects: list[Mapping[str, Any]] = []
         self._assumed: set[str] = set()
-        self._vectors: dict[PodRequirements, tuple[Counts, Counts]] = {}
+        self._vectors: dict[PodRequirements, Counts] = {}
         for name in (CPU, MEMORY, "ephemeral-storage"):
             self.resource_row(name)
+
+    @property
+    def requested(self) -> Counts:
+        """What pods request, in the shape of `allocatable`."""
+        return self.held[REQUESTED:]
+
+    @property
+    def pod_counts(self) -> Counts:
+        """How many pods each row has."""
+        counts: Counts = self.held[POD_COUNT]
+        return counts
 
     def set_namespace(self, name: str, labels: Mapping[str, str] | None) -> bool:
         """Note a namespace's labels; None: it has gone. Return whether they changed: what was computed may be wrong."""
@@ -191,17 +202,7 @@ class NodeTable:
             self._free.append(row)
 
     def _grow(self, capacity: int) -> None:
-        for name in (
-            "allocatable",
-            "requested",
-            "nonzero",
-            "pod_counts",
-            "allowed_pods",
-            "valid",
-            "unschedulable",
-            "taint_codes",
-            "row_versions",
-        ):
+        for name in ("allocatable", "held", "allowed_pods", "valid", "unschedulable", "taint_codes", "row_versions"):
             setattr(self, name, grown(getattr(self, name), capacity))
 
     def _touch(self, row: int) -> None:
@@ -218,34 +219,35 @@ class NodeTable:
             if index >= len(self.allocatable):
                 more = np.zeros_like(self.allocatable)
                 self.allocatable = np.concatenate([self.allocatable, more])
-                self.requested = np.concatenate([self.requested, more])
+                self.held = np.concatenate([self.held, more])
                 self._vectors.clear()
         return index
 
-    def _vector(self, requirements: PodRequirements) -> tuple[Counts, Counts]:
+    def _vector(self, requirements: PodRequirements) -> Counts:
+        """Return what one pod adds to its row's column of `held`. A new resource makes `held` another array."""
         requirements = requirements.row_class
-        vectors = self._vectors.get(requirements)
-        if vectors is None:
-            indexes = {self.resource_row(name): amount for name, amount in requirements.requests.items()}
-            vector = np.zeros(len(self.requested), dtype=np.int64)
-            for index, amount in indexes.items():
-                vector[index] = amount
-            nonzero = np.array([requirements.nonzero_requests.get(name, 0) for name in _NONZERO_ROW], dtype=np.int64)
+        vector = self._vectors.get(requirements)
+        if vector is None:
+            amounts = {POD_COUNT: 1}
+            amounts |= {line: requirements.nonzero_requests.get(name, 0) for name, line in NONZERO.items()}
+            amounts |= {REQUESTED + self.resource_row(name): amount for name, amount in requirements.requests.items()}
             if len(self._vectors) >= 4096:
                 self._vectors.clear()
-            vectors = self._vectors[requirements] = (vector, nonzero)
-        return vectors
+            vector = self._vectors[requirements] = np.zeros(len(self.held), dtype=np.int64)
+            for line, amount in amounts.items():
+                vector[line] = amount
+        return vector
 
     def gone(self, pods: Sequence[Sequence[PodInfo]]) -> Gone:
         """Add up what pods hold, for each of so many rows."""
-        requested = np.zeros((len(self.requested), len(pods)), dtype=np.int64)
-        nonzero = np.zeros((2, len(pods)), dtype=np.int64)
+        by_class: defaultdict[PodRequirements, list[int]] = defaultdict(list)
         for index, some in enumerate(pods):
             for pod in some:
-                vector, least = self._vector(pod.requirements)
-                requested[:, index] += vector
-                nonzero[:, index] += least
-        return Gone(requested, nonzero, pods)
+                by_class[pod.requirements.row_class].append(index)
+        held = np.zeros((len(self.held), len(pods)), dtype=np.int64)
+        for requirements, indexes in by_class.items():
+            held += np.outer(self._vector(requirements), np.bincount(indexes, minlength=len(pods)))
+        return Gone(held, pods)
 
     # -- pods
 
@@ -292,14 +294,9 @@ class NodeTable:
         self._account(pod.requirements, row, 1)
 
     def _account(self, requirements: PodRequirements, row: int, sign: int) -> None:
-        vector, nonzero = self._vector(requirements)
-        if sign > 0:
-            self.requested[:, row] += vector
-            self.nonzero[:, row] += nonzero
-        else:
-            self.requested[:, row] -= vector
-            self.nonzero[:, row] -= nonzero
-        self.pod_counts[row] += sign
+        vector = self._vector(requirements)
+        held = self.held[:, row]
+        held += vector if sign > 0 else -vector
         self._touch(row)
 
     def is_assumed(self, uid: str) -> bool:
@@ -315,13 +312,14 @@ class NodeTable:
 
     def node_info(self, row: int) -> NodeInfo:
         """Return one row as plain Python."""
+        allocatable, held = self.allocatable[:, row].tolist(), self.held[:, row].tolist()
         return NodeInfo(
             name=self.names[row],
             labels=self.labels.row(row),
             taints=self.taint_sets[self.taint_codes[row]],
             unschedulable=bool(self.unschedulable[row]),
-            allocatable={name: int(self.allocatable[index, row]) for name, index in self.resources.items()},
-            requested={name: int(self.requested[index, row]) for name, index in self.resources.items()},
-            pod_count=int(self.pod_counts[row]),
+            allocatable={name: allocatable[index] for name, index in self.resources.items()},
+            requested={name: held[REQUESTED + index] for name, index in self.resources.items()},
+            pod_count=held[POD_COUNT],
             obj=self._objects[row],
         )

@@ -10,7 +10,7 @@ NO_NODES = "no nodes available to schedule pods"
 class Diagnosis:
     """What each filter said. A node counts for the first filter that refuses it, for each of that filter's reasons.
 
-    `candidates` are rows refused for reasons that removing pods could resolve; `rejecters` the plugins that refused.
+    `candidates` are nodes refused for reasons that removing pods could resolve; `rejecters` the plugins that refused.
     `helpless_priority` is the highest for which `post_filter` is known not to help.
     """
 
@@ -19,7 +19,7 @@ class Diagnosis:
     pre_filter_message: str = ""
     post_filter_message: str = ""
     rejecters: list[str] = field(default_factory=list)
-    candidates: list[int] = field(default_factory=list)
+    candidates: list[str] = field(default_factory=list)
     helpless_priority: int | None = None
 
     @property

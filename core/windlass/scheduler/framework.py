@@ -6,7 +6,6 @@ process: they are trusted code.
 """
 
 from collections.abc import Iterator, Mapping, Sequence
-from collections.abc import Set as AbstractSet
 from dataclasses import dataclass, replace
 from typing import Any, NamedTuple
 
@@ -91,9 +90,9 @@ def _default_queue_sort(pod: PodInfo) -> tuple[int, str]:
 class PreFiltered(NamedTuple):
     """Plugins that have nothing to do with a pod; the nodes to which they all keep it, None for any; or the refusal."""
 
-    skipped: AbstractSet[str]
+    skipped: frozenset[str]
     status: PluginStatus = SUCCESS
-    node_names: AbstractSet[str] | None = None
+    node_names: frozenset[str] | None = None
 
     @property
     def refused_by(self) -> str:
@@ -107,6 +106,7 @@ class Framework:
     def __init__(self, plugins: Sequence[LoadedPlugin]) -> None:
         self._plugins = plugins
         self._by_point: dict[str, list[LoadedPlugin]] = {}
+        self._not_skipped: dict[tuple[str, frozenset[str]], list[LoadedPlugin]] = {}
         self._not_started: set[str] = set()
         sorters = self._with("queue_sort")
         if len(sorters) > 1:
@@ -242,7 +242,7 @@ class Framework:
     def pre_filter(self, pod: PodInfo, nodes: TableView) -> PreFiltered:
         """Ask who takes part for this pod, up to the first refusal."""
         skipped: set[str] = set()
-        names: AbstractSet[str] | None = None
+        names: frozenset[str] | None = None
         for loaded in self._with("pre_filter"):
             status = self._status(loaded, "pre_filter", pod, nodes)
             if status.code is Code.SKIP:
@@ -250,12 +250,12 @@ class Framework:
             elif status.code is Code.ERROR:
                 raise self.failure(loaded.name, "pre_filter", status.message)
             elif status.code is not Code.SUCCESS:
-                return PreFiltered(skipped, status)
+                return PreFiltered(frozenset(skipped), status)
             elif status.node_names is not None:
                 names = status.node_names if names is None else names & status.node_names
-        return PreFiltered(skipped, SUCCESS, names)
+        return PreFiltered(frozenset(skipped), SUCCESS, names)
 
-    def is_row_local(self, skipped: AbstractSet[str]) -> bool:
+    def is_row_local(self, skipped: frozenset[str]) -> bool:
         """Say whether each plugin that takes part looks at one row at a time."""
         return self.other_plugins <= skipped
 
@@ -269,7 +269,7 @@ class Framework:
                 raise self.failure(loaded.name, "filter", f"rows must be {nodes.size} booleans")
         return rejections
 
-    def feasible(self, pod: PodInfo, nodes: TableView, skipped: AbstractSet[str]) -> Mask:
+    def feasible(self, pod: PodInfo, nodes: TableView, skipped: frozenset[str]) -> Mask:
         """Return which rows pass every filter."""
         mask = nodes.valid().copy()
         for _, rejections in self.refusals(pod, nodes, skipped):
@@ -278,13 +278,13 @@ class Framework:
         return mask
 
     def refusals(
-        self, pod: PodInfo, nodes: TableView, skipped: AbstractSet[str]
+        self, pod: PodInfo, nodes: TableView, skipped: frozenset[str]
     ) -> Iterator[tuple[str, Sequence[Rejection]]]:
         """Yield what each filter says, by plugin."""
         for loaded in self._taking_part("filter", skipped):
             yield loaded.name, self._rejections(loaded, pod, nodes)
 
-    def scores(self, pod: PodInfo, nodes: TableView, skipped: AbstractSet[str]) -> Iterator[tuple[str, Scores]]:
+    def scores(self, pod: PodInfo, nodes: TableView, skipped: frozenset[str]) -> Iterator[tuple[str, Scores]]:
         """Yield each plugin's weighted scores."""
         for loaded in self._taking_part("score", skipped):
             scores = self._call(loaded, "score", pod, nodes)
@@ -294,7 +294,7 @@ class Framework:
                 raise self.failure(loaded.name, "score", f"scores must be {nodes.size} numbers")
             yield loaded.name, scores * loaded.weight
 
-    def total_score(self, pod: PodInfo, nodes: TableView, skipped: AbstractSet[str]) -> Scores:
+    def total_score(self, pod: PodInfo, nodes: TableView, skipped: frozenset[str]) -> Scores:
         """Return the weighted sum of all scores."""
         total = np.zeros(nodes.size, dtype=np.float64)
         for _, scores in self.scores(pod, nodes, skipped):
@@ -324,7 +324,7 @@ class Framework:
             if refused.any():
                 diagnosis.rejecters.append(plugin)
             alive &= ~refused
-        diagnosis.candidates = np.flatnonzero(resolvable & ~alive).tolist()
+        diagnosis.candidates = nodes.names(resolvable & ~alive)
         return diagnosis
 
     def post_filter(self, pod: PodInfo, preview: Preview) -> PostFilterResult:
@@ -343,10 +343,14 @@ class Framework:
             messages.append(result.message)
         return PostFilterResult(message=" ".join(message for message in messages if message))
 
-    def _taking_part(self, extension_point: str, skipped: AbstractSet[str]) -> list[LoadedPlugin]:
-        return [loaded for loaded in self._with(extension_point) if loaded.name not in skipped]
+    def _taking_part(self, extension_point: str, skipped: frozenset[str]) -> list[LoadedPlugin]:
+        found = self._not_skipped.get((extension_point, skipped))
+        if found is None:
+            found = [loaded for loaded in self._with(extension_point) if loaded.name not in skipped]
+            self._not_skipped[extension_point, skipped] = found
+        return found
 
-    def reserve(self, pod: PodInfo, node_name: str, skipped: AbstractSet[str]) -> PluginStatus:
+    def reserve(self, pod: PodInfo, node_name: str, skipped: frozenset[str]) -> PluginStatus:
         """Run all `reserve`; the first refusal takes everything back."""
         for loaded in self._taking_part("reserve", skipped):
             try:
@@ -358,7 +362,7 @@ class Framework:
                 return status
         return SUCCESS
 
-    def unreserve(self, pod: PodInfo, node_name: str, skipped: AbstractSet[str]) -> None:
+    def unreserve(self, pod: PodInfo, node_name: str, skipped: frozenset[str]) -> None:
         """Run all `unreserve`, last first, whatever happens."""
         for loaded in reversed(self._taking_part("unreserve", skipped)):
             try:
@@ -369,7 +373,7 @@ class Framework:
     # -- the binding cycle
 
     async def run_async(
-        self, extension_point: str, pod: PodInfo, node_name: str, skipped: AbstractSet[str] = frozenset()
+        self, extension_point: str, pod: PodInfo, node_name: str, skipped: frozenset[str] = frozenset()
     ) -> PluginStatus:
         """Run `permit` or `pre_bind` of all plugins, up to the first refusal; `bind`, up to the first not to SKIP."""
         last = PluginStatus(Code.SKIP)
@@ -386,7 +390,7 @@ class Framework:
                 return replace(last, plugin=loaded.name)
         return last if extension_point == "bind" else SUCCESS
 
-    def has(self, extension_point: str, skipped: AbstractSet[str] = frozenset()) -> bool:
+    def has(self, extension_point: str, skipped: frozenset[str] = frozenset()) -> bool:
         """Say whether any plugin takes part at an extension point."""
         return bool(self._taking_part(extension_point, skipped))
 

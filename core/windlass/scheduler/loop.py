@@ -5,9 +5,8 @@ server is not: bindings go together, a fixed number of workers reports, and a bi
 """
 
 import asyncio
-from collections.abc import AsyncIterator, Awaitable, Callable, Mapping, Sequence
-from collections.abc import Set as AbstractSet
-from contextlib import asynccontextmanager
+from collections.abc import AsyncIterator, Callable, Mapping, Sequence
+from contextlib import asynccontextmanager, suppress
 from functools import partial
 from typing import TYPE_CHECKING, Any, NamedTuple
 
@@ -26,7 +25,7 @@ from windlass.plugin.interfaces.scheduler import (
 from windlass.scheduler import metrics
 from windlass.scheduler.batch import BatchPlanner
 from windlass.scheduler.binding import Binder
-from windlass.scheduler.binding_writer import BindingWriter
+from windlass.scheduler.binding_writer import MOST, Assumed, BindingWriter
 from windlass.scheduler.columns import NodeTable
 from windlass.scheduler.diagnosis import Diagnosis
 from windlass.scheduler.framework import PluginFailureError
@@ -36,15 +35,7 @@ from windlass.scheduler.podinfo import PodParser
 from windlass.scheduler.preview import TablePreview
 from windlass.scheduler.profiles import Profile, Profiles, load_frameworks
 from windlass.scheduler.queue import Place, QueuedPod, SchedulingQueue
-from windlass.scheduler.reporting import (
-    SCHEDULER_ERROR,
-    SCHEDULING_GATED,
-    UNSCHEDULABLE,
-    WAITING_FOR_BINDING,
-    needs_report,
-    report_condition,
-    report_preemption,
-)
+from windlass.scheduler.reporting import SCHEDULER_ERROR, UNSCHEDULABLE, WAITING_FOR_BINDING, Job, Reporter
 from windlass.scheduler.tracking import ClusterTracker, News
 
 if TYPE_CHECKING:
@@ -71,6 +62,14 @@ class Known(NamedTuple):
     diagnosis: Diagnosis
 
 
+class _Reserved(NamedTuple):
+    """A pod at the start of its binding cycle, and the plugins that have no part in that."""
+
+    queued: QueuedPod
+    node_name: str
+    skipped: frozenset[str]
+
+
 class Scheduler:
     """Chooses a node for every pending pod and binds it.
 
@@ -90,11 +89,14 @@ class Scheduler:
         config: Mapping[str, Any] | None = None,
     ) -> None:
         options = dict(config or {})
-        self._client, self._informers, self._recorder, self._clock = client, informers, recorder, clock
+        self._client, self._informers, self._clock = client, informers, clock
         self._batch_size = int(options.get("batch_size", BATCH_SIZE))
         self._bind_concurrency = int(options.get("bind_concurrency", REPORT_CONCURRENCY))
-        self._jobs: asyncio.Queue[Callable[[], Awaitable[None]]] = asyncio.Queue()
+        self._jobs: asyncio.Queue[Job] = asyncio.Queue()
         self._few_jobs = asyncio.Event()
+        self._reporter = Reporter(client, recorder, clock, submit=self._jobs.put_nowait)
+        self._plain: list[_Reserved] = []
+        """The pods of this batch that need nothing but a Binding."""
         self._help_until = 0.0
         self.table = NodeTable()
         self._writer = BindingWriter(client)
@@ -116,8 +118,8 @@ class Scheduler:
             self.queue,
             PodParser(self.profiles.equivalence_keys),
             scheduler_names=self.profiles.names(),
-            on_gated=self._report_gated,
-            on_unreadable=self._report_unreadable,
+            on_gated=self._reporter.gated,
+            on_unreadable=self._reporter.unreadable,
         )
 
     async def run(self) -> None:
@@ -186,7 +188,7 @@ class Scheduler:
         while True:
             await self._run_job(await self._jobs.get())
 
-    async def _run_job(self, job: Callable[[], Awaitable[None]]) -> None:
+    async def _run_job(self, job: Job) -> None:
         try:
             await job()
         except Exception:
@@ -219,18 +221,16 @@ class Scheduler:
         for uid in news.activated:
             activated = self.queue.activate(uid)
             if activated is not None:
-                self._report_gated(activated)
-        for pod, row in self._nominations.on(news.rows):
-            with self._nominations.kept_from(pod):
-                if self._fits_now(pod, row):
-                    self.queue.activate(pod.uid)
+                self._reporter.gated(activated)
+        for pod in self._with_room(self._nominations.on(news.rows)):
+            self.queue.activate(pod.uid)
         self.queue.wake(lambda queued: self._may_help(queued, news))
 
-    def _fits_now(self, pod: PodInfo, row: int) -> bool:
+    def _with_room(self, nominated: Sequence[PodInfo]) -> Sequence[PodInfo]:
         try:
-            return self.profiles.of(pod).planner.fits(pod, row)
+            return [pod for pod, _ in self._nominations.fitting(nominated, self.profiles)]
         except PluginFailureError:
-            return True  # as below
+            return nominated  # as below
 
     def _may_help(self, queued: QueuedPod, news: News) -> bool:
         pod, profile = queued.pod, self.profiles.of(queued.pod)
@@ -259,39 +259,54 @@ class Scheduler:
         batch = self.queue.pop_batch(self._batch_size)
         self._help_until = 0.0
         known: Known | None = None
-        for index, queued in enumerate(batch):
+        others = self._place_nominated(batch)
+        for index, queued in enumerate(others):
             try:
                 with self._nominations.kept_from(queued.pod):
-                    known = self._decide(queued, len(batch) - index - 1, known)
+                    known = self._decide(queued, len(others) - index - 1, known)
             except PluginFailureError as error:
                 self._failed(queued, str(error))
+        plain, self._plain = self._plain, []
+        for start in range(0, len(plain), MOST):
+            self._start(partial(self._bind_all, plain[start : start + MOST]))
         return len(batch)
+
+    def _place_nominated(self, batch: Sequence[QueuedPod]) -> list[QueuedPod]:
+        """Give pods the nodes that they were promised, where they fit now, without a look at others. Return the rest."""
+        waiting = {queued.pod: queued for queued in batch}
+        with suppress(PluginFailureError):  # the rest will meet it again, and be told
+            for pod, row in self._nominations.fitting(list(waiting), self.profiles):
+                with self._nominations.kept_from(pod):
+                    found = self.profiles.of(pod).planner.place_on(pod, row)
+                    if not found.refused_by:
+                        self._reserve(waiting.pop(pod), row, found.skipped)
+        return list(waiting.values())
 
     def _decide(self, queued: QueuedPod, more: int, known: Known | None) -> Known | None:
         """Place a pod, or say why not. `known`: why the one before found nothing."""
-        requirements = queued.pod.requirements
+        requirements, planner = queued.pod.requirements, self.profiles.of(queued.pod).planner
         if known is not None and known[:2] == (self.table.version, requirements):
             result: int | Diagnosis = known.diagnosis
         else:
-            result = self.profiles.of(queued.pod).planner.place(queued.pod, more)
+            result = planner.place(queued.pod, more)
         if isinstance(result, Diagnosis):
             self._unschedulable(queued, result)
             return Known(self.table.version, requirements, result)
-        self._reserve(queued, result)
+        self._reserve(queued, result, planner.skipped(queued.pod))
         return known
 
-    def _reserve(self, queued: QueuedPod, row: int) -> None:
+    def _reserve(self, queued: QueuedPod, row: int, skipped: frozenset[str]) -> None:
         node_name, profile = self.table.names[row], self.profiles.of(queued.pod)
-        skipped = profile.planner.skipped(queued.pod)
         status = profile.framework.reserve(queued.pod, node_name, skipped)
-        if status.code is Code.SUCCESS:
+        if status.code is not Code.SUCCESS:
+            self.table.forget(queued.pod.uid)
+            self._refused(queued, status)
+        elif profile.binder.is_plain(skipped):
+            self._plain.append(_Reserved(queued, node_name, skipped))
+        else:
             if profile.binder.waits(skipped):
                 self.queue.hold(queued)
-            # A task of its own: workers might all wait for what comes later, and bindings go together in any number.
-            self._group.create_task(self._run_job(partial(self._bind, queued, node_name, skipped)))
-            return
-        self.table.forget(queued.pod.uid)
-        self._refused(queued, status)
+            self._start(partial(self._bind, _Reserved(queued, node_name, skipped)))
 
     def _refused(self, queued: QueuedPod, status: PluginStatus) -> None:
         if status.code is Code.ERROR:
@@ -299,12 +314,12 @@ class Scheduler:
             return
         metrics.SCHEDULE_ATTEMPTS.labels("unschedulable").inc()
         self.queue.park(queued, status.plugin)
-        self._report(queued, UNSCHEDULABLE, status.message)
+        self._reporter.pending(queued, UNSCHEDULABLE, status.message)
 
     def _failed(self, queued: QueuedPod, message: str) -> None:
         metrics.SCHEDULE_ATTEMPTS.labels("error").inc()
         self.queue.retry(queued)
-        self._report(queued, SCHEDULER_ERROR, message)
+        self._reporter.pending(queued, SCHEDULER_ERROR, message)
 
     def _unschedulable(self, queued: QueuedPod, diagnosis: Diagnosis) -> None:
         if self._may_be_helped(queued.pod, diagnosis):
@@ -326,9 +341,9 @@ class Scheduler:
             freed = self._nominations.reconsider(queued.pod)
             self._tracker.note_row(freed)
             nominated = None if freed is None else ""  # or the next leader would promise it again
-        self._report(queued, UNSCHEDULABLE, diagnosis.message, nominated)
+        self._reporter.pending(queued, UNSCHEDULABLE, diagnosis.message, nominated)
         for victim in help_offered.victims:
-            self._jobs.put_nowait(lambda victim=victim: self._evict(victim, queued.pod))  # type: ignore[misc]
+            self._jobs.put_nowait(partial(self._evict, victim, queued.pod))
 
     def _may_be_helped(self, pod: PodInfo, diagnosis: Diagnosis) -> bool:
         known_hopeless = diagnosis.helpless_priority is not None and pod.priority <= diagnosis.helpless_priority
@@ -346,66 +361,48 @@ class Scheduler:
 
     # -- telling the API server
 
-    async def _bind(self, queued: QueuedPod, node_name: str, skipped: AbstractSet[str]) -> None:
-        pod, profile = queued.pod, self.profiles.of(queued.pod)
-        status = await profile.binder.bind(pod, node_name, skipped)
+    def _start(self, job: Job) -> None:
+        """Run a job in a task of its own: workers might all wait for what comes later."""
+        self._group.create_task(self._run_job(job))
+
+    async def _bind(self, reserved: _Reserved) -> None:
+        queued, node_name, skipped = reserved
+        self._end_cycle(reserved, await self.profiles.of(queued.pod).binder.bind(queued.pod, node_name, skipped))
+
+    async def _bind_all(self, reserved: Sequence[_Reserved]) -> None:
+        binder = self.profiles.of(reserved[0].queued.pod).binder
+        statuses = await binder.bind_all([Assumed(queued.pod, node_name) for queued, node_name, _ in reserved])
+        for one, status in zip(reserved, statuses, strict=True):
+            self._end_cycle(one, status)
+
+    def _end_cycle(self, reserved: _Reserved, status: PluginStatus) -> None:
+        queued, node_name, skipped = reserved
+        pod, framework = queued.pod, self.profiles.of(queued.pod).framework
         if status.code is Code.SUCCESS:
             metrics.SCHEDULED.inc()
             self.queue.done(queued)
-            self._recorder.event(pod.obj, "Normal", "Scheduled", f"Successfully assigned {pod.key} to {node_name}")
-            profile.framework.post_bind(pod, node_name)
+            self._reporter.scheduled(pod, node_name)
+            framework.post_bind(pod, node_name)
             return
         if self.table.is_assumed(pod.uid):
             self._tracker.note_row(self.table.placements.row_of(pod.uid))
             self.table.forget(pod.uid)
-        profile.framework.unreserve(pod, node_name, skipped)
+        framework.unreserve(pod, node_name, skipped)
         if self.queue.get(pod.uid) is queued:
             self._refused(queued, status)
 
     async def _evict(self, victim: PodInfo, preemptor: PodInfo) -> None:
-        message = f"Preempted by pod {preemptor.uid} on node {victim.obj.get('spec', {}).get('nodeName', '')}"
-        await report_preemption(self._client, self._clock, victim)
+        await self._reporter.mark_victim(victim)
         try:
             await self._client.delete(PODS, victim.name, victim.namespace, uid=victim.uid)
-            self._recorder.event(victim.obj, "Normal", "Preempted", message)
+            self._reporter.preempted(victim, preemptor)
         except NotFoundError:
             logger.debug("victim has gone", pod=victim.key)
         except (WindlassError, OSError, TimeoutError) as error:
             logger.warning("victim was not deleted", pod=victim.key, problem=repr(error))
 
-    def _report(self, queued: QueuedPod, reason: str, message: str, nominated_node_name: str | None = None) -> None:
-        pod = queued.pod
-        if queued.message != message:
-            queued.message = message
-            told = ("Normal", reason) if reason == WAITING_FOR_BINDING else ("Warning", "FailedScheduling")
-            self._recorder.event(pod.obj, *told, message)
-        elif nominated_node_name is None:
-            return
-        if nominated_node_name is not None or needs_report(pod, reason, message):
-            self._jobs.put_nowait(
-                lambda: report_condition(
-                    self._client,
-                    self._clock,
-                    pod,
-                    reason=reason,
-                    message=message,
-                    nominated_node_name=nominated_node_name,
-                )
-            )
-
     def _report_waiting(self) -> None:
         for queued in self.queue.held(PATIENCE_SECONDS):
             message = self.profiles.of(queued.pod).framework.waits_for(queued.pod)
             if message:
-                self._report(queued, WAITING_FOR_BINDING, message)
-
-    def _report_gated(self, queued: QueuedPod) -> None:
-        pod, message = queued.pod, queued.message
-        if queued.place is Place.GATED and needs_report(pod, SCHEDULING_GATED, message):
-            self._jobs.put_nowait(
-                lambda: report_condition(self._client, self._clock, pod, reason=SCHEDULING_GATED, message=message)
-            )
-
-    def _report_unreadable(self, obj: Mapping[str, Any], problem: str) -> None:
-        logger.warning("pod cannot be scheduled", pod=obj["metadata"].get("name"), problem=problem)
-        self._recorder.event(dict(obj), "Warning", "FailedScheduling", problem)
+                self._reporter.pending(queued, WAITING_FOR_BINDING, message)

@@ -1,15 +1,19 @@
 """Room that is kept for pods which have preempted others and wait for these to go."""
 
-from collections.abc import Callable, Iterator
-from collections.abc import Set as AbstractSet
-from contextlib import contextmanager
+from collections import defaultdict
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from contextlib import AbstractContextManager, contextmanager, nullcontext
 from dataclasses import replace
+from itertools import starmap
 from typing import NamedTuple
 
-from windlass.plugin.interfaces.cluster_view import PodInfo
+from windlass.plugin.interfaces.cluster_view import PodInfo, PodRequirements
+from windlass.scheduler.batch import BatchPlanner
 from windlass.scheduler.columns import NodeTable
+from windlass.scheduler.profiles import Profiles
 
 PREFIX = "nominated/"
+_AS_IT_IS = nullcontext()
 
 
 def is_stand_in(pod: PodInfo) -> bool:
@@ -21,6 +25,9 @@ class _Promise(NamedTuple):
     pod: PodInfo
     stand_in: PodInfo
     node_name: str
+
+    def gives_way_to(self, pod: PodInfo) -> bool:
+        return self.pod.uid == pod.uid or self.pod.priority < pod.priority
 
 
 class Nominations:
@@ -74,22 +81,52 @@ class Nominations:
         self._break(pod.uid)
         return row
 
-    def on(self, rows: AbstractSet[int]) -> list[tuple[PodInfo, int]]:
-        """Return the pods that were promised one of these rows, with it."""
-        found = ((promise.pod, self._table.rows.get(promise.node_name)) for promise in self._promised.values())
-        return [(pod, row) for pod, row in found if row is not None and row in rows]
+    def on(self, rows: Iterable[int]) -> list[PodInfo]:
+        """Return the pods for which room is kept on one of these rows."""
+        return [promise.pod for row in rows for promise in self._kept_on(row)] if self._promised else []
+
+    def _kept_on(self, row: int) -> list[_Promise]:
+        stand_ins = filter(is_stand_in, self._table.placements.pods(row))
+        return [self._promised[stand_in.uid.removeprefix(PREFIX)] for stand_in in stand_ins]
+
+    def fitting(self, pods: Iterable[PodInfo], profiles: Profiles) -> Iterator[tuple[PodInfo, int]]:
+        """Yield those of the pods that pass all filters where room is kept for them, with that row.
+
+        Each may be put there before the next is asked for: it takes what its stand-in held. Equal pods are asked about
+        at once where plugins allow that. Raises PluginFailureError.
+        """
+        crowds: defaultdict[PodRequirements, dict[PodInfo, int]] = defaultdict(dict)
+        for pod in pods if self._promised else ():
+            if (row := self._table.placements.row_of(PREFIX + pod.uid)) is not None:
+                crowds[pod.requirements][pod] = row
+        for rows in crowds.values():
+            first = next(iter(rows))
+            planner = profiles.of(first).planner
+            answers = planner.fits_without(first, list(rows.values()), list(starmap(self._giving_way, rows.items())))
+            for index, (pod, row) in enumerate(rows.items()):
+                if self._fits(pod, row, planner) if answers is None else answers[index]:
+                    yield pod, row
+
+    def _giving_way(self, pod: PodInfo, row: int) -> list[PodInfo]:
+        return [promise.stand_in for promise in self._kept_on(row) if promise.gives_way_to(pod)]
+
+    def _fits(self, pod: PodInfo, row: int, planner: BatchPlanner) -> bool:
+        with self.kept_from(pod):
+            return planner.fits(pod, row)
+
+    def kept_from(self, pod: PodInfo) -> AbstractContextManager[None]:
+        """While this pod is placed, give it what was promised to it or to less important ones."""
+        if self._promised and pod.priority > self._least_priority:
+            return self._lifted([uid for uid, promise in self._promised.items() if promise.gives_way_to(pod)])
+        return self._lifted([pod.uid]) if pod.uid in self._promised else _AS_IT_IS
 
     @contextmanager
-    def kept_from(self, pod: PodInfo) -> Iterator[None]:
-        """While this pod is placed, give it what was promised to it or to less important ones."""
-        lifted = [pod.uid] if pod.uid in self._promised else []
-        if self._promised and pod.priority > self._least_priority:
-            lifted += [uid for uid, promise in self._promised.items() if promise.pod.priority < pod.priority]
-        for uid in lifted:
+    def _lifted(self, uids: Sequence[str]) -> Iterator[None]:
+        for uid in uids:
             self._table.forget(self._promised[uid].stand_in.uid)
         try:
             yield
         finally:
-            for uid in lifted:
+            for uid in uids:
                 if uid in self._promised and self._table.placements.row_of(uid) is None:
                     self._keep(uid)

@@ -132,15 +132,20 @@ class Placements:
         self._rows[self._row_of[pod.uid]][pod.uid] = pod
 
     def _count(self, requirements: PodRequirements, row: int, delta: int) -> None:
-        self.tallies.change(requirements.neighbour, row, delta)
+        neighbour = requirements.neighbour
+        self.tallies.change(neighbour, row, delta)
         if requirements.owner_uid:
             self._owners.change(requirements.owner_uid, row, delta)
-        for topology_key in topology_keys(requirements.neighbour):
+        if neighbour.pod_affinity or neighbour.pod_anti_affinity:
+            self._count_topologies(neighbour, delta)
+        if requirements.host_ports:
+            self.ports.change(requirements.host_ports, row, delta)
+
+    def _count_topologies(self, neighbour: Neighbour, delta: int) -> None:
+        for topology_key in topology_keys(neighbour):
             self.topologies[topology_key] += delta
             if not self.topologies[topology_key]:
                 del self.topologies[topology_key]
-        if requirements.host_ports:
-            self.ports.change(requirements.host_ports, row, delta)
 
     def still_conflicts(self, ports: Sequence[HostPort], row: int, without: Sequence[PodInfo]) -> bool:
         """Say whether one of the ports is taken on a row by another pod than some."""

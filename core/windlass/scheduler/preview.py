@@ -31,7 +31,7 @@ class TablePreview:
 
     def candidates(self) -> Sequence[str]:
         """See `Preview`."""
-        return [self._table.names[row] for row in self._diagnosis.candidates]
+        return self._diagnosis.candidates
 
     def total(self) -> int:
         """See `Preview`."""

@@ -60,6 +60,10 @@ def _group(queued: QueuedPod) -> tuple[PodRequirements, str]:
     return queued.pod.requirements, queued.refused_by
 
 
+def _go_together(pod: PodInfo, other: PodInfo) -> bool:
+    return pod.requirements.row_class is other.requirements.row_class and pod.priority == other.priority
+
+
 class SchedulingQueue:
     """Single-threaded; everything but `wait` is immediate."""
 
@@ -121,12 +125,12 @@ class SchedulingQueue:
     # -- what the scheduler does
 
     def pop_batch(self, limit: int) -> list[QueuedPod]:
-        """Take pods off the head of the active queue as long as they are of one class."""
+        """Take pods off the head of the active queue as long as they are of one class and one priority."""
         batch: list[QueuedPod] = []
         while self._active and len(batch) < limit:
             _, _, entry, queued = self._active[0]
             if queued.entry == entry:
-                if batch and queued.pod.requirements.row_class is not batch[0].pod.requirements.row_class:
+                if batch and not _go_together(queued.pod, batch[0].pod):
                     break
                 queued.place = Place.IN_FLIGHT
                 queued.attempts += 1

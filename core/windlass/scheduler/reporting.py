@@ -1,6 +1,7 @@
-"""Tells users why a pod waits: the PodScheduled condition and an event, once per change of message."""
+"""Tells users what became of a pod, or why it waits: the PodScheduled condition and an event, once per change of message."""
 
-from collections.abc import Mapping
+from collections.abc import Awaitable, Callable, Mapping
+from functools import partial
 from typing import TYPE_CHECKING, Any
 
 from windlass.apis.resources import PODS
@@ -8,9 +9,12 @@ from windlass.clock import Clock, rfc3339
 from windlass.errors import NotFoundError, WindlassError
 from windlass.logs import get_logger
 from windlass.plugin.interfaces.cluster_view import PodInfo
+from windlass.scheduler.podinfo import scheduler_name_of
+from windlass.scheduler.queue import Place, QueuedPod
 
 if TYPE_CHECKING:
     from windlass.client.client import Client
+    from windlass.client.recorder import EventRecorder
 
 logger = get_logger(__name__)
 
@@ -21,6 +25,8 @@ WAITING_FOR_BINDING = "WaitingForBinding"
 """Ours: a node is chosen, and something has to be there before the pod is bound. Kubernetes says nothing then."""
 STRATEGIC_MERGE = "application/strategic-merge-patch+json"
 
+Job = Callable[[], Awaitable[None]]
+
 
 def current_condition(pod: Mapping[str, Any]) -> Mapping[str, Any]:
     """Return the pod's PodScheduled condition, empty when it has none."""
@@ -28,53 +34,86 @@ def current_condition(pod: Mapping[str, Any]) -> Mapping[str, Any]:
     return next((condition for condition in conditions if condition.get("type") == "PodScheduled"), {})
 
 
-def needs_report(pod: PodInfo, reason: str, message: str) -> bool:
-    """Say whether the pod's condition says something else."""
+def _says(pod: PodInfo, reason: str, message: str) -> bool:
     condition = current_condition(pod.obj)
-    return (condition.get("status"), condition.get("reason"), condition.get("message")) != ("False", reason, message)
+    return (condition.get("status"), condition.get("reason"), condition.get("message")) == ("False", reason, message)
 
 
-async def report_condition(
-    client: "Client", clock: Clock, pod: PodInfo, *, reason: str, message: str, nominated_node_name: str | None = None
-) -> None:
-    """Write PodScheduled=False. A pod that has gone is left alone; other failures are logged: the next try reports.
+class Reporter:
+    """Tells of pods. Conditions are written by jobs that are handed to `submit`, so that nobody who decides waits for them.
 
-    `nominated_node_name`: None leaves it as it is, '' strikes it out.
+    A pod that has gone is left alone; other failures are logged: the next try reports.
     """
-    condition = current_condition(pod.obj)
-    now = rfc3339(clock.now())
-    since = condition.get("lastTransitionTime", now) if condition.get("status") == "False" else now
-    written: dict[str, Any] = {
-        "type": "PodScheduled",
-        "status": "False",
-        "reason": reason,
-        "message": message,
-        "lastTransitionTime": since,
-    }
-    status: dict[str, Any] = {"conditions": [written]}
-    if nominated_node_name is not None:
-        status["nominatedNodeName"] = nominated_node_name or None
-    await _write(client, pod, status, reason)
 
+    def __init__(self, client: "Client", recorder: "EventRecorder", clock: Clock, *, submit: Callable[[Job], None]) -> None:
+        self._client = client
+        self._recorder = recorder
+        self._clock = clock
+        self._submit = submit
 
-async def report_preemption(client: "Client", clock: Clock, victim: PodInfo) -> None:
-    """Write on a pod that it goes for a more important one, so that whoever counts failures can leave this one out."""
-    scheduler = (victim.obj.get("spec") or {}).get("schedulerName") or "default-scheduler"
-    written = {
-        "type": "DisruptionTarget",
-        "status": "True",
-        "reason": "PreemptionByScheduler",
-        "message": f"{scheduler}: preempting to accommodate a higher priority pod",
-        "lastTransitionTime": rfc3339(clock.now()),
-    }
-    await _write(client, victim, {"conditions": [written]}, "PreemptionByScheduler")
+    def scheduled(self, pod: PodInfo, node_name: str) -> None:
+        """Tell that a pod is bound."""
+        self._recorder.event(pod.obj, "Normal", "Scheduled", f"Successfully assigned {pod.key} to {node_name}")
 
+    def pending(self, queued: QueuedPod, reason: str, message: str, nominated_node_name: str | None = None) -> None:
+        """Tell why a pod is not bound. `nominated_node_name`: None leaves it as it is, '' strikes it out."""
+        pod = queued.pod
+        if queued.message != message:
+            queued.message = message
+            told = ("Normal", reason) if reason == WAITING_FOR_BINDING else ("Warning", "FailedScheduling")
+            self._recorder.event(pod.obj, *told, message)
+        elif nominated_node_name is None:
+            return
+        if nominated_node_name is not None or not _says(pod, reason, message):
+            self._submit(partial(self._write_unscheduled, pod, reason, message, nominated_node_name))
 
-async def _write(client: "Client", pod: PodInfo, status: dict[str, Any], reason: str) -> None:
-    patch = {"metadata": {"uid": pod.uid}, "status": status}
-    try:
-        await client.patch(PODS, pod.name, patch, pod.namespace, patch_type=STRATEGIC_MERGE, subresource="status")
-    except NotFoundError:
-        logger.debug("pod has gone", pod=pod.key)
-    except (WindlassError, OSError, TimeoutError) as error:
-        logger.warning("condition was not written", pod=pod.key, reason=reason, problem=repr(error))
+    def gated(self, queued: QueuedPod) -> None:
+        """Tell what keeps a pod out of the queue, if anything does."""
+        if queued.place is Place.GATED and not _says(queued.pod, SCHEDULING_GATED, queued.message):
+            self._submit(partial(self._write_unscheduled, queued.pod, SCHEDULING_GATED, queued.message, None))
+
+    def unreadable(self, obj: Mapping[str, Any], problem: str) -> None:
+        """Tell that a pod makes no sense to the scheduler."""
+        logger.warning("pod cannot be scheduled", pod=obj["metadata"].get("name"), problem=problem)
+        self._recorder.event(dict(obj), "Warning", "FailedScheduling", problem)
+
+    async def mark_victim(self, victim: PodInfo) -> None:
+        """Write on a pod that it goes for a more important one, so that whoever counts failures can leave this one out."""
+        written = {
+            "type": "DisruptionTarget",
+            "status": "True",
+            "reason": "PreemptionByScheduler",
+            "message": f"{scheduler_name_of(victim.obj)}: preempting to accommodate a higher priority pod",
+            "lastTransitionTime": rfc3339(self._clock.now()),
+        }
+        await self._write(victim, {"conditions": [written]}, "PreemptionByScheduler")
+
+    def preempted(self, victim: PodInfo, preemptor: PodInfo) -> None:
+        """Tell that a pod was deleted for another."""
+        message = f"Preempted by pod {preemptor.uid} on node {victim.obj.get('spec', {}).get('nodeName', '')}"
+        self._recorder.event(victim.obj, "Normal", "Preempted", message)
+
+    async def _write_unscheduled(self, pod: PodInfo, reason: str, message: str, nominated_node_name: str | None) -> None:
+        condition = current_condition(pod.obj)
+        now = rfc3339(self._clock.now())
+        since = condition.get("lastTransitionTime", now) if condition.get("status") == "False" else now
+        written: dict[str, Any] = {
+            "type": "PodScheduled",
+            "status": "False",
+            "reason": reason,
+            "message": message,
+            "lastTransitionTime": since,
+        }
+        status: dict[str, Any] = {"conditions": [written]}
+        if nominated_node_name is not None:
+            status["nominatedNodeName"] = nominated_node_name or None
+        await self._write(pod, status, reason)
+
+    async def _write(self, pod: PodInfo, status: dict[str, Any], reason: str) -> None:
+        patch = {"metadata": {"uid": pod.uid}, "status": status}
+        try:
+            await self._client.patch(PODS, pod.name, patch, pod.namespace, patch_type=STRATEGIC_MERGE, subresource="status")
+        except NotFoundError:
+            logger.debug("pod has gone", pod=pod.key)
+        except (WindlassError, OSError, TimeoutError) as error:
+            logger.warning("condition was not written", pod=pod.key, reason=reason, problem=repr(error))

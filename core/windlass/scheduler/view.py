@@ -5,10 +5,9 @@ from dataclasses import replace
 
 import numpy as np
 
-from windlass.apis.core.v1.pod_resources import CPU
 from windlass.plugin.interfaces.arrays import Counts, Mask, Scores
 from windlass.plugin.interfaces.cluster_view import HostPort, Neighbour, NodeInfo, PodRequirements, Taint, Tally, Weigh
-from windlass.scheduler.columns import Gone, NodeTable
+from windlass.scheduler.columns import NONZERO, POD_COUNT, REQUESTED, Gone, NodeTable
 from windlass.scheduler.tallies import RunningTally
 
 
@@ -48,9 +47,18 @@ class TableView:
         picked = self._pick(column)
         return picked if self._ahead is None or not each else picked + self._ahead * each
 
+    def _held(self, line: int, each: int) -> Counts:
+        held = self._plus(self._table.held[line], each)
+        return held if self._gone is None else held - self._gone.held[line]
+
     def valid(self) -> Mask:
         """Return which rows hold a node. For the framework."""
         return self._pick_mask(self._table.valid)
+
+    def names(self, chosen: Mask) -> list[str]:
+        """Return the nodes of some of the rows. For the framework."""
+        rows = np.flatnonzero(chosen) if self._rows is None else self._rows[chosen]
+        return [self._table.names[row] for row in rows.tolist()]
 
     def allocatable(self, resource: str) -> Counts:
         """See `NodeColumns`."""
@@ -59,15 +67,14 @@ class TableView:
 
     def requested(self, resource: str) -> Counts:
         """See `NodeColumns`."""
-        index = self._table.resource_row(resource)
-        requested = self._plus(self._table.requested[index], self._requirements.requests.get(resource, 0))
-        return requested if self._gone is None else requested - self._gone.requested[index]
+        index = self._table.resources.get(resource)
+        if index is None:
+            return np.zeros(self.size, dtype=np.int64)
+        return self._held(REQUESTED + index, self._requirements.requests.get(resource, 0))
 
     def nonzero_requested(self, resource: str) -> Counts:
         """See `NodeColumns`."""
-        index = 0 if resource == CPU else 1
-        requested = self._plus(self._table.nonzero[index], self._requirements.nonzero_requests.get(resource, 0))
-        return requested if self._gone is None else requested - self._gone.nonzero[index]
+        return self._held(NONZERO[resource], self._requirements.nonzero_requests.get(resource, 0))
 
     def allowed_pods(self) -> Counts:
         """See `NodeColumns`."""
@@ -75,8 +82,7 @@ class TableView:
 
     def pod_counts(self) -> Counts:
         """See `NodeColumns`."""
-        counts = self._plus(self._table.pod_counts, 1)
-        return counts if self._gone is None else counts - self._gone.summed(lambda _: 1)
+        return self._held(POD_COUNT, 1)
 
     def unschedulable(self) -> Mask:
         """See `NodeColumns`."""
@@ -172,16 +178,17 @@ class TableView:
         rows = range(self._table.size) if self._rows is None else self._rows.tolist()
         infos = [self._table.node_info(row) for row in rows]
         if self._gone is not None:
-            return [self._with_gone(info, index) for index, info in enumerate(infos)]
+            return self._with_gone(infos)
         if self._ahead is None:
             return infos
         return [self._with_ahead(info, int(count)) for info, count in zip(infos, self._ahead, strict=True)]
 
-    def _with_gone(self, info: NodeInfo, index: int) -> NodeInfo:
-        held = self._gone.requested[:, index] if self._gone is not None else ()
-        indexes = self._table.resources
-        requested = {name: amount - int(held[indexes[name]]) for name, amount in info.requested.items()}
-        return replace(info, requested=requested, pod_count=int(self.pod_counts()[index]))
+    def _with_gone(self, infos: Sequence[NodeInfo]) -> list[NodeInfo]:
+        requested = {name: self.requested(name).tolist() for name in self._table.resources}
+        return [
+            replace(info, requested={name: amounts[index] for name, amounts in requested.items()}, pod_count=count)
+            for index, (info, count) in enumerate(zip(infos, self.pod_counts().tolist(), strict=True))
+        ]
 
     def _with_ahead(self, info: NodeInfo, count: int) -> NodeInfo:
         if not count:

@@ -1,10 +1,11 @@
 """Keeps pods off nodes whose taints they do not tolerate, and prefers nodes with fewer soft ones."""
 
+from collections import defaultdict
 from collections.abc import Sequence
 
 import numpy as np
 
-from windlass.plugin.interfaces.arrays import Scores
+from windlass.plugin.interfaces.arrays import Mask, Scores
 from windlass.plugin.interfaces.cluster_view import NodeColumns, PodInfo, Taint, Toleration
 from windlass.plugin.interfaces.scheduler import MAX_SCORE, Rejection
 
@@ -26,15 +27,16 @@ class TaintToleration:
     def filter(self, pod: PodInfo, nodes: NodeColumns) -> Sequence[Rejection]:
         """See `FilterPlugin`. One reason per taint: the node's first that is not tolerated."""
         tolerations = pod.requirements.tolerations
-        by_reason: dict[str, list[int]] = {}
-        for code, taints in enumerate(nodes.taint_sets()):
+        taint_sets = nodes.taint_sets()
+        by_reason: defaultdict[str, Mask] = defaultdict(lambda: np.zeros(len(taint_sets), dtype=np.bool_))
+        for code, taints in enumerate(taint_sets):
             taint = _first_untolerated(taints, tolerations)
             if taint is not None:
-                by_reason.setdefault(f"node(s) had untolerated taint {{{taint.key}: {taint.value}}}", []).append(code)
-        if not by_reason:
-            return ()
-        codes = nodes.taint_set_codes()
-        return [Rejection(reason, np.isin(codes, sets), unresolvable=True) for reason, sets in by_reason.items()]
+                by_reason[f"node(s) had untolerated taint {{{taint.key}: {taint.value}}}"][code] = True
+        return [
+            Rejection(reason, by_code.take(nodes.taint_set_codes()), unresolvable=True)
+            for reason, by_code in by_reason.items()
+        ]
 
     def score(self, pod: PodInfo, nodes: NodeColumns) -> Scores | None:
         """See `ScorePlugin`."""

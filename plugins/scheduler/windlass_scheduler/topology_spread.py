@@ -44,25 +44,23 @@ def _selected(constraint: Constraint, pod: Neighbour, nodes: NodeColumns) -> Wei
     return lambda other: int(not other.terminating and chosen(other))
 
 
-def _sums(
-    nodes: NodeColumns, tally: Tally, topology_key: str, counted: Mask | None
-) -> tuple[Counts, Mask]:
-    """Return each domain's count by label code, and which domains there are."""
-    if counted is None:
-        return tally.by_domain(topology_key), nodes.domain_sizes(topology_key) > 0
-    codes, size = nodes.label_codes(topology_key), len(nodes.domain_sizes(topology_key))
-    places = codes[counted]
-    sums = np.bincount(places + 1, tally.by_node()[counted], size)[1:]
-    there = np.bincount(places + 1, minlength=size)[1:]
-    return np.append(sums, 0).astype(np.int64), np.append(there, 0) > 0
+def _sums(nodes: NodeColumns, tally: Tally, topology_key: str, counted: Mask | None) -> tuple[Counts, Mask]:
+    """Return each domain's count by label code, and which domains there are: the running sums less the nodes left out."""
+    sums, sizes = tally.by_domain(topology_key), nodes.domain_sizes(topology_key)
+    if counted is not None:
+        (left_out,) = (~counted).nonzero()
+        domains = nodes.label_codes(topology_key)[left_out]
+        sums, sizes = sums.copy(), sizes.copy()
+        np.subtract.at(sums, domains, tally.by_node()[left_out])
+        np.subtract.at(sizes, domains, 1)
+        sums[-1] = 0  # of nodes without the label
+    return sums, sizes > 0
 
 
-def _skew(constraint: Constraint, sums: Counts, there: Mask) -> Counts:
-    """Return by how much each domain has more pods than the one with the least."""
-    domains = int(there.sum())
-    if not domains or domains < (constraint.get("minDomains") or 1):
-        return sums
-    return sums - int(sums[there].min())
+def _global_minimum(constraint: Constraint, sums: Counts, there: Mask) -> int:
+    """Return the count of the domain with the fewest pods; 0 when there are fewer domains than `minDomains`."""
+    counts = sums[there]
+    return int(counts.min()) if len(counts) >= (constraint.get("minDomains") or 1) else 0
 
 
 class PodTopologySpread:
@@ -94,9 +92,9 @@ class PodTopologySpread:
                 counted = ~lacks_label if counted is None else counted & ~lacks_label
             key, tally = constraint["topologyKey"], self._tally(pod, nodes, index, constraint)
             sums, there = _sums(nodes, tally, key, counted)
-            skew = _skew(constraint, np.where(there, sums, 0), there) + tally.weight(pod.requirements.neighbour)
-            full = skew > constraint["maxSkew"]
-            if full.any():
+            most = _global_minimum(constraint, sums, there) + constraint["maxSkew"]
+            full = sums > most - tally.weight(pod.requirements.neighbour)
+            if np.count_nonzero(full):
                 too_skewed |= full[nodes.label_codes(key)]
         return [
             Rejection(LABEL_REASON, lacks_label, unresolvable=True),
@@ -118,7 +116,7 @@ class PodTopologySpread:
             lacks_label |= codes < 0
             counted = _counted_nodes(pod, nodes, constraint)
             sums, there = _sums(nodes, self._tally(pod, nodes, index, constraint), constraint["topologyKey"], counted)
-            by_domain = sums * log(int(there.sum()) + 2) + (constraint["maxSkew"] - 1)
+            by_domain = sums * log(np.count_nonzero(there) + 2) + (constraint["maxSkew"] - 1)
             total += by_domain[codes]
         labelled = total[~lacks_label]
         most = float(labelled.max(initial=0.0))

@@ -126,6 +126,21 @@ async def test_pods_that_are_placed_together_are_bound_by_one_request(cluster):
     assert cluster.requests == [5]
 
 
+@pytest.mark.parametrize(("batch_size", "requests"), [(1000, [256, 256, 88]), (100, [100, 100, 200])])
+async def test_big_batches_are_split_and_waiting_ones_go_together(cluster, batch_size, requests):
+    cluster.node("n0", pods="1000")
+    cluster.hold = asyncio.Event()
+    cluster.refuse["p450"] = [ConflictError("changed")]
+    for number in range(600):
+        cluster.pod(f"p{number}")
+    async with running(cluster, batch_size=batch_size) as scheduler:
+        cluster.hold.set()
+        await settle(scheduler)
+        assert cluster.requests[:3] == requests
+        assert {name for _, name in cluster.pods.objects.keys() - cluster.bound.keys()} == {"p450"}
+        assert [name for name, _ in cluster.patches] == ["p450"]
+
+
 @pytest.mark.parametrize("refusal", [NotFoundError("no such resource"), ForbiddenError("not together")])
 async def test_an_api_server_that_binds_single_pods_only_is_asked_once_for_more(cluster, refusal):
     async def bind_all(bindings):

@@ -1,7 +1,12 @@
-"""What one leader has promised a preemptor, the next one keeps."""
+"""A preemptor gets what it was promised, from the next leader too."""
+
+from types import SimpleNamespace
 
 import pytest
 from fake_cluster import running, settle
+
+from windlass.plugin.interfaces.scheduler import SchedulerPluginRegistration
+from windlass_scheduler.registrations import REGISTRATIONS
 
 GOING = {"deletionTimestamp": "2026-01-01T00:00:00Z"}
 
@@ -52,3 +57,55 @@ async def test_no_room_is_kept_for_who_does_not_wait_for_it(cluster):
     cluster.pod("lesser", requests={"cpu": "1"}, priority=1)
     async with running(cluster):
         assert cluster.bound == {("default", "lesser"): "n0"}
+
+
+APART = {"podAntiAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": [
+    {"labelSelector": {"matchLabels": {"app": "high"}}, "topologyKey": "kubernetes.io/hostname"},
+]}}  # fmt: skip
+
+
+@pytest.mark.parametrize("affinity", [{}, APART], ids=["asked at once", "asked one by one"])
+async def test_pods_go_where_they_were_promised_although_another_node_is_better(cluster, affinity):
+    cluster.node("empty", cpu="64")
+    for name in ("n0", "n1"):
+        cluster.node(name, cpu="2")
+        nominated(cluster, f"for-{name}", name, requests={"cpu": "2"}, priority=9, labels={"app": "high"}, affinity=affinity)
+    async with running(cluster):
+        assert (cluster.where("for-n0"), cluster.where("for-n1")) == ("n0", "n1")
+
+
+async def test_who_does_not_fit_where_it_was_promised_takes_any_node(cluster):
+    cluster.node("n0", cpu="2")
+    cluster.node("n1", cpu="2")
+    cluster.pod("going", requests={"cpu": "1"}, priority=1, node_name="n0", metadata=GOING)
+    nominated(cluster, "high", "n0", requests={"cpu": "2"}, priority=9)
+    async with running(cluster):
+        assert cluster.where("high") == "n1"
+
+
+async def test_two_promises_of_one_room_do_not_overfill_the_node(cluster):
+    cluster.node("n0", cpu="3")
+    for name in ("a", "b"):
+        nominated(cluster, name, "n0", requests={"cpu": "2"}, priority=9)
+    async with running(cluster) as scheduler:
+        await settle(scheduler, 15)
+        assert list(cluster.bound.values()) == ["n0"]
+
+
+@pytest.mark.parametrize("promised", [True, False])
+async def test_a_promise_gives_way_to_an_equal_pod_that_is_more_important(cluster, promised):
+    cluster.node("n0", cpu="2")
+    nominated(cluster, "high", "n0", requests={"cpu": "2"}, priority=9)
+    nominated(cluster, "higher", "n0" if promised else "", requests={"cpu": "2"}, priority=10)
+    async with running(cluster):
+        assert cluster.bound == {("default", "higher"): "n0"}
+
+
+@pytest.mark.parametrize("point", ["pre_filter", "filter"])
+async def test_a_plugin_that_fails_for_a_nominated_pod_is_named(cluster, point):
+    broken = SimpleNamespace(**{point: lambda _pod, _nodes: 1 / 0})
+    cluster.node("n0")
+    nominated(cluster, "high", "n0", priority=9)
+    async with running(cluster, (*REGISTRATIONS, SchedulerPluginRegistration("Broken", lambda _: broken))):
+        assert cluster.bound == {}
+        assert f"'Broken' failed in {point}" in cluster.patches[-1][1]["message"]

@@ -7,6 +7,8 @@ import numpy as np
 from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 
+from windlass.scheduler.columns import REQUESTED
+
 KEYS, VALUES = ("zone", "disk", "size"), ("a", "b", "3", "7")
 TAINTS = [
     ("gpu", "yes", "NoSchedule"),
@@ -321,7 +323,7 @@ class World:
                 bool(table.valid[row]), info.labels, info.taints, info.unschedulable, info.pod_count,
                 {key: value for key, value in info.allocatable.items() if value},
                 {key: value for key, value in info.requested.items() if value},
-                table.nonzero[:, row].tolist(), int(table.allowed_pods[row]),
+                table.held[:REQUESTED, row].tolist(), int(table.allowed_pods[row]),
                 sorted(pod.uid for pod in table.placements.pods(row)),
             )  # fmt: skip
         return rows

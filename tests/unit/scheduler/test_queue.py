@@ -36,7 +36,7 @@ async def test_priority_then_creation_then_arrival(fixture):
     fixture.add("early", created="2026-01-01T00:00:00Z")
     fixture.add("early2", created="2026-01-01T00:00:00Z")
     fixture.add("urgent", priority=5, created="2026-01-03T00:00:00Z")
-    assert fixture.pop() == ["urgent", "early", "early2", "late"]
+    assert [fixture.pop(), fixture.pop()] == [["urgent"], ["early", "early2", "late"]]
 
 
 async def test_a_batch_is_one_class_from_the_head(fixture):
@@ -146,7 +146,7 @@ async def test_a_higher_priority_reorders_a_waiting_pod(fixture):
     fixture.add("first", created="1")
     fixture.add("second", created="2")
     fixture.add("second", created="2", priority=9)
-    assert fixture.pop() == ["second", "first"]
+    assert [fixture.pop(), fixture.pop()] == [["second"], ["first"]]
 
 
 async def test_wait_returns_when_there_is_work(fixture):

@@ -14,6 +14,7 @@ from collections import OrderedDict
 from collections.abc import Sequence
 
 import numpy as np
+from numpy.random import default_rng
 
 from windlass.plugin.interfaces.arrays import Counts, Scores
 from windlass.plugin.interfaces.cluster_view import PodInfo, PodRequirements
@@ -64,7 +65,7 @@ class BatchPlanner:
     def __init__(self, framework: Framework, table: NodeTable, seed: int = 0) -> None:
         self._framework = framework
         self._table = table
-        self._random = np.random.default_rng(seed)
+        self._random = default_rng(seed)
         self._ties: Scores = np.empty(0)
         self._states: OrderedDict[PodRequirements, _ClassState] = OrderedDict()
 

@@ -56,4 +56,9 @@ async def serve(config: uvicorn.Config, listener: socket.socket) -> None:
     try:
         await server.main_loop()
     finally:
-        await server.shutdown(sockets=[listener])
+        if server.server_state.connections or server.server_state.tasks:
+            await server.shutdown(sockets=[listener])
+        else:  # uvicorn would sleep for 0.1 s all the same, at the end of each test that has a cluster
+            for acceptor in server.servers:
+                acceptor.close()
+            listener.close()

@@ -2,6 +2,7 @@
 
 import asyncio
 from collections.abc import Callable, Sequence
+from functools import cache
 from importlib import metadata
 from pathlib import Path
 from socket import socket
@@ -19,7 +20,7 @@ from windlass.config import PluginsConfig
 from windlass.controlplane.main import ManagerOptions, build_manager
 from windlass.controlplane.manager import Manager
 from windlass.errors import PluginError
-from windlass.plugin.manager import GROUP, OWN_DISTRIBUTION, PluginManager, distribution_of
+from windlass.plugin.manager import GROUP, OWN_DISTRIBUTION, PluginManager
 from windlass.testing.clock import FakeClock
 from windlass.testing.cluster.faults import ApiFaults, FaultyApp
 from windlass.testing.cluster.identities import HOST, Identities
@@ -34,19 +35,29 @@ BOUNDS = ApiConfig(max_write_requests=100_000)
 """Here all pods may report in one turn of the loop, and on a virtual clock who is told to come back later never does."""
 
 
+@cache
+def _own_entry_points() -> metadata.EntryPoints:
+    return metadata.distribution(OWN_DISTRIBUTION).entry_points
+
+
+def _agent_builder() -> Callable[..., Any]:
+    (entry_point,) = _own_entry_points().select(group=NODE_GROUP, name="hollow-node")
+    build: Callable[..., Any] = entry_point.load()
+    return build
+
+
 def chosen_plugins(wanted: Sequence[str | ModuleType]) -> list[metadata.EntryPoint]:
     """Return Windlass' own entry points and the wanted ones. Raises PluginError for one that is not installed.
 
     Whatever else is installed stays out: a test must not depend on it.
     """
-    installed = metadata.entry_points(group=GROUP)
-    chosen = [found for found in installed if distribution_of(found)[0] == OWN_DISTRIBUTION]
+    chosen = list(_own_entry_points().select(group=GROUP))
     for one in wanted:
         if isinstance(one, ModuleType):
             name = one.__name__.removesuffix(".plugin").replace("_", "-").replace(".", "-")
             chosen.append(metadata.EntryPoint(name, one.__name__, GROUP))
             continue
-        found = [entry_point for entry_point in installed if entry_point.name == one]
+        found = metadata.entry_points(group=GROUP, name=one)
         if not found:
             raise PluginError(f"no plugin named {one!r} is installed; give a module, or pip install its distribution")
         chosen += found
@@ -58,8 +69,8 @@ def import_parts() -> None:
     plugins = PluginManager(probes_imports=False)
     plugins.load(chosen_plugins(()))
     plugins.inventory()
-    for entry_point in metadata.entry_points(group=NODE_GROUP):
-        entry_point.load()
+    plugins.driver("register_runtimes", "hollow", {})
+    _agent_builder()
 
 
 class _Timeless:
@@ -109,12 +120,10 @@ class ClusterParts:
         return build_manager(options, client, self.plugins, self.clock)
 
     def _agent(self, name: str) -> Any:
-        (entry_point,) = metadata.entry_points(group=NODE_GROUP, name="hollow-node")
-        build: Callable[..., Any] = entry_point.load()
         self.runtimes[name] = self.plugins.driver(
             "register_runtimes", "hollow", {"node_name": name, "clock": self.clock}
         )
-        return build(
+        return _agent_builder()(
             name,
             client=self._client_of(f"system:node:{name}", "system:nodes"),
             runtime=self.runtimes[name],

@@ -39,6 +39,8 @@ async def served(app: Any, listener: socket.socket, pki: Path) -> AsyncIterator[
     )
     server = uvicorn.Server(config)
     config.load()
+    if config.ssl is not None:
+        config.ssl.num_tickets = 0  # a third of the server's part in a handshake, for sessions that no test resumes
     server.lifespan = config.lifespan_class(config)
     await server.startup(sockets=[listener])
     try:

@@ -5,6 +5,7 @@ import subprocess
 import sys
 from collections.abc import Sequence
 from dataclasses import replace
+from functools import partial
 from importlib.util import find_spec
 from pathlib import Path
 from typing import Any
@@ -18,9 +19,10 @@ from windlass.cli.options import config_option, data_dir_option
 from windlass.cli.processes import ProcessTable
 from windlass.cli.scaffold import SUMMARIES, Scaffold
 from windlass.config import load_config
-from windlass.errors import PluginError
+from windlass.errors import ConfigError, PluginError
 from windlass.logs import silenced
 from windlass.plugin.in_use import read_in_use
+from windlass.plugin.isolation import HungError, call_with_deadline
 from windlass.plugin.manager import PluginManager
 
 
@@ -137,15 +139,27 @@ def info(data_dir: DataDir, config_path: Path | None, name: str) -> None:
 def check(config_path: Path | None) -> None:
     """Load everything, ask every hook, validate the configuration; end with 1 when something is wrong.
 
-    Other people's runtimes, network, proxy and policy drivers are built and held against their Protocols. None is started.
+    Other people's drivers, admission and scheduler plugins are built and held against their Protocols. None is started.
     """
     manager = _loaded(config_path)
-    problems = manager.problems()
+    problems = manager.problems() or _scheduler_problems(manager)
     for problem in problems:
         click.echo(problem, err=True)
     if problems:
         raise PluginError(f"found {len(problems)} fault{'s' * (len(problems) > 1)} in the plugins or their configuration")
     click.echo(f"{len(manager.records)} plugins, nothing wrong")
+
+
+def _scheduler_problems(manager: PluginManager) -> list[str]:
+    """Build every profile's plugins with their options, as a manager would; return what keeps one from starting."""
+    from windlass.scheduler.config import read_config  # noqa: PLC0415 - NumPy, which other commands do without
+
+    registrations = [owned.value for owned in manager.drivers("register_scheduler_plugins").values()]
+    try:
+        call_with_deadline(partial(read_config, manager.config.config, registrations), manager.config.deadline_seconds)
+    except (ConfigError, PluginError, HungError) as error:
+        return [f"the scheduler would not start: {error}"]
+    return []
 
 
 @plugins.command("trace")

@@ -5,6 +5,7 @@ import re
 import warnings
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
+from difflib import get_close_matches
 from types import ModuleType
 from typing import Any
 
@@ -181,5 +182,9 @@ def _removed(one: Deprecation) -> str:
 def _explained(error: str, gone: Sequence[Deprecation]) -> str:
     if gone:
         return "; ".join(map(_removed, gone))
-    known = f"; hooks of this windlass: {', '.join((*REGISTERING_HOOKS, 'on_startup', 'on_shutdown'))}"
-    return f"{error}{known if 'unknown hook' in error else ''}"
+    unknown = re.search(r"unknown hook '(\w+)'", error)
+    if unknown is None:
+        return error
+    hooks = (*REGISTERING_HOOKS, "on_startup", "on_shutdown")
+    close = get_close_matches(unknown[1], hooks, n=1, cutoff=0.8)
+    return f"{error}; did you mean {close[0]}?" if close else f"{error}; hooks of this windlass: {', '.join(hooks)}"

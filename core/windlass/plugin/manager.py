@@ -24,7 +24,7 @@ from windlass.errors import ConfigError, PluginError
 from windlass.logs import get_logger
 from windlass.plugin import hookspecs
 from windlass.plugin.config import ISOLATE, validate_section
-from windlass.plugin.contract import REGISTERING_HOOKS, WHOLE, implementations, judge, misfit, taken_by
+from windlass.plugin.contract import REGISTERING_HOOKS, implementations, judge, misfit, taken_by
 from windlass.plugin.files import PluginFile, find_files
 from windlass.plugin.guarding import GuardedAdmission, GuardedMethods, PluginCalls
 from windlass.plugin.isolation import HungError, call_with_deadline, probe_import
@@ -98,17 +98,17 @@ class PluginManager:
             raise ConfigError("; ".join(refused))
 
     def problems(self) -> list[str]:
-        """Ask every plugin for everything, try out others' drivers for a node, and return what is wrong, fatal or not."""
+        """Ask every plugin for everything, try out others' host drivers and admission, and return what is wrong, fatal or not."""
         self._ask_all()
         refused = self._refused_sections()
-        for hook in WHOLE:
+        for hook in (*sorted(ISOLATED_HOOKS), "register_admission_plugins"):
             with suppress(PluginError):  # it stands in its plugin's record
                 self._try_out(hook)
         failed = [one for one in self.records.values() if one.state is PluginState.FAILED or one.is_missing]
         return [*map(_explained, failed), *refused]
 
     def _try_out(self, hook: str) -> None:
-        """Build other people's drivers, as a node would, and so have them judged. None of their methods is called."""
+        """Build other people's drivers, as their process would, and so have them judged. None of their methods is called."""
         for owned in self.registrations(hook):
             record = self.records[owned.owner]
             if not self.is_foreign(owned.owner) or record.isolated or record.state is not PluginState.LOADED:
@@ -118,7 +118,7 @@ class PluginManager:
             except (ConfigError, PluginError):
                 continue  # told with the sections
             with TemporaryDirectory(ignore_cleanup_errors=True) as state_dir:
-                config = {**section, "node_name": "trial", "state_dir": state_dir}
+                config = section | ({"node_name": "trial", "state_dir": state_dir} if hook in ISOLATED_HOOKS else {})
                 try:
                     call_with_deadline(partial(owned.value.build, config), self.config.deadline_seconds)
                 except BaseException as error:  # noqa: BLE001 - isolation: a plugin may raise anything

@@ -78,6 +78,33 @@ def test_check_tells_of_every_runtime_that_up_would_refuse(run, tmp_path):
         assert words in line
 
 
+@pytest.mark.parametrize(
+    ("hook", "build", "words"),
+    [
+        ("register_volume_drivers", "lambda config: config['typo']", "cannot be built: KeyError: 'typo'"),
+        ("register_admission_plugins", "lambda config: config['state_dir']", "cannot be built: KeyError: 'state_dir'"),
+        ("register_scheduler_plugins", "lambda options: 1 / 0", "plugin 'mine' cannot be built: ZeroDivisionError"),
+        ("register_scheduler_plugins", "lambda options: object()", "has none of the methods that are called"),
+    ],
+)
+def test_check_builds_volume_drivers_admission_and_scheduler_plugins(run, tmp_path, hook, build, words):
+    registration = "SchedulerPluginRegistration" if "scheduler" in hook else "DriverRegistration"
+    (tmp_path / "odd.py").write_text(
+        f"from windlass import {registration}, hookimpl\n@hookimpl\ndef {hook}(): return [{registration}('mine', {build})]"
+    )
+    checked = run("check")
+    assert checked.exit_code == 1
+    assert checked.output.count(words) == 1
+
+
+def test_check_reads_the_section_of_the_scheduler(run, tmp_path):
+    config = tmp_path / "windlass.toml"
+    config.write_text("[plugins.config.windlass-scheduler.plugins.NodeResourcesFit]\nscoring_strategy = 'Fullest'\n")
+    checked = run("check", "--config", str(config))
+    assert checked.exit_code == 1
+    assert "scoring_strategy must be one of" in checked.output
+
+
 def test_install_has_pip_tell_only_what_is_wrong_unless_asked(monkeypatch):
     commands = []
 

@@ -84,7 +84,8 @@ def test_a_required_plugin_that_fails_is_fatal(make_plugin):
 @pytest.mark.parametrize(
     ("body", "expected"),
     [
-        ("@hookimpl\ndef register_runtime():\n    return []", "register_runtimes"),
+        ("@hookimpl\ndef register_runtime():\n    return []", "did you mean register_runtimes"),
+        ("@hookimpl\ndef place_pods():\n    return []", "hooks of this windlass: register_"),
         ("@hookimpl\ndef register_runtimes(surprise):\n    return []", "surprise"),
         ("windlass_hookspec_versions = (99,)", "this windlass has 1"),
     ],

@@ -1,16 +1,21 @@
-"""The in-process cluster of `windlass.testing`: until ready, and 1,000 pods on hollow nodes until Running.
+"""The in-process cluster of `windlass.testing`: until ready, 1,000 pods on hollow nodes until Running, and clients' tests.
 
 The first start in a process also imports Windlass; those after it are what each further test pays.
 """
 
+import os
 import statistics
+import subprocess
+import sys
 import tempfile
 import time
 from pathlib import Path
+from xml.etree import ElementTree as ET
 
 from api import ROUNDS, tell_pace
 
 PODS, NODES, STARTS = 1000, 4, 10
+CLIENT_TESTS = sorted(Path(__file__).with_name("client_tests").glob("test_*.py"))
 
 
 def started(root, **options):
@@ -42,6 +47,19 @@ def until_running(root: str, timer=time.perf_counter) -> float:
     return seconds
 
 
+def as_only_test(root: str, path: Path) -> float:
+    """Return the seconds of a file's one test in a pytest of its own: its cluster's start and end, but not collection."""
+    report = Path(root) / "report.xml"
+    options = ["-c", os.devnull, "-p", "no:cacheprovider", f"--junitxml={report}"]
+    subprocess.run([sys.executable, "-m", "pytest", *options, path], check=True, capture_output=True)
+    (case,) = ET.parse(report).iter("testcase")
+    return float(case.attrib["time"])
+
+
+def spread(times: list[float]) -> str:
+    return f"{statistics.median(times):.2f} s ({min(times):.2f} to {max(times):.2f})"
+
+
 def main(root: str) -> None:
     times = []
     for _ in range(STARTS + 1):
@@ -51,8 +69,9 @@ def main(root: str) -> None:
     print(f"first start, imports included: {times[0] * 1000:.0f} ms")
     print(f"ready: {statistics.median(times[1:]) * 1000:.0f} ms (at most {max(times[1:]) * 1000:.0f}); target 300 ms")
     times = [until_running(root) for _ in range(ROUNDS)]
-    took = f"{statistics.median(times):.2f} s ({min(times):.2f} to {max(times):.2f})"
-    print(f"{PODS} pods from apply to Running on {NODES} nodes: {took}; target 2 s")
+    print(f"{PODS} pods from apply to Running on {NODES} nodes: {spread(times)}; target 2 s")
+    for path in CLIENT_TESTS:
+        print(f"{path.stem}: {spread([as_only_test(root, path) for _ in range(ROUNDS)])}; target 1 s")
     tell_pace()
 
 

@@ -220,7 +220,8 @@ class Client:
         API server, or without the right to create `podbindings.windlass.dev`.
         """
         answer = await self.create(_POD_BINDINGS, {"items": [_binding(*one) for one in bindings]})
-        return [None if one["status"] == "Success" else from_status(one, 500) for one in answer["statuses"]]
+        answered = zip(bindings, answer["statuses"], strict=True)
+        return [None if one["status"] == "Success" else from_status(one, 500) for _, one in answered]
 
     async def evict(
         self, namespace: str, pod_name: str, *, uid: str = "", grace_period_seconds: int | None = None

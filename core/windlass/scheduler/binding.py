@@ -47,22 +47,19 @@ class Binder:
         status = await self._framework.run_async("pre_bind", pod, node_name, skipped)
         if status.code is not Code.SUCCESS:
             return status
-        if not self._table.has_node(node_name):
-            return PluginStatus(Code.ERROR, f'node "{node_name}" not found')
-        if self._framework.has("bind"):
+        if self._framework.has("bind") and self._table.has_node(node_name):
             async with self._writes:
                 status = await self._framework.run_async("bind", pod, node_name)
             if status.code is not Code.SKIP:
                 return status
-        [status] = await self.bind_all([Assumed(pod, node_name)])
-        return status
+        [error] = await self.post([Assumed(pod, node_name)])
+        return SUCCESS if error is None else await self.settle(pod, node_name, error)
 
-    async def bind_all(self, pods: Sequence[Assumed]) -> list[PluginStatus]:
-        """Post Bindings, which is all the cycle of pods that are `is_plain`; return for each what `bind` would."""
-        errors = await self._writer.bind_all(pods)
-        failed = (self._failed(*assumed, error) for assumed, error in zip(pods, errors, strict=True) if error)
-        statuses = iter(await asyncio.gather(*failed))
-        return [next(statuses) if error else SUCCESS for error in errors]
+    async def post(self, pods: Sequence[Assumed]) -> list[Exception | None]:
+        """Post Bindings, which is all the cycle of pods that are `is_plain`; return for each what is to `settle`."""
+        gone = {node_name for _, node_name in pods if not self._table.has_node(node_name)}
+        errors = iter(await self._writer.bind_all([assumed for assumed in pods if assumed.node_name not in gone]))
+        return [NotFoundError(f'node "{name}" not found') if name in gone else next(errors) for _, name in pods]
 
     def is_plain(self, skipped: frozenset[str]) -> bool:
         """Say whether no plugin takes part in the cycle."""
@@ -85,14 +82,15 @@ class Binder:
             timer.cancel()
             await asyncio.gather(permit, timer, return_exceptions=True)
 
-    async def _failed(self, pod: PodInfo, node_name: str, error: Exception) -> PluginStatus:
+    async def settle(self, pod: PodInfo, node_name: str, error: Exception) -> PluginStatus:
+        """Return what became of a pod whose Binding met an error, as `bind` does. May take half a minute."""
         if isinstance(error, NotFoundError | ConflictError | InvalidError | ForbiddenError):
             logger.info("pod was not bound", pod=pod.key, node=node_name, problem=str(error))
             return PluginStatus(Code.ERROR, str(error))
         logger.warning("outcome of binding unknown", pod=pod.key, node=node_name, problem=repr(error))
-        return await self._settle(pod, node_name, f"binding failed: {error}")
+        return await self._look(pod, node_name, f"binding failed: {error}")
 
-    async def _settle(self, pod: PodInfo, node_name: str, problem: str) -> PluginStatus:
+    async def _look(self, pod: PodInfo, node_name: str, problem: str) -> PluginStatus:
         """Find out whether a bind without answer happened: giving the room away too early would overfill the node."""
         for attempt in range(SETTLE_ATTEMPTS):
             try:

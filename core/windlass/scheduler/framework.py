@@ -5,6 +5,7 @@ it was called in: the pod is tried again after its back-off. Plugins are told ap
 process: they are trusted code.
 """
 
+import math
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import Any, NamedTuple
@@ -58,8 +59,10 @@ def _load(registration: SchedulerPluginRegistration, config: Mapping[str, Any]) 
         plugin = registration.build(options)
     except (Exception, SystemExit) as error:
         raise PluginError(f"scheduler plugin {registration.name!r} cannot be built: {error!r}") from error
-    weight = float(config.get("weight", registration.weight))
-    return LoadedPlugin(registration.name, weight, plugin, bool(getattr(plugin, "row_local", True)))
+    weight = config.get("weight", registration.weight)
+    if not isinstance(weight, int | float) or not math.isfinite(weight):
+        raise PluginError(f"scheduler plugin {registration.name!r}: weight must be a number, not {weight!r}")
+    return LoadedPlugin(registration.name, float(weight), plugin, bool(getattr(plugin, "row_local", True)))
 
 
 def load_plugins(

@@ -16,6 +16,7 @@ from windlass.errors import NotFoundError, WindlassError
 from windlass.logs import get_logger
 from windlass.plugin.interfaces.cluster_view import PodInfo, PodRequirements
 from windlass.plugin.interfaces.scheduler import (
+    SUCCESS,
     Code,
     PluginStatus,
     PostFilterResult,
@@ -204,10 +205,15 @@ class Scheduler:
         while True:
             await self._clock.sleep(FLUSH_SECONDS)
             self.queue.flush()
+            self._tidy_nominations()
             self._report_waiting()
             for place, count in self.queue.statistics().items():
                 metrics.PENDING_PODS.labels(place).set(count)
             metrics.PENDING_PODS.labels("unserved").set(self._tracker.unserved())
+
+    def _tidy_nominations(self) -> None:
+        for row in self._nominations.tidy():
+            self._tracker.note_row(row)
 
     async def _wake(self) -> None:
         while True:
@@ -254,7 +260,7 @@ class Scheduler:
 
     def schedule_batch(self) -> int:
         """Decide on the next batch of equal pods; return how many were taken off the queue."""
-        self._nominations.tidy()
+        self._tidy_nominations()
         self._wake_pods()  # first, so that a more important pod that waited is not overtaken by a newer one
         batch = self.queue.pop_batch(self._batch_size)
         self._help_until = 0.0
@@ -314,7 +320,9 @@ class Scheduler:
             return
         metrics.SCHEDULE_ATTEMPTS.labels("unschedulable").inc()
         self.queue.park(queued, status.plugin)
-        self._reporter.pending(queued, UNSCHEDULABLE, status.message)
+        freed = self._nominations.release(queued.pod.uid)  # or it would try that node alone for ever
+        self._tracker.note_row(freed)
+        self._reporter.pending(queued, UNSCHEDULABLE, status.message, None if freed is None else "")
 
     def _failed(self, queued: QueuedPod, message: str) -> None:
         metrics.SCHEDULE_ATTEMPTS.labels("error").inc()
@@ -371,9 +379,16 @@ class Scheduler:
 
     async def _bind_all(self, reserved: Sequence[_Reserved]) -> None:
         binder = self.profiles.of(reserved[0].queued.pod).binder
-        statuses = await binder.bind_all([Assumed(queued.pod, node_name) for queued, node_name, _ in reserved])
-        for one, status in zip(reserved, statuses, strict=True):
-            self._end_cycle(one, status)
+        errors = await binder.post([Assumed(queued.pod, node_name) for queued, node_name, _ in reserved])
+        for one, error in zip(reserved, errors, strict=True):
+            if error is None:
+                self._end_cycle(one, SUCCESS)
+            else:
+                self._start(partial(self._settle, one, error))
+
+    async def _settle(self, reserved: _Reserved, error: Exception) -> None:
+        queued, node_name, _ = reserved
+        self._end_cycle(reserved, await self.profiles.of(queued.pod).binder.settle(queued.pod, node_name, error))
 
     def _end_cycle(self, reserved: _Reserved, status: PluginStatus) -> None:
         queued, node_name, skipped = reserved
@@ -385,8 +400,10 @@ class Scheduler:
             framework.post_bind(pod, node_name)
             return
         if self.table.is_assumed(pod.uid):
-            self._tracker.note_row(self.table.placements.row_of(pod.uid))
+            row = self.table.placements.row_of(pod.uid)
             self.table.forget(pod.uid)
+            if self._nominations.keep(pod.uid) != row:
+                self._tracker.note_row(row)
         framework.unreserve(pod, node_name, skipped)
         if self.queue.get(pod.uid) is queued:
             self._refused(queued, status)

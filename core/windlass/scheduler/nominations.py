@@ -45,41 +45,41 @@ class Nominations:
 
     def promise(self, pod: PodInfo, node_name: str) -> None:
         """Keep room for a pod on a node, until it is bound or gone."""
-        self._break(pod.uid)
+        self.release(pod.uid)
         self._least_priority = min(pod.priority, self._least_priority) if self._promised else pod.priority
         self._promised[pod.uid] = _Promise(pod, replace(pod, uid=PREFIX + pod.uid), node_name)
-        self._keep(pod.uid)
+        self.keep(pod.uid)
 
-    def _keep(self, uid: str) -> None:
-        """Put the stand-in of a pod that still waits into the table."""
-        _, stand_in, node_name = self._promised[uid]
-        if self._table.has_node(node_name) and self._table.placements.row_of(stand_in.uid) is None:
-            self._table.assume(stand_in, self._table.rows[node_name])
+    def keep(self, uid: str) -> int | None:
+        """Put the stand-in of a pod that is on no node into the table; return its row, None when no room is kept."""
+        promise, table = self._promised.get(uid), self._table
+        if promise is None or not table.has_node(promise.node_name) or table.placements.row_of(uid) is not None:
+            return None
+        if table.placements.row_of(promise.stand_in.uid) is None:
+            table.assume(promise.stand_in, table.rows[promise.node_name])
+        return table.rows[promise.node_name]
 
-    def _break(self, uid: str) -> None:
+    def release(self, uid: str) -> int | None:
+        """End a pod's promise, if it has one; return the row whose room is free for others then."""
         promise = self._promised.pop(uid, None)
-        if promise is not None:
-            self._table.forget(promise.stand_in.uid)
+        if promise is None:
+            return None
+        self._table.forget(promise.stand_in.uid)
+        return self._table.rows.get(promise.node_name)
 
-    def tidy(self) -> None:
-        """Forget who is on a node, or gone, and nodes that have gone."""
-        for uid, promise in list(self._promised.items()):
-            placed = self._table.placements.row_of(uid) is not None
-            if placed or not self._waits(uid) or not self._table.has_node(promise.node_name):
-                self._break(uid)
+    def tidy(self) -> list[int]:
+        """End the promises to pods that are bound or gone, and of nodes that have gone; return their rows."""
+        over = [uid for uid, it in self._promised.items() if not (self._waits(uid) and self._table.has_node(it.node_name))]
+        return [row for row in map(self.release, over) if row is not None]
 
     def reconsider(self, pod: PodInfo) -> int | None:
-        """Take the promise back when the pod found no node although none of its victims is still on the way out.
-
-        Returns the row whose room is free for others then.
-        """
+        """`release` a pod that found no node although none of its victims is still on the way out."""
         promise = self._promised.get(pod.uid)
         row = self._table.rows.get(promise.node_name) if promise else None
         going = [] if row is None else self._table.placements.pods(row)
         if any(other.obj["metadata"].get("deletionTimestamp") and other.priority < pod.priority for other in going):
             return None
-        self._break(pod.uid)
-        return row
+        return self.release(pod.uid)
 
     def on(self, rows: Iterable[int]) -> list[PodInfo]:
         """Return the pods for which room is kept on one of these rows."""
@@ -97,6 +97,9 @@ class Nominations:
         """
         crowds: defaultdict[PodRequirements, dict[PodInfo, int]] = defaultdict(dict)
         for pod in pods if self._promised else ():
+            promise = self._promised.get(pod.uid)
+            if promise is not None and promise.pod.requirements is not pod.requirements:
+                self.promise(pod, promise.node_name)  # its stand-in must hold what it will take
             if (row := self._table.placements.row_of(PREFIX + pod.uid)) is not None:
                 crowds[pod.requirements][pod] = row
         for rows in crowds.values():
@@ -128,5 +131,4 @@ class Nominations:
             yield
         finally:
             for uid in uids:
-                if uid in self._promised and self._table.placements.row_of(uid) is None:
-                    self._keep(uid)
+                self.keep(uid)

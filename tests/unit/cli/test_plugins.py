@@ -97,12 +97,13 @@ def test_check_builds_volume_drivers_admission_and_scheduler_plugins(run, tmp_pa
     assert checked.output.count(words) == 1
 
 
-def test_check_reads_the_section_of_the_scheduler(run, tmp_path):
+@pytest.mark.parametrize("option", ["scoring_strategy", "weight"])
+def test_check_reads_the_section_of_the_scheduler(run, tmp_path, option):
     config = tmp_path / "windlass.toml"
-    config.write_text("[plugins.config.windlass-scheduler.plugins.NodeResourcesFit]\nscoring_strategy = 'Fullest'\n")
+    config.write_text(f"[plugins.config.windlass-scheduler.plugins.NodeResourcesFit]\n{option} = 'Fullest'\n")
     checked = run("check", "--config", str(config))
     assert checked.exit_code == 1
-    assert "scoring_strategy must be one of" in checked.output
+    assert f"{option} must be" in checked.output
 
 
 def test_install_has_pip_tell_only_what_is_wrong_unless_asked(monkeypatch):

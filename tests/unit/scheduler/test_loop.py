@@ -1,6 +1,7 @@
 """The whole scheduler against a fake API server, with a fake clock."""
 
 import asyncio
+from types import SimpleNamespace
 
 import pytest
 from fake_cluster import FakeCluster, running, settle
@@ -172,6 +173,34 @@ async def test_pods_whose_common_request_broke_are_looked_at(cluster):
         assert len(cluster.bound) == 1
         await settle(scheduler, 15)
         assert len(cluster.bound) == 2
+
+
+async def test_a_pod_whose_fate_is_unknown_holds_up_no_other_of_its_batch(cluster):
+    async def get(*_):
+        raise OSError("away")
+
+    cluster.get = get
+    cluster.refuse = {"unknown": [OSError("lost")], "refused": [ConflictError("changed")]}
+    cluster.node("n0")
+    for name in ("bound", "unknown", "refused"):
+        cluster.pod(name)
+    async with running(cluster) as scheduler:
+        await settle(scheduler, 3)
+        assert {name for name, _, reason, _ in cluster.events if reason == "Scheduled"} == {"bound", "refused"}
+
+
+async def test_nobody_of_a_batch_is_bound_to_a_node_that_has_just_gone(cluster):
+    def reserve(_pod, node_name):
+        if node_name == "n0":
+            asyncio.get_running_loop().call_soon(cluster.nodes.remove, "n0")
+        return PluginStatus()
+
+    for number in range(2):
+        cluster.node(f"n{number}", pods="1")
+        cluster.pod(f"p{number}")
+    remover = SchedulerPluginRegistration("Remover", lambda _: SimpleNamespace(reserve=reserve))
+    async with running(cluster, (*REGISTRATIONS, remover)):
+        assert list(cluster.bound.values()) == ["n1"]
 
 
 async def test_a_deleted_pod_is_dropped_even_while_it_is_being_bound(cluster):

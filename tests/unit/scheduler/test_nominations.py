@@ -5,7 +5,8 @@ from types import SimpleNamespace
 import pytest
 from fake_cluster import running, settle
 
-from windlass.plugin.interfaces.scheduler import SchedulerPluginRegistration
+from windlass.errors import ConflictError
+from windlass.plugin.interfaces.scheduler import SUCCESS, Code, PluginStatus, SchedulerPluginRegistration
 from windlass_scheduler.registrations import REGISTRATIONS
 
 GOING = {"deletionTimestamp": "2026-01-01T00:00:00Z"}
@@ -109,3 +110,62 @@ async def test_a_plugin_that_fails_for_a_nominated_pod_is_named(cluster, point):
     async with running(cluster, (*REGISTRATIONS, SchedulerPluginRegistration("Broken", lambda _: broken))):
         assert cluster.bound == {}
         assert f"'Broken' failed in {point}" in cluster.patches[-1][1]["message"]
+
+
+@pytest.fixture
+def promised(cluster):
+    """`high` waits for a victim to leave n0, and `low` for anything."""
+    cluster.node("n0", cpu="2")
+    cluster.pod("victim", requests={"cpu": "2"}, node_name="n0", metadata=GOING)
+    nominated(cluster, "high", "n0", requests={"cpu": "2"}, priority=9)
+    cluster.pod("low", requests={"cpu": "2"})
+    return cluster
+
+
+async def test_room_is_kept_while_a_failed_bind_backs_off(promised):
+    promised.refuse["high"] = [ConflictError("changed"), ConflictError("changed")]
+    async with running(promised) as scheduler:
+        promised.pods.remove("victim", "default")
+        await settle(scheduler)
+        assert (promised.bound, len(promised.refuse["high"])) == ({}, 1)
+        await settle(scheduler, 15)
+        assert promised.bound == {("default", "high"): "n0"}
+
+
+async def test_room_that_was_kept_for_a_deleted_pod_goes_to_who_waits(promised):
+    async with running(promised) as scheduler:
+        promised.pods.remove("high", "default")
+        promised.pods.remove("victim", "default")
+        await settle(scheduler, 3)
+        assert promised.bound == {("default", "low"): "n0"}
+
+
+@pytest.mark.parametrize("point", ["reserve", "permit"])
+async def test_a_pod_that_is_refused_where_it_was_promised_goes_elsewhere(cluster, point):
+    def reserve(_pod, node_name):
+        return PluginStatus(Code.UNSCHEDULABLE, "not there") if node_name == "n0" else SUCCESS
+
+    async def permit(pod, node_name):
+        return reserve(pod, node_name)
+
+    picky = SimpleNamespace(reserve=reserve) if point == "reserve" else SimpleNamespace(permit=permit)
+    cluster.node("n0", cpu="2")
+    cluster.node("empty", cpu="64")
+    nominated(cluster, "high", "n0", requests={"cpu": "2"}, priority=9)
+    async with running(cluster, (*REGISTRATIONS, SchedulerPluginRegistration("Picky", lambda _: picky))) as scheduler:
+        await settle(scheduler, 3)
+        assert cluster.where("high") == "empty"
+        assert not cluster.pods.get("default", "high")["status"]["nominatedNodeName"]
+
+
+async def test_pods_that_grow_while_they_wait_do_not_overfill_the_node(cluster):
+    cluster.node("n0", cpu="3")
+    cluster.pod("victim", requests={"cpu": "3"}, node_name="n0", metadata=GOING)
+    for name in ("a", "b"):
+        nominated(cluster, name, "n0", requests={"cpu": "1"}, priority=9)
+    async with running(cluster) as scheduler:
+        for name in ("a", "b"):
+            nominated(cluster, name, "n0", requests={"cpu": "2"}, priority=9)
+        cluster.pods.remove("victim", "default")
+        await settle(scheduler, 15)
+        assert list(cluster.bound.values()) == ["n0"]

@@ -8,6 +8,7 @@ import signal
 import socket
 import struct
 import termios
+import warnings  # noqa: F401 - `os.execvpe` imports it, which is too late under the container's root
 from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Any

@@ -45,6 +45,9 @@ class Shop:
         """Whether the shop is open and knows exactly these orders, the newest first."""
         try:
             return [one["item"] for one in json.loads(self.ask("/orders"))["orders"]] == list(items)
+        except urllib.error.HTTPError as error:
+            error.close()
+            return False
         except OSError:
             return False
 
@@ -67,7 +70,8 @@ class Customers:
             try:
                 self.answers["served" if "<h1>Orders" in self.shop.ask("/") else "garbled"] += 1
             except urllib.error.HTTPError as error:
-                self.answers[f"{error.code}: {error.read()[:200]!r}"] += 1
+                with error:
+                    self.answers[f"{error.code}: {error.read()[:200]!r}"] += 1
             except OSError as error:
                 self.answers[repr(error)] += 1
 

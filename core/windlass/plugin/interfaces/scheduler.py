@@ -217,7 +217,10 @@ class Preview(Protocol):
 
 @dataclass(frozen=True, slots=True)
 class PostFilterResult:
-    """`node_name` is nominated after `victims` are deleted; empty when nothing helps. `message` goes to users."""
+    """`node_name` is nominated after `victims` are deleted; empty when nothing helps. `message` goes to users.
+
+    As soon as the pod passes all filters on its nominated node it goes there: nobody is asked for a `score`.
+    """
 
     node_name: str = ""
     victims: Sequence[PodInfo] = ()

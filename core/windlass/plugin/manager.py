@@ -224,7 +224,11 @@ class PluginManager:
             return registration
 
         def build(config: Mapping[str, Any]) -> Any:
-            built = registration.build({**self.section(plugin), **config})
+            try:
+                built = registration.build({**self.section(plugin), **config})
+            except Exception as error:
+                error.add_note(f"from {_named(self.records[plugin])}")
+                raise
             if built is not None and (wrong := misfit(hook, built)):
                 self._fail(self.records[plugin], f"{hook}: {wrong}", breaks_contract=True)
                 raise PluginError(_explained(self.records[plugin]))
@@ -418,5 +422,9 @@ def _name_and_version(distribution: metadata.Distribution) -> tuple[str, str]:
 
 
 def _explained(record: PluginRecord) -> str:
+    return f"{_named(record)}: {record.reason}"
+
+
+def _named(record: PluginRecord) -> str:
     origin = record.module if record.distribution == FILE else f"{record.distribution} {record.version}"
-    return f"plugin {record.name} ({origin}): {record.reason}"
+    return f"plugin {record.name} ({origin})"

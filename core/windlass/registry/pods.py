@@ -100,6 +100,7 @@ def _assign(backend: Backend, pod: Obj, node: str, metadata: dict[str, Any]) -> 
         added = _annotations(metadata["annotations"])
         pod["metadata"]["annotations"] = _annotations({**pod["metadata"].get("annotations", {}), **added})
     status = pod.setdefault("status", {})
+    status.pop("nominatedNodeName", None)  # KEP-5278
     others = [item for item in status.get("conditions") or () if item.get("type") != "PodScheduled"]
     status["conditions"] = [
         *others,

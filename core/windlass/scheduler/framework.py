@@ -58,7 +58,8 @@ def _load(registration: SchedulerPluginRegistration, config: Mapping[str, Any]) 
     try:
         plugin = registration.build(options)
     except (Exception, SystemExit) as error:
-        raise PluginError(f"scheduler plugin {registration.name!r} cannot be built: {error!r}") from error
+        why = ", ".join([repr(error), *getattr(error, "__notes__", ())])  # a note tells whose plugin it is
+        raise PluginError(f"scheduler plugin {registration.name!r} cannot be built: {why}") from error
     weight = config.get("weight", registration.weight)
     if not isinstance(weight, int | float) or not math.isfinite(weight):
         raise PluginError(f"scheduler plugin {registration.name!r}: weight must be a number, not {weight!r}")

@@ -37,6 +37,16 @@ async def test_a_bound_pod_looks_as_one_that_was_bound_by_itself(api, make):
     assert one == two
 
 
+async def test_a_bound_pod_is_nominated_no_more(api, make):
+    await api.ok("POST", PODS, make.pod("one"))
+    await api.patch(f"{PODS}/one/status", {"status": {"nominatedNodeName": "n1"}})
+    nominated = f"{PODS}?fieldSelector=status.nominatedNodeName%3Dn1"
+    assert len((await api.get(nominated))["items"]) == 1
+    await api.ok("POST", f"{PODS}/one/binding", binding("one"))
+    assert "nominatedNodeName" not in (await api.get(f"{PODS}/one"))["status"]
+    assert (await api.get(nominated))["items"] == []
+
+
 async def test_every_binding_is_authorised(api, make):
     for namespace in ("default", "kube-public"):
         await api.ok("POST", f"/api/v1/namespaces/{namespace}/pods", make.pod())

@@ -3,6 +3,7 @@
 import pytest
 
 from windlass.testing.simulation.invariants import HOST, REQUIRED, broken_rules
+from windlass.testing.simulation.workloads import unfinished
 
 NODE = {"metadata": {"name": "a", "labels": {HOST: "a"}}, "status": {"allocatable": {"cpu": "1"}}}
 
@@ -40,3 +41,15 @@ def test_a_binding_against_a_rule_is_noticed(new, there, problem):
     found = broken_rules(new, NODE, there)
     assert len(found) == (problem is not None)
     assert problem is None or problem in found[0]
+
+
+@pytest.mark.parametrize(("of_pod", "left"), [("new", []), ("old", ["StatefulSet db: some pods are of an earlier template"])])
+def test_a_rollout_that_stands_still_is_not_finished(of_pod, left):
+    """All pods are ready between two steps of it, too: when a leader has died there."""
+    workload = {
+        "kind": "StatefulSet", "metadata": {"name": "db", "uid": "1", "generation": 2},
+        "spec": {"replicas": 1, "template": {"metadata": {"annotations": {"round": "new"}}}},
+        "status": {"observedGeneration": 2, "replicas": 1, "readyReplicas": 1},
+    }  # fmt: skip
+    metadata = {"name": "db-0", "annotations": {"round": of_pod}, "ownerReferences": [{"uid": "1", "controller": True}]}
+    assert unfinished([workload], [], [{"metadata": metadata, "status": {"phase": "Running"}}]) == left

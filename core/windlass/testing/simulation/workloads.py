@@ -100,8 +100,13 @@ def _owner(obj: Mapping[str, Any]) -> str:
     return str((get_controller_of(obj) or {}).get("uid", ""))
 
 
+def _round(template: Mapping[str, Any]) -> str | None:
+    """Return what `new_change` last wrote into a template, or into that of a pod."""
+    return (template["metadata"].get("annotations") or {}).get("round")
+
+
 def _problem(workload: Obj, pods: Sequence[Obj]) -> str:
-    """Return what is wrong with the number of a workload's pods, or with what its status says of them."""
+    """Return what is wrong with a workload's pods, or with what its status says of them."""
     spec, status = workload["spec"], workload.get("status") or {}
     phases = sorted((pod.get("status") or {}).get("phase") or "" for pod in pods)
     if workload["kind"] == "Job":
@@ -116,5 +121,7 @@ def _problem(workload: Obj, pods: Sequence[Obj]) -> str:
         names = sorted(pod["metadata"]["name"] for pod in pods)
         if names != sorted(f"{workload['metadata']['name']}-{number}" for number in range(wanted)):
             return f"pods are called {names}"
+    if workload["kind"] != "ReplicationController" and any(_round(pod) != _round(spec["template"]) for pod in pods):
+        return "some pods are of an earlier template"
     seen = (status.get("observedGeneration"), status.get("replicas") or 0, status.get("readyReplicas") or 0)
     return "" if seen == (workload["metadata"]["generation"], wanted, wanted) else f"the status lags behind: {status}"

@@ -60,7 +60,8 @@ async def windlass(root, count, at_once):
     rootfs = root / "images" / "busybox%3Abench" / "rootfs"
     rootfs.mkdir(parents=True)
     with tarfile.open(fileobj=io.BytesIO(busybox_layer())) as tar:
-        tar.extractall(rootfs, filter="fully_trusted")
+        tar.extraction_filter = lambda member, _: member  # Debian 12 has no `filter` argument
+        tar.extractall(rootfs)
     pods = []
     try:
         await many(driver, 0, 1, 1)
@@ -102,7 +103,8 @@ def runc(root, count, at_once):
     rootfs = bundle / "rootfs"
     rootfs.mkdir(parents=True)
     with tarfile.open(fileobj=io.BytesIO(busybox_layer())) as tar:
-        tar.extractall(rootfs, filter="fully_trusted")
+        tar.extraction_filter = lambda member, _: member  # Debian 12 has no `filter` argument
+        tar.extractall(rootfs)
     subprocess.run(["runc", "spec"], cwd=bundle, check=True)
     spec = json.loads((bundle / "config.json").read_text())
     spec["process"] |= {"args": COMMAND, "terminal": False}

@@ -18,7 +18,8 @@ class TestIsolated(RuntimeConformance):
         rootfs = tmp_path / "images" / "busybox%3Alocal" / "rootfs"
         rootfs.mkdir(parents=True)
         with tarfile.open(fileobj=io.BytesIO(busybox_layer())) as tar:
-            tar.extractall(rootfs, filter="fully_trusted")
+            tar.extraction_filter = lambda member, _: member  # Debian 12 has no `filter` argument
+            tar.extractall(rootfs)
         driver = build({"state_dir": str(tmp_path), "isolated": True})
         await driver.start()
         yield driver

@@ -117,7 +117,8 @@ async def machine(tmp_path):
     rootfs = tmp_path / "runtime/images/busybox%3Alocal/rootfs"
     rootfs.mkdir(parents=True)
     with tarfile.open(fileobj=io.BytesIO(busybox_layer())) as tar:
-        tar.extractall(rootfs, filter="fully_trusted")
+        tar.extraction_filter = lambda member, _: member  # Debian 12 has no `filter` argument
+        tar.extractall(rootfs)
     runtime = build({"state_dir": str(tmp_path / "runtime"), "isolated": True})
     await runtime.start()
     yield Machine(runtime, tmp_path / "agent")

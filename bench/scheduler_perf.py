@@ -18,7 +18,7 @@ from scheduling_workloads import MEASURED, Obj, Workload, chosen
 
 from windlass.apis.resources import PODS
 from windlass.clock import SystemClock
-from windlass.gc_tuning import calm_collector
+from windlass.gc_tuning import DAEMON_THRESHOLDS
 from windlass_scheduler.framework.loop import Scheduler
 from windlass_scheduler.registrations import REGISTRATIONS
 
@@ -183,7 +183,7 @@ def main() -> None:
     parser.add_argument("--pods", type=int, default=1_000_000, help="measure at most so many")
     parser.add_argument("--rounds", type=int, default=1)
     options = parser.parse_args()
-    calm_collector()  # as the manager does
+    gc.set_threshold(*DAEMON_THRESHOLDS)  # as in the manager
     print(f"{'workload':<42}{'nodes/there/pods':>18}{'decisions/s':>13}")
     for workload in chosen(options.only, options.pods):
         rate = statistics.median(rate_of(workload) for _ in range(options.rounds))

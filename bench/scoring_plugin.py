@@ -5,6 +5,7 @@ Target: at most 10% of the throughput.
 """
 
 import argparse
+import gc
 import statistics
 import sys
 from dataclasses import replace
@@ -15,7 +16,7 @@ from scheduler_perf import rate_of
 from scheduling_workloads import chosen, node
 
 from windlass.config import PluginsConfig
-from windlass.gc_tuning import calm_collector
+from windlass.gc_tuning import DAEMON_THRESHOLDS
 from windlass.plugin import hookspecs
 from windlass.plugin.loading.manager import GROUP, PluginManager
 
@@ -42,7 +43,7 @@ def main() -> None:
     sys.path.insert(0, str(EXAMPLE))
     without, with_it = registrations(), registrations(EntryPoint("cost-aware", "windlass_cost_aware.plugin", GROUP))
     assert len(with_it) == len(without) + 1
-    calm_collector()  # as the manager does: by Python's own thresholds a round has one full collection or four, by chance
+    gc.set_threshold(*DAEMON_THRESHOLDS)  # as in the manager
     names = tuple(TYPES)
     for each in chosen(options.only, options.pods):
         workload = replace(each, node=lambda index: node(index, labels={LABEL: names[index % len(names)]}))

@@ -1,33 +1,53 @@
-"""The garbage collector of processes that hold much for long."""
+"""Garbage collector settings for processes with large, long-lived caches.
 
+A collection stops the process for a time proportional to the generation that it examines. Python starts one when
+allocations exceed deallocations by a threshold. While a cache replaces old objects with new ones, the two cancel out, and the
+young generation grows to the size of the cache. So daemons also collect on a timer.
+"""
+
+import asyncio
 import gc
+import sys
 import threading
 from collections.abc import Iterator
 from contextlib import contextmanager
 
 YOUNG = 50_000
-"""How many new objects are there before any is looked at."""
+"""The first threshold of a process that has no latency to keep."""
 YOUNG_IN_BLOCKS = 500_000
-"""The same where no client's latency depends on how long one collection takes."""
+"""The first threshold inside `seldom_collecting`."""
 OLDER = (50, 100)
-"""How many collections of each sort there are before one that looks at older objects, too."""
-DAEMON_THRESHOLDS = (20_000, 2, 3000)
-"""A collection stops a daemon for as long as its generation is large, so the middle one holds only four young ones. A full
-collection is about as rare as with `YOUNG` and `OLDER`."""
+"""The second and third thresholds that go with both."""
+DAEMON_THRESHOLDS = (3000, 0, 2**31 - 1)
+"""Survivors move to the oldest generation quickly, and Python never starts a full collection by itself."""
+YOUNG_INTERVAL_SECONDS = 0.03
+FULL_INTERVAL_SECONDS = 3600.0
+FULL_GROWTH = 1.25
+"""A full collection runs only if the heap has grown by this factor since the last one."""
 _lock = threading.Lock()
 _thresholds: list[tuple[int, int, int]] = []
-"""What the blocks of `seldom_collecting` found, one for each that is under way."""
+"""The thresholds that each open `seldom_collecting` block found."""
 
 
 def calm_collector() -> None:
-    """Collect cycles rarely. To be called when everything is imported.
-
-    Caches and informers hold many objects for long. By Python's own thresholds each few new ones have all of them looked
-    at again and again, which stops everything else: it took a third of the manager's time while pods came in.
-    """
+    """Keep collection pauses short for the life of the running event loop. Call it once everything is imported."""
     gc.collect()
     gc.freeze()
     gc.set_threshold(*DAEMON_THRESHOLDS)
+    loop = asyncio.get_running_loop()
+
+    def collect_young() -> None:
+        gc.collect(1)
+        loop.call_later(YOUNG_INTERVAL_SECONDS, collect_young)
+
+    def collect_all_if_grown(blocks: int) -> None:
+        if sys.getallocatedblocks() > blocks * FULL_GROWTH:
+            gc.collect()
+            blocks = sys.getallocatedblocks()
+        loop.call_later(FULL_INTERVAL_SECONDS, collect_all_if_grown, blocks)
+
+    collect_young()
+    collect_all_if_grown(sys.getallocatedblocks())
 
 
 @contextmanager
@@ -40,9 +60,9 @@ def importing_for_life() -> Iterator[None]:
 
 @contextmanager
 def seldom_collecting() -> Iterator[None]:
-    """Collect cycles less often for the length of a block: as before when the last one ends.
+    """Collect cycles less often in a block, and restore the thresholds when the last such block exits.
 
-    For a cluster in somebody else's process, and for imports, of whose time collecting takes a tenth.
+    For a test cluster in the user's process, and for imports, which otherwise spend a tenth of their time collecting.
     """
     with _lock:
         _thresholds.append(gc.get_threshold())

@@ -1,7 +1,13 @@
-"""Another's process gets its garbage collector back as it was."""
+"""Garbage collector settings."""
 
+import asyncio
 import gc
+import weakref
+from types import SimpleNamespace
 
+import pytest
+
+from windlass import gc_tuning
 from windlass.gc_tuning import OLDER, YOUNG_IN_BLOCKS, seldom_collecting
 
 
@@ -19,6 +25,50 @@ def test_thresholds_come_back_with_the_end_of_the_last_block():
         assert gc.get_threshold() == (700, 10, 10)
         gc.set_threshold(0)
         with seldom_collecting():
-            assert gc.get_threshold()[0] == 0, "who switched it off wants it off"
+            assert gc.get_threshold()[0] == 0, "a disabled collector stays disabled"
     finally:
         gc.set_threshold(*before)
+
+
+@pytest.fixture
+def fire(monkeypatch):
+    """Call `calm_collector` on a fake loop. Returns a function that runs the timer with a given delay."""
+    before, timers = gc.get_threshold(), {}
+    loop = SimpleNamespace(call_later=lambda delay, *call: timers.update({delay: call}))
+    with monkeypatch.context() as patch:
+        patch.setattr(asyncio, "get_running_loop", lambda: loop)
+        patch.setattr(gc, "freeze", lambda: None)
+        gc_tuning.calm_collector()
+
+    def run(delay):
+        function, *args = timers.pop(delay)
+        function(*args)
+
+    yield run
+    gc.set_threshold(*before)
+
+
+class Cycle:
+    def __init__(self):
+        self.cycle = self
+
+
+def test_young_generations_are_emptied_although_allocations_and_deallocations_cancel_out(fire):
+    cache = [[] for _ in range(20_000)]
+    for _ in range(2):
+        for index in range(len(cache)):
+            cache[index] = []
+        fire(gc_tuning.YOUNG_INTERVAL_SECONDS)
+        assert len(gc.get_objects(0)) + len(gc.get_objects(1)) < len(cache) / 2
+
+
+def test_full_collection_runs_only_after_the_heap_has_grown(fire, monkeypatch):
+    garbage = Cycle()
+    alive = weakref.ref(garbage)
+    gc.collect()
+    del garbage
+    fire(gc_tuning.FULL_INTERVAL_SECONDS)
+    assert alive() is not None
+    monkeypatch.setattr("sys.getallocatedblocks", lambda: 10**12)
+    fire(gc_tuning.FULL_INTERVAL_SECONDS)
+    assert alive() is None

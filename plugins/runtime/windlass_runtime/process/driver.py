@@ -37,7 +37,7 @@ from windlass_runtime.process.commands import Commands
 from windlass_runtime.process.events import DirectoryWatch, EventHub, ProcessWatch
 from windlass_runtime.process.files import read_json
 from windlass_runtime.process.images.store import MAX_IMAGE_BYTES, ImageStore
-from windlass_runtime.process.launching import Launcher
+from windlass_runtime.process.launching import Launcher, launch_lock
 from windlass_runtime.process.logfile import Wanted, read_log
 from windlass_runtime.process.records import Records, alive, digest
 from windlass_runtime.process.stats import StatsReader
@@ -64,7 +64,7 @@ class ProcessDriver:
         self._launcher = Launcher(isolated=settings.isolated)
         self._commands = Commands(self._launcher, self._records, clock)
         self._stats = StatsReader()
-        self._locks: dict[str, asyncio.Lock] = {}
+        self._adoptions: list[asyncio.Task[Any]] = []
 
     async def start(self) -> None:
         """Make the directories and the pause program, and watch what an earlier agent left running."""
@@ -77,9 +77,30 @@ class ProcessDriver:
         for sandbox in await self.list_pod_sandboxes():
             if sandbox.ready:
                 self._watch_sandbox(sandbox.id)
+            else:
+                self._adoptions.append(asyncio.create_task(self._adopt_sandbox(sandbox.id)))
         for container in await self.list_containers():
             if container.state is ContainerState.RUNNING:
                 self._watch_container(container.id, container.sandbox_id)
+            elif container.state is ContainerState.CREATED:
+                self._adoptions.append(asyncio.create_task(self._adopt_container(container.id)))
+
+    async def _adopt_sandbox(self, sandbox_id: str) -> None:
+        """Wait for a launch in progress, which may be an earlier agent's, and watch what it started."""
+        async with launch_lock(self._records.sandbox_dir(sandbox_id)):
+            found = self._records.sandbox(sandbox_id)
+        if found is not None and found.ready and not self._watch.is_watching(sandbox_id):
+            self._hub.emit("started", sandbox_id)
+            self._watch_sandbox(sandbox_id)
+
+    async def _adopt_container(self, container_id: str) -> ContainerStatus | None:
+        """Do the same for a container, and return its status."""
+        async with launch_lock(self._records.container_dir(container_id)):
+            found = self._records.container(container_id)
+        if found is not None and found.state is ContainerState.RUNNING and not self._watch.is_watching(container_id):
+            self._hub.emit("started", found.sandbox_id, container_id)
+            self._watch_container(container_id, found.sandbox_id)
+        return found
 
     def _prepare(self) -> None:
         self._records.prepare()
@@ -88,6 +109,9 @@ class ProcessDriver:
 
     async def close(self) -> None:
         """Stop watching; every container runs on."""
+        for task in self._adoptions:
+            task.cancel()
+        await asyncio.gather(*self._adoptions, return_exceptions=True)
         self._watch.close()
         self._directories.close()
         self._launcher.close()
@@ -101,9 +125,6 @@ class ProcessDriver:
     async def _files(self, work: Callable[[], T]) -> T:
         return await asyncio.to_thread(work)
 
-    def _lock(self, identifier: str) -> asyncio.Lock:
-        return self._locks.setdefault(identifier, asyncio.Lock())
-
     async def run_pod_sandbox(self, config: SandboxConfig) -> str:
         """Make the sandbox's namespaces, held by one tiny process."""
         sandbox_id = digest(config.namespace, config.name, config.uid, config.attempt)
@@ -111,12 +132,12 @@ class ProcessDriver:
         record = sandbox_record(config, isolated=self._settings.isolated)
         record["created_at"] = self._clock.now().timestamp()
         record["shm"] = str(directory / "shm") if self._settings.isolated and not config.host_ipc else ""
-        async with self._lock(sandbox_id):
-            self._records.create(directory, record)
+        self._records.create(directory, record)
+        async with launch_lock(directory) as lock:
             found = self._records.sandbox(sandbox_id)
             if found is None or not found.ready:
                 await self._limit(config)
-                await self._launcher.run("sandbox", directory, "CreatePodSandboxError")
+                await self._launcher.run("sandbox", directory, lock, "CreatePodSandboxError")
                 self._watch_sandbox(sandbox_id)
                 self._hub.emit("started", sandbox_id)
         return sandbox_id
@@ -140,6 +161,7 @@ class ProcessDriver:
 
     async def stop_pod_sandbox(self, sandbox_id: str) -> None:
         """Kill everything in it, then itself."""
+        await self._adopt_sandbox(sandbox_id)
         containers = await self.list_containers(sandbox_id)
         await asyncio.gather(*(self.stop_container(c.id, 0) for c in containers))
         run = read_json(self._records.sandbox_dir(sandbox_id) / "run.json")
@@ -161,7 +183,6 @@ class ProcessDriver:
             await self._files(lambda: pod_cgroups.remove(parent))
             await self._files(lambda: cgroups.prune(pod_cgroups.group_of(parent)))
         self._watch.forget(sandbox_id)
-        self._locks.pop(sandbox_id, None)
         if existed:
             self._hub.emit("removed", sandbox_id)
 
@@ -216,14 +237,14 @@ class ProcessDriver:
         await asyncio.shield(asyncio.ensure_future(self._start(container_id)))
 
     async def _start(self, container_id: str) -> None:
-        async with self._lock(container_id):
+        directory = self._records.container_dir(container_id)
+        async with launch_lock(directory) as lock:
             found = self._records.container(container_id)
             if found is None:
                 raise RuntimeDriverError(f"container {container_id[:12]} not found", reason="RunContainerError")
             if found.state is not ContainerState.CREATED:
                 return
-            directory = self._records.container_dir(container_id)
-            await self._launcher.run("container", directory, "RunContainerError")
+            await self._launcher.run("container", directory, lock, "RunContainerError")
             self._hub.emit("started", found.sandbox_id, container_id)
             self._watch_container(container_id, found.sandbox_id)
 
@@ -240,8 +261,7 @@ class ProcessDriver:
 
     async def stop_container(self, container_id: str, timeout_seconds: float) -> None:
         """Send the image's stop signal to its first process, KILL to all of it after the timeout."""
-        async with self._lock(container_id):  # a start that is under way comes first
-            found = self._records.container(container_id)
+        found = await self._adopt_container(container_id)
         if found is None or found.state is not ContainerState.RUNNING:
             return
         config = read_json(self._records.container_dir(container_id) / "config.json") or {}
@@ -270,7 +290,6 @@ class ProcessDriver:
         await self._files(lambda: self._records.remove(self._records.container_dir(container_id)))
         self._watch.forget(container_id)
         self._stats.forget(container_id)
-        self._locks.pop(container_id, None)
         if found is not None:
             self._hub.emit("removed", found.sandbox_id, container_id)
 

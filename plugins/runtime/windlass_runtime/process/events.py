@@ -44,6 +44,10 @@ class ProcessWatch:
         self._memory: dict[str, int] = {}
         self._on_oom: dict[str, Callable[[], None]] = {}
 
+    def is_watching(self, key: str) -> bool:
+        """Return whether the exit of a process is awaited."""
+        return key in self._descriptors
+
     def watch(self, key: str, pid: int, on_end: Callable[[], None]) -> None:
         """Call `on_end` when the process has ended; at once when it is gone already."""
         if key in self._descriptors:

@@ -2,7 +2,7 @@
 
 Starting an interpreter for each container would cost 30 to 50 ms of CPU; a fork of this one costs less than one. It
 lives as long as the driver; what it has forked lives on. Requests come as JSON over a SEQPACKET socket (descriptor
-number in `argv[1]`), each with a socket for the answer, and for commands the three standard streams.
+number in `argv[1]`), each with a socket for the response, and then the launch lock or a command's three standard streams.
 
 Run by path with an interpreter that loads no site packages: `python -I -S launcher.py FD [isolated]`.
 """
@@ -58,7 +58,7 @@ def _run(request: Mapping[str, Any], descriptors: Sequence[int]) -> None:
         if request["kind"] == "sandbox":
             shim.run_sandbox(directory, config)
         elif request["kind"] == "container":
-            shim.run_container(directory, config, report)
+            shim.run_container(directory, config, report, descriptors[1])
         else:
             execs.run_exec(directory, config, request, report, descriptors[1:])
     except BaseException as error:  # noqa: BLE001 - the driver has to hear of it

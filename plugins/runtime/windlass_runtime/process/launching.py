@@ -1,12 +1,14 @@
-"""The driver's side of the launcher: starts it, sends it requests, reads the answers."""
+"""The driver's side of the launcher: starts it, sends it requests and reads the responses."""
 
 import asyncio
+import contextlib
+import fcntl
 import json
 import os
 import socket
 import subprocess
 import sys
-from collections.abc import Mapping, Sequence
+from collections.abc import AsyncIterator, Mapping, Sequence
 from pathlib import Path
 from typing import Any
 
@@ -15,6 +17,30 @@ from windlass_runtime.process import files
 
 PROGRAM = Path(__file__).with_name("launcher.py")
 CLOSE_SECONDS = 5.0
+LOCK_POLL_SECONDS = 0.02
+
+
+@contextlib.asynccontextmanager
+async def launch_lock(directory: Path) -> AsyncIterator[int]:
+    """Wait until no launch of a sandbox or container is in progress, and yield its lock; -1 if it has no record.
+
+    The descriptor is sent with the launch request, and the helper process closes it after writing `run.json`. So the lock
+    stays held if the agent dies in between, and the next agent cannot mistake a launch in progress for none.
+    """
+    try:
+        lock = os.open(directory / "config.json", os.O_RDWR)
+    except FileNotFoundError:
+        yield -1
+        return
+    try:
+        while True:
+            with contextlib.suppress(BlockingIOError):
+                fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
+                break
+            await asyncio.sleep(LOCK_POLL_SECONDS)
+        yield lock
+    finally:
+        os.close(lock)
 
 
 async def readable(descriptor: int) -> None:
@@ -114,11 +140,11 @@ class Launcher:
                 else:
                     return
 
-    async def run(self, kind: str, directory: Path, reason: str) -> None:
-        """Start a sandbox or container. Raises RuntimeDriverError with why it does not run."""
+    async def run(self, kind: str, directory: Path, lock: int, reason: str) -> None:
+        """Start a sandbox or container under its `launch_lock`. Raises RuntimeDriverError if it does not start."""
         (directory / "run.json").unlink(missing_ok=True)  # of an earlier boot of the machine
         for _ in range(2):
-            answers = await self.send({"kind": kind, "directory": str(directory)})
+            answers = await self.send({"kind": kind, "directory": str(directory)}, [lock])
             with answers:
                 problem, _ = await receive(answers)
             if problem:

@@ -119,7 +119,7 @@ def _pipes(config: Config) -> tuple[Streams, Streams]:
     return ours, theirs
 
 
-def _spawn(directory: Path, config: Config) -> tuple[int, Streams, bytes]:
+def _spawn(directory: Path, config: Config, lock: int) -> tuple[int, Streams, bytes]:
     """Fork the container; return its pid, its streams, and why it did not start (empty when it did)."""
     if config["cgroups"]:
         rules = None if config.get("privileged") else config["device_rules"]
@@ -131,6 +131,7 @@ def _spawn(directory: Path, config: Config) -> tuple[int, Streams, bytes]:
     reports, report = socket.socketpair(socket.AF_UNIX, socket.SOCK_SEQPACKET)
     pid = os.fork()
     if pid == 0:
+        os.close(lock)
         os.close(go_write)
         reports.close()
         _child(directory, config, theirs, go_read, report)
@@ -251,10 +252,10 @@ class Pump:
         return bool(data)
 
 
-def run_container(directory: Path, config: Config, report: socket.socket) -> None:
-    """Start the container, report, and stay until it ends."""
+def run_container(directory: Path, config: Config, report: socket.socket, lock: int) -> None:
+    """Start the container, release the launch lock, report, and wait until the container exits."""
     try:
-        pid, streams, problem = _spawn(directory, config)
+        pid, streams, problem = _spawn(directory, config, lock)
     except OSError as error:
         pid, streams, problem = 0, Streams(), become.failure(error)
     mine = os.getpid()
@@ -269,6 +270,7 @@ def run_container(directory: Path, config: Config, report: socket.socket) -> Non
         return
     pump = Pump(directory, config, pid, streams)
     write_json(directory / "run.json", {**run, "boot": boot_id(), "started_at": time.time()})
+    os.close(lock)
     report.close()
     code = pump.run()
     if config["cgroups"]:

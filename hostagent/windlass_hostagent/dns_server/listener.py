@@ -6,7 +6,7 @@ from collections.abc import Sequence
 from typing import Any
 
 from windlass.logs import get_logger
-from windlass_hostagent.dns_server.server import DROPPED, QUERIES, DnsServer
+from windlass_hostagent.dns_server.server import DROPPED, DnsServer
 from windlass_hostagent.dns_server.wire import Question
 
 PORT = 53
@@ -66,7 +66,6 @@ class DatagramEndpoint(asyncio.DatagramProtocol):
         if reply is None or self._transport is None:
             DROPPED.labels("malformed").inc()
             return
-        QUERIES.labels("udp").inc()
         self._transport.sendto(reply, address)
 
     def error_received(self, exc: Exception) -> None:
@@ -91,7 +90,7 @@ class StreamEndpoint:
         self._connections += 1
         try:
             while await self._one(reader, writer):
-                QUERIES.labels("tcp").inc()
+                pass
         except (OSError, TimeoutError, asyncio.IncompleteReadError) as error:
             log.debug("dns_connection_ended", error=repr(error))
         except Exception:

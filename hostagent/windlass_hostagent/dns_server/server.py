@@ -9,7 +9,7 @@ import random
 from collections.abc import Iterable, Sequence
 from typing import Any
 
-from dnslib import QTYPE, DNSRecord
+from dnslib import QTYPE, DNSError, DNSLabelError, DNSRecord
 from prometheus_client import Counter
 
 from windlass.logs import get_logger
@@ -40,7 +40,11 @@ from windlass_hostagent.dns_server.wire import (
 ORDERS = 8
 LONGEST_CHAIN = 8
 ADDRESS_TYPES = ("A", "AAAA")
-QUERIES = Counter("windlass_dns_queries", "DNS queries answered, by source of the response", ["source"])
+QUERIES = Counter(
+    "windlass_dns_queries",
+    "DNS queries answered: `upstream` if forwarded, otherwise `udp` or `tcp`",
+    ["source"],
+)
 DROPPED = Counter("windlass_dns_dropped", "DNS messages dropped without a response, by reason", ["reason"])
 log = get_logger(__name__)
 
@@ -72,10 +76,14 @@ class DnsServer:
         return known
 
     def answer_now(self, data: bytes) -> bytes | Question | None:
-        """Answer a datagram if nobody else has to be asked: None is silence, a Question needs `answer_later`."""
+        """Return the response to a datagram, None to drop it, or its Question if that needs `answer_later`."""
         known = self._answers.get(data[2:])
-        if known is not None:
-            return data[:2] + known
+        reply = self._answer_locally(data) if known is None else data[:2] + known
+        if isinstance(reply, bytes):
+            QUERIES.labels("udp").inc()
+        return reply
+
+    def _answer_locally(self, data: bytes) -> bytes | Question | None:
         try:
             question = parse_question(data)
         except RefusedQuestionError as refused:
@@ -90,27 +98,29 @@ class DnsServer:
         return reply
 
     async def answer_later(self, data: bytes, question: Question, *, tcp: bool = False) -> bytes:
-        """Answer a question that others may have to be asked about."""
+        """Return the response to a query that may need an upstream resolver."""
         answer = self._resolver.resolve(question.labels, question.type)
+        QUERIES.labels("upstream" if answer is None else "tcp" if tcp else "udp").inc()
         try:
             if answer is None:
-                QUERIES.labels("upstream").inc()
                 reply = await self._forwarder.ask(data, tcp=tcp)
-                return reply if tcp else fit(question, reply)
-            reply = await self._follow(question, answer)
+            else:
+                reply = await self._follow(question, answer) if answer.chase else self._pack(question, answer)
         except UpstreamError as error:
             return pack(question, SERVFAIL if error.configured else REFUSED)
-        return reply if tcp else fit(question, reply)
+        return fit(question, reply, tcp=tcp)
 
     async def answer(self, data: bytes) -> bytes | None:
-        """Answer a message that came over TCP: whole, whatever its size."""
+        """Return the response to a message that arrived over TCP, or None to drop it."""
         try:
             question = parse_question(data)
         except RefusedQuestionError as refused:
+            if refused.reply:
+                QUERIES.labels("tcp").inc()
             return refused.reply or None
         return await self.answer_later(data, question, tcp=True)
 
-    def _pack(self, question: Question, answer: Answer, more: Sequence[Any] = ()) -> bytes:
+    def _pack(self, question: Question, answer: Answer) -> bytes:
         zone, asked = self._resolver.zone, question.request.q.qname
         records = list(answer.records)
         random.shuffle(records)
@@ -122,7 +132,7 @@ class DnsServer:
         return pack(
             question,
             answer.code,
-            answers=[*written(records), *more],
+            answers=written(records),
             authority=written([self._resolver.soa()]) if nothing else (),
             additional=written(answer.additional),
             authoritative=answer.code in (NOERROR, NXDOMAIN),
@@ -146,8 +156,13 @@ class DnsServer:
 
     async def _ask_address(self, labels: Sequence[str], kind: str) -> tuple[int, list[Any]]:
         """Ask upstream for a name's addresses; an error there is an error here."""
-        query = DNSRecord.question(".".join(labels), kind)
-        reply = DNSRecord.parse(await self._forwarder.ask(bytes(query.pack())))
+        try:
+            query = bytes(DNSRecord.question([label.encode() for label in labels], kind).pack())
+            reply = DNSRecord.parse(await self._forwarder.ask(query))
+            if reply.header.tc:
+                reply = DNSRecord.parse(await self._forwarder.ask(query, tcp=True))
+        except (DNSError, DNSLabelError) as error:
+            raise UpstreamError(str(error)) from error
         if reply.header.rcode not in (NOERROR, NXDOMAIN):
             raise UpstreamError(f"the upstream resolver returned rcode {reply.header.rcode}")
         wanted = {getattr(QTYPE, kind), QTYPE.CNAME}

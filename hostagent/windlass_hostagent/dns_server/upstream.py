@@ -13,7 +13,7 @@ from dataclasses import dataclass
 
 from windlass import Clock
 from windlass.logs import get_logger
-from windlass_hostagent.dns_server.records import NOERROR, NXDOMAIN
+from windlass_hostagent.dns_server.records import NOERROR, NOTIMP, NXDOMAIN, REFUSED, SERVFAIL
 from windlass_hostagent.dns_server.wire import (
     HEADER,
     HEADER_SIZE,
@@ -31,6 +31,7 @@ CACHED = 10_000
 LONGEST_SECONDS = 30
 NEGATIVE_SECONDS = 5
 AT_ONCE = 512
+DOWN_SECONDS = 10
 log = get_logger(__name__)
 
 
@@ -128,12 +129,13 @@ def answers(query: bytes, reply: bytes) -> bool:
 
 
 class Forwarder:
-    """Asks the upstream resolvers in turn, beginning with the one that answered last."""
+    """Queries the upstream resolvers in their configured order. One that has just failed to respond comes last."""
 
     def __init__(self, servers: Callable[[], Sequence[str]], clock: Clock, *, port: int = PORT) -> None:
         self._servers = servers
         self._port = port
-        self._first = ""
+        self._clock = clock
+        self._down_until: dict[str, float] = {}
         self.cache = ReplyCache(clock)
         self._gate = asyncio.Semaphore(AT_ONCE)
 
@@ -150,18 +152,24 @@ class Forwarder:
         return query[:2] + reply[2:]
 
     async def _ask_all(self, query: bytes, *, tcp: bool) -> bytes:
-        servers = sorted(self._servers(), key=lambda server: server != self._first)
+        """Like the C library, try the next resolver after an error response. Return that error if none does better."""
+        now = self._clock.monotonic()
+        servers = sorted(self._servers(), key=lambda server: self._down_until.get(server, now) > now)
         if not servers:
             raise UpstreamError("this node has no upstream resolver", configured=False)
+        reply = None
         for _ in range(ROUNDS):
             for server in servers:
                 try:
                     async with asyncio.timeout(TIMEOUT_SECONDS):
                         reply = await (self._over_tcp if tcp else self._over_udp)(server, query)
-                except (OSError, TimeoutError, asyncio.IncompleteReadError) as error:
+                except (OSError, asyncio.IncompleteReadError) as error:
                     log.debug("dns_upstream_failed", server=server, error=repr(error))
+                    self._down_until[server] = self._clock.monotonic() + DOWN_SECONDS
                     continue
-                self._first = server
+                if code_of(reply) not in (SERVFAIL, NOTIMP, REFUSED):
+                    return reply
+            if reply is not None:
                 return reply
         raise UpstreamError("no upstream resolver responded")
 

@@ -1,13 +1,14 @@
 """The format of messages, by dnslib, and what can be read of one without parsing it."""
 
 import struct
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass
+from itertools import islice
 from typing import Any
 
-from dnslib import AAAA, CNAME, EDNS0, NS, PTR, QTYPE, RR, SOA, SRV, TXT, A, DNSHeader, DNSRecord
+from dnslib import AAAA, CNAME, EDNS0, NS, PTR, QTYPE, RR, SOA, SRV, TXT, A, DNSHeader, DNSLabelError, DNSRecord
 
-from windlass_hostagent.dns_server.records import FORMERR, NOERROR, NOTIMP, REFUSED, Labels, Record
+from windlass_hostagent.dns_server.records import FORMERR, NOERROR, NOTIMP, REFUSED, SERVFAIL, Labels, Record
 
 HEADER = struct.Struct("!HHHHHH")
 HEADER_SIZE = 12
@@ -18,8 +19,11 @@ LARGEST_UDP = 1232
 """No datagram of ours is larger, whatever the asker takes: it would be cut to pieces on the way."""
 LARGEST_QUESTION = 1024
 """A name has 255 bytes at most. Questions are parsed in the agent's loop, and answers are remembered by their bytes."""
+LARGEST_TCP = 0xFFFF
+LARGEST_POINTER = 0x3FFF
 CLASS_IN = 1
 OPT = 41
+OPTIONS = struct.pack("!BHHIH", 0, OPT, LARGEST_UDP, 0, 0)
 BAD_VERSION_HIGH = 1
 REFUSED_TYPES = ("ANY", "AXFR", "IXFR", "MAILA", "MAILB")
 
@@ -101,7 +105,7 @@ def _data(record: Record) -> Any:
         case "AAAA":
             return AAAA(values[0])
         case "CNAME":
-            return CNAME(values[0])
+            return CNAME(values[0].encode().split(b"."))
         case "PTR":
             return PTR(values[0])
         case "NS":
@@ -129,27 +133,38 @@ def pack(
     additional: Iterable[Any] = (),
     authoritative: bool = False,
 ) -> bytes:
-    """Write the complete reply, of whatever size."""
+    """Encode a complete response of any size. It is SERVFAIL if a name is too long for DNS, as an ExternalName may be."""
     reply = new_reply(question.request, code, authoritative=authoritative)
-    for rr in answers:
-        reply.add_answer(rr)
-    for rr in authority:
-        reply.add_auth(rr)
-    for rr in additional:
-        reply.add_ar(rr)
-    if question.edns:
-        reply.add_ar(EDNS0(udp_len=LARGEST_UDP))
-    return bytes(reply.pack())
+    reply.add_answer(*answers)
+    reply.add_auth(*authority)
+    options = [EDNS0(udp_len=LARGEST_UDP)] if question.edns else []
+    reply.ar = [*additional, *options]
+    try:
+        packed = reply.pack()
+        if len(packed) > LARGEST_POINTER:  # dnslib would compress additional names with pointers that overflow
+            reply.ar = options
+            packed = reply.pack()
+    except DNSLabelError:
+        return pack(question, SERVFAIL)
+    return bytes(packed)
 
 
-def fit(question: Question, packed: bytes) -> bytes:
-    """Cut a reply to what a datagram may hold: then it is empty and marked, and the asker comes again over TCP."""
-    if len(packed) <= question.limit:
+def fit(question: Question, packed: bytes, *, tcp: bool = False) -> bytes:
+    """Truncate a response to the size that the client accepts.
+
+    The answers that fit are kept, because some clients never retry over TCP (musl before 1.2.4). The response is marked as
+    truncated only if answers are missing (RFC 2181, section 9).
+    """
+    limit = LARGEST_TCP if tcp else question.limit
+    if len(packed) <= limit:
         return packed
-    flags = HEADER.unpack_from(packed)[1]
-    empty = bytearray(pack(question, flags & 0xF))
-    struct.pack_into("!H", empty, 2, flags | TRUNCATED_BIT)
-    return bytes(empty)
+    identity, flags, _, answers, _, _ = HEADER.unpack_from(packed)
+    options = OPTIONS if question.edns else b""
+    ends = [end for _, _, end in islice(_records(packed), answers) if end + len(options) <= limit]
+    if len(ends) < answers:
+        flags |= TRUNCATED_BIT
+    body = packed[HEADER_SIZE : max(ends, default=question_end(packed))]
+    return HEADER.pack(identity, flags, 1, len(ends), 0, int(question.edns)) + body + options
 
 
 def code_of(data: bytes) -> int:
@@ -172,19 +187,21 @@ def question_end(data: bytes) -> int:
     return _skip_name(data, HEADER_SIZE) + 4
 
 
-def lifetimes(data: bytes) -> list[tuple[int, int]]:
-    """Return (offset, seconds) of every record's time to live. Raises IndexError or struct.error for a cut message."""
+def _records(data: bytes) -> Iterator[tuple[int, int, int]]:
+    """Yield each record's type, the offset of its TTL, and its end. Raises IndexError or struct.error if it is incomplete."""
     _, _, questions, *counts = HEADER.unpack_from(data)
     at = HEADER_SIZE
     for _ in range(questions):
         at = _skip_name(data, at) + 4
-    found = []
     for _ in range(sum(counts)):
-        at = _skip_name(data, at)
-        kind, _, ttl, length = struct.unpack_from("!HHIH", data, at)
-        if kind != OPT:
-            found.append((at + 4, ttl))
-        at += 10 + length
-    if at > len(data):
-        raise IndexError("the last record is truncated")
-    return found
+        fields = _skip_name(data, at)
+        kind, _, _, length = struct.unpack_from("!HHIH", data, fields)
+        at = fields + 10 + length
+        if at > len(data):
+            raise IndexError("the last record is truncated")
+        yield kind, fields + 4, at
+
+
+def lifetimes(data: bytes) -> list[tuple[int, int]]:
+    """Return the offset and value of each record's TTL. Raises IndexError or struct.error for an incomplete message."""
+    return [(at, int.from_bytes(data[at : at + 4])) for kind, at, _ in _records(data) if kind != OPT]

@@ -2,9 +2,11 @@
 
 import asyncio
 import socket
+from collections import Counter
 
 import pytest
 from dnslib import DNSRecord
+from prometheus_client import REGISTRY
 
 from windlass_hostagent.dns_server.listener import Listener
 from windlass_hostagent.dns_server.server import DnsServer
@@ -20,10 +22,15 @@ class _Waiting(asyncio.DatagramProtocol):
         self.reply.set_result(data)
 
 
+class EmptyUpstream:
+    async def ask(self, query, *, tcp=False):
+        return bytes(DNSRecord.parse(query).reply().pack())
+
+
 @pytest.fixture
 async def listening(resolver):
     async with asyncio.TaskGroup() as group:
-        listener = Listener(DnsServer(resolver, None, []), ["127.0.0.1"], port=0)
+        listener = Listener(DnsServer(resolver, EmptyUpstream(), []), ["127.0.0.1"], port=0)
         yield await listener.open(group), group
         listener.close()
 
@@ -78,3 +85,25 @@ async def test_an_address_in_use_leaves_nothing_bound(listening, resolver):
         await asyncio.sleep(0)
     with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as again:
         again.bind(("127.0.0.2", port))
+
+
+@pytest.mark.parametrize("protocol", ["udp", "tcp"])
+@pytest.mark.parametrize("name", ["web.shop.svc.cluster.local", "elsewhere.shop.svc.cluster.local", "example.com"])
+async def test_each_query_is_counted_once(listening, protocol, name):
+    def counts():
+        sources = ("udp", "tcp", "upstream")
+        return Counter(
+            {one: REGISTRY.get_sample_value("windlass_dns_queries_total", {"source": one}) or 0 for one in sources}
+        )
+
+    address, message, before = ("127.0.0.1", listening[0]), bytes(DNSRecord.question(name).pack()), counts()
+    for _ in range(2):  # the second response may come from the cache
+        if protocol == "tcp":
+            reader, sender = await asyncio.open_connection(*address)
+            await _ask(reader, sender, message)
+        else:
+            sender, waiting = await asyncio.get_running_loop().create_datagram_endpoint(_Waiting, remote_addr=address)
+            sender.sendto(message)
+            await waiting.reply
+        sender.close()
+    assert counts() - before == {"upstream" if name == "example.com" else protocol: 2}

@@ -136,8 +136,38 @@ async def test_what_is_too_large_is_cut_over_udp_and_whole_over_tcp(view, server
         raw = server.answer_now(data)
         reply = DNSRecord.parse(raw)
         assert len(raw) <= limit
-        assert (reply.header.tc, reply.rr, reply.header.aa) == (1, [], 1)
+        assert (reply.header.tc, reply.header.aa, len(reply.ar)) == (1, 1, bool(size))
+        assert len(raw) > limit - 16  # as many addresses as fit, for clients that do not retry over TCP
+        assert all(str(rr.rdata).startswith("10.244.") for rr in reply.rr)
     assert len((await ask(server, query(name), tcp=True)).rr) == whole
+
+
+async def test_additional_records_are_dropped_without_marking_the_response_truncated(view, server):
+    view.all_slices[0]["endpoints"] += [{"addresses": [f"10.244.2.{number}"]} for number in range(1, 6)]
+    full, cut = [await ask(server, query(f"db.shop.{SVC}", "SRV"), tcp) for tcp in (True, False)]
+    assert (cut.header.tc, len(cut.rr)) == (0, len(full.rr))
+    assert (cut.ar, len(full.ar)) == ([], 8)
+
+
+@pytest.mark.parametrize(("pods", "truncated"), [(400, 0), (1500, 1)])
+async def test_srv_records_of_a_large_service_over_tcp(view, server, pods, truncated):
+    """Each hostname has two addresses, so its second additional record would need a compression pointer beyond 16 KiB."""
+    view.all_slices[0]["endpoints"] = [
+        {"addresses": [f"10.244.{half + n // 250}.{n % 250}"], "hostname": f"db-{n}"}
+        for n in range(pods)
+        for half in (0, 100)
+    ]
+    raw = await server.answer(query(f"db.shop.{SVC}", "SRV"))
+    reply = DNSRecord.parse(raw)
+    assert len(raw) < 65536
+    assert (reply.header.tc, len(reply.rr) < pods) == (truncated, truncated)
+    assert {str(rr.rname) for rr in reply.ar} <= {str(rr.rdata.target) for rr in reply.rr}
+
+
+@pytest.mark.parametrize("kind", ["A", "CNAME"])
+async def test_an_external_name_that_dns_cannot_encode_is_a_server_failure(view, server, kind):
+    view.service("shop", "elsewhere")["spec"]["externalName"] = "x" * 64 + ".example.com"
+    assert (await ask(server, query(f"elsewhere.shop.{SVC}", kind))).header.rcode == 2
 
 
 async def test_endpoints_come_in_changing_order(server):
@@ -255,9 +285,9 @@ class Upstream(asyncio.DatagramProtocol):
 async def upstream():
     transports = []
 
-    async def start(answer):
+    async def start(answer, address=("127.0.0.1", 0)):
         loop = asyncio.get_running_loop()
-        transport, protocol = await loop.create_datagram_endpoint(lambda: Upstream(answer), local_addr=("127.0.0.1", 0))
+        transport, protocol = await loop.create_datagram_endpoint(lambda: Upstream(answer), local_addr=address)
         transports.append(transport)
         return protocol, transport.get_extra_info("sockname")[1]
 
@@ -316,6 +346,34 @@ async def test_a_dead_server_is_passed_over(upstream):
     for name in ("one.example", "two.example"):
         assert DNSRecord.parse(await forwarder.ask(query(name))).header.rcode == 0
     assert protocol.asked == 2
+
+
+def _error(data, code):
+    reply = DNSRecord.parse(data).reply()
+    reply.header.rcode = code
+    return bytes(reply.pack())
+
+
+@pytest.mark.parametrize("code", [2, 4, 5])
+async def test_the_next_server_is_tried_after_an_error_response(upstream, code):
+    broken, port = await upstream(lambda data: [_error(data, code)])
+    await upstream(lambda data: [_good(data)], ("127.0.0.2", port))
+    both = Forwarder(lambda: ["127.0.0.1", "127.0.0.2"], FakeClock(), port=port)
+    assert DNSRecord.parse(await both.ask(query("example.com"))).header.rcode == 0
+    alone = Forwarder(lambda: ["127.0.0.1"], FakeClock(), port=port)
+    assert DNSRecord.parse(await alone.ask(query("example.com"))).header.rcode == code
+    assert broken.asked == 2
+
+
+async def test_the_first_server_is_used_again_after_an_outage(upstream):
+    """It may know private names that the second does not."""
+    clock = FakeClock()
+    _, port = await upstream(lambda data: [_error(data, 3)])
+    forwarder = Forwarder(lambda: ["127.0.0.2", "127.0.0.1"], clock, port=port)
+    assert DNSRecord.parse(await forwarder.ask(query("db.corp"))).header.rcode == 3
+    await upstream(lambda data: [_good(data)], ("127.0.0.2", port))
+    await clock.advance(30)
+    assert DNSRecord.parse(await forwarder.ask(query("db.corp"))).header.rcode == 0
 
 
 async def test_no_server_at_all_is_told_apart():

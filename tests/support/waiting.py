@@ -35,3 +35,14 @@ async def eventually(condition, timeout=TIMEOUT_SECONDS, *, interval=0.02, step=
             if result:
                 return result
             await (step() if step else asyncio.sleep(interval))
+
+
+async def most_per_iteration(work, done):
+    """Await `work`, and return the most items that it added to the list or set `done` in one iteration of the loop."""
+    task, most = asyncio.ensure_future(work), 0
+    while not task.done():
+        done.clear()
+        await asyncio.sleep(0)
+        most = max(most, len(done))
+    task.result()
+    return most

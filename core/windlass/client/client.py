@@ -15,6 +15,7 @@ from urllib.parse import quote
 
 import orjson
 
+from windlass.aio import yield_to_loop
 from windlass.apimachinery.apply import envelope
 from windlass.apimachinery.scheme import Resource
 from windlass.apimachinery.status import from_status
@@ -31,6 +32,10 @@ METADATA_ONLY = "application/json;as=PartialObjectMetadata;g=meta.k8s.io;v=v1"
 METADATA_ONLY_LIST = "application/json;as=PartialObjectMetadataList;g=meta.k8s.io;v=v1"
 FENCE_HEADER = "Windlass-Fence"
 _EVENT = re.compile(rb'\{"type":"(ADDED|MODIFIED|DELETED|BOOKMARK)","object":')
+PAGE_SIZE = 100
+"""A page is parsed in one step, which takes about 50 µs for each pod."""
+TURN_BYTES = 64 * 1024
+"""How much of a watch's backlog is handled before other tasks run."""
 MAX_LINE_BYTES = 8 * 1024 * 1024
 
 
@@ -105,6 +110,31 @@ class Client:
         )
         headers = {"Accept": METADATA_ONLY_LIST} if metadata_only else None
         return await self._object("GET", path_of(resource, namespace), params=params, headers=headers)
+
+    async def pages(
+        self,
+        resource: Resource,
+        namespace: str = "",
+        *,
+        label_selector: str = "",
+        field_selector: str = "",
+        metadata_only: bool = False,
+    ) -> AsyncIterator[Obj]:
+        """Yield the pages of one consistent list, so that a large one cannot block the loop. May raise GoneError."""
+        continue_ = ""
+        while True:
+            page = await self.list(
+                resource,
+                namespace,
+                label_selector=label_selector,
+                field_selector=field_selector,
+                limit=PAGE_SIZE,
+                continue_=continue_,
+                metadata_only=metadata_only,
+            )
+            yield page
+            if not (continue_ := (page.get("metadata") or {}).get("continue") or ""):
+                return
 
     async def watch(  # noqa: PLR0913 - the options of the API's watch, each by keyword
         self,
@@ -343,14 +373,19 @@ def _params(**params: str) -> list[tuple[str, str]]:
 
 
 async def _lines(chunks: AsyncIterator[bytes]) -> AsyncIterator[list[bytes]]:
-    """Cut a stream into its lines, those of a chunk at a time; one that ends within a line drops that line."""
-    rest = b""
+    """Yield a stream's lines, and let other tasks run after every `TURN_BYTES`. An incomplete last line is dropped."""
+    rest, unbroken = b"", 0
     async for chunk in chunks:
-        lines = BytesIO(rest + chunk).readlines()  # finds their ends ten times as fast as `split`
-        rest = lines.pop() if lines and not lines[-1].endswith(b"\n") else b""
+        stream = BytesIO(rest + chunk)  # finds the ends of lines ten times as fast as `split`
+        rest = b""
+        while lines := stream.readlines(TURN_BYTES):
+            rest = b"" if lines[-1].endswith(b"\n") else lines.pop()
+            yield [line for line in lines if line != b"\n"]
+            if (unbroken := unbroken + sum(map(len, lines))) >= TURN_BYTES:
+                unbroken = 0
+                await yield_to_loop()
         if len(rest) > MAX_LINE_BYTES:
             raise UnavailableError("a line in the watch stream exceeds the maximum object size")
-        yield [line for line in lines if line != b"\n"]
 
 
 def _events(lines: Sequence[bytes], parser: envelope.SharingParser | None) -> Iterator[WatchEvent]:

@@ -75,8 +75,16 @@ class Indexer:
 
     def select(self, selection: Selection) -> Objects:
         """Return the selected objects."""
-        found = ((key[0], self._objects[key]) for key in self._by_labels.candidates(selection))
-        return [obj for namespace, obj in found if selection.matches(namespace, _labels(obj))]
+        return self.matching(selection, self.candidates(selection))
+
+    def candidates(self, selection: Selection) -> Sequence[Key]:
+        """Return the keys of all selected objects, and possibly of others."""
+        return list(self._by_labels.candidates(selection))
+
+    def matching(self, selection: Selection, keys: Iterable[Key]) -> Objects:
+        """Return the selected objects among those with these keys."""
+        found = ((key[0], self._objects.get(key)) for key in keys)
+        return [obj for namespace, obj in found if obj is not None and selection.matches(namespace, _labels(obj))]
 
     def by_index(self, name: str, value: str) -> Objects:
         """Return the objects for which the index function gave the value."""

@@ -13,7 +13,7 @@ from typing import Any
 
 from prometheus_client import Counter
 
-from windlass.aio import first, slices
+from windlass.aio import each, first, slices
 from windlass.apimachinery.apply.envelope import SharingParser
 from windlass.apimachinery.label_index import Selection
 from windlass.apimachinery.scheme import Resource
@@ -28,9 +28,8 @@ from windlass.logs import get_logger
 Handler = Callable[[str, Obj | None, Obj | None], None]
 """Called with ADDED (None, new), MODIFIED (old, new) or DELETED (last state, None). Must not block."""
 
-PAGE = 500
-OBJECT_COST = 20
-"""The cost of handling one object, for `slices`."""
+OBJECT_COST, MATCH_COST = 40, 4
+"""The costs of handling one object and of matching its labels, for `slices`."""
 LIVENESS_SECONDS = 150.0
 WATCH_SECONDS = 600
 TICK_SECONDS = 0.001
@@ -116,6 +115,13 @@ class Informer:
     def select(self, selection: Selection) -> Objects:
         """Return the cached objects that a label selector matches, using an index. Never mutate them."""
         return self._indexer.select(selection)
+
+    async def select_in_slices(self, selection: Selection) -> Objects:
+        """Like `select`, but let other tasks run if there are many candidates. Objects added meanwhile are left out."""
+        selected: Objects = []
+        async for part in slices(self._indexer.candidates(selection), MATCH_COST):
+            selected += self._indexer.matching(selection, part)
+        return selected
 
     def add_selector_index(self, name: str, function: SelectionsFunction) -> None:
         """Add an index for `selecting`. `function` returns what an object, such as a Service, selects."""
@@ -225,39 +231,34 @@ class Informer:
         """List all pages and tell handlers what differs from what was known."""
         self._counts["lists"] += 1
         LISTS.labels(self.resource.qualified).inc()
-        version, changed, gone = await self._list_changes()
-        changes: list[tuple[Key, Obj | None]] = [*changed.items(), *((key, None) for key in gone)]
+        version, changes = await self._list_changes()
         left = len(changes)
-        async for part in slices(changes, OBJECT_COST):
+        async for part in slices(list(changes), OBJECT_COST):
             left -= len(part)
             if not left:
                 # Not earlier, or `has_seen` would be true of a partial cache. Not later: handlers may call it.
                 self._version = version
-            for key, obj in part:
-                if obj is None:
+            for key in part:
+                if (obj := changes.pop(key)) is None:
                     self._drop(key, None)
                 else:
                     self._set(obj)
         self._version = version
         self._synced.set()
 
-    async def _list_changes(self) -> tuple[str, dict[Key, Obj], Iterable[Key]]:
-        """Return the list's resource version, the objects that differ from the cache, and the keys of deleted ones."""
-        changed: dict[Key, Obj] = {}
-        gone, continue_ = self._indexer.copy(), ""
-        while True:
-            page = await self._client.list(
-                self.resource, self._namespace, limit=PAGE, continue_=continue_, **self._options
-            )
-            for obj in _typed_items(page):
+    async def _list_changes(self) -> tuple[str, dict[Key, Obj | None]]:
+        """Return the list's resource version, and the objects that differ from the cache. A deleted one is None."""
+        changed: dict[Key, Obj | None] = {}
+        gone, version = self._indexer.copy(), ""
+        async for page in self._client.pages(self.resource, self._namespace, **self._options):
+            version = str((page.get("metadata") or {}).get("resourceVersion") or "")
+            async for obj in each(_typed_items(page), OBJECT_COST):
                 key = key_of(obj)
                 gone.pop(key, None)
                 if not _is_same_version(self._indexer.get(key), obj):
                     changed[key] = self._parts.share(obj)
-            metadata = page.get("metadata") or {}
-            continue_ = metadata.get("continue") or ""
-            if not continue_:
-                return str(metadata.get("resourceVersion") or ""), changed, gone
+        changed.update(dict.fromkeys(gone))
+        return version, changed
 
     async def _watch(self) -> None:
         """Watch once. Raises UnavailableError when the watch is silent for too long."""

@@ -1,32 +1,43 @@
-"""Slow start: identical writes in batches of 1, 2, 4, ..., so that one rejection does not become five hundred."""
+"""Large workloads: writes in growing batches, and plans in a thread."""
 
-import asyncio
-from collections.abc import Awaitable, Callable, Sequence
-from typing import TypeVar
+from collections.abc import Awaitable, Callable, Iterator, Sequence
+from typing import TypeVar, TypeVarTuple
 
 from windlass import ApiError
+from windlass.aio import every, offload
 
 T = TypeVar("T")
-AT_ONCE = 64
-"""How many writes are under way at a time. Each has a connection, and a new one costs the API server more than a write."""
+Args = TypeVarTuple("Args")
+AT_ONCE = 32
+"""How many writes are in flight. Each needs a connection, and their responses are handled in one iteration of the loop."""
+MANY_OBJECTS = 200
+POD_COST = 20
+"""The cost of a step that a controller takes for each pod, for `slices`."""
+
+
+async def compute(plan: Callable[[*Args], T], *args: *Args) -> T:
+    """Call a pure function, in a thread if the lists among its arguments are long enough to block the event loop."""
+    return await offload(plan, *args, when=sum(len(arg) for arg in args if isinstance(arg, list)) > MANY_OBJECTS)
 
 
 async def slow_start(items: Sequence[T], act: Callable[[T], Awaitable[object]], *, first: int = 1) -> ApiError | None:
-    """Act on all items; stop after the first batch with a refusal and return that refusal."""
-    done, size, turns = 0, first, asyncio.Semaphore(AT_ONCE)
+    """Act on items in batches of 1, 2, 4, ..., so that one rejection does not become five hundred.
 
-    async def take(item: T) -> None:
-        async with turns:
-            await act(item)
+    Stop after the first batch in which a request is rejected, and return that error.
+    """
+    done, size = 0, first
+    errors: list[ApiError] = []
 
-    while done < len(items):
+    async def work(batch: Iterator[T]) -> None:
+        for item in batch:
+            try:
+                await act(item)
+            except ApiError as error:
+                errors.append(error)
+
+    while done < len(items) and not errors:
         batch = items[done : done + size]
-        results = await asyncio.gather(*map(take, batch), return_exceptions=True)
-        for result in results:
-            if isinstance(result, ApiError):
-                return result
-            if isinstance(result, BaseException):
-                raise result
-        done += len(batch)
+        await every(*map(work, [iter(batch)] * min(AT_ONCE, len(batch))))
+        done += size
         size *= 2
-    return None
+    return errors[0] if errors else None

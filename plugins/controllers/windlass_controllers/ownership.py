@@ -7,14 +7,13 @@ from typing import Any
 from windlass import NotFoundError, Obj, Resource
 from windlass.client import Client, Informer
 from windlass.objects import Selection, from_label_selector, get_controller_of, is_being_deleted, new_controller_ref
+from windlass_controllers.batches import MANY_OBJECTS, compute
 from windlass_controllers.keyed import own_key, split_key
 
 CONTROLLER_INDEX = "controller"
 SELECTOR_INDEX = "selector"
 FEW_ORPHANS = 16
 FEW_PODS = 50
-MANY_OBJECTS = 500
-"""A plan over more objects is computed in a thread, so that it does not block the event loop."""
 GATHER_SECONDS_PER_POD = 0.0002
 MAX_GATHER_SECONDS = 1.0
 
@@ -75,14 +74,15 @@ def plan_claim(owner: Mapping[str, Any], candidates: Iterable[Obj]) -> Claim:
     return claim
 
 
-async def settle_claim(
-    client: Client, owner_resource: Resource, resource: Resource, owner: Mapping[str, Any], claim: Claim
-) -> Sequence[Obj]:
-    """Adopt and release; return everything that is the owner's now. Raises ApiError; repeating it is safe."""
+async def claim_dependents(
+    client: Client, owner_resource: Resource, resource: Resource, owner: Mapping[str, Any], candidates: list[Obj]
+) -> list[Obj]:
+    """Adopt and release, and return the candidates that the owner controls now. Idempotent. Raises ApiError."""
+    claim = await compute(plan_claim, owner, candidates)
     for obj in claim.release:
         kept = [r for r in obj["metadata"]["ownerReferences"] if r.get("uid") != owner["metadata"]["uid"]]
         await _set_owners(client, resource, obj, kept)
-    owned = list(claim.owned)
+    owned = claim.owned
     if claim.adopt and await _still_lives(client, owner_resource, owner):
         reference = new_controller_ref(owner)
         for obj in claim.adopt:
@@ -151,6 +151,17 @@ def matching_owners(owners: Informer, view: Callable[[Any], Obj] = lambda owner:
 def orphans_for(owner: Mapping[str, Any], dependents: Informer) -> list[Obj]:
     """Return objects without a controller, including all that the owner selects. Needs the controller index."""
     orphans = orphans_of(owner["metadata"].get("namespace") or "")
-    if dependents.count(CONTROLLER_INDEX, orphans) <= FEW_ORPHANS:
+    selects_many = dependents.count(CONTROLLER_INDEX, owner["metadata"]["uid"]) > MANY_OBJECTS
+    if selects_many or dependents.count(CONTROLLER_INDEX, orphans) <= FEW_ORPHANS:
         return dependents.by_index(CONTROLLER_INDEX, orphans)
-    return [obj for obj in dependents.select(own_selection(owner)) if get_controller_of(obj) is None]
+    return without_controller(dependents.select(own_selection(owner)))
+
+
+def without_controller(objects: Iterable[Obj]) -> list[Obj]:
+    """Return the objects that have no controller reference."""
+    return [obj for obj in objects if get_controller_of(obj) is None]
+
+
+def candidates_for(owner: Mapping[str, Any], dependents: Informer) -> list[Obj]:
+    """Return the objects that an owner controls or may adopt. Needs the controller index."""
+    return dependents.by_index(CONTROLLER_INDEX, owner["metadata"]["uid"]) + orphans_for(owner, dependents)

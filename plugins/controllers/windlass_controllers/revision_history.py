@@ -5,8 +5,13 @@ from collections.abc import Sequence
 from windlass import AlreadyExistsError, Clock, NotFoundError, Obj, Resource
 from windlass.apis.resources import CONTROLLERREVISIONS
 from windlass.client import Client, Informer
+from windlass_controllers.batches import compute
 from windlass_controllers.expectations import Expectations
-from windlass_controllers.ownership import CONTROLLER_INDEX, orphans_for, plan_claim, settle_claim
+from windlass_controllers.ownership import (
+    CONTROLLER_INDEX,
+    claim_dependents,
+    orphans_for,
+)
 from windlass_controllers.revisions import HASH_LABEL, is_snapshot_of, plan_revisions
 
 DEFAULT_LIMIT = 10
@@ -38,7 +43,7 @@ class RevisionHistory:
 
         `keep` are hashes in use beside those of the pods.
         """
-        used = {*keep, *((p["metadata"].get("labels") or {}).get(HASH_LABEL, "") for p in pods)}
+        used = {*keep, *await compute(_hashes, pods)}
         collisions = int((owner.get("status") or {}).get("collisionCount") or 0)
         limit = owner["spec"].get("revisionHistoryLimit")
         namespace = owner["metadata"]["namespace"]
@@ -65,11 +70,9 @@ class RevisionHistory:
             await self._delete(key, old)
         return current
 
-    async def _adopt(self, key: str, owner: Obj, candidates: Sequence[Obj]) -> Sequence[Obj]:
+    async def _adopt(self, key: str, owner: Obj, candidates: list[Obj]) -> list[Obj]:
         """Take the snapshots that a predecessor has left: under another name the same template would replace every pod."""
-        adopted = await settle_claim(
-            self._client, self._owners, CONTROLLERREVISIONS, owner, plan_claim(owner, candidates)
-        )
+        adopted = await claim_dependents(self._client, self._owners, CONTROLLERREVISIONS, owner, candidates)
         for revision in adopted:
             self._expected.wrote(key, revision)
         return adopted
@@ -85,6 +88,10 @@ class RevisionHistory:
     async def _count_collision(self, owner: Obj, count: int) -> None:
         status = {**(owner.get("status") or {}), "collisionCount": count}
         await self._client.update(self._owners, {**owner, "status": status}, subresource="status")
+
+
+def _hashes(pods: Sequence[Obj]) -> set[str]:
+    return {(pod["metadata"].get("labels") or {}).get(HASH_LABEL, "") for pod in pods}
 
 
 def _is_owned(revision: Obj, owner: Obj) -> bool:

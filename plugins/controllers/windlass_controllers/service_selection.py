@@ -39,6 +39,6 @@ class ServiceSelection:
         found = self._services.selecting(SELECTING, pod["metadata"]["namespace"], pod["metadata"].get("labels"))
         return [key for service in found for key in own_key(service)]
 
-    def pods_of(self, service: Mapping[str, Any]) -> list[Obj]:
-        """Return the pods that a Service selects."""
-        return [pod for selection in _selections(service) for pod in self._pods.select(selection)]
+    async def pods_of(self, service: Mapping[str, Any]) -> list[Obj]:
+        """Return the pods of a Service that `selects_pods`."""
+        return await self._pods.select_in_slices(_selections(service)[0])

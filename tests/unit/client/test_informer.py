@@ -1,9 +1,11 @@
 import asyncio
+import json
 import random
 
 import pytest
 
 from tests.support.pods import build_pod
+from tests.support.waiting import most_per_iteration
 from windlass.apimachinery.scheme import Resource
 from windlass.client.informer import Informer, InformerFactory
 from windlass.registry.errors import too_large_resource_version
@@ -255,3 +257,18 @@ async def test_a_subscriber_gets_a_consistent_history_while_objects_change(api, 
     assert turns > 4
     assert not inconsistent
     assert known == {obj["metadata"]["name"]: obj for obj in informer.list()}
+
+
+async def test_a_backlog_of_events_is_delivered_in_slices(client, api, monkeypatch):
+    line, seen = json.dumps({"type": "ADDED", "object": pod("p", padding="x" * 2000)}).encode() + b"\n", []
+
+    async def buffered(*_):
+        for lines in (1000, *[10] * 100):
+            yield line * lines
+
+    async def watch():
+        return len([seen.append(event) async for event in client.watch(PODS)])
+
+    monkeypatch.setattr(api, "_lines", buffered)
+    assert await most_per_iteration(watch(), seen) <= 100
+    assert await watch() == 2000

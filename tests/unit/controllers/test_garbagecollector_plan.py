@@ -4,7 +4,7 @@ from hypothesis import strategies as st
 from windlass_controllers.garbagecollector.graph import FOREGROUND, ORPHAN, Graph, Node, Owner, node_of
 from windlass_controllers.garbagecollector.plan import (
     OwnerState,
-    blocking_dependents,
+    is_blocked,
     plan_dependent,
     plan_event,
     unblocked,
@@ -67,7 +67,9 @@ def test_only_blocking_dependents_hold_up_their_owner():
     graph.put(node("b", owner("a")))
     graph.put(node("c", owner("a", blocks=False)))
     graph.put(node("d", owner("a"), namespace="elsewhere"))
-    assert [n.uid for n in blocking_dependents(owning, graph)] == ["b"]
+    assert is_blocked(owning, graph)
+    graph.remove("b")
+    assert not is_blocked(owning, graph)
 
 
 def test_events_name_whom_to_look_at():
@@ -76,7 +78,7 @@ def test_events_name_whom_to_look_at():
     child = node("b", owner("a"))
     assert plan_event(graph.put(child), child, graph) == ["b"]
     old = graph.remove("a")
-    assert plan_event(old, None, graph) == ["b"]
+    assert plan_event(old, None, graph) == ["dependents/a"]
     freed = node("b")
     assert plan_event(graph.put(freed), freed, graph) == ["a"]
 
@@ -92,7 +94,7 @@ def test_dependents_are_what_the_objects_say(changes):
             graph.put(node(str(uid), *(owner(str(o)) for o in owners)))
             truth[str(uid)] = {str(o) for o in owners}
     for uid in map(str, range(5)):
-        assert [n.uid for n in graph.dependents(uid)] == sorted(u for u, owners in truth.items() if uid in owners)
+        assert sorted(n.uid for n in graph.dependents(uid)) == sorted(u for u, owners in truth.items() if uid in owners)
     assert len(graph) == len(truth)
 
 

@@ -1,23 +1,46 @@
 """Controllers in a large or busy cluster: lagging caches, backlogs, and plans that run in a thread."""
 
 import asyncio
+import threading
 
 import pytest
 
 from tests.support.pods import build_pod
-from windlass.apis.resources import DAEMONSETS, DEPLOYMENTS, ENDPOINTSLICES, LEASES, NODES, PODS, REPLICASETS, SERVICES
+from tests.support.waiting import most_per_iteration
+from windlass.apis.resources import (
+    DAEMONSETS,
+    DEPLOYMENTS,
+    ENDPOINTSLICES,
+    JOBS,
+    LEASES,
+    NETWORKPOLICIES,
+    NODES,
+    PODDISRUPTIONBUDGETS,
+    PODS,
+    REPLICASETS,
+    SERVICES,
+    STATEFULSETS,
+)
 from windlass.client import EventRecorder, InformerFactory
-from windlass.objects import find_condition
+from windlass.objects import find_condition, new_controller_ref
 from windlass.plugin.interfaces.controller import ControllerContext
 from windlass.testing.clock import FakeClock
+from windlass_controllers import batches
 from windlass_controllers.daemonset import controller as daemonset
 from windlass_controllers.deployment.annotations import REVISION
 from windlass_controllers.deployment.controller import DeploymentController
+from windlass_controllers.disruption.controller import DisruptionController
+from windlass_controllers.endpoints.controller import EndpointsController
 from windlass_controllers.endpointslice import controller as endpointslice
+from windlass_controllers.garbagecollector.controller import GarbageCollector
+from windlass_controllers.garbagecollector.graph import FOREGROUND, node_of
+from windlass_controllers.job.controller import JobController
+from windlass_controllers.networkpolicy.controller import NetworkPolicyController
 from windlass_controllers.nodelifecycle.controller import LEASE_NAMESPACE, NodeLifecycleController
 from windlass_controllers.nodelifecycle.plan import ready_status
 from windlass_controllers.ownership import FEW_ORPHANS
 from windlass_controllers.replicaset.controller import ReplicaSetController
+from windlass_controllers.statefulset.controller import StatefulSetController
 
 
 def workload(kind, name, **spec):
@@ -113,8 +136,7 @@ async def test_a_heartbeat_does_not_enqueue_daemon_sets(cluster):
 
 
 async def test_large_plans_give_the_same_result_in_a_thread(cluster, monkeypatch):
-    for module in (daemonset, endpointslice):
-        monkeypatch.setattr(module, "MANY_OBJECTS", -1)
+    monkeypatch.setattr(batches, "MANY_OBJECTS", -1)
     await cluster.client.create(DAEMONSETS, workload("DaemonSet", "agent"))
     spec = {"selector": {"app": "agent"}, "clusterIP": "None"}
     await cluster.client.create(SERVICES, {"metadata": {"name": "agent"}, "spec": spec}, "default")
@@ -127,3 +149,93 @@ async def test_large_plans_give_the_same_result_in_a_thread(cluster, monkeypatch
         return [end["addresses"] for one in await cluster.items(ENDPOINTSLICES) for end in one.get("endpoints") or ()]
 
     assert await cluster.eventually(endpoints) == [["10.0.0.7"]]
+
+
+# -- no controller reads all pods of a large workload in one iteration of the event loop
+
+SIZE, MOST = 1500, 500
+LABELS = {"app": "web"}
+SELECTOR = {"matchLabels": LABELS}
+JOB_POD = {"restartPolicy": "Never", "containers": [{"name": "main", "image": "web"}]}
+
+
+def named(**spec):
+    return {"metadata": {"name": "web", "namespace": "default"}, "spec": spec}
+
+
+CASES = {
+    ReplicaSetController: (REPLICASETS, workload("ReplicaSet", "web", replicas=SIZE - 1)),
+    StatefulSetController: (STATEFULSETS, workload("StatefulSet", "web", replicas=SIZE, serviceName="web")),
+    daemonset.DaemonSetController: (DAEMONSETS, workload("DaemonSet", "web")),
+    JobController: (
+        JOBS,
+        named(
+            parallelism=SIZE,
+            manualSelector=True,
+            selector=SELECTOR,
+            template={"metadata": {"labels": LABELS}, "spec": JOB_POD},
+        ),
+    ),
+    EndpointsController: (SERVICES, named(selector=LABELS, clusterIP="None")),
+    endpointslice.EndpointSliceController: (SERVICES, named(selector=LABELS, clusterIP="None")),
+    DisruptionController: (PODDISRUPTIONBUDGETS, named(selector=SELECTOR, minAvailable=1)),
+    NetworkPolicyController: (NETWORKPOLICIES, named(podSelector={}, ingress=[{"from": [{"podSelector": SELECTOR}]}])),
+}
+
+
+def context_of(cluster):
+    """Return a context whose informers never run."""
+    clock = FakeClock()
+    recorder = EventRecorder(cluster.client, "test", clock)
+    return ControllerContext(cluster.client, InformerFactory(cluster.client, clock), recorder, clock)
+
+
+def pod_of(owner, number):
+    name = f"web-{number}"
+    metadata = {"name": name, "namespace": "default", "uid": name, "resourceVersion": "1", "labels": LABELS}
+    return {
+        "metadata": metadata | {"ownerReferences": [new_controller_ref(owner)]},
+        "spec": {"nodeName": name, "containers": []},
+        "status": {"phase": "Running"},
+    }
+
+
+@pytest.mark.parametrize("build", CASES)
+async def test_reconciling_reads_few_pods_per_iteration(cluster, build):
+    context, (resource, obj), read, loop_thread = context_of(cluster), CASES[build], set(), threading.get_ident()
+
+    class Pod(dict):
+        def __getitem__(self, key):
+            if threading.get_ident() == loop_thread:
+                read.add(id(self))
+            everywhere.add(id(self))
+            return super().__getitem__(key)
+
+    controller, owner, everywhere = build(context), await cluster.client.create(resource, obj), set()
+    context.informers.informer(resource)._set(owner)
+    for number in range(SIZE):
+        context.informers.informer(NODES)._set({"metadata": {"name": f"web-{number}", "uid": f"n{number}"}})
+        context.informers.informer(PODS)._set(Pod(pod_of(owner, number)))
+    everywhere.clear()
+    assert await most_per_iteration(controller.reconcile("default/web"), read) <= MOST
+    assert len(everywhere) == SIZE
+
+
+async def test_the_dependents_of_an_owner_are_enqueued_in_slices(cluster, monkeypatch):
+    collector, added = GarbageCollector(context_of(cluster)), []
+    metadata = {
+        "name": "web",
+        "namespace": "default",
+        "uid": "web",
+        "deletionTimestamp": "x",
+        "finalizers": [FOREGROUND],
+    }
+    owner = {"apiVersion": "apps/v1", "kind": "ReplicaSet", "metadata": metadata}
+    for number in range(SIZE):
+        collector.graph.put(node_of(pod_of(owner, number), "v1", "Pod"))
+    collector._handler("apps/v1", "ReplicaSet")("ADDED", None, owner)
+    assert collector.queue.statistics()["ready"] == 2
+    keys, add = [await collector.queue.get() for _ in range(2)], collector.queue.add
+    monkeypatch.setattr(collector.queue, "add", lambda key: added.append(key) or add(key))
+    assert await most_per_iteration(asyncio.gather(*map(collector.reconcile, keys)), added) <= MOST
+    assert collector.queue.statistics()["ready"] == SIZE

@@ -58,14 +58,14 @@ async def test_backoff_doubles_from_one_to_ten_seconds(fixture, attempts, second
     queued = fixture.add("p")
     for _ in range(attempts):
         fixture.clock.move(20)
-        fixture.queue.flush()
+        await fixture.queue.flush()
         assert fixture.pop() == ["p"]
         fixture.queue.retry(queued)
     fixture.clock.move(seconds - 0.01)
-    fixture.queue.flush()
+    await fixture.queue.flush()
     assert queued.place is Place.BACKOFF
     fixture.clock.move(0.02)
-    fixture.queue.flush()
+    await fixture.queue.flush()
     assert queued.place is Place.ACTIVE
 
 
@@ -87,7 +87,7 @@ async def test_waking_respects_backoff(fixture):
     assert sum(fixture.queue.wake(lambda _: True)) == 1
     assert queued.place is Place.BACKOFF
     fixture.clock.move(1)
-    fixture.queue.flush()
+    await fixture.queue.flush()
     assert queued.place is Place.ACTIVE
 
 
@@ -96,10 +96,10 @@ async def test_stale_unschedulable_pods_are_tried_again_after_five_minutes(fixtu
     fixture.pop()
     fixture.queue.park(queued)
     fixture.clock.move(299)
-    fixture.queue.flush()
+    await fixture.queue.flush()
     assert queued.place is Place.UNSCHEDULABLE
     fixture.clock.move(1)
-    fixture.queue.flush()
+    await fixture.queue.flush()
     assert queued.place is Place.ACTIVE
 
 
@@ -137,7 +137,7 @@ async def test_deleted_pods_are_gone_wherever_they_waited(fixture, fate):
     fixture.queue.retry(queued)
     fixture.queue.park(queued)
     fixture.clock.move(1000)
-    fixture.queue.flush()
+    await fixture.queue.flush()
     assert fixture.pop() == []
     assert sum(fixture.queue.statistics().values()) == 0
 
@@ -155,3 +155,21 @@ async def test_wait_returns_when_there_is_work(fixture):
         await fixture.clock.settle()
         assert not waiting.done()
         fixture.add("p")
+
+
+@pytest.mark.parametrize("cause", ["event", "timeout"])
+async def test_a_large_class_is_moved_in_steps_that_survive_deletions(fixture, cause):
+    pods = [fixture.add(f"p{index}") for index in range(1000)]
+    for queued in fixture.queue.pop_batch(1000):
+        fixture.queue.park(queued)
+    fixture.clock.move(300)
+    if cause == "event":
+        rest = fixture.queue.wake(lambda _queued: True)
+        next(rest)
+    else:
+        rest = asyncio.ensure_future(fixture.queue.flush())
+        await asyncio.sleep(0)
+    assert 0 < fixture.queue.statistics()["active"] <= 200
+    fixture.queue.delete(pods[-1].pod.uid)
+    list(rest) if cause == "event" else await rest
+    assert len(fixture.pop(1000)) == 999

@@ -108,7 +108,7 @@ async def test_placing_pods_does_not_recheck_pods_that_are_too_large(cluster, mo
 
 
 async def test_many_unschedulable_classes_are_woken_in_turns_by_priority(cluster, monkeypatch):
-    monkeypatch.setattr(loop, "CLASSES_PER_TURN", 4)
+    monkeypatch.setattr(loop, "WAKE_STEPS_PER_TURN", 4)
     async with running(cluster) as scheduler:
         for index in range(20):
             cluster.pod(f"p{index}", labels={"app": str(index)}, requests={"cpu": "1"}, priority=index % 2)

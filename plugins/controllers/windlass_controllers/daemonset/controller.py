@@ -1,25 +1,22 @@
 """Keeps one pod of each DaemonSet on every node that should have one."""
 
 from windlass import ApiError, NotFoundError, Obj
-from windlass.aio import offload
 from windlass.apis.resources import CONTROLLERREVISIONS, DAEMONSETS, NODES, PODS
 from windlass.objects import is_being_deleted
 from windlass.plugin.interfaces.controller import ControllerContext
-from windlass_controllers.batches import slow_start
+from windlass_controllers.batches import compute, slow_start
 from windlass_controllers.daemonset.nodes import new_pod
 from windlass_controllers.daemonset.plan import DaemonPlan, plan_daemons, plan_status, view_nodes
 from windlass_controllers.expectations import Expectations
 from windlass_controllers.keyed import KeyedLoop, own_key, split_key
 from windlass_controllers.ownership import (
     CONTROLLER_INDEX,
-    MANY_OBJECTS,
+    candidates_for,
+    claim_dependents,
     controller_index,
     gathering,
     keys_of_owner,
     matching_owners,
-    orphans_for,
-    plan_claim,
-    settle_claim,
 )
 from windlass_controllers.pod_writer import PodWriter
 from windlass_controllers.replicaset.plan import is_same_status
@@ -73,23 +70,17 @@ class DaemonSetController:
             return None
         if not (self._expected.are_met(key) and self._history.is_current(key)):
             return 1.0
-        candidates = self._pods.by_index(CONTROLLER_INDEX, daemon_set["metadata"]["uid"])
-        candidates += orphans_for(daemon_set, self._pods)
-        claim = await offload(plan_claim, daemon_set, candidates, when=len(candidates) > MANY_OBJECTS)
-        owned = list(await settle_claim(self._client, DAEMONSETS, PODS, daemon_set, claim))
+        candidates = candidates_for(daemon_set, self._pods)
+        owned = await claim_dependents(self._client, DAEMONSETS, PODS, daemon_set, candidates)
         if is_being_deleted(daemon_set):
             return None
         revision = await self._history.settle(key, daemon_set, owned)
         if revision is None:
             return 0.0  # the name was taken: the new collision count comes back as an event
-        nodes = self._nodes.list()
-        is_large = len(nodes) > MANY_OBJECTS
-        views = await offload(view_nodes, daemon_set, nodes, owned, when=is_large)
-        plan = await offload(plan_daemons, daemon_set, views, hash_of(revision), self._clock.now(), when=is_large)
+        views = await compute(view_nodes, daemon_set, self._nodes.list(), owned)
+        plan = await compute(plan_daemons, daemon_set, views, hash_of(revision), self._clock.now())
         failure = await self._apply(key, daemon_set, plan, hash_of(revision))
-        status, again = await offload(
-            plan_status, daemon_set, views, hash_of(revision), self._clock.now(), when=is_large
-        )
+        status, again = await compute(plan_status, daemon_set, views, hash_of(revision), self._clock.now())
         if not is_same_status(daemon_set.get("status"), status):
             try:
                 await self._client.update(DAEMONSETS, {**daemon_set, "status": status}, subresource="status")

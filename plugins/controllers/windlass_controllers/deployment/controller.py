@@ -15,12 +15,11 @@ from windlass_controllers.expectations import Expectations
 from windlass_controllers.keyed import KeyedLoop, own_key, split_key
 from windlass_controllers.ownership import (
     CONTROLLER_INDEX,
+    candidates_for,
+    claim_dependents,
     controller_index,
     keys_of_owner,
     matching_owners,
-    orphans_for,
-    plan_claim,
-    settle_claim,
 )
 from windlass_controllers.pods import phase_of
 from windlass_controllers.replicaset.plan import is_same_status
@@ -82,11 +81,8 @@ class DeploymentController:
             return None
         if not (self._expected_sets.are_met(key) and self._expected_own.are_met(key)):
             return 1.0  # the events that are awaited bring the key back; this is for one that gets lost
-        candidates = self._sets.by_index(CONTROLLER_INDEX, deployment["metadata"]["uid"]) + orphans_for(
-            deployment, self._sets
-        )
-        claim = plan_claim(deployment, candidates)
-        sets = list(await settle_claim(self._client, DEPLOYMENTS, REPLICASETS, deployment, claim))
+        candidates = candidates_for(deployment, self._sets)
+        sets = await claim_dependents(self._client, DEPLOYMENTS, REPLICASETS, deployment, candidates)
         observed = Observed(deployment, sets, self._old_pods_remain(deployment, sets), self._clock.now())
         plan = plan_deployment(observed)
         wait_seconds = self._delay_first_status(key, observed, plan)

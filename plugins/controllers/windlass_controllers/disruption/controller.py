@@ -4,6 +4,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from typing import Any
 
 from windlass import NotFoundError, Obj, Resource
+from windlass.aio import each
 from windlass.apis.resources import (
     DEPLOYMENTS,
     PODDISRUPTIONBUDGETS,
@@ -14,9 +15,10 @@ from windlass.apis.resources import (
 )
 from windlass.objects import format_label_selector, get_controller_of
 from windlass.plugin.interfaces.controller import ControllerContext
-from windlass_controllers.disruption.plan import failed_status, needs_scale, plan_budget, unmanaged
+from windlass_controllers.batches import POD_COST, compute
+from windlass_controllers.disruption.plan import failed_status, needs_scale, plan_budget
 from windlass_controllers.keyed import KeyedLoop, own_key, split_key
-from windlass_controllers.ownership import matching_owners, own_selection
+from windlass_controllers.ownership import matching_owners, own_selection, without_controller
 from windlass_controllers.replicaset.plan import wanted_replicas
 from windlass_controllers.scales import Scales
 
@@ -69,7 +71,7 @@ class DisruptionController:
         budget = self._budgets.get(namespace, name)
         if budget is None:
             return None
-        pods = self._pods.select(own_selection(budget))
+        pods = await self._pods.select_in_slices(own_selection(budget))
         try:
             scale = await self._scale(namespace, pods) if needs_scale(budget) else 0
         except UncountableError as error:
@@ -77,18 +79,18 @@ class DisruptionController:
             if await self._report(budget, failed_status(budget, str(error), self._clock.now())):
                 self._recorder.event(budget, "Warning", "CalculateExpectedPodCountFailed", message)
             return RECHECK_SECONDS
-        plan = plan_budget(budget, pods, scale, self._clock.now())
+        plan = await compute(plan_budget, budget, pods, scale, self._clock.now())
         for pod in plan.not_deleted:
             message = f"Pod was expected by PDB {key} to be deleted but it wasn't"
             self._recorder.event(pod, "Warning", "NotDeleted", message)
         if await self._report(budget, plan.status):
-            self._tell(budget, pods)
+            await self._tell(budget, pods)
         return plan.again_seconds
 
-    def _tell(self, budget: Obj, pods: Sequence[Obj]) -> None:
+    async def _tell(self, budget: Obj, pods: Sequence[Obj]) -> None:
         if not pods:
             self._recorder.event(budget, "Normal", "NoPods", "No matching pods found")
-        elif needs_scale(budget) and unmanaged(pods):
+        elif needs_scale(budget) and await compute(without_controller, pods):
             selector = format_label_selector(budget["spec"].get("selector"))
             self._recorder.event(budget, "Warning", "UnmanagedPods", UNMANAGED.format(selector))
 
@@ -96,7 +98,7 @@ class DisruptionController:
         """Return how many pods the controllers of these want together. Raises UncountableError, ApiError."""
         found: dict[str, int] = {}
         seen: set[str] = set()
-        for pod in pods:
+        async for pod in each(pods, POD_COST):
             reference = get_controller_of(pod)
             if reference is None or reference["uid"] in seen:
                 continue

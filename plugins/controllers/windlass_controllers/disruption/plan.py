@@ -7,7 +7,7 @@ from typing import Any
 
 from windlass import Obj
 from windlass.clock import parse_rfc3339, rfc3339
-from windlass.objects import get_controller_of, is_being_deleted, set_condition
+from windlass.objects import is_being_deleted, set_condition
 from windlass.objects.workloads import DISRUPTION_ALLOWED, SYNC_FAILED, disruption_condition
 from windlass_controllers.pods import is_ready
 
@@ -28,11 +28,6 @@ def needs_scale(budget: Mapping[str, Any]) -> bool:
     """Say whether it matters how many pods their controllers want, and not only how many there are."""
     spec = budget["spec"]
     return spec.get("maxUnavailable") is not None or isinstance(spec.get("minAvailable"), str)
-
-
-def unmanaged(pods: Sequence[Obj]) -> list[Obj]:
-    """Return the pods that no controller has."""
-    return [pod for pod in pods if get_controller_of(pod) is None]
 
 
 def plan_budget(budget: Mapping[str, Any], pods: Sequence[Obj], scale: int, now: datetime) -> BudgetPlan:

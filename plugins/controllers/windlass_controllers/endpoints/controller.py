@@ -1,13 +1,12 @@
 """Keeps the Endpoints of every Service that selects pods."""
 
 from windlass import NotFoundError, Obj
-from windlass.aio import offload
 from windlass.apis.resources import ENDPOINTS, PODS, SERVICES
 from windlass.objects import is_being_deleted
 from windlass.plugin.interfaces.controller import ControllerContext
+from windlass_controllers.batches import compute
 from windlass_controllers.endpoints.plan import MANAGED_BY, MANAGER, desired_object, is_same
 from windlass_controllers.keyed import KeyedLoop, own_key, split_key
-from windlass_controllers.ownership import MANY_OBJECTS
 from windlass_controllers.service_selection import ServiceSelection, selects_pods
 
 
@@ -39,8 +38,7 @@ class EndpointsController:
             if ours and existing is not None:
                 await self._delete(existing)
             return None
-        pods = self._selection.pods_of(service)
-        wanted = await offload(desired_object, service, pods, existing, when=len(pods) > MANY_OBJECTS)
+        wanted = await compute(desired_object, service, await self._selection.pods_of(service), existing)
         if is_same(wanted, existing):
             return None
         if existing is None:

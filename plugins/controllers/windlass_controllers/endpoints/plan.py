@@ -4,6 +4,7 @@ Addresses that have the same ports share a subset, as the API server's own repac
 are cut and said so in an annotation.
 """
 
+import heapq
 from collections.abc import Iterable, Mapping
 from typing import Any
 
@@ -34,20 +35,13 @@ def plan_subsets(
 ) -> tuple[list[Obj], bool]:
     """Return the subsets, and whether addresses had to be left out. Pods that are ending are in none."""
     by_ports: dict[PortSet, dict[str, list[Obj]]] = {}
-    left = limit
-    cut = False
     primary = families_of(service)[0]
     desired = desired_endpoints(service, pods, {})
     found = [(ports, e) for (family, ports), endpoints in desired.items() if family == primary for e in endpoints]
-    for ports, endpoint in sorted(found, key=lambda pair: (not pair[1]["conditions"]["ready"], pair[1]["addresses"])):
-        conditions = endpoint["conditions"]
-        if conditions["terminating"] and not conditions["ready"]:
-            continue
-        if left == 0:
-            cut = True
-            break
-        left -= 1
-        side = "addresses" if conditions["ready"] else "notReadyAddresses"
+    found = [(ports, e) for ports, e in found if e["conditions"]["ready"] or not e["conditions"]["terminating"]]
+    first = heapq.nsmallest(limit, found, key=lambda pair: (not pair[1]["conditions"]["ready"], pair[1]["addresses"]))
+    for ports, endpoint in first:
+        side = "addresses" if endpoint["conditions"]["ready"] else "notReadyAddresses"
         by_ports.setdefault(ports, {}).setdefault(side, []).append(_address(endpoint))
     subsets = []
     for ports in sorted(by_ports):
@@ -57,7 +51,7 @@ def plan_subsets(
             if not port["name"]:
                 del port["name"]
         subsets.append({**subset, **({"ports": wire} if wire else {})})
-    return subsets, cut
+    return subsets, len(found) > limit
 
 
 def desired_object(service: Mapping[str, Any], pods: Iterable[Mapping[str, Any]], existing: Obj | None) -> Obj:

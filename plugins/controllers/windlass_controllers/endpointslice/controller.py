@@ -3,10 +3,12 @@
 from collections.abc import Callable, Mapping
 from typing import Any
 
-from windlass.aio import offload
+from windlass import Obj
+from windlass.aio import each
 from windlass.apis.resources import ENDPOINTSLICES, NODES, PODS, SERVICES
 from windlass.objects import is_being_deleted
 from windlass.plugin.interfaces.controller import ControllerContext
+from windlass_controllers.batches import compute
 from windlass_controllers.endpointslice.desired import ZONE, desired_endpoints, families_of
 from windlass_controllers.endpointslice.plan import (
     MANAGED_BY,
@@ -18,10 +20,11 @@ from windlass_controllers.endpointslice.plan import (
 )
 from windlass_controllers.endpointslice.writer import SliceWriter
 from windlass_controllers.keyed import KeyedLoop, own_key, split_key
-from windlass_controllers.ownership import MANY_OBJECTS
 from windlass_controllers.service_selection import ServiceSelection, selects_pods
 
 SERVICE_INDEX = "service"
+ZONE_COST = 4
+"""The cost of looking up a pod's zone, for `slices`."""
 
 
 def slices_of(manager: str) -> Callable[[Mapping[str, Any]], list[str]]:
@@ -70,13 +73,14 @@ class EndpointSliceController:
         if not selects_pods(service):
             await self._writer.write(key, namespace, SlicePlan(delete=existing))
             return None
-        pods = self._selection.pods_of(service)
-        nodes = filter(None, (self._nodes.get("", pod["spec"].get("nodeName") or "") for pod in pods))
-        zones = {node["metadata"]["name"]: (node["metadata"].get("labels") or {}).get(ZONE, "") for node in nodes}
-        is_large = len(pods) > MANY_OBJECTS
-        desired = await offload(desired_endpoints, service, pods, zones, when=is_large)
-        plan = await offload(
-            plan_slices, service_owner(service), desired, existing, families_of(service), when=is_large
-        )
-        await self._writer.write(key, namespace, plan)
+        pods = await self._selection.pods_of(service)
+        zones: dict[str, str] = {}
+        async for pod in each(pods, ZONE_COST):
+            if node := self._nodes.get("", pod["spec"].get("nodeName") or ""):
+                zones[node["metadata"]["name"]] = (node["metadata"].get("labels") or {}).get(ZONE, "")
+        await self._writer.write(key, namespace, await compute(_plan, service, pods, zones, existing))
         return None
+
+
+def _plan(service: Obj, pods: list[Obj], zones: Mapping[str, str], existing: list[Obj]) -> SlicePlan:
+    return plan_slices(service_owner(service), desired_endpoints(service, pods, zones), existing, families_of(service))

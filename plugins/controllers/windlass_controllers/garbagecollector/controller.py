@@ -10,15 +10,17 @@ from contextlib import suppress
 from typing import Any
 
 from windlass import ApiError, ConflictError, NotFoundError, Obj, Resource
-from windlass.aio import within
+from windlass.aio import each, within
 from windlass.apis.resources import CUSTOMRESOURCEDEFINITIONS
 from windlass.client import Informer, ServedResources, WorkQueue, reconcile_loop
 from windlass.logs import get_logger
 from windlass.plugin.interfaces.controller import ControllerContext
+from windlass_controllers.batches import POD_COST
 from windlass_controllers.garbagecollector.graph import FOREGROUND, ORPHAN, Graph, Node, Owner, is_same_node, node_of
 from windlass_controllers.garbagecollector.plan import (
+    DEPENDENTS_OF,
     OwnerState,
-    blocking_dependents,
+    is_blocked,
     plan_dependent,
     plan_event,
     unblocked,
@@ -34,7 +36,7 @@ log = get_logger(__name__)
 
 
 class GarbageCollector:
-    """One key is one uid."""
+    """One key is one uid, or all of its dependents."""
 
     def __init__(self, context: ControllerContext) -> None:
         self._client, self._clock, self._recorder = context.client, context.clock, context.recorder
@@ -124,7 +126,7 @@ class GarbageCollector:
                 else:
                     uids = plan_event(self.graph.remove(uid) or node_of(old, api_version, kind), None, self.graph)
             for uid in uids:
-                if self._needs_look(uid):
+                if uid.startswith(DEPENDENTS_OF) or self._needs_look(uid):
                     self.queue.add(uid)
 
         return handle
@@ -141,9 +143,14 @@ class GarbageCollector:
 
     async def reconcile(self, uid: str) -> float | None:
         """Look at one object: carry out its own deletion policy, or judge it by its owners."""
+        if uid.startswith(DEPENDENTS_OF):
+            async for dependent in each(list(self.graph.dependent_uids(uid.removeprefix(DEPENDENTS_OF))), POD_COST):
+                self.queue.add(dependent)
         node = self.graph.get(uid)
         if node is None or not self._needs_look(uid):
             return None
+        if node.waits_for_dependents and not node.orphans_dependents and is_blocked(node, self.graph):
+            return None  # each deleted dependent enqueues it again
         try:
             live = await self._live(node)
             if live is None:
@@ -151,8 +158,8 @@ class GarbageCollector:
             seen = node_of(live, node.api_version, node.kind)
             if seen.orphans_dependents:
                 return await self._orphan_dependents(seen, live)
-            if seen.waits_for_dependents:
-                return await self._finish_foreground(seen, live)
+            if seen.waits_for_dependents and not is_blocked(seen, self.graph):
+                await self._remove_finalizer(seen, live, FOREGROUND)
             if seen.deleting or not seen.owners:
                 return None
             return await self._judge(seen, live)
@@ -164,7 +171,9 @@ class GarbageCollector:
         node = self.graph.get(uid)
         if node is None:
             return False
-        return node.deleting or any(self._known_state(owner, node) is not OwnerState.SOLID for owner in node.owners)
+        if node.deleting:
+            return node.orphans_dependents or node.waits_for_dependents
+        return any(self._known_state(owner, node) is not OwnerState.SOLID for owner in node.owners)
 
     def _known_state(self, owner: Owner, node: Node) -> OwnerState:
         """Return an owner's state as the graph shows it; UNKNOWN when it must be asked for."""
@@ -276,21 +285,10 @@ class GarbageCollector:
             if resource in current or resource not in self._followed or (node.namespace and not resource.namespaced):
                 continue
             with suppress(NotFoundError):
-                listed = await self._client.list(resource, node.namespace, metadata_only=True)
-                nodes = (node_of(obj, resource.api_version, kind) for obj in listed.get("items") or ())
-                found |= {one.uid: one for one in nodes if any(owner.uid == node.uid for owner in one.owners)}
+                async for page in self._client.pages(resource, node.namespace, metadata_only=True):
+                    nodes = (node_of(obj, resource.api_version, kind) for obj in page.get("items") or ())
+                    found |= {one.uid: one for one in nodes if any(owner.uid == node.uid for owner in one.owners)}
         return list((found | {one.uid: one for one in self.graph.dependents(node.uid)}).values())
-
-    async def _finish_foreground(self, node: Node, live: Obj) -> float | None:
-        """Let the object go once no blocking dependent is left; till then have the dependents looked at."""
-        blocking = blocking_dependents(node, self.graph)
-        if not blocking:
-            await self._remove_finalizer(node, live, FOREGROUND)
-            return None
-        for dependent in blocking:
-            if not dependent.deleting:
-                self.queue.add(dependent.uid)
-        return None
 
     async def _remove_finalizer(self, node: Node, live: Mapping[str, Any], finalizer: str) -> None:
         kept = [name for name in live["metadata"].get("finalizers") or () if name != finalizer]

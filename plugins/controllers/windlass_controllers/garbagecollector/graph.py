@@ -1,6 +1,6 @@
 """The graph of owner references: who depends on whom. Pure data."""
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Collection, Iterable, Iterator, Mapping
 from typing import Any, NamedTuple
 
 FOREGROUND = "foregroundDeletion"
@@ -75,7 +75,7 @@ class Graph:
 
     def __init__(self) -> None:
         self._nodes: dict[str, Node] = {}
-        self._dependents: dict[str, set[str]] = {}
+        self._dependents: dict[str, dict[str, None]] = {}
 
     def __len__(self) -> int:
         return len(self._nodes)
@@ -84,9 +84,13 @@ class Graph:
         """Return an object, or None."""
         return self._nodes.get(uid)
 
-    def dependents(self, uid: str) -> list[Node]:
-        """Return the objects that name the uid as an owner."""
-        return [self._nodes[dependent] for dependent in sorted(self._dependents.get(uid, ()))]
+    def dependents(self, uid: str) -> Iterator[Node]:
+        """Yield the objects that name the uid as an owner. Do not change the graph while iterating."""
+        return map(self._nodes.__getitem__, self._dependents.get(uid, ()))
+
+    def dependent_uids(self, uid: str) -> Collection[str]:
+        """Return the uids of `dependents`, without copying them."""
+        return self._dependents.get(uid, ())
 
     def put(self, node: Node) -> Node | None:
         """Add or replace an object; return what it was."""
@@ -106,8 +110,8 @@ class Graph:
         was, now = {owner.uid for owner in before}, {owner.uid for owner in after}
         for owner in was - now:
             dependents = self._dependents[owner]
-            dependents.discard(uid)
+            del dependents[uid]
             if not dependents:
                 del self._dependents[owner]
         for owner in now - was:
-            self._dependents.setdefault(owner, set()).add(uid)
+            self._dependents.setdefault(owner, {})[uid] = None

@@ -11,6 +11,9 @@ from typing import Any
 
 from windlass_controllers.garbagecollector.graph import FOREGROUND, ORPHAN, Graph, Node, Owner
 
+DEPENDENTS_OF = "dependents/"
+"""The prefix of a key that stands for all dependents of a uid, which may be too many for an event handler."""
+
 
 class OwnerState(StrEnum):
     """What has become of an owner. UNKNOWN: nobody can tell now; nothing is deleted on its account."""
@@ -41,9 +44,8 @@ def plan_dependent(node: Node, owners: Mapping[Owner, OwnerState], graph: Graph)
         return Verdict(drop=frozenset(by_state[OwnerState.ABSENT] | by_state[OwnerState.WAITING]), retry=unknown)
     if unknown:
         return Verdict(retry=True)
-    dependents = graph.dependents(node.uid)
-    if by_state[OwnerState.WAITING] and dependents:
-        return Verdict(policy="Foreground", unblock=any(d.waits_for_dependents for d in dependents))
+    if by_state[OwnerState.WAITING] and graph.dependent_uids(node.uid):
+        return Verdict(policy="Foreground", unblock=any(d.waits_for_dependents for d in graph.dependents(node.uid)))
     return Verdict(policy=own_policy(node.finalizers))
 
 
@@ -55,25 +57,26 @@ def own_policy(finalizers: Iterable[str]) -> str:
     return "Foreground" if FOREGROUND in names else "Background"
 
 
-def blocking_dependents(node: Node, graph: Graph) -> list[Node]:
-    """Return the dependents that the foreground deletion of an object waits for."""
-    return [
-        dependent
+def is_blocked(node: Node, graph: Graph) -> bool:
+    """Return whether the foreground deletion of an object has to wait for a dependent."""
+    return any(
+        owner.uid == node.uid and owner.blocks
         for dependent in graph.dependents(node.uid)
-        if any(owner.uid == node.uid and owner.blocks for owner in dependent.owners)
-        and dependent.namespace == (node.namespace or dependent.namespace)
-    ]
+        if dependent.namespace == (node.namespace or dependent.namespace)
+        for owner in dependent.owners
+    )
 
 
 def plan_event(old: Node | None, new: Node | None, graph: Graph) -> list[str]:
-    """Return the uids to look at after a change that the graph already shows."""
+    """Return the keys to reconcile after a change that the graph already shows."""
+    node = new or old
+    assert node is not None
+    affects_dependents = (new is None or new.waits_for_dependents) and graph.dependent_uids(node.uid)
+    uids = [DEPENDENTS_OF + node.uid] if affects_dependents else []
     if new is None:
-        assert old is not None
-        owners = [owner.uid for owner in old.owners]
-        return [*(d.uid for d in graph.dependents(old.uid)), *owners]
-    uids = [new.uid] if new.owners or new.waits_for_dependents or new.orphans_dependents else []
-    if new.waits_for_dependents:
-        uids += [d.uid for d in graph.dependents(new.uid)]
+        return uids + [owner.uid for owner in node.owners]
+    if new.owners or new.waits_for_dependents or new.orphans_dependents:
+        uids.append(new.uid)
     before = old.owners if old is not None else ()
     if before != new.owners:
         uids += [owner.uid for owner in before]

@@ -53,8 +53,8 @@ class PublishedMetrics:
         except NotFoundError:
             return None
         selector = from_labels(service["spec"].get("selector") or {})
-        listed = await self._client.list(PODS, query.namespace, label_selector=str(selector))
-        found = await self.pods_metric(query, listed["items"])
+        pages = self._client.pages(PODS, query.namespace, label_selector=str(selector))
+        found = await self.pods_metric(query, [pod async for page in pages for pod in page["items"]])
         return None if found is None else sum(found.values())
 
     async def external_metric(self, query: MetricQuery) -> float | None:  # noqa: ARG002

@@ -8,7 +8,7 @@ from windlass import ApiError, ConflictError, NotFoundError, Obj
 from windlass.apis.resources import JOBS, PODS
 from windlass.objects import get_controller_of, is_being_deleted
 from windlass.plugin.interfaces.controller import ControllerContext
-from windlass_controllers.batches import slow_start
+from windlass_controllers.batches import compute, slow_start
 from windlass_controllers.expectations import Expectations
 from windlass_controllers.job.plan import JobPlan, PodWanted, plan_job
 from windlass_controllers.job.tally import FINALIZER, is_open, is_tracked
@@ -16,13 +16,12 @@ from windlass_controllers.job.template import new_pod
 from windlass_controllers.keyed import KeyedLoop, own_key, split_key
 from windlass_controllers.ownership import (
     CONTROLLER_INDEX,
+    claim_dependents,
     controller_index,
     gather_seconds,
     keys_of_owner,
     matching_owners,
     orphans_for,
-    plan_claim,
-    settle_claim,
 )
 from windlass_controllers.pod_writer import PodWriter
 from windlass_controllers.replicaset.plan import is_same_status
@@ -87,12 +86,11 @@ class JobController:
             return None
         if job["spec"].get("managedBy") not in (None, "kubernetes.io/job-controller"):
             return None
-        candidates = pods + orphans_for(job, self._pods)
-        owned = list(await settle_claim(self._client, JOBS, PODS, job, plan_claim(job, candidates)))
+        owned = await claim_dependents(self._client, JOBS, PODS, job, pods + orphans_for(job, self._pods))
         if is_being_deleted(job):
             await self._release(key, [pod for pod in owned if is_tracked(pod)])
             return None
-        plan = plan_job(job, owned, self._clock.now())
+        plan = await compute(plan_job, job, owned, self._clock.now())
         failure = await self._apply(key, job, plan)
         if failure is not None:
             raise failure
@@ -181,15 +179,15 @@ class JobController:
     async def _release_strays(self, key: str, job: Obj | None, pods: list[Obj]) -> None:
         """Let go the pods of a Job that is no more, though another may have its name, so that garbage collection can have them."""
         uid = job["metadata"]["uid"] if job is not None else ""
-        strays = [pod for pod in pods if is_tracked(pod) and _job_uid(pod) != uid]
+        strays = await compute(_tracked_by_others, pods, uid)
         if not strays:
             return
         try:
             live = await self._client.get(JOBS, split_key(key)[1], split_key(key)[0])
         except NotFoundError:
             live = {"metadata": {"uid": ""}}
-        await self._release(key, [pod for pod in strays if _job_uid(pod) != live["metadata"]["uid"]])
+        await self._release(key, await compute(_tracked_by_others, strays, live["metadata"]["uid"]))
 
 
-def _job_uid(pod: Mapping[str, Any]) -> str:
-    return str((get_controller_of(pod) or {}).get("uid"))
+def _tracked_by_others(pods: list[Obj], job_uid: str) -> list[Obj]:
+    return [pod for pod in pods if is_tracked(pod) and (get_controller_of(pod) or {}).get("uid") != job_uid]

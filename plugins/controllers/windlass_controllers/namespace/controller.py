@@ -17,7 +17,7 @@ from windlass_controllers.batches import slow_start
 from windlass_controllers.keyed import KeyedLoop, own_key
 from windlass_controllers.namespace.plan import Emptying, finalized, needs_emptying, plan_status
 
-CHUNK = 500
+CHUNK = 100
 CONCURRENCY = 16
 AGAIN_SECONDS = 1.0
 MAX_AGAIN_SECONDS = 15.0

@@ -4,15 +4,15 @@ from collections.abc import Iterable, Mapping
 from typing import Any
 
 from windlass import Obj
-from windlass.aio import offload
+from windlass.aio import each
 from windlass.apis.resources import ENDPOINTSLICES, NAMESPACES, NETWORKPOLICIES, PODS
 from windlass.objects import Selection, from_label_selector, is_being_deleted
 from windlass.objects.access import POLICY_LABEL, all_pod_peers
 from windlass.plugin.interfaces.controller import ControllerContext
+from windlass_controllers.batches import POD_COST, compute
 from windlass_controllers.endpointslice.writer import SliceWriter
 from windlass_controllers.keyed import KeyedLoop, own_key, split_key
 from windlass_controllers.networkpolicy.plan import PeerSelection, plan_policy
-from windlass_controllers.ownership import MANY_OBJECTS
 
 POLICY_INDEX, REACH_INDEX, PEER_INDEX = "policy", "reach", "peer"
 ANYWHERE = "*"
@@ -64,16 +64,19 @@ class NetworkPolicyController:
         found = filter(None, (self._namespaces.get("", name) for name in names))
         return {one["metadata"]["name"]: one["metadata"].get("labels") or {} for one in found}
 
-    def _candidates(self, policy: Obj) -> list[Obj]:
-        """Return pods that include all of a policy's peers."""
+    async def _candidates(self, policy: Obj) -> tuple[list[Obj], set[str]]:
+        """Return pods that include all of a policy's peers, and their namespaces."""
         found: dict[str, Obj] = {}
+        namespaces: set[str] = set()
         for peer, selection in zip(all_pod_peers(policy), peer_selections(policy), strict=True):
             names = selection.namespaces
             if names is None:
                 selected = self._namespaces.select(Selection(from_label_selector(peer.namespace_selector)))
                 names = {one["metadata"]["name"] for one in selected}
-            found |= {pod["metadata"]["uid"]: pod for pod in self._pods.select(Selection(selection.selector, names))}
-        return list(found.values())
+            async for pod in each(await self._pods.select_in_slices(Selection(selection.selector, names)), POD_COST):
+                found[pod["metadata"]["uid"]] = pod
+                namespaces.add(pod["metadata"]["namespace"])
+        return list(found.values()), namespaces
 
     def _speaking_of(self, pod: Obj) -> list[str]:
         """Return the policies that a pod is a peer of."""
@@ -112,8 +115,7 @@ class NetworkPolicyController:
             for one in self._slices.by_index(POLICY_INDEX, key)
             if one["metadata"]["labels"][POLICY_LABEL] == uid and not is_being_deleted(one)
         ]
-        pods = self._candidates(policy)
-        labels = self._labels({pod["metadata"]["namespace"] for pod in pods})
-        plan = await offload(plan_policy, policy, pods, labels, existing, when=len(pods) > MANY_OBJECTS)
+        pods, namespaces = await self._candidates(policy)
+        plan = await compute(plan_policy, policy, pods, self._labels(namespaces), existing)
         await self._writer.write(key, namespace, plan)
         return None

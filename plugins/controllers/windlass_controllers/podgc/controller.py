@@ -13,6 +13,7 @@ from windlass.apis.resources import NODES, PODS
 from windlass.clock import rfc3339
 from windlass.objects import is_being_deleted
 from windlass.plugin.interfaces.controller import ControllerContext
+from windlass_controllers.batches import compute
 from windlass_controllers.keyed import KeyedLoop, own_key, split_key
 from windlass_controllers.nodelifecycle.controller import NODE_INDEX, node_index
 from windlass_controllers.podgc.plan import (
@@ -75,7 +76,7 @@ class PodGcController:
     async def reconcile(self, key: str) -> float | None:
         """Delete one pod that nobody else will, or those that ended first."""
         if key == ENDED:
-            for old in beyond(self._pods.by_index(ENDED_INDEX, ENDED), self._max_ended):
+            for old in await compute(beyond, self._pods.by_index(ENDED_INDEX, ENDED), self._max_ended):
                 await self._delete(old)
             return COUNT_SECONDS
         pod = self._pods.get(*split_key(key))

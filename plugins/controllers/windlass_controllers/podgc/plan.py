@@ -1,5 +1,6 @@
 """Selects the pods to garbage-collect. Pure."""
 
+import heapq
 from collections.abc import Mapping, Sequence
 from typing import Any
 
@@ -42,4 +43,4 @@ def beyond(ended: Sequence[Obj], limit: int) -> list[Obj]:
     def rank(pod: Obj) -> tuple[bool, str]:
         return (pod.get("status") or {}).get("reason") != "Evicted", str(pod["metadata"].get("creationTimestamp") or "")
 
-    return sorted(ended, key=rank)[: max(0, len(ended) - limit)]
+    return heapq.nsmallest(len(ended) - limit, ended, key=rank)

@@ -7,18 +7,17 @@ from windlass import ApiError, NotFoundError, Obj, Resource
 from windlass.apis.resources import PODS, REPLICASETS
 from windlass.objects import is_being_deleted
 from windlass.plugin.interfaces.controller import ControllerContext
-from windlass_controllers.batches import slow_start
+from windlass_controllers.batches import compute, slow_start
 from windlass_controllers.expectations import Expectations
 from windlass_controllers.keyed import KeyedLoop, own_key, split_key
 from windlass_controllers.ownership import (
     CONTROLLER_INDEX,
+    candidates_for,
+    claim_dependents,
     controller_index,
     gathering,
     keys_of_owner,
     matching_owners,
-    orphans_for,
-    plan_claim,
-    settle_claim,
 )
 from windlass_controllers.pod_writer import PodWriter
 from windlass_controllers.replicaset.plan import ReplicaPlan, is_same_status, new_pod, plan_replicas, plan_status
@@ -74,13 +73,11 @@ class ReplicaSetController:
         if not (self._expected.are_met(key) and self._written.are_met(key)):
             return 1.0  # the events that are awaited bring the key back; this is for one that gets lost
         replica_set = self._view(stored)
-        uid = replica_set["metadata"]["uid"]
-        candidates = self._pods.by_index(CONTROLLER_INDEX, uid) + orphans_for(replica_set, self._pods)
-        claim = plan_claim(replica_set, candidates)
-        owned = list(await settle_claim(self._client, self._resource, PODS, replica_set, claim))
+        candidates = candidates_for(replica_set, self._pods)
+        owned = await claim_dependents(self._client, self._resource, PODS, replica_set, candidates)
         failure = None
         if not is_being_deleted(replica_set):
-            plan = plan_replicas(replica_set, owned, self._clock.now())
+            plan = await compute(plan_replicas, replica_set, owned, self._clock.now())
             failure = await self._apply(key, replica_set, plan, owned)
         again = await self._report(key, stored, owned, failure)
         if failure is not None:
@@ -107,7 +104,7 @@ class ReplicaSetController:
         self, key: str, stored: Obj, owned: list[Obj], failure: tuple[str, ApiError] | None
     ) -> float | None:
         told = (failure[0], str(failure[1])) if failure is not None else None
-        status, again = plan_status(self._view(stored), owned, self._clock.now(), told)
+        status, again = await compute(plan_status, self._view(stored), owned, self._clock.now(), told)
         if not is_same_status(stored.get("status"), status):
             try:
                 written = await self._client.update(self._resource, {**stored, "status": status}, subresource="status")

@@ -1,5 +1,6 @@
 """What a ReplicaSet needs: how many pods to create, which to delete, what to report. Pure."""
 
+import heapq
 from collections import Counter
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
@@ -30,7 +31,7 @@ def plan_replicas(replica_set: Mapping[str, Any], owned: Iterable[Obj], now: dat
     missing = wanted_replicas(replica_set) - len(active)
     if missing >= 0:
         return ReplicaPlan(create=min(missing, BURST))
-    return ReplicaPlan(delete=rank_for_deletion(active, now)[: min(-missing, BURST)])
+    return ReplicaPlan(delete=rank_for_deletion(active, now, min(-missing, BURST)))
 
 
 def wanted_replicas(replica_set: Mapping[str, Any]) -> int:
@@ -39,8 +40,8 @@ def wanted_replicas(replica_set: Mapping[str, Any]) -> int:
     return 1 if replicas is None else int(replicas)
 
 
-def rank_for_deletion(pods: Sequence[Obj], now: datetime) -> list[Obj]:
-    """Sort pods, the most dispensable first, as Kubernetes does.
+def rank_for_deletion(pods: Sequence[Obj], now: datetime, limit: int = BURST) -> list[Obj]:
+    """Return up to `limit` pods in the order in which Kubernetes deletes them.
 
     Unassigned before assigned; Pending, then Unknown, then Running; not ready before ready; lower deletion cost; more
     siblings on the node; ready for a shorter time; more restarts; younger.
@@ -61,7 +62,7 @@ def rank_for_deletion(pods: Sequence[Obj], now: datetime) -> list[Obj]:
             str(pod["metadata"].get("name")),
         )
 
-    return sorted(pods, key=rank)
+    return heapq.nsmallest(limit, pods, key=rank)  # `sorted` would keep the interpreter lock throughout
 
 
 def deletion_cost(pod: Pod) -> int:

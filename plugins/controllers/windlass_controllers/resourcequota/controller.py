@@ -13,8 +13,9 @@ from windlass.client import Informer
 from windlass.objects import normal_status
 from windlass.objects.quota import Sort, pending_charges, recount
 from windlass.plugin.interfaces.controller import ControllerContext
+from windlass_controllers.batches import MANY_OBJECTS
 from windlass_controllers.keyed import KeyedLoop, own_key, split_key
-from windlass_controllers.ownership import MANY_OBJECTS, gather_seconds
+from windlass_controllers.ownership import gather_seconds
 from windlass_controllers.resourcequota.monitors import GONE, Monitors
 
 SOON_SECONDS = 1.0

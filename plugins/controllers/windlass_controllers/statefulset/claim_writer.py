@@ -3,9 +3,11 @@
 from collections.abc import Sequence
 
 from windlass import AlreadyExistsError, ApiError, ConflictError, NotFoundError, Obj
+from windlass.aio import each
 from windlass.apis.resources import PERSISTENTVOLUMECLAIMS
 from windlass.objects import is_being_deleted
 from windlass.plugin.interfaces.controller import ControllerContext
+from windlass_controllers.batches import POD_COST
 from windlass_controllers.pods import phase_of
 from windlass_controllers.statefulset.claims import goes_with_a_former_pod, wanted_claims, wanted_owners
 from windlass_controllers.statefulset.identity import claim_templates, ordinal_of, pod_name
@@ -55,7 +57,7 @@ class ClaimWriter:
         """Make what pods that wait may lack, and give each claim the owner that the policy wants, before a pod goes."""
         if not claim_templates(stateful_set):
             return
-        for pod in pods:
+        async for pod in each(pods, POD_COST):
             ordinal = ordinal_of(stateful_set, pod)
             if ordinal is None:
                 continue

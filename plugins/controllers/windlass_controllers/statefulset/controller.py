@@ -1,21 +1,21 @@
 """Keeps the numbered pods of each StatefulSet."""
 
 from windlass import ApiError, NotFoundError, Obj
+from windlass.aio import each
 from windlass.apis.resources import CONTROLLERREVISIONS, PODS, STATEFULSETS
 from windlass.objects import is_being_deleted
 from windlass.plugin.interfaces.controller import ControllerContext
-from windlass_controllers.batches import slow_start
+from windlass_controllers.batches import POD_COST, compute, slow_start
 from windlass_controllers.expectations import Expectations
 from windlass_controllers.keyed import KeyedLoop, own_key, split_key
 from windlass_controllers.ownership import (
     CONTROLLER_INDEX,
+    claim_dependents,
     controller_index,
     gathering,
     keys_of_owner,
     matching_owners,
     orphans_for,
-    plan_claim,
-    settle_claim,
 )
 from windlass_controllers.pod_writer import PodWriter
 from windlass_controllers.replicaset.plan import is_same_status
@@ -75,13 +75,13 @@ class StatefulSetController:
         revisions = await self._settle_revisions(key, stateful_set, owned)
         if revisions is None:
             return 0.0  # the name was taken: the new collision count comes back as an event
-        plan = plan_pods(stateful_set, owned, revisions, self._clock.now())
+        plan = await compute(plan_pods, stateful_set, owned, revisions, self._clock.now())
         await self._claims.settle(stateful_set, owned)
         failure = await self._apply(key, stateful_set, plan, owned)
         await self._report(key, stateful_set, owned, revisions)
         if failure is not None:
             raise failure
-        await self._relabel(key, stateful_set, [pod for pod in owned if pod not in plan.delete])
+        await self._relabel(key, stateful_set, owned, plan.delete)
         return plan.again_seconds
 
     async def _claim(self, stateful_set: Obj) -> list[Obj]:
@@ -89,8 +89,7 @@ class StatefulSetController:
         owned = self._pods.by_index(CONTROLLER_INDEX, stateful_set["metadata"]["uid"])
         orphans = orphans_for(stateful_set, self._pods)
         candidates = [*owned, *(pod for pod in orphans if ordinal_of(stateful_set, pod) is not None)]
-        claim = plan_claim(stateful_set, candidates)
-        return list(await settle_claim(self._client, STATEFULSETS, PODS, stateful_set, claim))
+        return await claim_dependents(self._client, STATEFULSETS, PODS, stateful_set, candidates)
 
     async def _settle_revisions(self, key: str, stateful_set: Obj, owned: list[Obj]) -> Revisions | None:
         known = (stateful_set.get("status") or {}).get("currentRevision")
@@ -113,12 +112,13 @@ class StatefulSetController:
         made = await slow_start(plan.create, create)
         return made or refused
 
-    async def _relabel(self, key: str, stateful_set: Obj, pods: list[Obj]) -> None:
+    async def _relabel(self, key: str, stateful_set: Obj, pods: list[Obj], deleted: list[Obj]) -> None:
         """Give pods that an older release labelled with a hash their revision's name. They keep running."""
         names = {hash_of(revision): revision_label(revision) for revision in self._history.of(stateful_set)}
-        for metadata in (pod["metadata"] for pod in pods if not is_being_deleted(pod)):
+        async for pod in each(pods, POD_COST):
+            metadata = pod["metadata"]
             label = (metadata.get("labels") or {}).get(HASH_LABEL, "")
-            if names.get(label, label) != label:
+            if names.get(label, label) != label and not is_being_deleted(pod) and pod not in deleted:
                 patch = {
                     "metadata": {"resourceVersion": metadata["resourceVersion"], "labels": {HASH_LABEL: names[label]}}
                 }
@@ -133,7 +133,7 @@ class StatefulSetController:
 
     async def _report(self, key: str, stateful_set: Obj, owned: list[Obj], revisions: Revisions) -> None:
         collisions = int((stateful_set.get("status") or {}).get("collisionCount") or 0)
-        status = plan_status(stateful_set, owned, revisions, collisions, self._clock.now())
+        status = await compute(plan_status, stateful_set, owned, revisions, collisions, self._clock.now())
         if is_same_status(stateful_set.get("status"), status):
             return
         try:

@@ -64,8 +64,10 @@ class ClaimProtection:
 
     async def _is_used_after_all(self, claim: Obj) -> bool:
         """Ask the API server: a pod may be bound that our copy does not show yet."""
-        found = await self._client.list(PODS, claim["metadata"]["namespace"])
-        return is_used(claim, found["items"])
+        async for page in self._client.pages(PODS, claim["metadata"]["namespace"]):
+            if is_used(claim, page["items"]):
+                return True
+        return False
 
 
 class VolumeProtection:

@@ -12,6 +12,7 @@ from itertools import islice
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 from windlass import ControllerContext
+from windlass.aio import each
 from windlass.apis.resources import NAMESPACES, NODES, PODDISRUPTIONBUDGETS, PODS
 from windlass.clock import Clock
 from windlass.errors import NotFoundError, WindlassError
@@ -52,11 +53,13 @@ REPORT_CONCURRENCY = 64
 FLUSH_SECONDS = 1.0
 WAITING_REPORT_SECONDS = 3.0
 """How long a binding may wait before the reason is written to the pod."""
-TURN_SECONDS = 0.01
+TURN_SECONDS = 0.004
 """How long the scheduler decides before other tasks get the event loop. The pod in hand is always finished."""
 BATCHES_PER_TURN = 16
-CLASSES_PER_TURN = 32
-"""How many classes of unschedulable pods are checked against cluster events before other tasks run."""
+POD_COST = 25
+"""The cost of ending one pod's binding cycle, for `slices`."""
+WAKE_STEPS_PER_TURN = 32
+"""How many steps of `SchedulingQueue.wake` run before other tasks do."""
 
 
 class CachedDiagnosis(NamedTuple):
@@ -150,7 +153,7 @@ class Scheduler:
         )
         followed = [(self._informers.informer(resource), handler) for resource, handler in handlers]
         budgets = self._informers.informer(PODDISRUPTIONBUDGETS)
-        for informer in (budgets, *(each for each, _ in followed)):
+        for informer in (budgets, *(one for one, _ in followed)):
             await informer.wait_synced()
         self._budgets = budgets.list
         stops: list[Callable[[], None]] = []
@@ -169,10 +172,9 @@ class Scheduler:
 
     def _resume_nominations(self) -> None:
         """Restore the previous leader's nominations before any pod is placed."""
-        for obj in self._informers.informer(PODS).list():
-            node_name = (obj.get("status") or {}).get("nominatedNodeName")
-            queued = self.queue.get(obj["metadata"]["uid"]) if node_name else None
-            if node_name and queued is not None and queued.place is not Place.GATED:
+        for queued in self.queue.pods():
+            node_name = (queued.pod.obj.get("status") or {}).get("nominatedNodeName")
+            if node_name and queued.place is not Place.GATED:
                 self._nominations.nominate(queued.pod, node_name)
 
     def statistics(self) -> dict[str, int]:
@@ -216,7 +218,7 @@ class Scheduler:
     async def _tick(self) -> None:
         while True:
             await self._clock.sleep(FLUSH_SECONDS)
-            self.queue.flush()
+            await self.queue.flush()
             self._prune_nominations()
             self._report_waiting()
             for place, count in self.queue.statistics().items():
@@ -238,7 +240,7 @@ class Scheduler:
     def _wake_pods(self) -> None:
         if self._waking is None and (events := self._tracker.take_events()) is not None:
             self._waking = self._start_waking(events)
-        if self._waking is not None and len(list(islice(self._waking, CLASSES_PER_TURN))) < CLASSES_PER_TURN:
+        if self._waking is not None and len(list(islice(self._waking, WAKE_STEPS_PER_TURN))) < WAKE_STEPS_PER_TURN:
             self._waking = None
 
     def _start_waking(self, events: ClusterEvents) -> Iterator[int]:
@@ -404,7 +406,7 @@ class Scheduler:
     async def _bind_all(self, reserved: Sequence[_Reserved]) -> None:
         binder = self.profiles.of(reserved[0].queued.pod).binder
         errors = await binder.post([Assumed(queued.pod, node_name) for queued, node_name, _ in reserved])
-        for one, error in zip(reserved, errors, strict=True):
+        async for one, error in each(list(zip(reserved, errors, strict=True)), POD_COST):
             if error is None:
                 self._end_cycle(one, SUCCESS)
             else:

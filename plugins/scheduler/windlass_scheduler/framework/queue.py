@@ -9,11 +9,12 @@ seconds, not to nothing: many changes then cost one attempt.
 
 import asyncio
 import heapq
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass
 from enum import StrEnum
 from typing import Any
 
+from windlass.aio import each
 from windlass.clock import Clock
 from windlass.plugin.interfaces.cluster_view import PodInfo, PodRequirements
 from windlass.plugin.interfaces.scheduler import Code, PluginStatus
@@ -22,6 +23,9 @@ INITIAL_BACKOFF_SECONDS = 1.0
 MAX_BACKOFF_SECONDS = 10.0
 UNSCHEDULABLE_TIMEOUT_SECONDS = 300.0
 STALE_REASON_SECONDS = 10.0
+MOVE_COST = 5
+"""The cost of moving one pod, for `slices`."""
+MOVES_PER_STEP = 8
 
 
 class Place(StrEnum):
@@ -66,7 +70,7 @@ def _same_batch(pod: PodInfo, other: PodInfo) -> bool:
 
 
 class SchedulingQueue:
-    """Single-threaded; everything but `wait` is immediate."""
+    """Single-threaded; everything but `wait` and `flush` is immediate."""
 
     def __init__(
         self,
@@ -79,7 +83,6 @@ class SchedulingQueue:
         self._pre_enqueue = pre_enqueue
         self._pods: dict[str, QueuedPod] = {}
         self._active: list[tuple[Any, int, int, QueuedPod]] = []
-        self._backoff: list[tuple[float, int, QueuedPod]] = []
         self._unschedulable: dict[tuple[PodRequirements, str], dict[str, QueuedPod]] = {}
         self._interdependent: dict[tuple[PodRequirements, str], dict[str, QueuedPod]] = {}
         """Those of the unschedulable groups that a pod on another node may help."""
@@ -124,6 +127,10 @@ class SchedulingQueue:
     def get(self, uid: str) -> QueuedPod | None:
         """Return a waiting pod, or None."""
         return self._pods.get(uid)
+
+    def pods(self) -> Iterable[QueuedPod]:
+        """Return a live view of all waiting pods."""
+        return self._pods.values()
 
     # -- what the scheduler does
 
@@ -173,7 +180,7 @@ class SchedulingQueue:
         self._held.discard(queued)
         if self._pods.get(queued.pod.uid) is queued:
             self._set_backoff(queued)
-            self._push_backoff(queued)
+            queued.place, queued.entry = Place.BACKOFF, 0
 
     def park(self, queued: QueuedPod, rejected_by: str = "", *, alone: bool = False) -> None:
         """Put a pod among the unschedulable ones, unless it was deleted meanwhile. `rejected_by`: see `QueuedPod`.
@@ -207,7 +214,7 @@ class SchedulingQueue:
     def wake(self, may_fit: Callable[[QueuedPod], bool], *, only_placements: bool = False) -> Iterator[int]:
         """Move the unschedulable pods of each class that `may_fit` accepts, those of the highest priority first.
 
-        Yields the number of moved pods after each class; the queue may change in between. With `only_placements`,
+        Yields the number of moved pods after each class or part of one; the queue may change in between. With `only_placements`,
         pods that were parked as `alone` are left out.
         """
         for queued in self._held:
@@ -215,25 +222,28 @@ class SchedulingQueue:
         groups = (self._interdependent if only_placements else self._unschedulable).values()
         for pods in sorted(groups, key=lambda pods: -next(iter(pods.values())).pod.priority):
             moved = list(pods.values()) if pods and may_fit(next(iter(pods.values()))) else []
-            for queued in moved:
-                self._move(queued)
-            yield len(moved)
+            for start in range(0, len(moved) or 1, MOVES_PER_STEP):
+                still_parked = [
+                    queued for queued in moved[start : start + MOVES_PER_STEP] if pods.get(queued.pod.uid) is queued
+                ]
+                for queued in still_parked:
+                    self._move(queued)
+                yield len(still_parked)
 
     def awaits_events(self) -> bool:
         """Return whether any pod waits for something to change, or may come to."""
         return bool(self._unschedulable or self._held)
 
-    def flush(self) -> None:
+    async def flush(self) -> None:
         """Activate pods whose back-off has ended, and those that nothing has woken for long. Call once a second."""
         now = self._clock.monotonic()
-        while self._backoff and self._backoff[0][0] <= now:
-            _, entry, queued = heapq.heappop(self._backoff)
-            if queued.entry == entry:
+        async for queued in each(list(self._pods.values()), MOVE_COST):
+            if self._pods.get(queued.pod.uid) is not queued:
+                continue
+            if queued.place is Place.BACKOFF and queued.backoff_until <= now:
                 self._enter(queued)
-        for queued in [
-            queued for queued in self._all_unschedulable() if now - queued.since >= self._timeout_seconds(queued)
-        ]:
-            self._move(queued)
+            elif queued.place is Place.UNSCHEDULABLE and now - queued.since >= self._timeout_seconds(queued):
+                self._move(queued)
 
     @property
     def has_active(self) -> bool:
@@ -253,9 +263,6 @@ class SchedulingQueue:
 
     # -- moves
 
-    def _all_unschedulable(self) -> Iterator[QueuedPod]:
-        return (queued for pods in self._unschedulable.values() for queued in pods.values())
-
     def _timeout_seconds(self, queued: QueuedPod) -> float:
         stale = queued.node_changes != self._node_changes and not queued.rejected_by
         return STALE_REASON_SECONDS if stale else UNSCHEDULABLE_TIMEOUT_SECONDS
@@ -270,17 +277,13 @@ class SchedulingQueue:
     def _move(self, queued: QueuedPod) -> None:
         self._leave_unschedulable(queued)
         if queued.backoff_until > self._clock.monotonic():
-            self._push_backoff(queued)
+            queued.place, queued.entry = Place.BACKOFF, 0
         else:
             self._enter(queued)
 
     def _set_backoff(self, queued: QueuedPod) -> None:
         seconds = INITIAL_BACKOFF_SECONDS * 2.0 ** min(queued.attempts - 1, 16)
         queued.backoff_until = self._clock.monotonic() + min(seconds, MAX_BACKOFF_SECONDS)
-
-    def _push_backoff(self, queued: QueuedPod) -> None:
-        queued.place = Place.BACKOFF
-        heapq.heappush(self._backoff, (queued.backoff_until, self._next_entry(queued), queued))
 
     def _enter(self, queued: QueuedPod) -> None:
         status = self._pre_enqueue(queued.pod)

@@ -35,9 +35,10 @@ class Pods:
     async def get(self, resource, name, namespace):
         return {"spec": {"selector": {"app": "web"}}}
 
-    async def list(self, resource, namespace, *, label_selector):
+    async def pages(self, resource, namespace, *, label_selector):
         assert label_selector == "app=web"
-        return {"items": [pod(name) for name in self.texts]}
+        for name in self.texts:
+            yield {"items": [pod(name)]}
 
 
 def pod(name, **annotations):

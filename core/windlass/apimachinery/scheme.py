@@ -201,6 +201,7 @@ class KindDefinition:
     - `to_storage`, `from_storage`: convert between this version and the storage version, which has neither.
     - `served`: False for a former storage version that only remains to convert the objects stored in it.
     - `third_party`: set by Windlass if the schema comes from a plugin, so that stored objects may not satisfy it.
+    - `versions`: set by Windlass to all versions of the resource, served or not, if it has several.
     """
 
     group: str
@@ -224,6 +225,7 @@ class KindDefinition:
     replaces: str | Sequence[str] = ()
     served: bool = True
     third_party: bool = False
+    versions: Sequence["KindDefinition"] = field(default=(), repr=False, compare=False)
 
     def default_stored(self, obj: Obj) -> bool:
         """Add missing defaults to an object read from the store, and return whether any were missing."""

@@ -24,15 +24,19 @@ log = get_logger(__name__)
 
 
 def served_kinds(kinds: Iterable[KindDefinition]) -> list[KindDefinition]:
-    """Return the kinds to serve, in the same order. Built-in kinds stay as they are. Raises PluginError."""
+    """Return the kinds to serve, in the same order. Raises PluginError."""
     kinds, resources = list(kinds), dict[str, list[KindDefinition]]()
     for kind in kinds:
         resources.setdefault(kind.storage_prefix, []).append(kind)
     prepared = {
-        prefix: iter(_prepared(versions) if all(one.third_party for one in versions) else versions)
+        prefix: iter(_linked(_prepared(versions) if all(one.third_party for one in versions) else versions))
         for prefix, versions in resources.items()
     }
     return [kind for kind in (next(prepared[one.storage_prefix]) for one in kinds) if kind.served]
+
+
+def _linked(versions: Sequence[KindDefinition]) -> Sequence[KindDefinition]:
+    return [replace(one, versions=versions) for one in versions] if len(versions) > 1 else versions
 
 
 def _prepared(versions: Sequence[KindDefinition]) -> Sequence[KindDefinition]:
@@ -52,7 +56,7 @@ def _converting(kind: KindDefinition, storage: KindDefinition) -> KindDefinition
         if obj.get("apiVersion") == kind.api_version:  # it could not be converted when it was read
             return obj
         converted = _convert(kind.from_storage, kind, obj)
-        _add_defaults(kind, converted)
+        add_defaults(kind, converted)
         return converted
 
     return replace(kind, to_storage=partial(_convert, kind.to_storage, storage), from_storage=from_storage)
@@ -69,7 +73,7 @@ def _convert(function: Callable[[Obj], Obj] | None, target: KindDefinition, obj:
     return {**converted, "apiVersion": target.api_version, "kind": target.kind, "metadata": metadata}
 
 
-def _add_defaults(kind: KindDefinition, obj: Obj) -> None:
+def add_defaults(kind: KindDefinition, obj: Obj) -> None:
     """Add what an update would default. No value is changed or removed, and a failure leaves the object readable."""
     with suppress(Exception):
         defaulted = decode_update(kind.schema, obj, obj).obj
@@ -88,7 +92,7 @@ class _Reader:
     def fill(self, value: Obj) -> bool:
         """Default and convert an object in place. Return whether it changed."""
         before = orjson.dumps(value)
-        _add_defaults(self.kind, value)
+        add_defaults(self.kind, value)
         if self.kind.to_storage is not None:
             try:
                 converted = orjson.loads(orjson.dumps(self.kind.to_storage(value)))
@@ -98,5 +102,5 @@ class _Reader:
             else:
                 value.clear()
                 value.update(converted)
-                _add_defaults(self.storage, value)
+                add_defaults(self.storage, value)
         return orjson.dumps(value) != before

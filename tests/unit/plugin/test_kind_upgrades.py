@@ -16,12 +16,13 @@ from windlass.apiserver.options import ServerOptions
 from windlass.auth.pki import CertificateAuthority
 from windlass.client import Client, InProcessTransport
 from windlass.clock import SystemClock
-from windlass.errors import BadRequestError, InternalServerError, InvalidError, NotFoundError
+from windlass.errors import BadRequestError, ConflictError, InternalServerError, InvalidError, NotFoundError
 from windlass.plugin.loading.manager import GROUP, PluginManager
 from windlass.store.memory import MemoryStore
 from windlass.testing.cluster.parts import chosen_plugins
 
 V0, V1, V2 = (Resource("example.org", f"v{number}", "sites", namespaced=False) for number in range(3))
+OLD_POOLS, POOLS = (Resource("example.org", version, "pools", namespaced=False) for version in ("v1", "v2"))
 PLUGIN = """
 from dataclasses import replace
 from windlass.kinds import *
@@ -71,11 +72,40 @@ def up(site):
 def down(site):
     return {"metadata": site["metadata"], "domain": site["spec"]["host"]}
 
+class PoolSpec(ObjectSchema):
+    hosts = ListOf("", Str(""), required=True)
+    replicas = Int("", default=1)
+    zone = Str("")
+    only_v2 = Str("")
+
+class Pool(ApiObject):
+    spec = Nested("", PoolSpec, required=True)
+
+class OldPoolSpec(ObjectSchema):
+    host = Str("", required=True)
+    size = Int("", default=1)
+    region = Str("")
+
+class OldPool(ApiObject):
+    spec = Nested("", OldPoolSpec, required=True)
+
+def pool_up(pool):
+    spec = pool["spec"]
+    zone = {"zone": spec["region"]} if "region" in spec else {}
+    return pool | {"spec": {"hosts": [spec["host"]], "replicas": spec["size"], **zone}}
+
+def pool_down(pool):
+    spec = pool["spec"]
+    (host,), region = spec["hosts"], {"region": spec["zone"]} if "zone" in spec else {}
+    return pool | {"spec": {"host": host, "size": spec["replicas"], **region}}
+
 @hookimpl
 def register_kinds():
     v2 = KindDefinition("example.org", "v2", "Site", "sites", "site", False, Site, SiteStrategy(), subresources=("status",))
     v1 = replace(v2, version="v1", schema=OldSite, strategy=Strategy(), to_storage=up, from_storage=down)
-    return [v2, v1, replace(v1, version="v0", served=False)]
+    new = KindDefinition("example.org", "v2", "Pool", "pools", "pool", False, Pool)
+    old = replace(new, version="v1", schema=OldPool, to_storage=pool_up, from_storage=pool_down)
+    return [v2, v1, replace(v1, version="v0", served=False), new, old, replace(old, version="v0", served=False)]
 """
 
 
@@ -219,3 +249,73 @@ async def test_objects_of_a_missing_plugin_are_deleted_with_their_namespace(upgr
 
         await eventually(is_deleted)
         assert await store.get(keys[1])
+
+
+async def apply_pool(client, resource, manager, *, force=False, **spec):
+    pool = await client.apply(resource, {"metadata": {"name": "p"}, "spec": spec}, field_manager=manager, force=force)
+    return pool["spec"]
+
+
+async def owned(client, manager):
+    entries = (await client.get(POOLS, "p"))["metadata"]["managedFields"]
+    return {step[2:] for one in entries if one["manager"] == manager for step in one["fieldsV1"]["f:spec"]}
+
+
+async def test_a_write_in_one_version_takes_fields_that_are_owned_in_another(upgraded):
+    async with upgraded(spec={"host": "a.b"}) as (client, _):
+        await apply_pool(client, OLD_POOLS, "a", host="h", size=2, region="r")
+        await apply_pool(client, POOLS, "b", replicas=2)
+        with pytest.raises(ConflictError, match=r'conflict with "a": \.spec\.size$'):
+            await apply_pool(client, POOLS, "b", replicas=3)
+        await apply_pool(client, POOLS, "b", replicas=3, force=True)
+        assert await owned(client, "a") == {"host", "region"}
+        await client.patch(POOLS, "p", {"spec": {"zone": "other"}})
+        assert await owned(client, "a") == {"host"}
+
+
+@pytest.mark.parametrize("last", ["v0", "v1"])
+async def test_an_applier_that_moves_to_another_version_loses_only_what_it_omits(upgraded, last):
+    async with upgraded(spec={"host": "a.b"}) as (client, _):
+        await apply_pool(client, OLD_POOLS, "a", host="h", size=2, region="r")
+        (entry,) = (await client.get(POOLS, "p"))["metadata"]["managedFields"]
+        await client.patch(POOLS, "p", {"metadata": {"managedFields": [entry | {"apiVersion": f"example.org/{last}"}]}})
+        await apply_pool(client, POOLS, "b", onlyV2="kept")
+        assert await apply_pool(client, POOLS, "a", hosts=["i"]) == {"hosts": ["i"], "replicas": 1, "onlyV2": "kept"}
+        plugins = await client.get(Resource("windlass.dev", "v1", "plugins", namespaced=False), "sites")
+        assert not plugins["status"]["reason"]
+
+
+async def test_an_omitted_field_stays_while_it_is_owned_in_another_version(upgraded):
+    async with upgraded(spec={"host": "a.b"}) as (client, _):
+        await apply_pool(client, POOLS, "a", hosts=["h"], replicas=2, zone="r")
+        await apply_pool(client, OLD_POOLS, "b", size=2)
+        assert await apply_pool(client, POOLS, "a", hosts=["h"]) == {"hosts": ["h"], "replicas": 2}
+        assert await apply_pool(client, OLD_POOLS, "b", region="s") == {"host": "h", "size": 1, "region": "s"}
+
+
+async def test_an_apply_that_another_owners_version_cannot_represent_must_be_forced(upgraded):
+    async with upgraded(spec={"host": "a.b"}) as (client, _):
+        await apply_pool(client, OLD_POOLS, "a", host="h")
+        with pytest.raises(ConflictError, match=r"managers that use example\.org/v1: plugin sites: .*Force the apply"):
+            await apply_pool(client, POOLS, "b", hosts=["h", "i"])
+        assert (await apply_pool(client, POOLS, "b", hosts=["h", "i"], force=True))["hosts"] == ["h", "i"]
+
+
+async def test_ownership_spans_the_versions_of_a_built_in_kind(upgraded):
+    v1, v2 = (Resource("autoscaling", version, "horizontalpodautoscalers", namespaced=True) for version in ("v1", "v2"))
+    base = {"scaleTargetRef": {"apiVersion": "apps/v1", "kind": "Deployment", "name": "web"}, "maxReplicas": 3}
+    metric = {
+        "type": "Resource",
+        "resource": {"name": "cpu", "target": {"type": "Utilization", "averageUtilization": 9}},
+    }
+    async with upgraded(spec={"host": "a.b"}) as (client, _):
+        await client.create(NAMESPACES, {"metadata": {"name": "shop"}})
+
+        async def apply(resource, manager, **spec):
+            hpa = {"metadata": {"name": "web", "namespace": "shop"}, "spec": base | spec}
+            return (await client.apply(resource, hpa, field_manager=manager, force=False))["spec"]
+
+        await apply(v1, "a", targetCPUUtilizationPercentage=50)
+        with pytest.raises(ConflictError, match=r"\.spec\.targetCPUUtilizationPercentage$"):
+            await apply(v2, "b", metrics=[metric])
+        assert (await apply(v2, "a"))["metrics"][0]["resource"]["target"]["averageUtilization"] == 80

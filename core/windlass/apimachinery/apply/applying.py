@@ -1,7 +1,7 @@
 """Merge an applied configuration into an object, detect conflicts, and remove the fields that it no longer lists."""
 
 from collections.abc import Mapping, Sequence
-from typing import Any, NamedTuple
+from typing import Any, NamedTuple, Protocol
 
 from windlass.apimachinery.apply.fieldset import (
     LEAF,
@@ -23,7 +23,7 @@ from windlass.apimachinery.apply.managers import (
     ordered,
     same_but_for_times,
 )
-from windlass.apimachinery.apply.shapes import FieldsShape, compare
+from windlass.apimachinery.apply.shapes import Comparison, FieldsShape, compare
 from windlass.apimachinery.types import Obj
 
 
@@ -49,6 +49,18 @@ class Applied(NamedTuple):
     entries: list[Entry]
 
 
+class OtherVersions(Protocol):
+    """Compares and prunes objects in the other versions of their kind."""
+
+    def differences(self, old: Obj, new: Obj, entries: Sequence[Entry], *, force: bool) -> Mapping[str, Comparison]:
+        """Return how a write changes an object in each other version that has an owner."""
+        ...
+
+    def prune(self, obj: Obj, fields: FieldSet, api_version: str, owners: Sequence[Entry]) -> Obj:
+        """Remove `fields`, which are paths in `api_version`, except those that an owner's fields are converted from."""
+        ...
+
+
 def created(shape: FieldsShape, config: Mapping[str, Any], writer: Writer, now: str) -> list[Entry]:
     """Return the managers of an object that an apply makes."""
     fields = shape.extract(dict(config), added=False) or {}
@@ -56,7 +68,15 @@ def created(shape: FieldsShape, config: Mapping[str, Any], writer: Writer, now: 
 
 
 def apply(  # noqa: PLR0913 - what is applied to what, by whom, each by keyword
-    shape: FieldsShape, live: Obj, config: Obj, *, entries: Sequence[Entry], writer: Writer, now: str, force: bool
+    shape: FieldsShape,
+    live: Obj,
+    config: Obj,
+    *,
+    entries: Sequence[Entry],
+    writer: Writer,
+    now: str,
+    force: bool,
+    versions: OtherVersions | None = None,
 ) -> Applied:
     """Apply `config` to `live`; both stay as they are. Raises ConflictsError unless `force`.
 
@@ -67,19 +87,21 @@ def apply(  # noqa: PLR0913 - what is applied to what, by whom, each by keyword
     others = [entry for entry in before if entry is not mine]
     applied = shape.extract(config, added=False) or {}
     merged = shape.merge(live, config)
-    if mine is not None:
-        merged = _pruned(shape, merged, mine["fieldsV1"], [applied, *(entry["fieldsV1"] for entry in others)])
+    owners = [writer.entry(applied, now), *others]
+    if mine is not None and (gone := _abandoned(mine, owners)):
+        merged = versions.prune(merged, gone, mine["apiVersion"], owners) if versions else shape.prune(merged, gone)
     differs = compare(shape, live, merged)
-    changed, removed = differs.changed or {}, differs.removed or {}
-    conflicts = [] if force else conflicts_of(others, changed)
+    by_version = versions.differences(live, merged, others, force=force) if versions else {}
+    affected = [(entry, by_version.get(entry["apiVersion"], differs)) for entry in others]
+    conflicts = [] if force else _conflicts(affected)
     if conflicts:
         raise ConflictsError(conflicts)
-    left = [_without(entry, changed, removed) for entry in others]
+    left = [_without(entry, its) for entry, its in affected]
     after = [entry for entry in left if entry["fieldsV1"]]
     if applied:
         after.append(writer.entry(applied, now))
     after = ordered(capped(after))
-    if mine is not None and not changed and not removed and same_but_for_times(after, before):
+    if mine is not None and not any(differs) and same_but_for_times(after, before):
         return Applied(merged, list(entries))
     return Applied(merged, after)
 
@@ -90,22 +112,21 @@ def _before_first_apply(shape: FieldsShape, live: Obj, writer: Writer, now: str)
     return [Writer(BEFORE_FIRST_APPLY, UPDATE, writer.api_version).entry(fields, now)] if fields else []
 
 
-def _without(entry: Entry, changed: FieldSet, removed: FieldSet) -> Entry:
-    fields = difference(recursive_difference(entry["fieldsV1"], removed), changed)
+def _without(entry: Entry, differs: Comparison) -> Entry:
+    fields = difference(recursive_difference(entry["fieldsV1"], differs.removed or {}), differs.changed or {})
     return entry if fields == entry["fieldsV1"] else {**entry, "fieldsV1": fields}
 
 
-def _pruned(shape: FieldsShape, merged: Obj, last: FieldSet, owned: Sequence[FieldSet]) -> Obj:
-    """Return the object without what was applied last and is nobody's now.
+def _abandoned(last: Entry, owners: Sequence[Entry]) -> FieldSet:
+    """Return the fields of the last apply that no longer have an owner.
 
-    An object that is a field of another one stays while somebody owns a field below it; an item of a list goes with
-    all its fields when nobody owns the item itself.
+    A nested object stays while a field below it has an owner. A list item is removed with all its fields once the item
+    itself has none.
     """
     kept: FieldSet = {"f:metadata": LEAF}  # the name is in there: whoever applies names it
-    for fields in owned:
-        kept = union(kept, fields)
-    gone = difference(with_parents(last), with_parents(kept))
-    return dict(shape.prune(merged, gone)) if gone else merged
+    for entry in owners:
+        kept = union(kept, entry["fieldsV1"])
+    return difference(with_parents(last["fieldsV1"]), with_parents(kept))
 
 
 def with_parents(fields: FieldSet) -> FieldSet:
@@ -121,12 +142,12 @@ def with_parents(fields: FieldSet) -> FieldSet:
     return made
 
 
-def conflicts_of(others: Sequence[Entry], changed: FieldSet) -> list[Conflict]:
+def _conflicts(affected: Sequence[tuple[Entry, Comparison]]) -> list[Conflict]:
     """Return the changed fields that others own, by owner."""
     return [
         Conflict(manager_text(entry), path)
-        for entry in sorted(others, key=lambda entry: (entry["manager"], entry["operation"]))
-        for path in paths(intersection(entry["fieldsV1"], changed))
+        for entry, differs in sorted(affected, key=lambda pair: (pair[0]["manager"], pair[0]["operation"]))
+        for path in paths(intersection(entry["fieldsV1"], differs.changed or {}))
     ]
 
 

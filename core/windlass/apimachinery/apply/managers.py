@@ -5,7 +5,7 @@ An apply owns the fields that it lists, and shares them with managers that set t
 owner. Entries are kept in their wire format.
 """
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from typing import Any, NamedTuple
 
 import orjson
@@ -53,8 +53,14 @@ class Writer(NamedTuple):
         return {**made, "subresource": self.subresource} if self.subresource else made
 
 
-def after_update(entries: Sequence[Entry], writer: Writer, differs: Comparison, now: str) -> list[Entry]:
-    """Return the entries after an update that made this difference; the same list when it made none."""
+def after_update(
+    entries: Sequence[Entry],
+    writer: Writer,
+    differs: Comparison,
+    now: str,
+    by_version: Mapping[str, Comparison] | None = None,
+) -> list[Entry]:
+    """Return the entries after an update with this difference. `by_version` has the difference in other versions."""
     changed, removed = differs.changed or {}, differs.removed or {}
     if not changed and not removed:
         return list(entries)
@@ -62,10 +68,11 @@ def after_update(entries: Sequence[Entry], writer: Writer, differs: Comparison, 
     own: FieldSet = {}
     mine: Entry | None = None
     for entry in entries:
-        fields = recursive_difference(entry["fieldsV1"], removed) if removed else entry["fieldsV1"]
+        taken, gone = by_version.get(entry["apiVersion"], differs) if by_version else differs
+        fields = recursive_difference(entry["fieldsV1"], gone) if gone else entry["fieldsV1"]
         if writer.owns(entry):
             own, mine = fields, entry
-        elif fields := difference(fields, changed):
+        elif fields := difference(fields, taken or {}):
             kept.append(entry if fields is entry["fieldsV1"] else {**entry, "fieldsV1": fields})
     own = union(own, changed)
     if not own:

@@ -24,7 +24,7 @@ from windlass.registry.backend import Backend
 from windlass.registry.errors import conflict, not_found
 from windlass.registry.generic.create import create
 from windlass.registry.generic.decoding import check_kind, check_types, decode_over, report_unknown
-from windlass.registry.generic.managedfields import shape_for
+from windlass.registry.generic.managedfields import shape_for, versions_of
 from windlass.registry.generic.objectmeta import check_uid, place
 from windlass.registry.generic.update import modify, with_managers
 from windlass.registry.options import Body, Patch, RequestContext, Target, Written
@@ -112,7 +112,14 @@ class _Merge:
     def _applied(self, old: Obj, entries: list[dict[str, Any]]) -> Applied:
         def attempt(*, force: bool) -> Applied:
             return apply(
-                self._shape, old, self._config, entries=entries, writer=self._writer, now=self._now, force=force
+                self._shape,
+                old,
+                self._config,
+                entries=entries,
+                writer=self._writer,
+                now=self._now,
+                force=force,
+                versions=versions_of(self._target),
             )
 
         try:

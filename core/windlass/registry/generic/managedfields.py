@@ -26,6 +26,7 @@ from windlass.apimachinery.types import Obj
 from windlass.clock import rfc3339
 from windlass.registry.backend import Backend
 from windlass.registry.generic.status import status_metadata
+from windlass.registry.generic.versions import Versions
 from windlass.registry.options import Body, RequestContext, Target
 
 Recorder = Callable[[Obj, Envelope | None, Any], bytes]
@@ -42,10 +43,20 @@ def shape_for(kind: KindDefinition, subresource: str = "") -> FieldsShape:
     return object_shape(kind.schema, has_status="status" in kind.subresources)
 
 
+def versions_of(target: Target) -> Versions | None:
+    """Return the versions in which other managers may own fields, or None if the kind has only one."""
+    return Versions(target.kind, lambda kind: shape_for(kind, target.subresource)) if target.kind.versions else None
+
+
 def update_recorder(backend: Backend, context: RequestContext, target: Target) -> Recorder:
     """Return the recorder of creates, updates and patches: the writer owns what it changes."""
     shape = shape_for(target.kind, target.subresource)
     writer = Writer(context.manager, UPDATE, target.kind.api_version, target.subresource)
+    versions = versions_of(target)
+
+    def updated(entries: list[Entry], old: Obj, new: Obj, differs: Comparison, now: str) -> list[Entry]:
+        by_version = versions.differences(old, new, entries, force=True) if versions else None
+        return after_update(entries, writer, differs, now, by_version)
 
     def record(new: Obj, current: Envelope | None, sent: Any) -> bytes:
         now = rfc3339(backend.clock.now())
@@ -57,18 +68,17 @@ def update_recorder(backend: Backend, context: RequestContext, target: Target) -
             differs = compare(shape, current.obj, new)
             if differs == SAME:
                 return current.managed
-            return _after_update(current.managed, writer, differs, now)
+            before = envelope.entries_of(current.managed)
+            return _encoded(current.managed, before, updated(before, current.obj, new, differs, now), now)
         live = envelope.entries_of(current.managed)
         entries = _sent(sent, live)
-        after = after_update(entries, writer, compare(shape, current.obj, new), now) if entries else []
+        after = updated(entries, current.obj, new, compare(shape, current.obj, new), now) if entries else []
         return current.managed if after == live else envelope.dump(after)
 
     return record
 
 
-def _after_update(managed: bytes, writer: Writer, differs: Comparison, now: str) -> bytes:
-    before = envelope.entries_of(managed)
-    after = after_update(before, writer, differs, now)
+def _encoded(managed: bytes, before: list[Entry], after: list[Entry], now: str) -> bytes:
     if after[-1:] != before[-1:] and _same_fields(before, after):
         return envelope.retimed(managed, now)  # nearly every update: its last writer writes again
     return envelope.dump(after)

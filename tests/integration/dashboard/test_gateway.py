@@ -1,6 +1,7 @@
 """The gateway between a browser and the API server: who gets in, as whom, and what passes through."""
 
 import asyncio
+import gc
 import json
 import socket
 from contextlib import AsyncExitStack
@@ -196,6 +197,29 @@ async def test_requests_move_to_another_api_server(connect, fake_server, monkeyp
         transport.switch(f"http://127.0.0.1:{closed.getsockname()[1]}")
         async with session.get("/cluster/version") as response:
             assert await response.text() == "second"
+
+
+async def test_a_connection_during_shutdown_is_closed(fake_server, recwarn):
+    server, ports = await fake_server(), []
+
+    async def stop_after(iterations):
+        with socket.socket() as browser:
+            async with serve(HttpTransport(server)) as gateway:
+                ports.append(gateway.port)
+                browser.connect(("127.0.0.1", gateway.port))
+                for _ in range(iterations):
+                    await asyncio.sleep(0)
+
+    def run(iterations):
+        with asyncio.Runner(loop_factory=asyncio.SelectorEventLoop) as runner:  # as in `windlass dashboard`
+            runner.run(stop_after(iterations))
+
+    for iterations in range(6):
+        await asyncio.to_thread(run, iterations)
+    gc.collect()
+    assert [
+        str(one.message) for one in recwarn for port in ports if f"laddr=('127.0.0.1', {port})" in str(one.message)
+    ] == []
 
 
 async def test_start_up_errors_say_what_to_do(admin, fake_server):

@@ -1,5 +1,6 @@
 """The gateway's routes and its lifetime."""
 
+import asyncio
 import socket
 from collections.abc import AsyncIterator, Sequence
 from contextlib import AsyncExitStack, asynccontextmanager, suppress
@@ -82,7 +83,15 @@ async def serve(
         await runner.setup()
         stack.push_async_callback(runner.cleanup)
         await web.SockSite(runner, listener).start()
+        stack.push_async_callback(_stop_accepting, listener)
         yield gateway
+
+
+async def _stop_accepting(listener: socket.socket) -> None:
+    """Let accepted connections reach the server before it closes. Otherwise asyncio leaks their sockets."""
+    asyncio.get_running_loop().remove_reader(listener)
+    for _ in range(2):  # one iteration creates the transport, and the next connects its protocol
+        await asyncio.sleep(0)
 
 
 def _application(gateway: Gateway, upstream: Upstream, explain_options: Sequence[str]) -> web.Application:

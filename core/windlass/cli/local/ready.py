@@ -26,6 +26,8 @@ from windlass.errors import WindlassError
 POLL_SECONDS, SLOW_POLL_SECONDS = 0.05, 0.25
 START_SECONDS, PROBLEM_SECONDS, QUIET_SECONDS = 300, 55, 5
 ANSWER_SECONDS = 5.0
+TAINT_SECONDS = 60
+READINESS_TAINTS = ("node.kubernetes.io/not-ready", "node.kubernetes.io/unreachable")
 
 
 class NotReadyError(WindlassError):
@@ -60,10 +62,7 @@ def fetch(server: str, path: str, context: ssl.SSLContext, timeout: float = ANSW
 def read_nodes(cluster: Cluster, data_dir: DataDir) -> list[Obj]:
     """Return all Nodes; on a joined machine only its own."""
     with closing(ApiReader.of(cluster, data_dir)) as api:
-        code, body = api.fetch(f"/api/v1/nodes/{cluster.node_name}" if cluster.joined else "/api/v1/nodes")
-    if code != 200:
-        return []
-    return [orjson.loads(body)] if cluster.joined else list(orjson.loads(body)["items"])
+        return api.visible("/api/v1/nodes", cluster)
 
 
 class ApiReader:
@@ -104,6 +103,18 @@ class ApiReader:
                 self._connection = self._connect()
         return 0, reason.encode()
 
+    def get(self, path: str) -> Obj:
+        """Return the object at a path, or {} if it cannot be read."""
+        code, body = self.fetch(path)
+        return dict(orjson.loads(body)) if code == 200 else {}
+
+    def visible(self, collection: str, cluster: Cluster) -> list[Obj]:
+        """Return the objects of a collection, or on a joined machine only its node's. Empty if they cannot be read."""
+        if not cluster.joined:
+            return list(self.get(collection).get("items", ()))
+        own = self.get(f"{collection}/{cluster.node_name}")
+        return [own] if own else []
+
     def close(self) -> None:
         """Close the connection."""
         self._connection.close()
@@ -111,16 +122,26 @@ class ApiReader:
 
 def node_is_alive(api: ApiReader, node: str, since: datetime) -> bool:
     """Say whether a Node is Ready and its agent has renewed its Lease after a moment: an older word is not enough."""
-    if not node_is_ready(api, node):
+    if _readiness(api, node).get("status") != "True":
         return False
-    code, body = api.fetch(f"/apis/coordination.k8s.io/v1/namespaces/kube-node-lease/leases/{node}")
-    renewed = orjson.loads(body).get("spec", {}).get("renewTime") if code == 200 else None
+    lease = api.get(f"/apis/coordination.k8s.io/v1/namespaces/kube-node-lease/leases/{node}")
+    renewed = lease.get("spec", {}).get("renewTime")
     return renewed is not None and parse_rfc3339(renewed) >= since
 
 
-def node_is_ready(api: ApiReader, node: str) -> bool:
-    """Say whether a Node exists with condition Ready=True."""
-    return _readiness(api, node).get("status") == "True"
+def wait_untainted(api: ApiReader, node: str) -> None:
+    """Wait until the manager has removed the readiness taints of a Ready Node. Only warns if it does not."""
+    deadline = time.monotonic() + TAINT_SECONDS
+    while True:
+        taints = api.get(f"/api/v1/nodes/{node}").get("spec", {}).get("taints") or ()
+        key = next((one["key"] for one in taints if one["key"] in READINESS_TAINTS), None)
+        if key is None:
+            return
+        if time.monotonic() > deadline:
+            advice = "check that a manager runs the controller nodelifecycle"
+            click.echo(f"warning: node {node} is Ready but still has the taint {key}; {advice}", err=True)
+            return
+        time.sleep(POLL_SECONDS)
 
 
 def why_api_not_ready(api: ApiReader) -> str:
@@ -138,8 +159,7 @@ def why_not_ready(api: ApiReader, node: str) -> str:
 
 def _readiness(api: ApiReader, node: str) -> dict[str, Any]:
     """Return a Node's condition Ready, {} when there is none."""
-    code, body = api.fetch(f"/api/v1/nodes/{node}")
-    conditions = orjson.loads(body).get("status", {}).get("conditions", []) if code == 200 else []
+    conditions = api.get(f"/api/v1/nodes/{node}").get("status", {}).get("conditions", [])
     return next((one for one in conditions if one["type"] == "Ready"), {})
 
 

@@ -4,7 +4,6 @@ from collections.abc import Sequence
 from datetime import UTC, datetime
 
 import click
-import orjson
 
 from windlass.cli.local.cluster import Cluster
 from windlass.cli.local.datadir import DataDir
@@ -50,6 +49,5 @@ def _start(cluster: Cluster, data_dir: DataDir, processes: ProcessTable, name: s
 
 
 def _has_leader(api: ApiReader, since: datetime) -> bool:
-    code, body = api.fetch(MANAGER_LEASE)
-    lease = orjson.loads(body).get("spec", {}) if code == 200 else {}
+    lease = api.get(MANAGER_LEASE).get("spec", {})
     return bool(lease.get("holderIdentity")) and parse_rfc3339(lease["renewTime"]) >= since

@@ -2,20 +2,20 @@
 
 import asyncio
 from collections.abc import Iterator, Sequence
+from contextlib import closing, suppress
 from pathlib import Path
 from typing import TYPE_CHECKING
 
 import click
-import orjson
 
 from windlass.apimachinery.types import Obj
-from windlass.apis.resources import PLUGINREPORTS
+from windlass.apis.resources import NODES, PLUGINREPORTS
 from windlass.cli.connection import connect, kubeconfig_variable
 from windlass.cli.local.cluster import Cluster
 from windlass.cli.local.datadir import DataDir
 from windlass.cli.local.ready import ANSWER_SECONDS, ApiReader
-from windlass.errors import WindlassError
-from windlass.plugin.reports.comparing import compare_reports, shortened
+from windlass.errors import ForbiddenError, WindlassError
+from windlass.plugin.reports.comparing import compare_reports, is_stale, mark_stale, shortened
 
 if TYPE_CHECKING:
     from windlass.client.client import Client
@@ -27,10 +27,7 @@ CHOSEN = ("stores/", "runtimes/", "network_drivers/", "service_proxies/", "polic
 
 def read_local_reports(cluster: Cluster, api: ApiReader) -> list[Obj]:
     """Return all reports, or on a joined machine its own. Empty if they cannot be read."""
-    code, body = api.fetch(f"{PATH}/{cluster.node_name}" if cluster.joined else PATH)
-    if code != 200:
-        return []
-    return [orjson.loads(body)] if cluster.joined else list(orjson.loads(body)["items"])
+    return mark_stale(api.visible(PATH, cluster), api.visible("/api/v1/nodes", cluster))
 
 
 def read_reports(data_dir: DataDir, kubeconfig: Path | None) -> list[Obj]:
@@ -38,18 +35,18 @@ def read_reports(data_dir: DataDir, kubeconfig: Path | None) -> list[Obj]:
 
     async def read(client: "Client") -> list[Obj]:
         async with asyncio.timeout(ANSWER_SECONDS):
-            return list((await client.list(PLUGINREPORTS))["items"])
+            reports: list[Obj] = (await client.list(PLUGINREPORTS))["items"]
+            with suppress(ForbiddenError):
+                reports = mark_stale(reports, (await client.list(NODES))["items"])
+            return reports
 
     source = click.get_current_context().get_parameter_source("data_dir")
     try:
         if kubeconfig or (kubeconfig_variable() and source is not click.core.ParameterSource.COMMANDLINE):
             return connect(data_dir, kubeconfig).run(read)
         if (cluster := Cluster.load(data_dir)) is not None:
-            api = ApiReader.of(cluster, data_dir)
-            try:
+            with closing(ApiReader.of(cluster, data_dir)) as api:
                 return read_local_reports(cluster, api)
-            finally:
-                api.close()
     except (WindlassError, OSError) as error:
         click.echo(f"warning: cannot read which plugins the cluster runs: {str(error) or 'timed out'}", err=True)
     return []
@@ -68,7 +65,7 @@ def summary(report: Obj, *, wide: bool = False) -> str:
         version = "" if one.get("version", "-") == "-" else f" {one['version']}"
         parts.append(one["name"] + version + ("" if one["state"] == "loaded" else f" ({one['state']})"))
     parts += sorted(name for one in plugins for name in one.get("drivers") or () if wide or name.startswith(CHOSEN))
-    return printable(", ".join(parts))
+    return printable(("(stale) " if is_stale(report) else "") + ", ".join(parts))
 
 
 def rows(reports: Sequence[Obj], *, wide: bool) -> Iterator[tuple[str, str, str]]:

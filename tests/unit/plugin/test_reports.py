@@ -127,6 +127,19 @@ class TestWithOneNode:
         assert f"windlass {spec['version']}, gpus 2 [2J, runtimes/hollow" in result.stdout
         assert "warning: plugin gpus differs: not installed on node1; loaded on node2" in result.stderr
 
+    def test_the_report_of_a_silent_node_is_shown_as_stale(self, windlass_cluster, tmp_path):
+        windlass_cluster.wait_for("pluginreports", "node1")
+        windlass_cluster.run(lambda client: client.create(PLUGINREPORTS, report("down", version="0.0.1")))
+        status = {"conditions": [{"type": "Ready", "status": "Unknown"}]}
+        windlass_cluster.apply({"apiVersion": "v1", "kind": "Node", "metadata": {"name": "down"}, "status": status})
+        options = ["--data-dir", str(tmp_path), "--kubeconfig", str(windlass_cluster.kubeconfig)]
+        result = CliRunner().invoke(cli, ["plugins", "list", *options], catch_exceptions=False)
+        assert [line.split()[1:] for line in result.stdout.splitlines() if "(stale)" in line] == [
+            ["down", "(stale)", "windlass", "0.0.1"]
+        ]
+        assert "warning: the plugin report: stale (the node does not respond) on down\n" in result.stderr
+        assert "0.0.1" not in result.stderr
+
     def test_a_command_gets_a_client_and_its_configuration(self, windlass_cluster, tmp_path):
         @click.command()
         @click.argument("name")

@@ -77,7 +77,7 @@ def list_plugins(data_dir: DataDir, config_path: Path | None, kubeconfig: Path |
         for plugin in inventory:
             plugin["status"]["inUse"] = in_use.get(plugin["metadata"]["name"], {})
             plugin["status"]["running"] = {
-                report["metadata"]["name"]: one
+                report["metadata"]["name"]: one | report.get("status", {})
                 for report in reports
                 for one in report["spec"].get("plugins") or ()
                 if one["name"] == plugin["metadata"]["name"]

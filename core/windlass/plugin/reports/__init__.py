@@ -1,5 +1,5 @@
 """Read the PluginReports that all processes publish; see docs/writing_plugins.md."""
 
-from windlass.plugin.reports.comparing import Finding, compare_reports
+from windlass.plugin.reports.comparing import Finding, compare_reports, mark_stale
 
-__all__ = ["Finding", "compare_reports"]
+__all__ = ["Finding", "compare_reports", "mark_stale"]

@@ -29,15 +29,34 @@ def shortened(names: Sequence[str]) -> str:
     return ", ".join(names[:SHOWN_NAMES]) + (f" and {more} more" if more > 0 else "")
 
 
+def mark_stale(reports: Iterable[Obj], nodes: Iterable[Obj]) -> list[Obj]:
+    """Return PluginReports, with `status.stale` set in those of the Nodes whose agent has stopped responding."""
+    silent = {
+        node["metadata"]["name"]
+        for node in nodes
+        for condition in node.get("status", {}).get("conditions") or ()
+        if (condition["type"], condition["status"]) == ("Ready", "Unknown")
+    }
+    return [{**one, "status": {"stale": True}} if one["metadata"]["name"] in silent else one for one in reports]
+
+
+def is_stale(report: Obj) -> bool:
+    """Return whether `mark_stale` has marked a report."""
+    return bool(report.get("status", {}).get("stale"))
+
+
 def compare_reports(reports: Iterable[Obj]) -> list[Finding]:
     """Return the failures in PluginReports, then their differences.
 
     Versions are compared across all processes. States are compared among nodes and within the control plane, because
-    neither needs the other's plugins. Drivers are compared between processes of one type.
+    neither needs the other's plugins. Drivers are compared between processes of one type. A report that `mark_stale`
+    has marked is listed as a failure, and is not compared.
     """
-    specs = {report["metadata"]["name"]: report["spec"] for report in reports}
+    reports = list(reports)
+    specs = {one["metadata"]["name"]: one["spec"] for one in reports if not is_stale(one)}
+    stale = {one["metadata"]["name"]: "stale (the node does not respond)" for one in reports if is_stale(one)}
     plugins = {name: {one["name"]: one for one in spec.get("plugins") or ()} for name, spec in specs.items()}
-    failures = []
+    failures = [_finding("the plugin report", stale, is_failure=True)] if stale else []
     compared = [_finding("the Windlass version", {name: spec["version"] for name, spec in specs.items()})]
     for plugin in sorted(set[str]().union(*plugins.values())):
         found = {name: its[plugin] for name, its in plugins.items() if plugin in its}

@@ -3,6 +3,7 @@
 import { objectHref } from "../app/router.js";
 import { request } from "../cluster/api.js";
 import { call, session } from "../cluster/gateway.js";
+import { condition } from "../cluster/health.js";
 import { h } from "../lib/dom.js";
 import { throttled } from "../lib/timing.js";
 import { count } from "../lib/units.js";
@@ -15,6 +16,7 @@ const SHOWN_NAMES = 6;
 
 export function pluginsPage(scope) {
   const reports = scope.watch(REPORTS);
+  const nodes = scope.watch("nodes");
   const [inventory, findings] = [{}, {}];
   const load = (target, promise) =>
     promise.then((value) => ({ value, error: null }), (error) => ({ error }))
@@ -26,7 +28,8 @@ export function pluginsPage(scope) {
   }, 2000);
   let seen;
   scope.onChange(() => {
-    const content = JSON.stringify([reports.isLoaded, reports.items.map(({ spec }) => ({ ...spec, renewTime: null }))]);
+    const silent = nodes.items.filter((node) => condition(node, "Ready")?.status === "Unknown").map(({ metadata }) => metadata.name);
+    const content = JSON.stringify([silent, reports.isLoaded, reports.items.map(({ spec }) => ({ ...spec, renewTime: null }))]);
     if (content !== seen) reload();
     seen = content;
   });

@@ -264,6 +264,54 @@ def test_drain_waits_for_disruption_budgets(page, cluster, namespace):
     expect(status(page)).to_have_text("Ready")
 
 
+def test_drain_is_disabled_until_the_pods_are_known(page, cluster):
+    cluster.apply({"apiVersion": "v1", "kind": "Node", "metadata": {"name": "slow"}, "spec": {"unschedulable": True}})
+    held, pods = [], re.compile(r"/pods\?.*nodeName%3Dslow")
+    page.route(pods, lambda route: held.append(route))  # noqa: PLW0108 - Playwright rejects built-in methods
+    visit(page, "r/nodes/slow?tab=yaml")
+    expect(button(page, "Uncordon")).to_be_enabled()  # it needs the same permission
+    expect(button(page, "Drain")).to_be_disabled()
+    wait_until(lambda: page.title() and held)
+    held[0].fulfill(status=403, json={"message": "no pods for you"})
+    button(page, "Drain").click()
+    expect(page.get_by_role("dialog")).to_contain_text("cannot be listed: no pods for you")
+    confirm(page, "Cancel")
+    page.unroute(pods)
+    cluster.delete("nodes", "slow")
+
+
+def test_the_result_of_an_apply_survives_an_edit(page, namespace):
+    held, manifests = [], re.compile(r"/manifests\?(?!.*dryRun)")
+    page.route(manifests, lambda route: held.append(route))  # noqa: PLW0108 - Playwright rejects built-in methods
+    visit(page, "submit")
+    page.get_by_label("Manifests").fill(json.dumps(deployment(namespace, replicas=0)))
+    button(page, "Preview").click()
+    button(page, "Apply").click()
+    wait_until(lambda: page.title() and held)
+    page.get_by_label("Manifests").fill("")
+    held[0].continue_()
+    expect(page.get_by_text("Applied 1 object.")).to_be_visible()
+    page.unroute(manifests)
+
+
+def test_a_dot_segment_in_a_link_does_not_reach_another_path(page):
+    visit(page, "r/services/../kubernetes")
+    expect(page.get_by_text('".." is not a valid name')).to_be_visible()
+
+
+def test_a_watch_of_a_page_that_was_left_has_no_listener(page):
+    script = """async () => {
+        const { subscribe } = await import("/static/cluster/collection.js");
+        const [query, open] = [{ labelSelector: "left" }, new AbortController()];
+        let calls = 0;
+        subscribe("namespaces", query, () => calls++, AbortSignal.abort());
+        await new Promise((resolve) => subscribe("namespaces", query, resolve, open.signal));
+        open.abort();
+        return calls;
+    }"""
+    assert page.evaluate(script) == 0
+
+
 def test_a_read_only_user_cannot_act(browser, cluster, namespace):
     role = {"apiGroup": "rbac.authorization.k8s.io", "kind": "ClusterRole", "name": "view"}
     binding = {"metadata": {"name": "jane", "namespace": namespace}, "roleRef": role, "subjects": [{"kind": "User", "name": "jane"}]}  # fmt: skip
@@ -417,7 +465,7 @@ def test_yaml_reads_back_as_the_same_value(page):
         "é\x85\u2028",
         "*a",
     ]
-    texts += ["a\nb", "a\nb\n", "a\n\n", " a\nb", "a\n\n b\n", "a\n  ", "a\r\nb", "a\n\tb"]
+    texts += ["a\nb", "a\nb\n", "a\n\n", " a\nb", "a\n\n b\n", "a\n  ", "a\r\nb", "a\n\tb", "\x01\na"]
     value = {"list": [*texts, [texts], [], {}, None, 1.5, True], "map": [{text: text for text in texts}]}
     assert yaml.safe_load("\n".join(call(page, "lib/yaml", "yamlLines", value)) + "\n") == value
 

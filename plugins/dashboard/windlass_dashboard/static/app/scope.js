@@ -28,7 +28,7 @@ export class Scope {
   }
 
   redraw() {
-    for (const draw of this.#draws) draw();
+    for (const draw of this.#draws) contained(draw);
   }
 
   close() {
@@ -49,11 +49,11 @@ export class Scope {
       const check = async () => {
         try {
           result.isAllowed = await isAllowed(verb, id, { namespace, name });
-          this.refresh();
         } catch (error) {
-          await sleep(RECHECK_MILLISECONDS, this.signal);
-          if (error.isTransient && !this.signal.aborted) check();
+          if (error.isTransient) return sleep(RECHECK_MILLISECONDS, this.signal).then(() => this.signal.aborted || check());
+          result.isAllowed = true; // the review itself is rejected, so let the action show the API server's decision
         }
+        this.refresh();
       };
       check();
       return result;

@@ -55,12 +55,14 @@ class Collection {
   listen(listener, signal) {
     clearTimeout(this.#lingering);
     this.#listeners.add(listener);
-    signal.addEventListener("abort", () => {
+    const leave = () => {
       this.#listeners.delete(listener);
       if (this.#listeners.size > 0) return;
       if (this.error) this.#close();
       else this.#lingering = setTimeout(() => this.#close(), LINGER_MILLISECONDS);
-    });
+    };
+    if (signal.aborted) leave(); // an asynchronous page may subscribe after the user has left it
+    else signal.addEventListener("abort", leave);
   }
 
   #close() {
@@ -72,9 +74,9 @@ class Collection {
   async #run(served, { namespace, asTable, ...selectors }) {
     const { signal } = this.#stop;
     if (!served) return this.#setError(new ApiError({ code: 404, message: `this cluster does not serve ${this.id}` }));
-    const source = { served, path: pathOf(served, { namespace }), selectors, accept: asTable ? TABLE : "application/json" };
     for (let failures = 0; !signal.aborted; await sleep(backoff(failures), signal)) {
       try {
+        const source = { served, path: pathOf(served, { namespace }), selectors, accept: asTable ? TABLE : "application/json" };
         if (!this.#version) await this.#list(source, signal);
         if (!served.verbs.includes("watch")) return this.#setError(null);
         await this.#watch(source, signal, () => (failures = 0));

@@ -1,6 +1,7 @@
 // The resources that the cluster serves. A resource's id is its name in kubectl: `pods`, `deployments.apps`.
 
 import { request } from "./api.js";
+import { ApiError } from "./gateway.js";
 
 const AGGREGATED = "application/json;g=apidiscovery.k8s.io;v=v2;as=APIGroupDiscoveryList";
 let byId = new Map();
@@ -12,7 +13,7 @@ export async function discover() {
   for (const { metadata, versions = [] } of documents.flatMap((document) => document.items)) {
     const group = metadata?.name ?? "";
     for (const { version, resources = [] } of versions) {
-      for (const { resource: plural, responseKind, scope, verbs } of resources) {
+      for (const { resource: plural, responseKind, scope, verbs = [] } of resources) {
         const id = group ? `${plural}.${group}` : plural;
         const namespaced = scope === "Namespaced";
         if (!found.has(id)) found.set(id, { id, group, version, plural, kind: responseKind?.kind, namespaced, verbs });
@@ -32,10 +33,12 @@ export function resourceOf({ apiVersion = "v1", kind }) {
   return allResources().find((one) => one.kind === kind && one.group === group);
 }
 
-/** Return the API path of a collection, an object or a subresource. */
+/** Return the API path of a collection, an object or a subresource. Throws ApiError. */
 export function pathOf({ group, version, plural, namespaced }, { namespace, name } = {}, subresource = "") {
   const root = group ? ["apis", group, version] : ["api", version];
   const segments = [...root, ...(namespaced && namespace ? ["namespaces", namespace] : []), plural, name, subresource];
+  const dots = segments.find((one) => one === "." || one === ".."); // a browser resolves these even if they are escaped
+  if (dots) throw new ApiError({ code: 400, message: `"${dots}" is not a valid name` });
   return `/${segments.filter(Boolean).map(encodeURIComponent).join("/")}`;
 }
 

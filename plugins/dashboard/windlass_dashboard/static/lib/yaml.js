@@ -2,7 +2,7 @@
 
 const PLAIN = /^[A-Za-z_/][\w./@=+-]*(?:[: ][\w./@=+-]+)*$|^\d+(?:m|[KMGT]i)$/;
 const KEYWORD = /^(y|n|yes|no|on|off|true|false|null)$/i;
-const BLOCK = /^\S[\n\x20-\x7e\xa1-\u2027]*$/;
+const BLOCK = /^[\x21-\x7e\xa1-\u2027][\n\x20-\x7e\xa1-\u2027]*$/;
 
 /** Return the lines of a value. */
 export function yamlLines(value) {

@@ -6,7 +6,7 @@ import { pathOf, titleOf } from "../cluster/resources.js";
 import { h } from "../lib/dom.js";
 import { actionButtons } from "../widgets/actions.js";
 import { badge, callout, heading, link, tabs } from "../widgets/parts.js";
-import { emptyState, pendingState } from "../widgets/states.js";
+import { emptyState, gapsNote, pendingState } from "../widgets/states.js";
 import { CONFIG_VIEW } from "./object/config.js";
 import { GENERIC_VIEW } from "./object/generic.js";
 import { NODE_VIEW } from "./object/node.js";
@@ -51,6 +51,7 @@ export function objectPage(scope, served, { namespace, name }) {
       heading(name, health && badge(health), h("div", { class: "actions" }, object && actionButtons(scope, served, object))),
       !object && current() && callout("busy", `This ${served.kind} was deleted. The page shows its last state.`),
       health?.reason && callout(health.level, health.reason),
+      source.isLoaded && gapsNote([source]),
     ];
   };
   return [

@@ -5,7 +5,7 @@ import { request } from "../cluster/api.js";
 import { call, session } from "../cluster/gateway.js";
 import { condition } from "../cluster/health.js";
 import { h } from "../lib/dom.js";
-import { throttled } from "../lib/timing.js";
+import { sleep, throttled } from "../lib/timing.js";
 import { count } from "../lib/units.js";
 import { badge, callout, card, chips, facts, heading, link, muted } from "../widgets/parts.js";
 import { emptyState, errorState, loadingState, pendingState } from "../widgets/states.js";
@@ -13,16 +13,20 @@ import { emptyState, errorState, loadingState, pendingState } from "../widgets/s
 const REPORTS = "pluginreports.windlass.dev";
 const LEVELS = { loaded: "ok", failed: "bad" };
 const SHOWN_NAMES = 6;
+const RETRY_MILLISECONDS = 5000;
 
 export function pluginsPage(scope) {
   const reports = scope.watch(REPORTS);
   const nodes = scope.watch("nodes");
   const [inventory, findings] = [{}, {}];
-  const load = (target, promise) =>
-    promise.then((value) => ({ value, error: null }), (error) => ({ error }))
-      .then((result) => Object.assign(target, result))
-      .then(scope.refresh);
+  const load = async (target, promise) => {
+    const result = await promise.then((value) => ({ value, error: null }), (error) => ({ value: null, error }));
+    Object.assign(target, result);
+    scope.refresh();
+    if (result.error?.isTransient) sleep(RETRY_MILLISECONDS, scope.signal).then(reload);
+  };
   const reload = throttled(() => {
+    if (scope.signal.aborted) return;
     load(inventory, request("/apis/windlass.dev/v1/plugins"));
     if (reports.isLoaded) load(findings, call("/plugin-findings"));
   }, 2000);

@@ -22,6 +22,6 @@ export function resourcesPage(scope) {
     if (seen !== definitions.items) rediscover();
     seen = definitions.items;
   });
-  const rows = () => allResources().filter(({ verbs }) => verbs?.includes("list"));
+  const rows = () => allResources().filter(({ verbs }) => verbs.includes("list"));
   return [heading("All resources"), table(scope, { isPage: true, rows, columns: COLUMNS, key: ({ id }) => id })];
 }

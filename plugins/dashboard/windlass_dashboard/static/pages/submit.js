@@ -28,15 +28,19 @@ export function submitPage(scope) {
     const pending = { isPending: true };
     show(pending);
     const result = await submit(editor.value, options, isDryRun);
-    if (outcome === pending) show(result); // otherwise the text has changed meanwhile
+    if (outcome === pending || !isDryRun) show(result); // an edit outdates a preview, but not what was applied
   };
   const onEdit = () => {
     draft = editor.value;
     show(null);
   };
   const load = async (files) => {
-    editor.value = (await Promise.all([...files].map(readText))).join("\n---\n");
-    onEdit();
+    try {
+      editor.value = (await Promise.all([...files].map(readText))).join("\n---\n");
+      onEdit();
+    } catch (error) {
+      show({ error: new Error(`Cannot read the files: ${error.message}`) });
+    }
   };
   const editor = manifestEditor({ onEdit, onFiles: load, onSubmit: () => run(true) });
   const picker = h("input", { type: "file", multiple: true, hidden: true, onchange: () => load(picker.files).then(() => (picker.value = "")) });

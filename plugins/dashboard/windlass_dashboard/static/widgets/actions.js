@@ -17,17 +17,18 @@ export function actionButtons(scope, served, object) {
   const { id, verbs } = served;
   const { name, namespace } = object.metadata;
   const target = { scope, served, object, name: `${served.kind} ${namespace ? `${namespace}/` : ""}${name}` };
-  const button = (label, verb, resource, describe) => {
+  const button = (label, verb, resource, describe, isReady = true) => {
     const isAllowed = scope.can(verb, resource, object.metadata);
     const title = isAllowed === false && lacks(verb, resource);
     const onclick = () => confirmAction({ title: `${label} ${target.name}?`, verb: label, ...describe(target) });
-    return h("button", { key: label, disabled: !isAllowed, title, onclick }, label);
+    return h("button", { key: label, disabled: !isAllowed || !isReady, title, onclick }, label);
   };
+  const pods = id === "nodes" && podsOnNode(scope, name); // the dialog of a drain lists them
   return [
     SCALABLE.includes(id) && button("Scale", "patch", `${id}/scale`, scale),
     RESTARTABLE.includes(id) && button("Restart", "patch", id, restart),
     id === "nodes" && button(object.spec?.unschedulable ? "Uncordon" : "Cordon", "patch", id, cordon),
-    id === "nodes" && button("Drain", "patch", id, drainNode),
+    id === "nodes" && button("Drain", "patch", id, drainNode, Boolean(pods.isLoaded || pods.error)),
     verbs.includes("delete") && button("Delete", "delete", id, remove),
   ];
 }
@@ -58,9 +59,14 @@ function cordon({ object }) {
   };
 }
 
+const podsOnNode = (scope, name) => scope.watch("pods", { fieldSelector: `spec.nodeName=${name}` });
+
 function drainNode({ scope, object }) {
-  const pods = scope.watch("pods", { fieldSelector: `spec.nodeName=${object.metadata.name}` });
-  const { evicted, unmanaged, withLocalData } = evictionPlan(pods.items);
+  const { items, error } = podsOnNode(scope, object.metadata.name);
+  if (error) {
+    return { body: callout("bad", `The node's pods cannot be listed: ${error.message}`), run: () => Promise.reject(error) };
+  }
+  const { evicted, unmanaged, withLocalData } = evictionPlan(items);
   const names = (some) => some.map(({ metadata }) => `${metadata.namespace}/${metadata.name}`).join(", ");
   return {
     isDestructive: true,
@@ -70,10 +76,7 @@ function drainNode({ scope, object }) {
       unmanaged.length > 0 && callout("busy", `No controller will recreate ${names(unmanaged)}.`),
       withLocalData.length > 0 && callout("busy", `The emptyDir data of ${names(withLocalData)} will be lost.`),
     ],
-    async run({ signal, report }) {
-      if (!pods.isLoaded) throw pods.error ?? new Error("The node's pods are still loading. Close this dialog and try again.");
-      await drain(object.metadata.name, evicted, signal, (text) => report(callout("busy", text)));
-    },
+    run: ({ signal, report }) => drain(object.metadata.name, evicted, signal, (text) => report(callout("busy", text))),
   };
 }
 

@@ -15,6 +15,7 @@ from pathlib import Path
 
 import click
 import marshmallow
+import pluggy
 
 RECORD = Path(__file__).with_suffix(".json")
 PACKAGES = ["plugin.interfaces", "plugin.hostfs", "plugin.hostnet", "testing.conformance", "objects"]
@@ -103,7 +104,10 @@ def plugins():
         yield f"entry-point {entry_point.group} {entry_point.name}", None
         if entry_point.group != "windlass":
             continue
-        for hook, function in vars(entry_point.load()).items():
+        module = entry_point.load()
+        if hasattr(module, "add_hooks"):  # its other hooks rely on that call
+            module.add_hooks(pluggy.PluginManager("windlass"))
+        for hook, function in vars(module).items():
             if hook == "register_config_schema":
                 yield from settings(f"setting plugins.config.{function()['section']}", function()["schema"]())
             elif hook.startswith("register_") and hasattr(function, "windlass_impl"):

@@ -13,6 +13,7 @@ from collections.abc import AsyncIterator, Callable, Iterator, Sequence
 from concurrent.futures import Future, ThreadPoolExecutor
 from contextlib import contextmanager
 from functools import cache
+from itertools import islice
 from typing import Any, TypeVar, TypeVarTuple
 
 from windlass.aio.tasks import yield_to_loop
@@ -52,19 +53,19 @@ async def slices(items: Sequence[T], cost: int | Callable[[T], int]) -> AsyncIte
 
     A short sequence is one part, and never suspends. `items` must not change meanwhile.
     """
-    start = 0
-    while start < len(items):
-        if start:
+    rest, remaining = iter(items), len(items)
+    while part := [*(islice(rest, max(1, SLICE_COST // cost)) if isinstance(cost, int) else _one_slice(rest, cost))]:
+        yield part
+        if remaining := remaining - len(part):
             await yield_to_loop()
-        if isinstance(cost, int):
-            end = start + max(1, SLICE_COST // cost)
-        else:
-            end, left = start, SLICE_COST
-            while left > 0 and end < len(items):
-                left -= cost(items[end])
-                end += 1
-        yield items[start:end]
-        start = end
+
+
+def _one_slice(items: Iterator[T], cost: Callable[[T], int]) -> Iterator[T]:
+    spent = 0
+    for item in items:
+        yield item
+        if (spent := spent + cost(item)) >= SLICE_COST:
+            return
 
 
 async def each(items: Sequence[T], cost: int | Callable[[T], int]) -> AsyncIterator[T]:

@@ -37,7 +37,7 @@ def _parsed(cached: "CachedObject") -> Mapping[str, Any]:
 
 
 def _all_parsed(cache: "KindCache", _changes: int) -> Sequence[Mapping[str, Any]]:
-    return tuple(cached.bare for cached in on_loop(cache.select)[0])
+    return tuple(cached.bare for cached in on_loop(cache.select))
 
 
 def _bare(cached: "CachedObject") -> Mapping[str, Any]:
@@ -89,7 +89,7 @@ class CacheReader:
         if resource in OFTEN_LISTED and not (namespace or field_selector):
             return self._all_parsed(cache, cache.changes)
         fields = parse_field_selector(field_selector) if field_selector else None
-        found = on_loop(cache.select, namespace, None, fields)[0] if len(cache) else ()
+        found = on_loop(cache.select, namespace, None, fields) if len(cache) else ()
         return _ParsedWhenRead(found, _parsed if resource in OFTEN_READ else _bare)
 
     def changed(self, resource: str, since: int) -> tuple[int, Iterable[tuple[str, str]] | None]:

@@ -24,7 +24,7 @@ SCALER = {
 def contents(cache):
     found = {}
     for kind in builtin_scheme():
-        for one in cache.kind_cache(kind).select()[0]:
+        for one in cache.kind_cache(kind).select():
             seen = (one.encoded, one.labels, one.selectable, one.revision, one.create_revision)
             found[kind.storage_prefix, one.position] = seen
     return found

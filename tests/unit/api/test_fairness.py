@@ -1,6 +1,7 @@
 """No request blocks the event loop: work on many objects is sliced, and work on a large one runs in a thread."""
 
 import asyncio
+import gzip
 import threading
 
 import orjson
@@ -102,7 +103,7 @@ async def test_a_sliced_list_is_one_snapshot(api, many, monkeypatch):
 
 @pytest.mark.parametrize("count", [0, 1, 3])
 async def test_lists_that_are_joined_from_items_equal_those_encoded_whole(api, make, monkeypatch, count):
-    monkeypatch.setattr(rendering, "JOINED_ON_LOOP_BYTES", 1000)
+    monkeypatch.setattr(rendering, "STREAMED_BYTES", 1000)
     for number in range(count):
         await api.ok("POST", CONFIGS, make.config_map(f"c{number}") | {"data": {"text": "ü ]\n\n" + "word " * 40}})
     whole = await api.get(CONFIGS)
@@ -112,6 +113,19 @@ async def test_lists_that_are_joined_from_items_equal_those_encoded_whole(api, m
     assert as_yaml.body.decode() == yaml.safe_dump(whole, sort_keys=False, allow_unicode=True)
     rows = (await api.get(CONFIGS, headers=TABLE))["rows"]
     assert [row["object"]["metadata"] for row in rows] == [obj["metadata"] for obj in whole["items"]]
+
+
+@pytest.mark.parametrize("headers", [{}, TABLE])
+@pytest.mark.parametrize("encoding", ["identity", "gzip"])
+async def test_a_long_list_is_streamed(api, many, monkeypatch, headers, encoding):
+    now = api.clock.now()
+    monkeypatch.setattr(api.clock, "now", lambda: now)  # a table shows ages
+    whole = await api.call("GET", CONFIGS, headers=headers)
+    monkeypatch.setattr(rendering, "STREAMED_BYTES", 1000)
+    streamed = await api.call("GET", CONFIGS, headers=headers | {"accept-encoding": encoding})
+    assert "content-length" in dict(whole.headers)
+    assert "content-length" not in dict(streamed.headers)
+    assert (gzip.decompress(streamed.body) if encoding == "gzip" else streamed.body) == whole.body
 
 
 def large_pod(name):

@@ -52,7 +52,7 @@ class Fixture:
         await self.cache.read_barrier(5)
 
     def names(self, *arguments):
-        return [cached.name for cached in self.pods.select(*arguments)[0]]
+        return [cached.name for cached in self.pods.select(*arguments)]
 
 
 @contextlib.asynccontextmanager

@@ -3,7 +3,6 @@
 import asyncio
 import random
 
-import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
@@ -76,25 +75,8 @@ def test_select_equals_a_scan(operations, first_asked):
             for field_text in FIELD_SELECTORS:
                 labels = parse_label_selector(label_text) if label_text else None
                 fields = parse_field_selector(field_text) if field_text else None
-                found, more, rest = cache.select(namespace, labels, fields)
+                found = cache.select(namespace, labels, fields)
                 assert [obj.position for obj in found] == expected(model, namespace, labels, fields)
-                assert (more, rest) == (False, 0)
-
-
-@pytest.mark.parametrize("namespace", ["", "ns1"])
-def test_pages_meet(namespace):
-    cache = KindCache()
-    order = [(f"ns{n % 3}", f"p{n:03}") for n in range(100)]
-    random.Random(1).shuffle(order)
-    for revision, (where, name) in enumerate(order, 1):
-        cache.apply(f"{where}/{name}", cached(where, name, {}, "", revision), revision)
-    found, after, remaining = [], "", None
-    while remaining != 0:
-        page, more, remaining = cache.select(namespace, None, None, 7, after)
-        assert more == (remaining > 0)
-        found += [obj.position for obj in page]
-        after = found[-1]
-    assert found == sorted(f"{where}/{name}" for where, name in order if namespace in ("", where))
 
 
 def test_an_older_change_is_skipped():
@@ -172,4 +154,4 @@ async def test_an_index_follows_the_changes_made_while_it_is_built():
     model = {position: obj for position, obj in model.items() if obj}
     for node in range(50):
         fields = parse_field_selector(f"spec.nodeName=n{node}")
-        assert [obj.position for obj in cache.select(fields=fields)[0]] == expected(model, "", None, fields)
+        assert [obj.position for obj in cache.select(fields=fields)] == expected(model, "", None, fields)

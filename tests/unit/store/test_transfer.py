@@ -170,7 +170,7 @@ async def test_whoever_watched_the_old_store_must_list_anew(opened, kind):
     configmaps = cache.kind_cache(builtin_scheme().by_resource("", "v1", "configmaps"))
     with pytest.raises(CompactedError):
         configmaps.watch(seen)
-    assert {one.obj["metadata"]["uid"] for one in configmaps.select()[0]} == {f"u-c{number}" for number in range(5)}
+    assert {one.obj["metadata"]["uid"] for one in configmaps.select()} == {f"u-c{number}" for number in range(5)}
     task.cancel()
     await asyncio.gather(task, return_exceptions=True)
 

@@ -67,7 +67,7 @@ class Aggregation:
             own = self._own | {(kind.group, kind.version) for kind in self._scheme}
             services = [
                 one
-                for cached in self._registered.select()[0]
+                for cached in self._registered.select()
                 if is_valid_api_service(one := cached.bare) and one["spec"].get("service")
             ]
             found = {(one["spec"]["group"], one["spec"]["version"]): one for one in services}

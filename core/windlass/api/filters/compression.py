@@ -1,31 +1,49 @@
 """Middleware that compresses large responses."""
 
 import asyncio
-import gzip
+import zlib
+from collections.abc import AsyncIterator, Callable
+from functools import partial
 
 import falcon.asgi
 
+from windlass.api.http.body import GZIP_WINDOW
 from windlass.api.http.request import ApiRequest
+from windlass.api.http.response import LongBody
 
+LEVEL = 1
 THREAD_BYTES = 128 * 1024
-"""Larger bodies are compressed in a thread, so that the event loop stays responsive."""
+"""More is compressed in a thread, where zlib releases the interpreter lock."""
 
 
 class Compression:
-    """Applies gzip to `resp.data` above a size threshold, if the client accepts it."""
+    """Applies gzip to a body above a size threshold, if the client accepts it."""
 
     def __init__(self, threshold_bytes: int) -> None:
         self._threshold_bytes = threshold_bytes
 
     async def process_response(self, req: ApiRequest, resp: falcon.asgi.Response, *_outcome: object) -> None:
         """Compress the body."""
-        body = resp.data
-        if body is None or len(body) <= self._threshold_bytes or "gzip" not in req.header(b"accept-encoding").lower():
+        body, stream = resp.data, resp.stream
+        is_large = isinstance(stream, LongBody) if body is None else len(body) > self._threshold_bytes
+        if not is_large or "gzip" not in req.header(b"accept-encoding").lower():
             return
         if resp.text is not None or resp.get_header("content-encoding"):
             return
-        resp.data = (
-            await asyncio.to_thread(gzip.compress, body, 1) if len(body) > THREAD_BYTES else gzip.compress(body, 1)
-        )
+        if body is not None:
+            resp.data = await _run(partial(zlib.compress, level=LEVEL, wbits=GZIP_WINDOW), body)
+        elif isinstance(stream, LongBody):
+            resp.stream = _compressed(stream)
         resp.set_header("content-encoding", "gzip")
         resp.append_header("vary", "Accept-Encoding")
+
+
+async def _compressed(body: LongBody) -> AsyncIterator[bytes]:
+    compressor = zlib.compressobj(LEVEL, wbits=GZIP_WINDOW)
+    async for chunk in body:
+        yield await _run(compressor.compress, chunk)
+    yield compressor.flush()
+
+
+async def _run(compress: Callable[[bytes], bytes], data: bytes) -> bytes:
+    return await asyncio.to_thread(compress, data) if len(data) > THREAD_BYTES else compress(data)

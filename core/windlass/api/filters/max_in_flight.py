@@ -7,6 +7,7 @@ from windlass.api.config import ApiConfig
 from windlass.api.http.connection import Connection
 from windlass.api.http.paths import CREATED_STREAMS
 from windlass.api.http.request import READ_VERBS, ApiRequest
+from windlass.api.http.response import LongBody
 from windlass.errors import ErrorDetails, TooManyRequestsError
 
 EXEMPT_PATHS = ("/healthz/", "/livez/", "/readyz/", "/metrics/")
@@ -46,10 +47,10 @@ class MaxInFlight:
         req.connection.occupy(self._active[kind])
 
     async def process_response(self, req: ApiRequest, resp: falcon.asgi.Response, *_outcome: object) -> None:
-        """Free the slot. A stream keeps one until its connection closes, among the watches if they have capacity."""
+        """Free the slot. A stream keeps it until it ends, and an endless one moves to the watches if they have capacity."""
         if resp.stream is None and resp.sse is None and req.connection.session is None:
             req.connection.occupy(None)
-        elif len(self._active["watch"]) < self._limits["watch"]:
+        elif not isinstance(resp.stream, LongBody) and len(self._active["watch"]) < self._limits["watch"]:
             req.connection.occupy(self._active["watch"])
 
 

@@ -1,6 +1,6 @@
 """Renders objects in the representation that the client requested."""
 
-import asyncio
+from collections import deque
 from collections.abc import AsyncIterator, Callable, Iterable, Mapping, Sequence
 from typing import Any
 
@@ -22,8 +22,10 @@ from windlass.registry.options import Written
 from windlass.store.cache.cached import CachedObject, parse_cost
 
 INCLUDE_OBJECT = ("", "None", "Metadata", "Object")
-JOINED_ON_LOOP_BYTES = 2 << 20
-"""More is joined in a thread, where `bytes.join` releases the interpreter lock."""
+STREAMED_BYTES = 1 << 20
+"""A longer list is rendered while it is sent. Joining and freeing many megabytes would each take milliseconds."""
+BYTES_PER_MICROSECOND = 256
+"""The estimated speed of sending. It makes a slice, which is one write, about 256 kB."""
 SLICES_PER_CONVERSION = 4
 Transform = Callable[[Iterable[Mapping[str, Any]]], list[bytes]]
 
@@ -33,6 +35,11 @@ def shown(kind: KindDefinition, cached: CachedObject) -> Mapping[str, Any]:
     if kind.from_storage is None:
         return cached.obj
     return kind.from_storage(orjson.loads(cached.encoded))
+
+
+def send_cost(encoded: bytes) -> int:
+    """Estimate the microseconds that it takes to send bytes."""
+    return 1 + len(encoded) // BYTES_PER_MICROSECOND
 
 
 def metadata_only(obj: Mapping[str, Any], version: str = "v1") -> dict[str, Any]:
@@ -54,7 +61,6 @@ class Renderer:
         self.representation = representation
         self._clock = clock
         self._include = include
-        self._separator = b"" if representation.yaml else b","
         self.plain = not representation.form and not representation.yaml and kind.from_storage is None
         """Whether cached bytes can be sent as they are."""
 
@@ -91,21 +97,19 @@ class Renderer:
             metadata["continue"] = listing.continue_
         if listing.remaining is not None:
             metadata["remainingItemCount"] = listing.remaining
-        encode, pieces = self._item_encoder(pretty=pretty), []
         if self.plain and not pretty:
-            async for part in slices(listing.items, 1):
-                pieces += [cached.encoded for cached in part]
+            parts = slices(listing.items, lambda cached: send_cost(cached.encoded))
+            items: AsyncIterator[list[bytes]] = ([cached.encoded for cached in part] async for part in parts)
         else:
-            async for encoded in self.transformed(listing.items, lambda objects: [*map(encode, objects)]):
-                pieces.append(self._separator.join(encoded))
-        return await self._joined(pieces, metadata, pretty=pretty)
+            encode = self._item_encoder(pretty=pretty)
+            items = self.transformed(listing.items, lambda objects: [*map(encode, objects)])
+        return await self._list_response(self._chunks(items, metadata, pretty=pretty))
 
     async def objects(self, objects: Sequence[Mapping[str, Any]], metadata: dict[str, Any]) -> ApiResponse:
         """Render a list of small parsed objects."""
-        encode, pieces = self._item_encoder(pretty=False), []
-        async for part in slices(objects, 20):
-            pieces += await offload(list, map(encode, part), when=self.representation.yaml)
-        return await self._joined(pieces, metadata, pretty=False)
+        encode, is_slow = self._item_encoder(pretty=False), self.representation.yaml
+        items = (await offload(list, map(encode, part), when=is_slow) async for part in slices(objects, 20))
+        return await self._list_response(self._chunks(items, metadata, pretty=False))
 
     async def transformed(self, items: Sequence[CachedObject], transform: Transform) -> AsyncIterator[list[bytes]]:
         """Parse cached objects as this kind shows them, and yield what `transform` returns for each slice."""
@@ -157,20 +161,33 @@ class Renderer:
             return lambda obj: b"\n    " + indented(orjson.dumps(view(obj))).replace(b"\n", b"\n    ")
         return lambda obj: orjson.dumps(view(obj))
 
-    async def _joined(self, pieces: list[bytes], metadata: dict[str, Any], *, pretty: bool) -> ApiResponse:
-        """Return a list with these encoded items. They are copied only once."""
-        empty = self.empty_list(metadata)
+    async def _chunks(
+        self, items: AsyncIterator[list[bytes]], metadata: dict[str, Any], *, pretty: bool
+    ) -> AsyncIterator[bytes]:
+        """Yield a list with these encoded items, a slice at a time."""
         if self.representation.yaml:
-            whole = _yaml(empty)
-            head, tail = whole.removesuffix(b" []\n") + b"\n", b""
+            empty = _yaml(self.empty_list(metadata))
+            head, separator, tail = empty.removesuffix(b" []\n") + b"\n", b"", b""
         else:
-            whole = orjson.dumps(empty, option=orjson.OPT_INDENT_2 if pretty else 0)
-            head, tail = whole[: whole.rindex(b"]")], b"\n  ]\n}" if pretty else b"]}"
-        if pieces:
-            pieces[0] = head + pieces[0]
-            pieces[-1] += tail
-            whole = await _join(self._separator, pieces)
-        return ApiResponse(whole, 200, self.representation.content_type)
+            empty = orjson.dumps(self.empty_list(metadata), option=orjson.OPT_INDENT_2 if pretty else 0)
+            head, separator, tail = empty[: empty.rindex(b"]")], b",", b"\n  ]\n}" if pretty else b"]}"
+        has_items = False
+        async for part in items:
+            part[0] = (separator if has_items else head) + part[0]
+            has_items = True
+            yield separator.join(part)
+        yield tail if has_items else empty
+
+    async def _list_response(self, chunks: AsyncIterator[bytes]) -> ApiResponse:
+        """Return a list in one piece, or its beginning and the rest if it is long."""
+        if self.kind.from_storage is not None or self.kind.third_party:  # an error must precede the status line
+            chunks = _taken(deque([chunk async for chunk in chunks]))
+        first, size = [], 0
+        async for chunk in chunks:
+            first.append(chunk)
+            if (size := size + len(chunk)) > STREAMED_BYTES:
+                return ApiResponse(b"".join(first), 200, self.representation.content_type, rest=chunks)
+        return ApiResponse(b"".join(first), 200, self.representation.content_type)
 
     def _row_builder(self) -> Callable[[Mapping[str, Any]], dict[str, Any]]:
         values, now = [column.value for column in table.columns_of(self.kind)], self._clock.now()
@@ -190,16 +207,12 @@ class Renderer:
         return ApiResponse(body, status, self.representation.content_type)
 
 
-async def _join(separator: bytes, pieces: list[bytes]) -> bytes:
-    """Join the pieces and empty their list. Copying and freeing many megabytes each take milliseconds."""
-    steps = sum(map(len, pieces)) // JOINED_ON_LOOP_BYTES
-    if not steps:
-        return separator.join(pieces)
-    joined, at_once = await asyncio.to_thread(separator.join, pieces), len(pieces) // steps + 1
-    while pieces:
-        del pieces[-at_once:]  # from the end, so that the heap shrinks gradually
-        await yield_to_loop()
-    return joined
+async def _taken(chunks: deque[bytes]) -> AsyncIterator[bytes]:
+    """Yield and free the chunks one at a time."""
+    while chunks:
+        yield chunks.popleft()
+        if chunks:
+            await yield_to_loop()
 
 
 def indented(encoded: bytes) -> bytes:

@@ -1,6 +1,6 @@
 """The results of handlers: a complete response, a stream, or an accepted WebSocket."""
 
-from collections.abc import Awaitable, Callable, Coroutine, Sequence
+from collections.abc import AsyncIterator, Awaitable, Callable, Coroutine, Sequence
 from dataclasses import dataclass, field
 from typing import Any
 
@@ -17,12 +17,25 @@ SendChunk = Callable[[bytes], Awaitable[None]]
 
 @dataclass(slots=True)
 class ApiResponse:
-    """A complete response."""
+    """A response of known content. `rest` continues `body` if that is too long to be kept in one piece."""
 
     body: bytes
     status: int = 200
     content_type: str = JSON
     headers: list[tuple[str, str]] = field(default_factory=list)
+    rest: AsyncIterator[bytes] | None = None
+
+
+@dataclass(slots=True)
+class LongBody(AsyncIterator[bytes]):
+    """The `resp.stream` of a long list. Unlike a watch, it ends as soon as the client has read it."""
+
+    first: bytes
+    rest: AsyncIterator[bytes]
+
+    async def __anext__(self) -> bytes:
+        chunk, self.first = self.first, b""
+        return chunk or await anext(self.rest)
 
 
 class StreamAbortedError(WindlassError):

@@ -9,7 +9,7 @@ import falcon.asgi
 from windlass.aio import first
 from windlass.api.http.connection import Connection
 from windlass.api.http.request import HANDSHAKE, ApiRequest
-from windlass.api.http.response import ApiResponse, Response, SendChunk, Stream, StreamAbortedError, Upgraded
+from windlass.api.http.response import ApiResponse, LongBody, Response, SendChunk, Stream, StreamAbortedError, Upgraded
 from windlass.errors import BadRequestError
 from windlass.logs import get_logger
 from windlass.serving.websocket import GOING_AWAY, INTERNAL_ERROR, SPDY, PeerGoneError, Receive, Send, WebSocketPeer
@@ -33,7 +33,10 @@ def respond(req: ApiRequest, resp: falcon.asgi.Response, result: Response) -> No
     for name, value in result.headers:
         resp.append_header(name, value)
     if isinstance(result, ApiResponse):
-        resp.data = result.body
+        if result.rest is None:
+            resp.data = result.body
+        else:
+            resp.stream = LongBody(result.body, result.rest)
     elif req.method == "HEAD":
         resp.data = b""
     else:

@@ -21,7 +21,7 @@ from windlass.aio.fairness import slices
 from windlass.api.config import ApiConfig
 from windlass.api.http.errors import as_api_error
 from windlass.api.http.negotiation import negotiate
-from windlass.api.http.rendering import Renderer
+from windlass.api.http.rendering import Renderer, send_cost
 from windlass.api.http.request import ApiRequest
 from windlass.api.http.response import SendChunk, Stream
 from windlass.apimachinery.scheme import KindDefinition
@@ -36,8 +36,6 @@ from windlass.registry.registry import Registry
 from windlass.store.cache.watchcache import CachedObject, CacheEvent, SlowWatcherError, Watcher
 
 SEND_TIMEOUT_SECONDS = 30.0
-BYTES_PER_MICROSECOND = 256
-"""The estimated speed of sending. It makes a slice, which is one write, about 256 kB."""
 CROWD = 50
 PAUSE_PER_WATCH_SECONDS = 0.0001
 MAX_PAUSE_SECONDS = 0.1
@@ -159,7 +157,7 @@ class _Lines:
     async def initial(self, found: Sequence[CachedObject]) -> AsyncIterator[bytes]:
         """Yield the lines of the existing objects, a slice at a time."""
         if self._renderer.plain:
-            async for part in slices(found, lambda cached: _send_cost(cached.encoded)):
+            async for part in slices(found, lambda cached: send_cost(cached.encoded)):
                 yield b"".join([b'{"type":"ADDED","object":%b}\n' % cached.encoded for cached in part])
         else:
             async for chunk in self._rendered(found, repeat("ADDED")):
@@ -173,7 +171,7 @@ class _Lines:
         elif len(batch) == 1:
             yield batch[0].line
         else:
-            async for lines in slices([event.line for event in batch], _send_cost):
+            async for lines in slices([event.line for event in batch], send_cost):
                 yield b"".join(lines)
 
     async def _rendered(self, found: Sequence[CachedObject], types: Iterator[str]) -> AsyncIterator[bytes]:
@@ -227,7 +225,7 @@ class Watch:
         watcher: Watcher,
         lines: _Lines,
         options: WatchOptions,
-        start: tuple[Callable[[], Awaitable[list[CachedObject]]] | None, int, Callable[[], int]],
+        start: tuple[Callable[[], Awaitable[Sequence[CachedObject]]] | None, int, Callable[[], int]],
     ) -> None:
         self._handler = handler
         self._watcher = watcher
@@ -301,7 +299,3 @@ class Watch:
                 revision = self._delivered if self._watcher.pending else self._current_revision()
                 await self._deliver(send, self._lines.bookmark(revision))
         pump.cancel()
-
-
-def _send_cost(encoded: bytes) -> int:
-    return 1 + len(encoded) // BYTES_PER_MICROSECOND

@@ -72,9 +72,8 @@ class MetricsHandler:
 
     async def on_get_pods(self, req: ApiRequest, resp: falcon.asgi.Response, **_fields: str) -> None:
         """Get or list PodMetrics. Raises 404, 405 (watch), 406."""
-        wanted = [
-            (pod, pod["spec"]["nodeName"]) for pod in await self._select(req, "pods") if pod["spec"].get("nodeName")
-        ]
+        pods = each(await self._select(req, "pods"), 1)
+        wanted = [(pod, node) async for pod in pods if (node := pod["spec"].get("nodeName"))]
         respond(req, resp, await self._render(req, POD_METRICS, wanted, pod_metrics))
 
     async def _render(

@@ -103,7 +103,7 @@ class CrdController:
 
     async def _changed_groups(self) -> set[str]:
         """Record the CRDs that have changed, and return their groups."""
-        present = {cached.name: cached for cached in self._definitions.select()[0]}
+        present = {cached.name: cached for cached in self._definitions.select()}
         groups = {self._known.pop(name).brief["spec"]["group"] for name in self._known.keys() - present.keys()}
         changed = [
             one for name, one in present.items() if name not in self._known or self._known[name].cached is not one
@@ -175,7 +175,7 @@ class CrdController:
         if not (definition.get("status") or {}).get("acceptedNames", {}).get("plural") or is_built_in(definition):
             return []
         kind = stored_kind(definition)
-        found = self._backend.cache.kind_cache(kind).select()[0]
+        found = self._backend.cache.kind_cache(kind).select()
         return [
             (Target(kind, one.namespace, one.name), one.bare["metadata"]["uid"])
             async for one in each(found, parse_cost)

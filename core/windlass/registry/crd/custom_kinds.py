@@ -80,7 +80,7 @@ class CustomKinds:
         async with self._syncing:
             changes = definitions.changes
             if changes != self._seen and self._cache.is_synced:
-                await shielded(self._sync(changes, {cached.name: cached for cached in definitions.select()[0]}))
+                await shielded(self._sync(changes, {cached.name: cached for cached in definitions.select()}))
 
     async def _sync(self, changes: int, present: dict[str, CachedObject]) -> None:
         try:

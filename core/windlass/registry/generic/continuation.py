@@ -92,8 +92,3 @@ class Snapshots:
         now = self._clock.monotonic()
         for key in [key for key, snapshot in self._snapshots.items() if snapshot.expires <= now]:
             del self._snapshots[key]
-
-
-def position(item: "CachedObject") -> str:
-    """Return an object's place in the order of lists."""
-    return f"{item.namespace}/{item.name}"

@@ -14,8 +14,9 @@ from windlass.apimachinery.selectors import FieldSelector, LabelSelector, parse_
 from windlass.errors import BadRequestError, FieldError, StoreUnavailableError
 from windlass.registry.backend import Backend
 from windlass.registry.errors import expired, invalid_option, not_found, too_large_resource_version
-from windlass.registry.generic.continuation import INCONSISTENT, Snapshots, Token, decode_token, position
+from windlass.registry.generic.continuation import INCONSISTENT, Snapshots, Token, decode_token
 from windlass.registry.options import ListOptions
+from windlass.store.cache.ordered import position_of
 
 if TYPE_CHECKING:
     from windlass.store.cache.watchcache import CachedObject
@@ -135,7 +136,7 @@ class Lister:
         items = await self._backend.cache.kind_cache(self._kind).snapshot(
             selection.namespace, selection.labels, selection.fields
         )()
-        start = bisect.bisect_right(items, after, key=position) if after else 0
+        start = bisect.bisect_right(items, after, key=position_of) if after else 0
         if not options.limit or len(items) - start <= options.limit:
             return Listing(items[start:] if start else items, revision)
         self._snapshots.keep(self._key(selection, options, revision), items)
@@ -148,7 +149,10 @@ class Lister:
         snapshot = self._snapshots.find(self._key(selection, options, token.revision))
         if snapshot is not None:
             return self._page(
-                snapshot.items, bisect.bisect_right(snapshot.items, token.start, key=position), token.revision, options
+                snapshot.items,
+                bisect.bisect_right(snapshot.items, token.start, key=position_of),
+                token.revision,
+                options,
             )
         if not self._unchanged_since(token.revision):
             raise expired(COMPACTED, Token(INCONSISTENT, token.start).encode())
@@ -161,7 +165,7 @@ class Lister:
             return Listing(page, revision)
         selective = bool(options.label_selector or options.field_selector)
         return Listing(
-            page, revision, Token(revision, position(page[-1])).encode(), None if selective else len(items) - end
+            page, revision, Token(revision, page[-1].position).encode(), None if selective else len(items) - end
         )
 
     def _key(self, selection: Selection, options: ListOptions, revision: int) -> tuple[str, str, str, str, int]:

@@ -10,14 +10,15 @@ from windlass.aio.fairness import slices
 from windlass.apimachinery.selectors import FieldSelector, LabelSelector
 from windlass.errors import CompactedError
 from windlass.store.cache.cached import CacheChange, CachedObject, ChangeEvents
+from windlass.store.cache.ordered import OrderedObjects, Snapshot
 from windlass.store.cache.watcher import Watcher
 
 HISTORY_CHANGES = 8192
 HISTORY_BYTES = 32 << 20
 NOTHING: Mapping[str, str] = {}
 _NAMES = ("metadata.name", "metadata.namespace")
-_SPARSE = 4
-"""Sort a candidate set rather than walk the whole order when it is this many times smaller."""
+MAX_CANDIDATES = 2000
+"""An index is used if it finds at most this many objects, because they are sorted in one step."""
 
 
 class _Index:
@@ -57,17 +58,17 @@ class _Index:
 
 
 def _matching(
-    candidates: Sequence[CachedObject], namespace: str, labels: LabelSelector | None, fields: FieldSelector | None
+    candidates: Iterable[CachedObject], labels: LabelSelector | None, fields: FieldSelector | None
 ) -> list[CachedObject]:
-    if (labels is None or labels.empty) and (fields is None or not fields.requirements):
-        return [*candidates]
     return [
         cached
         for cached in candidates
-        if (not namespace or cached.namespace == namespace)
-        and (labels is None or labels.matches(cached.labels))
-        and (fields is None or fields.matches(cached.fields))
+        if (labels is None or labels.matches(cached.labels)) and (fields is None or fields.matches(cached.fields))
     ]
+
+
+def _requirements(labels: LabelSelector | None, fields: FieldSelector | None) -> int:
+    return len(labels.requirements if labels else ()) + len(fields.requirements if fields else ())
 
 
 class KindCache:
@@ -75,7 +76,7 @@ class KindCache:
 
     def __init__(self) -> None:
         self._objects: dict[str, CachedObject] = {}
-        self._order: list[str] = []
+        self._ordered = OrderedObjects()
         self._namespaces: Counter[str] = Counter()
         self._labels = _Index()
         self._fields = _Index()
@@ -100,33 +101,22 @@ class KindCache:
         return self._objects.get(f"{namespace}/{name}")
 
     def select(
-        self,
-        namespace: str = "",
-        labels: LabelSelector | None = None,
-        fields: FieldSelector | None = None,
-        limit: int = 0,
-        after: str = "",
-    ) -> tuple[list[CachedObject], bool, int]:
-        """Return (objects in order, whether more follow, how many follow). '' is every namespace."""
-        chosen = _matching(self._snapshot(namespace, labels, fields, after), namespace, labels, fields)
-        if limit and len(chosen) > limit:
-            return chosen[:limit], True, len(chosen) - limit
-        return chosen, False, 0
+        self, namespace: str = "", labels: LabelSelector | None = None, fields: FieldSelector | None = None
+    ) -> Sequence[CachedObject]:
+        """Return the selected objects in order. '' is every namespace. Selectors are evaluated in one step."""
+        candidates = self._candidates(namespace, labels, fields)
+        return _matching(candidates, labels, fields) if _requirements(labels, fields) else candidates
 
     def snapshot(
         self, namespace: str, labels: LabelSelector | None, fields: FieldSelector | None
-    ) -> Callable[[], Awaitable[list[CachedObject]]]:
+    ) -> Callable[[], Awaitable[Sequence[CachedObject]]]:
         """Return a function that selects, in slices, from the objects as they are now."""
-        candidates = self._snapshot(namespace, labels, fields, "")
-        requirements = len(labels.requirements if labels else ()) + len(fields.requirements if fields else ())
+        candidates, requirements = self._candidates(namespace, labels, fields), _requirements(labels, fields)
 
-        async def select() -> list[CachedObject]:
+        async def select() -> Sequence[CachedObject]:
             if not requirements:
                 return candidates
-            chosen = []
-            async for part in slices(candidates, 1 + requirements):
-                chosen += _matching(part, namespace, labels, fields)
-            return chosen
+            return Snapshot([_matching(part, labels, fields) async for part in slices(candidates, 1 + requirements)])
 
         return select
 
@@ -136,10 +126,10 @@ class KindCache:
             if operator == "=" and value and name not in _NAMES and name not in self._complete_indexes:
                 complete = self._complete_indexes
                 self._start_index(name)
-                async for positions in slices(self._order[:], 1):
+                async for part in slices(self._ordered.snapshot(), 1):
                     if complete is not self._complete_indexes:  # it was reset
                         return
-                    self._add_to_index(name, positions)
+                    self._add_to_index(name, (cached.position for cached in part))
                 complete.add(name)
 
     def _start_index(self, name: str) -> None:
@@ -151,30 +141,18 @@ class KindCache:
             if (cached := self._objects.get(position)) is not None:
                 self._fields.move(name, None, cached.selectable.get(name), position)
 
-    def _snapshot(
-        self, namespace: str, labels: LabelSelector | None, fields: FieldSelector | None, after: str
-    ) -> list[CachedObject]:
-        if labels is not None and labels.nothing:
-            return []
-        return [*map(self._objects.__getitem__, self._candidates(namespace, labels, fields, after))]
-
     def _candidates(
-        self, namespace: str, labels: LabelSelector | None, fields: FieldSelector | None, after: str
-    ) -> Sequence[str]:
-        narrowest = self._narrowest(labels, fields)
-        first, last = self._range(namespace, after)
-        if narrowest is not None and len(narrowest) * _SPARSE < last - first:
-            return sorted(position for position in narrowest if position > after)
-        return self._order[first:last]
-
-    def _range(self, namespace: str, after: str) -> tuple[int, int]:
-        first, last = 0, len(self._order)
-        if namespace:
-            first = bisect.bisect_left(self._order, f"{namespace}/")
-            last = bisect.bisect_left(self._order, f"{namespace}0", first)
-        if after:
-            first = max(first, bisect.bisect_right(self._order, after))
-        return first, max(first, last)
+        self, namespace: str, labels: LabelSelector | None, fields: FieldSelector | None
+    ) -> Sequence[CachedObject]:
+        """Return objects of a namespace, in order, that include all those which the selectors select."""
+        if labels is not None and labels.nothing:
+            return ()
+        indexed = self._narrowest(labels, fields)
+        in_namespace = self._namespaces[namespace] if namespace else len(self)
+        if indexed is None or len(indexed) > min(in_namespace, MAX_CANDIDATES):
+            return self._ordered.snapshot(namespace)
+        found = (self._objects[position] for position in sorted(indexed))
+        return [cached for cached in found if not namespace or cached.namespace == namespace]
 
     def _narrowest(self, labels: LabelSelector | None, fields: FieldSelector | None) -> AbstractSet[str] | None:
         found: list[AbstractSet[str]] = []
@@ -191,7 +169,7 @@ class KindCache:
     def _with_field(self, name: str, value: str) -> AbstractSet[str]:
         if name not in self._complete_indexes:
             self._start_index(name)
-            self._add_to_index(name, self._order)
+            self._add_to_index(name, self._objects)
             self._complete_indexes.add(name)
         return self._fields.find(name, (value,))
 
@@ -247,15 +225,12 @@ class KindCache:
         self.changes += 1
         old = self._objects.get(position)
         if old is None:
-            if not self._order or position > self._order[-1]:
-                self._order.append(position)
-            else:
-                bisect.insort(self._order, position)
             self._namespaces[new.namespace] += 1
         else:
             position = old.position
         new.position = position
         self._objects[position] = new
+        self._ordered.put(new)
         self._index(position, old, new)
 
     def _index(self, position: str, old: CachedObject | None, new: CachedObject | None) -> None:
@@ -297,7 +272,7 @@ class KindCache:
     def _remove(self, position: str) -> None:
         self.changes += 1
         old = self._objects.pop(position)
-        del self._order[bisect.bisect_left(self._order, position)]
+        self._ordered.remove(position)
         self._index(position, old, None)
         self._namespaces[old.namespace] -= 1
         if not self._namespaces[old.namespace]:

@@ -107,7 +107,7 @@ class WatchCache:
         await self.read_barrier(timeout_seconds)
         kind, position = split_key(prefix)
         namespace, _, name = position.partition("/")
-        return [cached for cached in self._cache(kind).select(namespace)[0] if cached.name.startswith(name)]
+        return [cached for cached in self._cache(kind).select(namespace) if cached.name.startswith(name)]
 
     async def run(self) -> None:
         """Follow the store until cancelled. An unreachable store is retried; lost history means a new listing."""
@@ -136,7 +136,7 @@ class WatchCache:
         self._kinds.pop(prefix, None)
         self._drafts.clear()
         kinds, cache = self._kinds_of(prefix), self._cache(prefix)
-        async for cached in each(cache.select()[0], parse_cost):
+        async for cached in each(cache.select(), parse_cost):
             if cache.get(cached.namespace, cached.name) is not cached:
                 continue  # written meanwhile, under the new definition
             stored = cached.stored if isinstance(cached, DefaultedObject) else cached.encoded

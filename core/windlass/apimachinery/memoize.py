@@ -14,11 +14,13 @@ Result = TypeVar("Result")
 _MISSING: Any = object()
 
 
-def once_for_equals(function: Callable[Values, Result]) -> Callable[Values, Result]:
+def once_for_equals(
+    function: Callable[Values, Result], for_large: Callable[Values, Result] | None = None
+) -> Callable[Values, Result]:
     """Cache a pure function of JSON values. Its result must be immutable, because all callers share it.
 
     `lru_cache` would have to keep the arguments, or parse them again from the key. A full cache is simply emptied, which
-    is safe in threads and costs each template one more call.
+    is safe in threads and costs each template one more call. `for_large` replaces the function where nothing is cached.
     """
     results: dict[bytes, Result] = {}
 
@@ -27,11 +29,12 @@ def once_for_equals(function: Callable[Values, Result]) -> Callable[Values, Resu
         key = orjson.dumps(values)
         result = results.get(key, _MISSING)
         if result is _MISSING:
+            if len(key) > MAX_BYTES:
+                return (for_large or function)(*values)  # type: ignore[call-arg]
             result = function(*values)  # type: ignore[call-arg]
             if len(results) >= KNOWN_VALUES:
                 results.clear()
-            if len(key) <= MAX_BYTES:
-                results[_trimmed(key)] = _trimmed(result)
+            results[_trimmed(key)] = _trimmed(result)
         return result
 
     return cached

@@ -1,6 +1,10 @@
 """The last step of every write: encode, check the size and the fence, commit. With dryRun the store is only read."""
 
+from contextlib import suppress
 from functools import partial
+from typing import Any
+
+import orjson
 
 from windlass.apimachinery.apply.envelope import Envelope
 from windlass.apimachinery.scheme import KindDefinition
@@ -27,13 +31,24 @@ def _draft(backend: Backend, kind: KindDefinition, key: str, new: Envelope) -> D
         draft = backend.cache.draft(kind, key, obj, new.managed)
     except (TypeError, ValueError, RecursionError) as error:
         raise BadRequestError(f"the object cannot be encoded as JSON: {error}") from error
-    limit = value_limit(backend.store) - DELETION_BYTES
-    if (size := len(draft.value)) > limit and not _may_exceed_limit(backend, key, obj, draft):
-        raise TooLargeError(
-            f"{kind.kind} is too large: {size} bytes when encoded as JSON, with binary data in base64; "
-            f"the limit of this cluster's store is {limit}; split it up"
-        )
+    size = len(draft.value)
+    if size > value_limit(backend.store) - DELETION_BYTES and not _may_exceed_limit(backend, key, obj, draft):
+        raise _too_large(backend, kind, str(size))
     return draft
+
+
+def check_size(backend: Backend, kind: KindDefinition, value: Any) -> None:
+    """Raise 413 for a large object that cannot be stored, before more work is spent on it."""
+    with suppress(orjson.JSONEncodeError):  # a later step reports it
+        if (size := len(orjson.dumps(value))) > value_limit(backend.store):
+            raise _too_large(backend, kind, f"at least {size}")
+
+
+def _too_large(backend: Backend, kind: KindDefinition, size: str) -> TooLargeError:
+    return TooLargeError(
+        f"{kind.kind} is too large: {size} bytes when encoded as JSON, with binary data in base64; "
+        f"the limit of this cluster's store is {value_limit(backend.store) - DELETION_BYTES}; split it up"
+    )
 
 
 def _may_exceed_limit(backend: Backend, key: str, obj: Obj, draft: Draft) -> bool:

@@ -32,7 +32,7 @@ class RequestContext:
     `field_validation`: Strict, Warn or Ignore. `fence`: `lease-namespace/lease-name/holder/transitions` of the leader
     on whose behalf the write is made, '' for none. `manager`: who owns the fields that the write sets. `force`: an
     apply takes fields from their owners. `authorize_create` raises when the caller may not create what it updates or applies.
-    `large`: the body is, so the steps of the write are offloaded.
+    `large`: the body or the stored object is, so the steps of the write are offloaded.
     """
 
     user: UserInfo

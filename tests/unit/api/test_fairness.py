@@ -3,6 +3,7 @@
 import asyncio
 import gzip
 import threading
+from unittest import mock
 
 import orjson
 import pytest
@@ -12,6 +13,7 @@ from windlass.api.http import rendering
 from windlass.apimachinery.apply import envelope
 from windlass.apimachinery.selectors import LabelSelector
 from windlass.apis.scheme import builtin_scheme
+from windlass.registry.generic import decoding
 from windlass.store.cache.watchcache import WatchCache
 
 CONFIGS, PODS = "/api/v1/namespaces/default/configmaps", "/api/v1/namespaces/default/pods"
@@ -170,3 +172,18 @@ async def test_small_writes_complete_during_a_large_one(api, make, monkeypatch, 
     finally:
         released.set()
     assert len((await large)["spec"]["containers"]) == 600
+
+
+@pytest.mark.parametrize("method", ["POST", "PUT"])
+@pytest.mark.parametrize(("containers", "padding", "decoded"), [(1, 2 << 20, False), (20_000, 0, True)])
+async def test_an_object_that_cannot_be_stored_is_rejected_early(
+    api, monkeypatch, method, containers, padding, decoded
+):
+    pod = await api.ok("POST", PODS, large_pod("old"))
+    pod["spec"]["containers"] = [{"name": f"c{number}", "image": "x" * (1 + padding)} for number in range(containers)]
+    decode = mock.Mock(wraps=decoding.decode_body)
+    monkeypatch.setattr(decoding, "decode_body", decode)
+    monkeypatch.setattr(type(builtin_scheme().by_kind("v1", "Pod").strategy), "default", None)
+    response = await api.call(method, PODS + "/old" * (method == "PUT"), pod)
+    assert (response.status, decode.called) == (413, decoded)
+    assert b"Pod is too large: at least " in response.body

@@ -9,7 +9,7 @@ import orjson
 from windlass.admission.matching import is_exempt, matches_rule, selects, variables
 from windlass.admission.webhooks.caller import call_webhook
 from windlass.admission.webhooks.review import Response, WebhookError, patched, question, read_response
-from windlass.aio.fairness import offload_if_costly
+from windlass.aio.fairness import is_large, offload, offload_if_costly
 from windlass.apimachinery.meta import new_uid
 from windlass.apimachinery.status import from_status
 from windlass.errors import ApiError, InternalServerError
@@ -46,7 +46,8 @@ class Webhooks:
         if response is None or not response.patch or request.obj is None:
             return False
         try:
-            request.obj = patched(request.obj, response.patch)
+            large = is_large(orjson.dumps([request.obj, response.patch]))
+            request.obj = await offload(patched, request.obj, response.patch, when=large)
         except WebhookError as error:
             _fail(webhook, error)
             return False

@@ -9,6 +9,7 @@ from typing import Any
 
 import falcon.asgi
 
+from windlass.aio.fairness import each
 from windlass.api.filters.auth import Authorization
 from windlass.api.http.body import read_body
 from windlass.api.http.errors import as_api_error
@@ -28,6 +29,8 @@ from windlass.registry.registry import Registry
 
 MAX_BINDINGS = 1000
 """The maximum number of bindings in one request."""
+BINDING_COST = 30
+"""The estimated microseconds of one step of a binding. Those that start together take each step together."""
 BOUND = {**success(), "code": 201}
 log = get_logger(__name__)
 
@@ -69,7 +72,9 @@ class PodBindingsHandler:
         """Respond with the status of each binding. Raises 400 or 406 for the request as a whole."""
         context = creation_context(req)
         bindings = _items((await read_body(req)).value)
-        statuses = await asyncio.gather(*(self._status_of(context, binding) for binding in bindings))
+        async with asyncio.TaskGroup() as group:
+            tasks = [group.create_task(self._status_of(context, one)) async for one in each(bindings, BINDING_COST)]
+        statuses = [task.result() for task in tasks]
         resp.status = 201
         resp.media = {"kind": POD_BINDINGS.kind, "apiVersion": POD_BINDINGS.api_version, "statuses": statuses}
 

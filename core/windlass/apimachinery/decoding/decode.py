@@ -265,11 +265,12 @@ def _object_decoder(schema: type[ObjectSchema], struct: str) -> ObjectDecoder:  
 def _decoding_equals_once(decoder: Decoder) -> Decoder:
     """Cache the results for valid values. Errors are not cached, because they include the path."""
 
-    @once_for_equals
-    def if_valid(value: Any) -> bytes | None:
+    def encoded_if_valid(value: Any, /) -> bytes | None:
         report = Report("")
         decoded = decoder(value, report, None, "")
         return None if report.errors or report.unknown else orjson.dumps(decoded)
+
+    if_valid = once_for_equals(encoded_if_valid, for_large=lambda _value: None)
 
     def decode_once(value: Any, report: Report, node: Node, step: Any) -> Any:
         known = orjson.dumps(value) if value is report.trusted else if_valid(value)

@@ -43,7 +43,9 @@ class Parsed:
 
 def parse_object(body: bytes, *, find_duplicates: bool = True) -> Parsed:
     """Parse a JSON object, or an array (a JSON Patch). Raises BadRequestError naming the place."""
-    if (value := _harmless(body)) is not None:
+    if (value := _canonical(body)) is not None:
+        if body.count(b"{") + body.count(b"[") > MAX_DEPTH:
+            _check_nesting(value, body)
         return Parsed(value)
     value = parse_value(body)
     if not isinstance(value, dict | list):
@@ -54,18 +56,18 @@ def parse_object(body: bytes, *, find_duplicates: bool = True) -> Parsed:
     return Parsed(value, _duplicates(body))
 
 
-def _harmless(body: bytes) -> dict[str, Any] | None:
-    """Return an object that needs no closer look, as what most clients send; else None.
+def _canonical(body: bytes) -> dict[str, Any] | None:
+    """Return an object that encodes to the same bytes, which is what most clients send; otherwise None.
 
-    It comes out as it went in, so no key came twice and no number lost a digit. Of the integers that orjson writes
-    "strictly" none is near the end of int64.
+    In such a body no key is repeated and no number has lost a digit. orjson's "strict" integers are far from the limits
+    of int64.
     """
     try:
         value = orjson.loads(body)
         same = type(value) is dict and orjson.dumps(value, option=orjson.OPT_STRICT_INTEGER) == body
     except (orjson.JSONDecodeError, orjson.JSONEncodeError):
         return None
-    return value if same and b"\\u0000" not in body and body.count(b"{") + body.count(b"[") <= MAX_DEPTH else None
+    return value if same and b"\\u0000" not in body else None
 
 
 def parse_value(body: bytes) -> Any:

@@ -11,7 +11,7 @@ from windlass.registry.backend import Backend
 from windlass.registry.commit import commit_create
 from windlass.registry.errors import invalid
 from windlass.registry.generic.admit import admission_request, admitted, validate
-from windlass.registry.generic.decoding import decode_body, fill_status, redecode
+from windlass.registry.generic.decoding import decode_whole, fill_status, redecode
 from windlass.registry.generic.managedfields import Recorder, update_recorder
 from windlass.registry.generic.objectmeta import fill_for_create, generate_name, place, validate_metadata
 from windlass.registry.generic.ratcheting import new_errors, new_schema_errors
@@ -33,8 +33,9 @@ async def create(
     if context.authorize_create is not None:
         context.authorize_create()
     await yield_to_loop()
-    large = body.large or context.large
-    obj = await offload(_decode, backend, context, target, body, when=large)
+    large = context.large = body.large or context.large
+    obj, errors = await decode_whole(backend, target.kind, body, context)
+    await offload(_prepare, backend, context, target, obj, errors, when=large)
     new = await offload(_default, target, obj, recorder or update_recorder(backend, context, target), when=large)
     name_was_generated = not (target.name or (body.value.get("metadata") or {}).get("name"))
     target = Target(target.kind, target.namespace, obj["metadata"].get("name", ""))
@@ -50,10 +51,9 @@ async def create(
     return await _commit(backend, context, target, new.with_obj(obj), may_rename=name_was_generated)
 
 
-def _decode(backend: Backend, context: RequestContext, target: Target, body: Body) -> Obj:
-    """Decode the body and set the fields that the server owns."""
+def _prepare(backend: Backend, context: RequestContext, target: Target, obj: Obj, errors: list[FieldError]) -> None:
+    """Set the fields that the server owns, and reject the schema errors that remain."""
     kind = target.kind
-    obj, errors = decode_body(kind, body, context)
     place(kind, obj, target.namespace, target.name)
     fill_for_create(kind, obj, backend.clock, dry_run=context.dry_run)
     context.warnings += kind.strategy.drop_disabled_fields(obj, None)
@@ -63,7 +63,6 @@ def _decode(backend: Backend, context: RequestContext, target: Target, body: Bod
         errors = new_schema_errors(backend, kind, obj, None, redecode(kind, obj)[1])
     if errors:  # the later steps rely on the schema
         raise invalid(kind, obj["metadata"].get("name", ""), [*validate_metadata(kind, obj), *errors])
-    return obj
 
 
 def _default(target: Target, obj: Obj, record: Recorder) -> Envelope:

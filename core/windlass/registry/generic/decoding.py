@@ -5,12 +5,15 @@ from typing import Any
 
 import orjson
 
+from windlass.aio.fairness import offload
 from windlass.apimachinery.decoding.decode import KNOWN_SCHEMAS, Decoded, decode, struct_of
 from windlass.apimachinery.decoding.outdated import decode_update
 from windlass.apimachinery.schema import ObjectSchema
 from windlass.apimachinery.scheme import KindDefinition
 from windlass.apimachinery.types import Obj
 from windlass.errors import BadRequestError, ErrorDetails, FieldError
+from windlass.registry.backend import Backend
+from windlass.registry.commit import check_size
 from windlass.registry.errors import cannot_handle
 from windlass.registry.options import Body, RequestContext
 
@@ -58,6 +61,18 @@ def decode_body(
         report_unknown(kind, decoded.unknown, list(body.duplicates), context)
         check_types(kind, decoded.errors)
     return decoded.obj, decoded.errors
+
+
+async def decode_whole(
+    backend: Backend, kind: KindDefinition, body: Body, context: RequestContext, old: Obj | None = None
+) -> tuple[Obj, list[FieldError]]:
+    """Decode a body that is a whole object. The size of a large one is checked first, and again with its defaults."""
+    if not (body.large or context.large):
+        return decode_body(kind, body, context, old)
+    await offload(check_size, backend, kind, body.value)
+    obj, errors = await offload(decode_body, kind, body, context, old)
+    await offload(check_size, backend, kind, obj)
+    return obj, errors
 
 
 def report_unknown(kind: KindDefinition, unknown: list[str], duplicates: list[str], context: RequestContext) -> None:

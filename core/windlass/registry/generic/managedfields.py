@@ -132,4 +132,4 @@ def split_managers(body: Body) -> tuple[Body, Any]:
     if not isinstance(metadata, dict) or not isinstance(metadata.get("managedFields"), list):
         return body, None
     rest = {key: item for key, item in metadata.items() if key != "managedFields"}
-    return Body({**value, "metadata": rest}, body.duplicates), metadata["managedFields"]
+    return Body({**value, "metadata": rest}, body.duplicates, body.large), metadata["managedFields"]

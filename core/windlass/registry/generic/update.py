@@ -25,7 +25,7 @@ from windlass.registry.current import Current, attempt, load
 from windlass.registry.errors import conflict, invalid
 from windlass.registry.generic.admit import admission_request, admitted, validate
 from windlass.registry.generic.create import create
-from windlass.registry.generic.decoding import decode_body, redecode
+from windlass.registry.generic.decoding import decode_whole, redecode
 from windlass.registry.generic.managedfields import Recorder, split_managers, update_recorder
 from windlass.registry.generic.objectmeta import (
     carry_over,
@@ -67,9 +67,7 @@ async def update(backend: Backend, context: RequestContext, target: Target, body
     bare, sent = split_managers(body)
     context.large = body.large
     stored = await load(backend, target, fresh=False) if target.kind.third_party else None
-    proposed, errors = await offload(
-        decode_body, target.kind, bare, context, stored.obj if stored else None, when=body.large
-    )
+    proposed, errors = await decode_whole(backend, target.kind, bare, context, stored.obj if stored else None)
     require_name(proposed, target.name)
     place(target.kind, proposed, target.namespace, target.name)
     creates = target.kind.strategy.allow_create_on_update and not target.subresource
@@ -115,7 +113,7 @@ async def modify(
         return _decode(backend, context, target, proposed, current), current
 
     async def steps(current: Current) -> Written:
-        large = context.large or current.large
+        large = context.large = context.large or current.large
         obj, current = await offload(transformed, current, when=large)
         await current.yield_to_loop()
         new = await offload(_default, backend, target, obj, current, record, when=large)

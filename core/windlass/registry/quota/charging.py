@@ -11,6 +11,7 @@ from collections.abc import AsyncIterator
 from contextlib import AbstractAsyncContextManager, asynccontextmanager, nullcontext
 from typing import Any
 
+from windlass.aio.fairness import offload
 from windlass.apimachinery.scheme import KindDefinition
 from windlass.apimachinery.types import Obj
 from windlass.apis.core.v1.quota.charges import ChargeRequest, QuotaExceededError, charge, refund
@@ -72,6 +73,7 @@ class _Charges:
     def __init__(self, backend: Backend, context: RequestContext, target: Target, request: ChargeRequest) -> None:
         self._backend = backend
         self._context = RequestContext(context.user, dry_run=context.dry_run)
+        self._large = context.large
         self._target = target
         self._request = request
         kind = backend.scheme.by_resource("", "v1", QUOTAS)
@@ -121,7 +123,7 @@ class _Charges:
             if current is None:
                 return
             try:
-                new = change(current.obj)
+                new = await offload(change, current.obj, when=self._large)
                 if new is None:
                     return
                 written = await commit_update(

@@ -2,6 +2,7 @@
 
 from collections.abc import Iterator, Sequence
 
+from windlass.aio.fairness import offload
 from windlass.apimachinery.scheme import Resource
 from windlass.apimachinery.types import Obj
 from windlass.apis.certificates import v1 as certificates
@@ -38,9 +39,9 @@ async def check_escalation(backend: Backend, user: UserInfo, target: Target, *, 
     elif "roleRef" in new:
         resource, name = _role_of(new["roleRef"]), new["roleRef"]["name"]
         if not writer.may("bind", resource, name):
-            writer.check_holds(await _rules_of(backend, resource, target.namespace, name))
+            await writer.check_holds(await _rules_of(backend, resource, target.namespace, name))
     elif not writer.may("escalate", target.kind.resource, target.name):
-        writer.check_holds(
+        await writer.check_holds(
             new.get("rules") or (), aggregates="aggregationRule" in new or "aggregationRule" in (old or {})
         )
 
@@ -80,10 +81,14 @@ class _Writer:
         )
         return self._access.decide(attributes).allowed is True
 
-    def check_holds(self, rules: Sequence[Rule], *, aggregates: bool = False) -> None:
+    async def check_holds(self, rules: Sequence[Rule], *, aggregates: bool = False) -> None:
         """Reject rules that the user does not have. An aggregation rule requires all permissions."""
         found = self._access.rules(self._user, self._target.namespace)
-        held = RuleSet([*found.resource, *found.non_resource])
+        # Even a short rule can name thousands of combinations.
+        await offload(lambda: self._compare([*found.resource, *found.non_resource], rules, aggregates=aggregates))
+
+    def _compare(self, own: Sequence[Rule], rules: Sequence[Rule], *, aggregates: bool) -> None:
+        held = RuleSet(own)
         if aggregates and any(missing(held, EVERYTHING)):
             raise self._forbidden("must have cluster-admin privileges to use the aggregationRule")
         try:

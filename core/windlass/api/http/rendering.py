@@ -105,10 +105,13 @@ class Renderer:
             items = self.transformed(listing.items, lambda objects: [*map(encode, objects)])
         return await self._list_response(self._chunks(items, metadata, pretty=pretty))
 
-    async def objects(self, objects: Sequence[Mapping[str, Any]], metadata: dict[str, Any]) -> ApiResponse:
-        """Render a list of small parsed objects."""
+    async def objects(
+        self, sources: Sequence[Any], metadata: dict[str, Any], build: Callable[[Sequence[Any]], list[Any]] = list
+    ) -> ApiResponse:
+        """Render a list of small parsed objects. `build` computes them from a slice of `sources`, and may drop some."""
         encode, is_slow = self._item_encoder(pretty=False), self.representation.yaml
-        items = (await offload(list, map(encode, part), when=is_slow) async for part in slices(objects, 20))
+        parts = (build(part) async for part in slices(sources, 30))
+        items = (await offload(list, map(encode, part), when=is_slow) async for part in parts if part)
         return await self._list_response(self._chunks(items, metadata, pretty=False))
 
     async def transformed(self, items: Sequence[CachedObject], transform: Transform) -> AsyncIterator[list[bytes]]:

@@ -2,7 +2,7 @@
 
 import asyncio
 from collections import defaultdict
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import AsyncIterator, Callable, Mapping, Sequence
 from typing import Any
 
 import falcon.asgi
@@ -67,43 +67,45 @@ class MetricsHandler:
 
     async def on_get_nodes(self, req: ApiRequest, resp: falcon.asgi.Response, **_fields: str) -> None:
         """Get or list NodeMetrics. Raises 404, 405 (watch), 406."""
-        wanted = [(node, node["metadata"]["name"]) for node in await self._select(req, "nodes")]
-        respond(req, resp, await self._render(req, NODE_METRICS, wanted, node_metrics))
+        respond(req, resp, await self._render(req, NODE_METRICS, node_metrics))
 
     async def on_get_pods(self, req: ApiRequest, resp: falcon.asgi.Response, **_fields: str) -> None:
         """Get or list PodMetrics. Raises 404, 405 (watch), 406."""
-        pods = each(await self._select(req, "pods"), 1)
-        wanted = [(pod, node) async for pod in pods if (node := pod["spec"].get("nodeName"))]
-        respond(req, resp, await self._render(req, POD_METRICS, wanted, pod_metrics))
+        respond(req, resp, await self._render(req, POD_METRICS, pod_metrics))
 
-    async def _render(
-        self, request: ApiRequest, kind: KindDefinition, wanted: Sequence[tuple[Mapping[str, Any], str]], build: Build
-    ) -> ApiResponse:
-        """Build the metrics of objects, each with the name of its node, and render them."""
-        summaries = await self._summaries(sorted({node for _, node in wanted}))
-        known = [build(obj, summaries[node]) async for obj, node in each(wanted, OBJECT_COST) if node in summaries]
-        found = [item for item in known if item is not None]
+    async def _render(self, request: ApiRequest, kind: KindDefinition, build: Build) -> ApiResponse:
+        """Query the nodes of the selected objects, then build and render the metrics in slices."""
+        selected, nodes = [], set()
+        async for obj in self._select(request, kind.plural):
+            if node := _node_of(obj):
+                nodes.add(node)
+                selected.append(_brief(obj))
+        summaries = await self._summaries(sorted(nodes))
+
+        def metrics(part: Sequence[bytes]) -> list[Obj]:
+            known = (obj for obj in map(orjson.loads, part) if _node_of(obj) in summaries)
+            return [found for obj in known if (found := build(obj, summaries[_node_of(obj)])) is not None]
+
         renderer = Renderer(kind, negotiate(request.header(b"accept")), self._clock)
         if not request.parsed_path.name:
-            return await renderer.objects(found, {})
-        if not found:
+            return await renderer.objects(selected, {}, metrics)
+        if not (found := metrics(selected)):
             raise not_found(kind, request.parsed_path.name)
         return renderer.single(found[0])
 
-    async def _select(self, request: ApiRequest, resource: str) -> list[Mapping[str, Any]]:
-        """Return the cached nodes or pods that a request selects."""
+    async def _select(self, request: ApiRequest, resource: str) -> AsyncIterator[Mapping[str, Any]]:
+        """Yield the cached nodes or pods that a request selects."""
         if request.context.verb == "watch":
             raise MethodNotAllowedError("metrics cannot be watched: only get and list are supported")
         if request.parsed_path.name:
-            found = self._reader.get(resource, request.parsed_path.namespace, request.parsed_path.name)
-            return [found] if found is not None else []
+            if found := self._reader.get(resource, request.parsed_path.namespace, request.parsed_path.name):
+                yield found
+            return
         labels = parse_label_selector(request.value("labelSelector"))
         fields = parse_field_selector(request.value("fieldSelector"))
-        return [
-            _brief(obj)
-            async for obj in each(self._reader.list(resource, request.parsed_path.namespace), OBJECT_COST)
-            if labels.matches(obj["metadata"].get("labels")) and fields.matches(_fields(obj))
-        ]
+        async for obj in each(self._reader.list(resource, request.parsed_path.namespace), OBJECT_COST):
+            if labels.matches(obj["metadata"].get("labels")) and fields.matches(_fields(obj)):
+                yield obj
 
     async def _summaries(self, names: Sequence[str]) -> dict[str, Mapping[str, Any]]:
         """Return the summaries of the nodes that respond."""
@@ -135,10 +137,16 @@ class MetricsHandler:
             return None
 
 
-def _brief(obj: Mapping[str, Any]) -> dict[str, Any]:
-    """Return what the metrics need of an object. Thousands of whole objects would take long to collect and to free."""
+def _node_of(obj: Mapping[str, Any]) -> str:
+    """Return the name of a node, or that of a pod's node: '' if the pod is not bound."""
+    return str(obj["metadata"]["name"] if obj["kind"] == "Node" else obj["spec"].get("nodeName") or "")
+
+
+def _brief(obj: Mapping[str, Any]) -> bytes:
+    """Return what the metrics need of an object. Thousands of parsed objects would take milliseconds to free."""
     metadata = {key: obj["metadata"].get(key) for key in ("name", "namespace", "uid", "labels")}
-    return {"metadata": metadata, "spec": {"nodeName": (obj.get("spec") or {}).get("nodeName")}}
+    brief = {"kind": obj["kind"], "metadata": metadata, "spec": {"nodeName": (obj.get("spec") or {}).get("nodeName")}}
+    return bytes(memoryview(orjson.dumps(brief)))  # without orjson's spare capacity
 
 
 def _fields(obj: Mapping[str, Any]) -> dict[str, str]:

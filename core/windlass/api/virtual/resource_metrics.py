@@ -77,14 +77,14 @@ class MetricsHandler:
         """Query the nodes of the selected objects, then build and render the metrics in slices."""
         selected, nodes = [], set()
         async for obj in self._select(request, kind.plural):
-            if node := _node_of(obj):
+            if node := obj["spec"].get("nodeName") if kind is POD_METRICS else obj["metadata"]["name"]:
                 nodes.add(node)
-                selected.append(_brief(obj))
+                selected.append(_brief(obj, node))
         summaries = await self._summaries(sorted(nodes))
 
         def metrics(part: Sequence[bytes]) -> list[Obj]:
-            known = (obj for obj in map(orjson.loads, part) if _node_of(obj) in summaries)
-            return [found for obj in known if (found := build(obj, summaries[_node_of(obj)])) is not None]
+            built = (build(obj, summaries[node]) for obj, node in map(orjson.loads, part) if node in summaries)
+            return [found for found in built if found is not None]
 
         renderer = Renderer(kind, negotiate(request.header(b"accept")), self._clock)
         if not request.parsed_path.name:
@@ -137,16 +137,10 @@ class MetricsHandler:
             return None
 
 
-def _node_of(obj: Mapping[str, Any]) -> str:
-    """Return the name of a node, or that of a pod's node: '' if the pod is not bound."""
-    return str(obj["metadata"]["name"] if obj["kind"] == "Node" else obj["spec"].get("nodeName") or "")
-
-
-def _brief(obj: Mapping[str, Any]) -> bytes:
-    """Return what the metrics need of an object. Thousands of parsed objects would take milliseconds to free."""
+def _brief(obj: Mapping[str, Any], node: str) -> bytes:
+    """Return what the metrics need of an object, and its node. Thousands of parsed objects would take milliseconds to free."""
     metadata = {key: obj["metadata"].get(key) for key in ("name", "namespace", "uid", "labels")}
-    brief = {"kind": obj["kind"], "metadata": metadata, "spec": {"nodeName": (obj.get("spec") or {}).get("nodeName")}}
-    return bytes(memoryview(orjson.dumps(brief)))  # without orjson's spare capacity
+    return bytes(memoryview(orjson.dumps([{"metadata": metadata}, node])))  # without orjson's spare capacity
 
 
 def _fields(obj: Mapping[str, Any]) -> dict[str, str]:

@@ -31,7 +31,7 @@ class DeviceFiles:
         offer, seen, found = self._offers[resource], self._seen[resource], []
         matches = {path for pattern in offer.get("each", ()) for path in glob.glob(pattern)}  # noqa: PTH207 - absolute
         for device_id in sorted(seen | matches if "each" in offer else {SHARED}):
-            missing = [path for path in self._paths(resource, [device_id]) if not Path(path).exists()]
+            missing = [path for path in self._paths(resource, [device_id]) if not _is_device(Path(path))]
             if not missing:
                 seen.add(device_id)
             elif device_id not in seen and (resource, device_id) not in self._logged:
@@ -48,3 +48,7 @@ class DeviceFiles:
     async def allocate(self, resource: str, device_ids: Sequence[str]) -> DeviceAllocation:
         """Return the devices' own files and the resource's shared ones."""
         return DeviceAllocation([Device(path, path) for path in self._paths(resource, device_ids)])
+
+
+def _is_device(path: Path) -> bool:
+    return path.is_char_device() or path.is_block_device()

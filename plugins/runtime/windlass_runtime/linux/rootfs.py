@@ -119,26 +119,29 @@ def _kernel_file_systems(root: Path, config: Mapping[str, Any]) -> None:
 
 
 def _devices(dev: Path, config: Mapping[str, Any]) -> None:
-    """Make the nodes that every program expects and those asked for; all of the host's for a privileged container."""
-    os.umask(0)
-    for name in DEVICES:
-        os.mknod(dev / name, 0o666 | stat.S_IFCHR, Path("/dev", name).stat().st_rdev)
-    asked = [(d["host_path"], d["container_path"]) for d in config.get("devices") or ()]
+    """Create the standard device nodes and the requested ones. A privileged container also gets all of the host's."""
+    sources = {name: Path("/dev", name) for name in DEVICES}
     if config.get("privileged"):
-        asked += [(entry.path, entry.path) for entry in os.scandir("/dev") if not (dev / entry.name).exists()]
-    for host_path, container_path in asked:
-        found = Path(host_path).lstat() if config.get("privileged") else Path(host_path).stat()
-        if stat.S_ISBLK(found.st_mode) or stat.S_ISCHR(found.st_mode):
-            relative = container_path.removeprefix("/dev/")
-            if relative == container_path or ".." in relative:
-                raise OSError(f"device {container_path} must be under /dev")
-            place = dev / relative
-            place.parent.mkdir(parents=True, exist_ok=True)
-            os.mknod(place, found.st_mode, found.st_rdev)
-            os.chown(place, found.st_uid, found.st_gid)
-        elif not config.get("privileged"):
-            raise OSError(f"{host_path} is not a device")
+        sources |= {one.name: one for one in Path("/dev").iterdir() if not one.is_symlink() and _is_device(one)}
+    for device in config.get("devices") or ():
+        name = device["container_path"].removeprefix("/dev/")
+        if name.startswith("/") or name == device["container_path"] or ".." in name:
+            raise OSError(f"device {device['container_path']} must be under /dev")
+        sources[name] = Path(device["host_path"])
+        if not _is_device(sources[name]):
+            raise OSError(f"{sources[name]} is not a device")
+    os.umask(0)
+    for name, source in sources.items():
+        if name not in dict(LINKS):
+            found = source.stat()
+            (dev / name).parent.mkdir(parents=True, exist_ok=True, mode=0o755)
+            os.mknod(dev / name, found.st_mode | (0o666 if name in DEVICES else 0), found.st_rdev)
+            os.chown(dev / name, found.st_uid, found.st_gid)
     os.umask(defaults.UMASK)
+
+
+def _is_device(path: Path) -> bool:
+    return path.is_char_device() or path.is_block_device()
 
 
 def _bind(root: int, mount: Mapping[str, Any], copy: int) -> None:

@@ -196,6 +196,14 @@ async def test_devices(box):
     ).output == b"2\n"
 
 
+@pytest.mark.parametrize("privileged", [False, True])
+async def test_devices_that_the_container_has_anyway_or_that_are_links(box, tmp_path, privileged):
+    (tmp_path / "link").symlink_to("/dev/zero")
+    devices = [Device(path, path) for path in ("/dev/zero", "/dev/kmsg")] + [Device(str(tmp_path / "link"), "/dev/a/b")]
+    script = "test -c /dev/zero && test -c /dev/kmsg && test -c /dev/a/b && echo found"
+    assert await box.run(script, devices=devices, privileged=privileged) == "found"
+
+
 async def test_mounts(box, tmp_path):
     """Read-only and writable, files and directories, one inside another; places are made."""
     (tmp_path / "data/sub").mkdir(parents=True)

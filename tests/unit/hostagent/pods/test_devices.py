@@ -226,7 +226,7 @@ class TestDeviceFiles(DeviceConformance):
     @pytest.fixture
     def build(self, tmp_path):
         for name in ("gpu0", "gpu1", "control"):
-            (tmp_path / name).touch()
+            (tmp_path / name).symlink_to("/dev/null")
         return lambda: DeviceFiles({GPU: {"each": [f"{tmp_path}/gpu*"], "paths": [f"{tmp_path}/control"]}})
 
     async def test_a_file_that_disappears_is_an_unhealthy_device(self, build, tmp_path):
@@ -235,6 +235,11 @@ class TestDeviceFiles(DeviceConformance):
         assert [one.healthy for one in (await driver.list_devices())[GPU]] == [False, True]
         allocated = await driver.allocate(GPU, [f"{tmp_path}/gpu1"])
         assert [one.host_path for one in allocated.devices] == [f"{tmp_path}/gpu1", f"{tmp_path}/control"]
+
+    async def test_a_match_that_is_not_a_device_file_is_not_offered(self, build, tmp_path):
+        """`/dev/dri/*` also matches the directory `by-path`."""
+        (tmp_path / "gpu-by-path").mkdir()
+        assert [one.id for one in (await build().list_devices())[GPU]] == [f"{tmp_path}/gpu0", f"{tmp_path}/gpu1"]
 
 
 def configured(**devices):

@@ -191,6 +191,16 @@ async def test_an_interrupted_add_is_undone_before_the_next(node, netns):
     assert list((await (await node.start()).add("one", path)).ips) == node.leases()
 
 
+async def test_a_renamed_network_does_not_assign_the_addresses_of_running_pods(node, netns):
+    driver = await node.start()
+    await driver.add("one", netns())
+    node.conflist.write_text(node.conflist.read_text().replace('"test"', '"renamed"'))
+    with pytest.raises(NetworkDriverError, match='renamed from "test" to "renamed"'):
+        await driver.add("two", netns())
+    await driver.delete("one", "")
+    assert list((await driver.add("two", netns())).ips) == node.leases()
+
+
 async def test_a_failed_del_is_repeated(node, netns):
     node.configure(BRIDGE, {"type": "spy"})
     driver = await node.start()

@@ -17,6 +17,7 @@ from typing import Any
 
 from windlass import NetworkDriverError
 from windlass.logs import get_logger
+from windlass.plugin.hostfs.files import write_atomically
 from windlass.plugin.hostnet.tools import SYSTEM_PATH
 from windlass_network.bridge.plan import SANDBOX_INTERFACE
 from windlass_network.cni.conflist import find_program
@@ -71,14 +72,6 @@ def namespace_identity(path: str) -> str:
     return f"{Path('/proc/sys/kernel/random/boot_id').read_text().strip()} {inode}" if inode else ""
 
 
-def write_atomically(path: Path, text: str) -> None:
-    """Replace a file, so that a crash leaves the old or the new content."""
-    path.parent.mkdir(parents=True, exist_ok=True, mode=0o700)
-    temporary = path.with_suffix(".tmp")
-    temporary.write_text(text)
-    temporary.replace(path)
-
-
 class Attachments:
     """The records in one directory. Hold `lock` around the calls for a sandbox."""
 
@@ -97,13 +90,13 @@ class Attachments:
         """Return a sandbox's record, if it has one."""
         return _read(self._path(sandbox_id))
 
-    def sandbox_ids(self) -> list[str]:
-        """Return the sandboxes that have a record."""
-        return [record.sandbox_id for path in self._directory.glob("*.json") if (record := _read(path))]
+    def records(self) -> list[Record]:
+        """Return all records."""
+        return [record for path in self._directory.glob("[!.]*.json") if (record := _read(path))]
 
     def save(self, record: Record) -> None:
-        """Write a record."""
-        write_atomically(self._path(record.sandbox_id), json.dumps(asdict(record)))
+        """Write a record. It must survive a power failure, because the leases of `host-local` do."""
+        write_atomically(self._path(record.sandbox_id), json.dumps(asdict(record)), sync=True)
 
     def add(self, record: Record) -> None:
         """Run ADD and set the record's result. The caller then calls `save`, or `delete` after an error."""
@@ -146,7 +139,7 @@ def _read(path: Path) -> Record | None:
         return Record(**json.loads(path.read_text()))
     except FileNotFoundError:
         return None
-    except (ValueError, TypeError) as error:  # a power failure, which the sandbox has not survived either
+    except (ValueError, TypeError) as error:
         log.warning("cni_record_damaged", path=str(path), error=str(error))
         return None
 

@@ -135,6 +135,12 @@ def for_node(conflist: Conflist, pod_cidrs: Sequence[str], ipam_dir: Path, mtu: 
     return plugins
 
 
+def lease_pool(plugins: Sequence[Mapping[str, Any]]) -> str:
+    """Return the name under which `host-local` records its leases of the node's range; '' if it has none."""
+    users = (one for one in plugins if one.get("ipam", {}).get("type") == "host-local")
+    return next((one["name"] for one in users if "ipRanges" in one.get("runtimeConfig", {})), "")
+
+
 def add_pod(plugins: Sequence[dict[str, Any]], pod: NetworkPod) -> None:
     """Add what each plugin's capabilities request of a pod. Raises NetworkDriverError for an invalid annotation."""
     ports = [

@@ -19,13 +19,14 @@ from pyroute2 import IPRoute
 from pyroute2.netlink.exceptions import NetlinkError
 
 from windlass import NetworkDriverError, NetworkInUseError
+from windlass.plugin.hostfs.files import write_atomically
 from windlass.plugin.interfaces.degradation import Degradation
 from windlass.plugin.interfaces.network import Attachment, NetworkPod, NodeNetworkConfig, NodePeer
 from windlass_network.bridge import links
 from windlass_network.bridge.driver import DEFAULT_BRIDGE, BridgeDriver
 from windlass_network.bridge.peers_plan import VXLAN
 from windlass_network.cni import conflist
-from windlass_network.cni.attachments import Attachments, Record, namespace_identity, write_atomically
+from windlass_network.cni.attachments import Attachments, Record, namespace_identity
 from windlass_network.cni.conflist import BIN_DIRS, EXTERNAL
 
 T = TypeVar("T")
@@ -120,7 +121,7 @@ class CniDriver:
                         f'configuration, or mode = "{EXTERNAL}" to use it as it is'
                     )
         if bridge != recorded:
-            write_atomically(record, bridge)
+            write_atomically(record, bridge, sync=True)
         return bridge
 
     async def set_peers(self, peers: Sequence[NodePeer]) -> None:
@@ -167,6 +168,13 @@ class CniDriver:
     def _plan(self, sandbox_id: str, netns_path: str, identity: str, pod: NetworkPod | None) -> Record:
         found, mtu = self._load(), self._node.pod_mtu if self._node is not None else 0
         plugins = conflist.for_node(found, self._ready()[0].pod_cidrs, self._directory() / "host-local", mtu)
+        if name := conflist.lease_pool(plugins):
+            pools = {conflist.lease_pool(one.plugins) for one in self._ready()[1].records()}
+            if former := max(pools - {name, ""}, default=""):
+                raise NetworkDriverError(
+                    f'{found.source}: the network was renamed from "{former}" to "{name}", so host-local would assign '
+                    "the addresses of running pods again; restore the name, or drain the node"
+                )
         arguments = f"IgnoreUnknown=1;K8S_POD_INFRA_CONTAINER_ID={sandbox_id}"
         if pod is not None:
             conflist.add_pod(plugins, pod)
@@ -208,8 +216,8 @@ class CniDriver:
 
     async def gc(self, valid_sandbox_ids: Sequence[str]) -> None:
         """Run DEL for every other sandbox. One failure does not stop the others."""
-        errors = []
-        for sandbox_id in set(await self._run(self._ready()[1].sandbox_ids)) - set(valid_sandbox_ids):
+        errors, records = [], await self._run(self._ready()[1].records)
+        for sandbox_id in {one.sandbox_id for one in records} - set(valid_sandbox_ids):
             try:
                 await self.delete(sandbox_id, "")
             except NetworkDriverError as error:

@@ -1,0 +1,22 @@
+"""Write small state files so that a crash leaves the old or the new content."""
+
+import os
+from pathlib import Path
+
+
+def write_atomically(path: Path, content: str | bytes, *, mode: int = 0o600, sync: bool = False) -> None:
+    """Replace a file, and create its directory if needed. Blocks. Raises OSError.
+
+    A crash may leave a temporary file, whose name starts with a dot. Only one writer at a time may use a path.
+    With `sync`, the file is complete after a power failure too.
+    """
+    path.parent.mkdir(parents=True, exist_ok=True, mode=0o700)
+    temporary = path.with_name(f".{path.name}")
+    temporary.unlink(missing_ok=True)
+    with os.fdopen(os.open(temporary, os.O_WRONLY | os.O_CREAT | os.O_EXCL, mode), "wb") as file:
+        os.fchmod(file.fileno(), mode)
+        file.write(content.encode() if isinstance(content, str) else content)
+        if sync:
+            file.flush()
+            os.fsync(file.fileno())
+    temporary.replace(path)

@@ -23,9 +23,9 @@ class Expectations:
         self._versions: dict[str, tuple[int, float]] = {}
         self._gone: dict[str, dict[str, tuple[str, str, float]]] = {}
 
-    def wrote(self, key: str, obj: Mapping[str, Any]) -> None:
-        """Expect to see a write by what it returned."""
-        version = str((obj.get("metadata") or {}).get("resourceVersion") or "")
+    def wrote(self, key: str, obj: Mapping[str, Any] | None) -> None:
+        """Expect to see the object that a write returned. None stands for a write that found no object."""
+        version = str(((obj or {}).get("metadata") or {}).get("resourceVersion") or "")
         if version.isdecimal() and not self._informer.has_seen(version):
             before = self._versions.get(key, (0, 0.0))[0]
             self._versions[key] = (max(before, int(version)), self._clock.monotonic() + EXPIRES_SECONDS)

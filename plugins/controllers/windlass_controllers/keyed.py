@@ -1,5 +1,46 @@
-"""The shared loop lives in `windlass.client`, where other people's controllers find it too."""
+"""The parts that all controllers with one work queue share."""
 
-from windlass.client import KeyedLoop, own_key, split_key
+from abc import ABC, abstractmethod
+from typing import Any
 
-__all__ = ["KeyedLoop", "own_key", "split_key"]
+from windlass import NotFoundError, Obj, Resource
+from windlass.client import Client, KeyedLoop
+from windlass.plugin.interfaces.controller import ControllerContext
+
+
+class KeyedController(ABC):
+    """A subclass feeds `loop` from its informers and implements `reconcile`. `options` are those of `KeyedLoop`."""
+
+    def __init__(self, name: str, context: ControllerContext, **options: Any) -> None:
+        self._client, self._clock, self._recorder = context.client, context.clock, context.recorder
+        self.loop = KeyedLoop(name, context.clock, **options)
+
+    async def run(self) -> None:
+        """Reconcile until cancelled."""
+        await self.loop.run(self.reconcile)
+
+    @abstractmethod
+    async def reconcile(self, key: str, /) -> float | None:
+        """Reconcile one key. Return None, or the seconds after which to do so again."""
+
+    async def _update_status(self, resource: Resource, obj: Obj, status: Obj) -> Obj | None:
+        """Write an object's status. Return the stored object, or None if it was deleted meanwhile."""
+        return await update_existing(self._client, resource, {**obj, "status": status}, subresource="status")
+
+
+async def update_existing(client: Client, resource: Resource, obj: Obj, *, subresource: str = "") -> Obj | None:
+    """Update an object and return the result, or None if it was deleted meanwhile."""
+    try:
+        return await client.update(resource, obj, subresource=subresource)
+    except NotFoundError:
+        return None
+
+
+async def delete_existing(client: Client, resource: Resource, obj: Obj, **options: Any) -> bool:
+    """Delete an object, and never a newer one of the same name. Return False if it was deleted already."""
+    metadata = obj["metadata"]
+    try:
+        await client.delete(resource, metadata["name"], metadata.get("namespace", ""), uid=metadata["uid"], **options)
+    except NotFoundError:
+        return False
+    return True

@@ -5,10 +5,9 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from windlass import NotFoundError, Obj, Resource
-from windlass.client import Client, Informer
+from windlass.client import Client, Informer, own_key
 from windlass.objects import Selection, from_label_selector, get_controller_of, is_being_deleted, new_controller_ref
 from windlass_controllers.batches import MANY_OBJECTS, compute
-from windlass_controllers.keyed import own_key, split_key
 
 CONTROLLER_INDEX = "controller"
 SELECTOR_INDEX = "selector"
@@ -35,16 +34,6 @@ def gather_seconds(pods: int) -> float:
     Each look at it reads all of them. So it gets the fewer looks the more there are, and a pod costs the same in any.
     """
     return min(MAX_GATHER_SECONDS, max(0, pods - FEW_PODS) * GATHER_SECONDS_PER_POD)
-
-
-def gathering(owners: Informer, pods: Informer) -> Callable[[str], float]:
-    """Return how long the changes of a workload may gather, by its key. `pods` has the controller index."""
-
-    def seconds(key: str) -> float:
-        owner = owners.get(*split_key(key))
-        return gather_seconds(pods.count(CONTROLLER_INDEX, owner["metadata"]["uid"])) if owner is not None else 0.0
-
-    return seconds
 
 
 @dataclass(slots=True)

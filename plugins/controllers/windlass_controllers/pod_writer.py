@@ -1,13 +1,13 @@
 """Creates and deletes a workload's pods exactly once, records Events, and waits for the cache to show the change."""
 
-import asyncio
 from collections.abc import Callable
 
-from windlass import AlreadyExistsError, ApiError, NotFoundError, Obj, RequestTimeoutError, UnavailableError
+from windlass import AlreadyExistsError, ApiError, Obj, RequestTimeoutError, UnavailableError
 from windlass.apis.resources import PODS
 from windlass.objects import random_suffix
 from windlass.plugin.interfaces.controller import ControllerContext
 from windlass_controllers.expectations import Expectations
+from windlass_controllers.keyed import delete_existing
 
 Build = Callable[[str], Obj]
 """From a random suffix to a pod; one that ignores the suffix wants that very name."""
@@ -62,17 +62,14 @@ class PodWriter:
 
     async def delete(self, key: str, owner: Obj, pod: Obj) -> None:
         """Delete one pod; one that is gone is fine. Raises ApiError after telling."""
-        metadata = pod["metadata"]
         try:
-            await self._client.delete(PODS, metadata["name"], metadata["namespace"], uid=metadata["uid"])
-        except NotFoundError:
-            return
+            if not await delete_existing(self._client, PODS, pod):
+                return
         except ApiError as error:
             self.tell(owner, "Warning", "FailedDelete", f"Error deleting: {error}")
             raise
         self._expected.deleted(key, pod)
-        self.tell(owner, "Normal", "SuccessfulDelete", f"Deleted pod: {metadata['name']}")
-        await asyncio.sleep(0)
+        self.tell(owner, "Normal", "SuccessfulDelete", f"Deleted pod: {pod['metadata']['name']}")
 
 
 def _is_of(pod: Obj, owner: Obj) -> bool:

@@ -2,14 +2,16 @@
 
 from collections.abc import Sequence
 
-from windlass import AlreadyExistsError, Clock, NotFoundError, Obj, Resource
+from windlass import AlreadyExistsError, Obj, Resource
 from windlass.apis.resources import CONTROLLERREVISIONS
-from windlass.client import Client, Informer
+from windlass.plugin.interfaces.controller import ControllerContext
 from windlass_controllers.batches import compute
 from windlass_controllers.expectations import Expectations
+from windlass_controllers.keyed import delete_existing
 from windlass_controllers.ownership import (
     CONTROLLER_INDEX,
     claim_dependents,
+    controller_index,
     orphans_for,
 )
 from windlass_controllers.revisions import HASH_LABEL, is_snapshot_of, plan_revisions
@@ -20,23 +22,15 @@ DEFAULT_LIMIT = 10
 class RevisionHistory:
     """The snapshots of one controller's objects. `owners` is the collection that they belong to."""
 
-    def __init__(self, client: Client, revisions: Informer, owners: Resource, clock: Clock) -> None:
-        self._client = client
-        self._revisions = revisions
-        self._owners = owners
-        self._expected = Expectations(revisions, clock)
-
-    def is_current(self, key: str) -> bool:
-        """Say whether the cache shows all of the key's writes."""
-        return self._expected.are_met(key)
-
-    def forget(self, key: str) -> None:
-        """Forget a key whose object is no more."""
-        self._expected.forget(key)
+    def __init__(self, context: ControllerContext, owners: Resource) -> None:
+        self._client, self._owners = context.client, owners
+        self.informer = context.informers.informer(CONTROLLERREVISIONS)
+        self.informer.add_index(CONTROLLER_INDEX, controller_index)
+        self.expected = Expectations(self.informer, context.clock)
 
     def of(self, owner: Obj) -> list[Obj]:
         """Return the owner's snapshots."""
-        return list(self._revisions.by_index(CONTROLLER_INDEX, owner["metadata"]["uid"]))
+        return list(self.informer.by_index(CONTROLLER_INDEX, owner["metadata"]["uid"]))
 
     async def settle(self, key: str, owner: Obj, pods: Sequence[Obj], keep: Sequence[str] = ()) -> Obj | None:
         """Return the present template's snapshot, made if need be; None when its name was taken and is counted up.
@@ -48,7 +42,7 @@ class RevisionHistory:
         limit = owner["spec"].get("revisionHistoryLimit")
         namespace = owner["metadata"]["namespace"]
         history = self.of(owner)
-        history += await self._adopt(key, owner, orphans_for(owner, self._revisions))
+        history += await self._adopt(key, owner, orphans_for(owner, self.informer))
         kept = DEFAULT_LIMIT if limit is None else len(history) if limit < 0 else int(limit)
         plan = plan_revisions(owner, history, used, collisions, kept)
         current = plan.current
@@ -62,28 +56,21 @@ class RevisionHistory:
                     await self._count_collision(owner, collisions + 1)
                     return None
                 current = found
-            self._expected.wrote(key, current)
+            self.expected.wrote(key, current)
         elif plan.renumber:
             current = await self._client.update(CONTROLLERREVISIONS, current)
-            self._expected.wrote(key, current)
+            self.expected.wrote(key, current)
         for old in plan.delete:
-            await self._delete(key, old)
+            if await delete_existing(self._client, CONTROLLERREVISIONS, old):
+                self.expected.deleted(key, old)
         return current
 
     async def _adopt(self, key: str, owner: Obj, candidates: list[Obj]) -> list[Obj]:
         """Take the snapshots that a predecessor has left: under another name the same template would replace every pod."""
         adopted = await claim_dependents(self._client, self._owners, CONTROLLERREVISIONS, owner, candidates)
         for revision in adopted:
-            self._expected.wrote(key, revision)
+            self.expected.wrote(key, revision)
         return adopted
-
-    async def _delete(self, key: str, old: Obj) -> None:
-        metadata = old["metadata"]
-        try:
-            await self._client.delete(CONTROLLERREVISIONS, metadata["name"], metadata["namespace"], uid=metadata["uid"])
-        except NotFoundError:
-            return
-        self._expected.deleted(key, old)
 
     async def _count_collision(self, owner: Obj, count: int) -> None:
         status = {**(owner.get("status") or {}), "collisionCount": count}

@@ -4,9 +4,8 @@ from collections.abc import Mapping
 from typing import Any
 
 from windlass import Obj
-from windlass.client import Informer
+from windlass.client import Informer, own_key
 from windlass.objects import Selection, from_labels
-from windlass_controllers.keyed import own_key
 
 SELECTING = "selecting"
 

@@ -8,7 +8,7 @@ fails if the node has begun to use it meanwhile; only then is the VolumeAttachme
 from collections.abc import Iterable, Mapping
 from typing import Any
 
-from windlass import AlreadyExistsError, NotFoundError, Obj
+from windlass import AlreadyExistsError, Obj
 from windlass.apis.resources import (
     CSIDRIVERS,
     NODES,
@@ -17,11 +17,12 @@ from windlass.apis.resources import (
     PODS,
     VOLUMEATTACHMENTS,
 )
+from windlass.client import own_key
 from windlass.objects.volumes import claim_ref, claims_of, driver_of, is_attach_required, is_claimed_by
 from windlass.plugin.interfaces.controller import ControllerContext
 from windlass_controllers.attachdetach.plan import AttachPlan, is_managed, plan_attachments
 from windlass_controllers.expectations import Expectations
-from windlass_controllers.keyed import KeyedLoop, own_key
+from windlass_controllers.keyed import KeyedController, delete_existing
 from windlass_controllers.storageprotection.controller import USED_CLAIMS, claim_keys
 
 VOLUME_INDEX, NODE_INDEX, DRIVER_INDEX = "attached-volume", "attached-node", "csi-driver"
@@ -38,11 +39,11 @@ def _volume_of_claim(claim: Mapping[str, Any]) -> list[str]:
     return [name] if name else []
 
 
-class AttachDetachController:
+class AttachDetachController(KeyedController):
     """One key is one PersistentVolume."""
 
     def __init__(self, context: ControllerContext) -> None:
-        self._client, self._recorder = context.client, context.recorder
+        super().__init__("attachdetach", context)
         informer = context.informers.informer
         self._volumes, self._claims, self._pods = (
             informer(PERSISTENTVOLUMES),
@@ -63,17 +64,12 @@ class AttachDetachController:
             NODES: Expectations(self._nodes, context.clock),
         }
         self._blocked: dict[str, set[str]] = {}
-        self.loop = KeyedLoop("attachdetach", context.clock)
         self.loop.feed(self._volumes, own_key)
         self.loop.feed(self._attachments, _volume_of)
         self.loop.feed(self._claims, _volume_of_claim)
         self.loop.feed(self._pods, self._volumes_of_pod, among=self._claims)
         self.loop.feed(self._nodes, self._volumes_of_node)
         self.loop.feed(self._drivers, self._volumes_of_driver)
-
-    async def run(self) -> None:
-        """Work until cancelled."""
-        await self.loop.run(self.reconcile)
 
     def _volumes_of_pod(self, pod: Obj) -> Iterable[str]:
         if not pod["spec"].get("nodeName"):
@@ -121,12 +117,8 @@ class AttachDetachController:
             written = await self._client.update(NODES, {**node, "status": status}, subresource="status")
             self._written[NODES].wrote(name, written)
         for attachment in plan.delete:
-            metadata = attachment["metadata"]
-            try:
-                await self._client.delete(VOLUMEATTACHMENTS, metadata["name"], uid=metadata["uid"])
-            except NotFoundError:
-                continue
-            self._written[VOLUMEATTACHMENTS].deleted(name, attachment)
+            if await delete_existing(self._client, VOLUMEATTACHMENTS, attachment):
+                self._written[VOLUMEATTACHMENTS].deleted(name, attachment)
         for wanted in plan.create:
             try:
                 made = await self._client.create(VOLUMEATTACHMENTS, wanted)

@@ -8,7 +8,7 @@ from windlass import NotFoundError
 from windlass.apis.resources import CLUSTERROLES
 from windlass.objects.access import aggregated_rules
 from windlass.plugin.interfaces.controller import ControllerContext
-from windlass_controllers.keyed import KeyedLoop
+from windlass_controllers.keyed import KeyedController
 
 WHOLES = "aggregated"
 
@@ -17,21 +17,16 @@ def _is_whole(role: Mapping[str, Any]) -> list[str]:
     return [WHOLES] if role.get("aggregationRule") else []
 
 
-class ClusterRoleAggregationController:
+class ClusterRoleAggregationController(KeyedController):
     """One key is one role that is made of others; whichever role changes may be a part of each."""
 
     def __init__(self, context: ControllerContext) -> None:
-        self._client = context.client
+        super().__init__("clusterrole-aggregation", context)
         self._roles = context.informers.informer(CLUSTERROLES)
         self._roles.add_index(WHOLES, _is_whole)
-        self.loop = KeyedLoop("clusterrole-aggregation", context.clock)
         self.loop.feed(
             self._roles, lambda _: [role["metadata"]["name"] for role in self._roles.by_index(WHOLES, WHOLES)]
         )
-
-    async def run(self) -> None:
-        """Work until cancelled."""
-        await self.loop.run(self.reconcile)
 
     async def reconcile(self, name: str) -> float | None:
         """Give a role the rules of its parts."""

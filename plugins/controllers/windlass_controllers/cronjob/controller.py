@@ -2,34 +2,30 @@
 
 from collections.abc import Sequence
 
-from windlass import AlreadyExistsError, ApiError, NotFoundError, Obj
+from windlass import AlreadyExistsError, ApiError, Obj
 from windlass.apis.resources import CRONJOBS, JOBS
+from windlass.client import own_key, split_key
 from windlass.objects import get_controller_of
 from windlass.objects.workloads import ScheduleError
 from windlass.plugin.interfaces.controller import ControllerContext
 from windlass_controllers.cronjob.plan import CronPlan, plan_cron, reference
 from windlass_controllers.expectations import Expectations
-from windlass_controllers.keyed import KeyedLoop, own_key, split_key
+from windlass_controllers.keyed import KeyedController, delete_existing
 from windlass_controllers.ownership import CONTROLLER_INDEX, controller_index, keys_of_owner
 
 
-class CronJobController:
+class CronJobController(KeyedController):
     """One key is one CronJob. It wakes for the next moment that is due; what was missed meanwhile is made up for once."""
 
     def __init__(self, context: ControllerContext) -> None:
-        self._client, self._clock, self._recorder = context.client, context.clock, context.recorder
+        super().__init__("cronjob", context)
         self._cron_jobs = context.informers.informer(CRONJOBS)
         self._jobs = context.informers.informer(JOBS)
         self._jobs.add_index(CONTROLLER_INDEX, controller_index)
         self._expected = Expectations(self._jobs, context.clock)
         self._written = Expectations(self._cron_jobs, context.clock)
-        self.loop = KeyedLoop("cronjob", context.clock)
         self.loop.feed(self._cron_jobs, own_key)
         self.loop.feed(self._jobs, keys_of_owner("CronJob", lambda _job: ()))
-
-    async def run(self) -> None:
-        """Work until cancelled."""
-        await self.loop.run(self.reconcile)
 
     async def reconcile(self, key: str) -> float | None:
         """Begin what is due, remove what is old, and report."""
@@ -80,26 +76,15 @@ class CronJobController:
 
     async def _delete(self, key: str, cron_job: Obj, jobs: Sequence[Obj]) -> None:
         for job in jobs:
-            metadata = job["metadata"]
-            try:
-                await self._client.delete(
-                    JOBS, metadata["name"], metadata["namespace"], propagation_policy="Background", uid=metadata["uid"]
-                )
-            except NotFoundError:
-                continue
-            self._expected.deleted(key, job)
-            self._recorder.event(cron_job, "Normal", "SuccessfulDelete", f"Deleted job {metadata['name']}")
+            if await delete_existing(self._client, JOBS, job, propagation_policy="Background"):
+                self._expected.deleted(key, job)
+                self._recorder.event(cron_job, "Normal", "SuccessfulDelete", f"Deleted job {job['metadata']['name']}")
 
     async def _report(self, key: str, cron_job: Obj, plan: CronPlan) -> None:
         gone = {job["metadata"]["uid"] for job in plan.delete}
         plan.status["active"] = [a for a in plan.status["active"] if a["uid"] not in gone]
-        if _bare(plan.status) == _bare(cron_job.get("status") or {}):
-            return
-        try:
-            written = await self._client.update(CRONJOBS, {**cron_job, "status": plan.status}, subresource="status")
-        except NotFoundError:
-            return
-        self._written.wrote(key, written)
+        if _bare(plan.status) != _bare(cron_job.get("status") or {}):
+            self._written.wrote(key, await self._update_status(CRONJOBS, cron_job, plan.status))
 
 
 def _bare(status: Obj) -> Obj:

@@ -1,54 +1,34 @@
 """Keeps one pod of each DaemonSet on every node that should have one."""
 
-from windlass import ApiError, NotFoundError, Obj
-from windlass.apis.resources import CONTROLLERREVISIONS, DAEMONSETS, NODES, PODS
+from windlass import ApiError, Obj
+from windlass.apis.resources import DAEMONSETS, NODES, PODS
+from windlass.client import own_key
 from windlass.objects import is_being_deleted
 from windlass.plugin.interfaces.controller import ControllerContext
 from windlass_controllers.batches import compute, slow_start
 from windlass_controllers.daemonset.nodes import new_pod
 from windlass_controllers.daemonset.plan import DaemonPlan, plan_daemons, plan_status, view_nodes
-from windlass_controllers.expectations import Expectations
-from windlass_controllers.keyed import KeyedLoop, own_key, split_key
 from windlass_controllers.ownership import (
-    CONTROLLER_INDEX,
     candidates_for,
     claim_dependents,
-    controller_index,
-    gathering,
     keys_of_owner,
-    matching_owners,
 )
-from windlass_controllers.pod_writer import PodWriter
-from windlass_controllers.replicaset.plan import is_same_status
 from windlass_controllers.revision_history import RevisionHistory
 from windlass_controllers.revisions import hash_of
+from windlass_controllers.workloads import WorkloadController
 
 
-class DaemonSetController:
-    """One key is one DaemonSet. Counts only in a cache that shows all its own writes."""
+class DaemonSetController(WorkloadController):
+    """One key is one DaemonSet."""
 
     def __init__(self, context: ControllerContext) -> None:
-        self._client, self._clock = context.client, context.clock
-        informers = context.informers
-        self._sets = informers.informer(DAEMONSETS)
-        self._pods = informers.informer(PODS)
-        self._nodes = informers.informer(NODES)
-        self._revisions = informers.informer(CONTROLLERREVISIONS)
-        for informer in (self._pods, self._revisions):
-            informer.add_index(CONTROLLER_INDEX, controller_index)
-        self._expected = Expectations(self._pods, context.clock)
-        self._writer = PodWriter(context, self._expected)
-        self._history = RevisionHistory(context.client, self._revisions, DAEMONSETS, context.clock)
+        super().__init__(context, "DaemonSet", DAEMONSETS)
+        self._nodes = context.informers.informer(NODES)
+        self._history = RevisionHistory(context, DAEMONSETS)
+        self._expectations.append(self._history.expected)
         self._node_facts: dict[str, tuple[object, object]] = {}
-        self.loop = KeyedLoop("daemonset", context.clock, gather_seconds=gathering(self._sets, self._pods))
-        self.loop.feed(self._sets, own_key)
         self.loop.feed(self._nodes, self._sets_of_node)
-        self.loop.feed(self._pods, keys_of_owner("DaemonSet", matching_owners(self._sets)), among=self._sets)
-        self.loop.feed(self._revisions, keys_of_owner("DaemonSet", lambda _revision: ()))
-
-    async def run(self) -> None:
-        """Work until cancelled."""
-        await self.loop.run(self.reconcile)
+        self.loop.feed(self._history.informer, keys_of_owner("DaemonSet", lambda _revision: ()))
 
     def _sets_of_node(self, changed: Obj) -> list[str]:
         """Return all DaemonSets if a node was added or deleted, or its labels or taints changed; none for a heartbeat."""
@@ -60,16 +40,7 @@ class DaemonSetController:
             [] if self._node_facts.get(name) == before else [key for one in self._sets.list() for key in own_key(one)]
         )
 
-    async def reconcile(self, key: str) -> float | None:
-        """Bring one DaemonSet in line, and report."""
-        namespace, name = split_key(key)
-        daemon_set = self._sets.get(namespace, name)
-        if daemon_set is None:
-            self._expected.forget(key)
-            self._history.forget(key)
-            return None
-        if not (self._expected.are_met(key) and self._history.is_current(key)):
-            return 1.0
+    async def _sync(self, key: str, daemon_set: Obj) -> float | None:
         candidates = candidates_for(daemon_set, self._pods)
         owned = await claim_dependents(self._client, DAEMONSETS, PODS, daemon_set, candidates)
         if is_being_deleted(daemon_set):
@@ -81,11 +52,7 @@ class DaemonSetController:
         plan = await compute(plan_daemons, daemon_set, views, hash_of(revision), self._clock.now())
         failure = await self._apply(key, daemon_set, plan, hash_of(revision))
         status, again = await compute(plan_status, daemon_set, views, hash_of(revision), self._clock.now())
-        if not is_same_status(daemon_set.get("status"), status):
-            try:
-                await self._client.update(DAEMONSETS, {**daemon_set, "status": status}, subresource="status")
-            except NotFoundError:
-                return None
+        await self._report(key, daemon_set, status)
         if failure is not None:
             raise failure
         return again

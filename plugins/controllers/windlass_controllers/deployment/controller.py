@@ -5,6 +5,7 @@ from typing import Any
 
 from windlass import AlreadyExistsError, ApiError, NotFoundError, Obj
 from windlass.apis.resources import DEPLOYMENTS, PODS, REPLICASETS
+from windlass.client import own_key, split_key
 from windlass.objects import get_controller_of
 from windlass.plugin.interfaces.controller import ControllerContext
 from windlass_controllers.deployment.annotations import REVISION, annotations_of
@@ -12,7 +13,7 @@ from windlass_controllers.deployment.plan import DeploymentPlan, Observed, plan_
 from windlass_controllers.deployment.replicasets import find_new, old_sets
 from windlass_controllers.deployment.rolling import is_rolling
 from windlass_controllers.expectations import Expectations
-from windlass_controllers.keyed import KeyedLoop, own_key, split_key
+from windlass_controllers.keyed import KeyedController
 from windlass_controllers.ownership import (
     CONTROLLER_INDEX,
     candidates_for,
@@ -36,11 +37,11 @@ def _recreating(deployment: Mapping[str, Any]) -> list[str]:
     return own_key(deployment) if (deployment["spec"].get("strategy") or {}).get("type") == "Recreate" else []
 
 
-class DeploymentController:
+class DeploymentController(KeyedController):
     """One key is one Deployment. Waits until its cache shows its own writes before it takes the next step."""
 
     def __init__(self, context: ControllerContext) -> None:
-        self._client, self._clock, self._recorder = context.client, context.clock, context.recorder
+        super().__init__("deployment", context)
         self._deployments = context.informers.informer(DEPLOYMENTS)
         self._sets = context.informers.informer(REPLICASETS)
         self._pods = context.informers.informer(PODS)
@@ -51,14 +52,9 @@ class DeploymentController:
         self._expected_sets = Expectations(self._sets, context.clock)
         self._expected_own = Expectations(self._deployments, context.clock)
         self._first_status_due: dict[str, float] = {}
-        self.loop = KeyedLoop("deployment", context.clock)
         self.loop.feed(self._deployments, own_key)
         self.loop.feed(self._sets, keys_of_owner("Deployment", matching_owners(self._deployments)))
         self.loop.feed(self._pods, self._keys_of_pod, among=self._recreating)
-
-    async def run(self) -> None:
-        """Work until cancelled."""
-        await self.loop.run(self.reconcile)
 
     def _keys_of_pod(self, pod: Obj) -> list[str]:
         """Only Recreate looks at pods: it waits until the old ones have ended."""

@@ -13,11 +13,12 @@ from windlass.apis.resources import (
     REPLICATIONCONTROLLERS,
     STATEFULSETS,
 )
+from windlass.client import own_key, split_key
 from windlass.objects import format_label_selector, get_controller_of
 from windlass.plugin.interfaces.controller import ControllerContext
 from windlass_controllers.batches import POD_COST, compute
 from windlass_controllers.disruption.plan import failed_status, needs_scale, plan_budget
-from windlass_controllers.keyed import KeyedLoop, own_key, split_key
+from windlass_controllers.keyed import KeyedController
 from windlass_controllers.ownership import matching_owners, own_selection, without_controller
 from windlass_controllers.replicaset.plan import wanted_replicas
 from windlass_controllers.scales import Scales
@@ -40,25 +41,20 @@ class UncountableError(Exception):
     """How many pods there should be cannot be told; the message says why."""
 
 
-class DisruptionController:
+class DisruptionController(KeyedController):
     """One key is one PodDisruptionBudget."""
 
     def __init__(self, context: ControllerContext) -> None:
-        self._client, self._clock, self._recorder = context.client, context.clock, context.recorder
+        super().__init__("disruption", context)
         self._budgets = context.informers.informer(PODDISRUPTIONBUDGETS)
         self._pods = context.informers.informer(PODS)
         self._owners = {known: context.informers.informer(resource) for known, resource in KNOWN.items()}
         self._scales = Scales(context.client, context.clock)
         self._budgets_of = matching_owners(self._budgets)
-        self.loop = KeyedLoop("disruption", context.clock)
         self.loop.feed(self._budgets, own_key)
         self.loop.feed(self._pods, self._budgets_of, among=self._budgets)
         for informer in self._owners.values():
             self.loop.feed(informer, self._budgets_of_template, among=self._budgets)
-
-    async def run(self) -> None:
-        """Work until cancelled."""
-        await self.loop.run(self.reconcile)
 
     def _budgets_of_template(self, owner: Mapping[str, Any]) -> Iterable[str]:
         template = (owner.get("spec") or {}).get("template") or {}
@@ -135,11 +131,7 @@ class DisruptionController:
         """Write the status if it is another, and say whether it was. An eviction in between makes this a conflict."""
         if _plain(budget.get("status")) == _plain(status):
             return False
-        try:
-            await self._client.update(PODDISRUPTIONBUDGETS, {**budget, "status": status}, subresource="status")
-        except NotFoundError:
-            return False
-        return True
+        return await self._update_status(PODDISRUPTIONBUDGETS, budget, status) is not None
 
 
 def _plain(status: Mapping[str, Any] | None) -> Obj:

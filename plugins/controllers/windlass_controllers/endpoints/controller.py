@@ -1,32 +1,27 @@
 """Keeps the Endpoints of every Service that selects pods."""
 
-from windlass import NotFoundError, Obj
 from windlass.apis.resources import ENDPOINTS, PODS, SERVICES
+from windlass.client import own_key, split_key
 from windlass.objects import is_being_deleted
 from windlass.plugin.interfaces.controller import ControllerContext
 from windlass_controllers.batches import compute
 from windlass_controllers.endpoints.plan import MANAGED_BY, MANAGER, desired_object, is_same
-from windlass_controllers.keyed import KeyedLoop, own_key, split_key
+from windlass_controllers.keyed import KeyedController, delete_existing
 from windlass_controllers.service_selection import ServiceSelection, selects_pods
 
 
-class EndpointsController:
+class EndpointsController(KeyedController):
     """One key is one Service. The object has the Service's name; a conflict brings the key back."""
 
     def __init__(self, context: ControllerContext) -> None:
-        self._client = context.client
+        super().__init__("endpoints", context)
         self._services = context.informers.informer(SERVICES)
         self._pods = context.informers.informer(PODS)
         self._endpoints = context.informers.informer(ENDPOINTS)
         self._selection = ServiceSelection(self._services, self._pods)
-        self.loop = KeyedLoop("endpoints", context.clock)
         self.loop.feed(self._services, own_key)
         self.loop.feed(self._pods, self._selection.services_of, among=self._selection.sought)
         self.loop.feed(self._endpoints, own_key)
-
-    async def run(self) -> None:
-        """Work until cancelled."""
-        await self.loop.run(self.reconcile)
 
     async def reconcile(self, key: str) -> float | None:
         """Bring one Service's Endpoints in line; those of a Service without a selector are somebody else's."""
@@ -36,7 +31,7 @@ class EndpointsController:
         if service is None or is_being_deleted(service) or not selects_pods(service):
             ours = existing is not None and (existing["metadata"].get("labels") or {}).get(MANAGED_BY) == MANAGER
             if ours and existing is not None:
-                await self._delete(existing)
+                await delete_existing(self._client, ENDPOINTS, existing)
             return None
         wanted = await compute(desired_object, service, await self._selection.pods_of(service), existing)
         if is_same(wanted, existing):
@@ -46,10 +41,3 @@ class EndpointsController:
         else:
             await self._client.update(ENDPOINTS, wanted)
         return None
-
-    async def _delete(self, existing: Obj) -> None:
-        metadata = existing["metadata"]
-        try:
-            await self._client.delete(ENDPOINTS, metadata["name"], metadata["namespace"], uid=metadata["uid"])
-        except NotFoundError:
-            return

@@ -6,6 +6,7 @@ from typing import Any
 from windlass import Obj
 from windlass.aio import each
 from windlass.apis.resources import ENDPOINTSLICES, NODES, PODS, SERVICES
+from windlass.client import own_key, split_key
 from windlass.objects import is_being_deleted
 from windlass.plugin.interfaces.controller import ControllerContext
 from windlass_controllers.batches import compute
@@ -19,7 +20,7 @@ from windlass_controllers.endpointslice.plan import (
     service_owner,
 )
 from windlass_controllers.endpointslice.writer import SliceWriter
-from windlass_controllers.keyed import KeyedLoop, own_key, split_key
+from windlass_controllers.keyed import KeyedController
 from windlass_controllers.service_selection import ServiceSelection, selects_pods
 
 SERVICE_INDEX = "service"
@@ -38,10 +39,11 @@ def slices_of(manager: str) -> Callable[[Mapping[str, Any]], list[str]]:
     return index
 
 
-class EndpointSliceController:
+class EndpointSliceController(KeyedController):
     """One key is one Service. Never plans on slices that do not show its own last writes."""
 
     def __init__(self, context: ControllerContext) -> None:
+        super().__init__("endpointslice", context)
         informers = context.informers
         self._services = informers.informer(SERVICES)
         self._pods = informers.informer(PODS)
@@ -50,7 +52,6 @@ class EndpointSliceController:
         self._slices.add_index(SERVICE_INDEX, slices_of(MANAGER))
         self._selection = ServiceSelection(self._services, self._pods)
         self._writer = SliceWriter(context.client, self._slices, context.clock)
-        self.loop = KeyedLoop("endpointslice", context.clock)
         self.loop.feed(self._services, own_key)
         self.loop.feed(self._pods, self._selection.services_of, among=self._selection.sought)
         self.loop.feed(self._slices, slices_of(MANAGER))
@@ -58,7 +59,7 @@ class EndpointSliceController:
     async def run(self) -> None:
         """Work until cancelled."""
         await self._nodes.wait_synced()
-        await self.loop.run(self.reconcile)
+        await super().run()
 
     async def reconcile(self, key: str) -> float | None:
         """Bring one Service's slices in line."""

@@ -1,10 +1,11 @@
 """Writes a slice plan, and remembers what the cache has to show before the next one is made."""
 
-from windlass import Clock, NotFoundError, Obj
+from windlass import Clock
 from windlass.apis.resources import ENDPOINTSLICES
 from windlass.client import Client, Informer
 from windlass_controllers.endpointslice.plan import SlicePlan
 from windlass_controllers.expectations import Expectations
+from windlass_controllers.keyed import delete_existing, update_existing
 
 
 class SliceWriter:
@@ -19,17 +20,7 @@ class SliceWriter:
         for made in plan.create:
             self.expected.wrote(key, await self._client.create(ENDPOINTSLICES, made, namespace))
         for changed in plan.update:
-            try:
-                self.expected.wrote(key, await self._client.update(ENDPOINTSLICES, changed))
-            except NotFoundError:
-                continue
+            self.expected.wrote(key, await update_existing(self._client, ENDPOINTSLICES, changed))
         for gone in plan.delete:
-            await self._delete(key, gone)
-
-    async def _delete(self, key: str, one: Obj) -> None:
-        metadata = one["metadata"]
-        try:
-            await self._client.delete(ENDPOINTSLICES, metadata["name"], metadata["namespace"], uid=metadata["uid"])
-        except NotFoundError:
-            return
-        self.expected.deleted(key, one)
+            if await delete_existing(self._client, ENDPOINTSLICES, gone):
+                self.expected.deleted(key, gone)

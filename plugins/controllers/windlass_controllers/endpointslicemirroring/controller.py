@@ -1,35 +1,32 @@
 """Mirrors hand-made Endpoints of Services without a selector into EndpointSlices, which is all that proxies read."""
 
 from windlass.apis.resources import ENDPOINTS, ENDPOINTSLICES, SERVICES
+from windlass.client import own_key, split_key
 from windlass.objects import is_being_deleted
 from windlass.plugin.interfaces.controller import ControllerContext
 from windlass_controllers.endpointslice.controller import SERVICE_INDEX, slices_of
 from windlass_controllers.endpointslice.plan import SlicePlan, plan_slices
 from windlass_controllers.endpointslice.writer import SliceWriter
 from windlass_controllers.endpointslicemirroring.plan import MANAGER, is_mirrored, mirror_owner, mirrored_endpoints
-from windlass_controllers.keyed import KeyedLoop, own_key, split_key
+from windlass_controllers.keyed import KeyedController
 
 MIRROR_INDEX = f"mirror-{SERVICE_INDEX}"
 
 
-class EndpointSliceMirroringController:
+class EndpointSliceMirroringController(KeyedController):
     """One key is one Endpoints object, which has its Service's name."""
 
     def __init__(self, context: ControllerContext) -> None:
+        super().__init__("endpointslicemirroring", context)
         informers = context.informers
         self._services = informers.informer(SERVICES)
         self._endpoints = informers.informer(ENDPOINTS)
         self._slices = informers.informer(ENDPOINTSLICES)
         self._slices.add_index(MIRROR_INDEX, slices_of(MANAGER))
         self._writer = SliceWriter(context.client, self._slices, context.clock)
-        self.loop = KeyedLoop("endpointslicemirroring", context.clock)
         self.loop.feed(self._services, own_key)
         self.loop.feed(self._endpoints, own_key)
         self.loop.feed(self._slices, slices_of(MANAGER))
-
-    async def run(self) -> None:
-        """Work until cancelled."""
-        await self.loop.run(self.reconcile)
 
     async def reconcile(self, key: str) -> float | None:
         """Bring the slices of one Endpoints object in line."""

@@ -2,30 +2,26 @@
 
 from windlass import AlreadyExistsError, ApiError, Obj
 from windlass.apis.resources import PERSISTENTVOLUMECLAIMS, PODS
+from windlass.client import own_key, split_key
 from windlass.plugin.interfaces.controller import ControllerContext
 from windlass_controllers.ephemeralvolume.plan import NotOursError, ephemeral_volumes, missing_claim, needs_claims
-from windlass_controllers.keyed import KeyedLoop, own_key, split_key
+from windlass_controllers.keyed import KeyedController
 from windlass_controllers.storageprotection.controller import USED_CLAIMS, claim_keys
 
 BLOCKED_SECONDS = 60.0
 
 
-class EphemeralVolumeController:
+class EphemeralVolumeController(KeyedController):
     """One key is one pod."""
 
     def __init__(self, context: ControllerContext) -> None:
-        self._client, self._recorder = context.client, context.recorder
+        super().__init__("ephemeral-volume", context)
         self._pods = context.informers.informer(PODS)
         self._claims = context.informers.informer(PERSISTENTVOLUMECLAIMS)
         self._pods.add_index(USED_CLAIMS, claim_keys)
         claimed = self._pods.index_values(USED_CLAIMS)
-        self.loop = KeyedLoop("ephemeral-volume", context.clock)
         self.loop.feed(self._pods, lambda pod: own_key(pod) if needs_claims(pod) else (), among=claimed)
         self.loop.feed(self._claims, self._pods_of)
-
-    async def run(self) -> None:
-        """Work until cancelled."""
-        await self.loop.run(self.reconcile)
 
     def _pods_of(self, claim: Obj) -> list[str]:
         (key,) = own_key(claim)

@@ -4,8 +4,9 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 from typing import Any
 
-from windlass import ApiError, NotFoundError, Obj
+from windlass import ApiError, Obj
 from windlass.apis.resources import HORIZONTALPODAUTOSCALERS, PODS
+from windlass.client import own_key, split_key
 from windlass.objects import Selection, SelectorIndex, normal_status, parse_label_selector
 from windlass.plugin.interfaces.controller import ControllerContext
 from windlass_controllers.horizontalpodautoscaler.pace import History
@@ -18,7 +19,7 @@ from windlass_controllers.horizontalpodautoscaler.plan import (
     status_of,
 )
 from windlass_controllers.horizontalpodautoscaler.reading import FigureReader, Target
-from windlass_controllers.keyed import KeyedLoop, own_key, split_key
+from windlass_controllers.keyed import KeyedController
 from windlass_controllers.scales import Scales
 
 PERIOD_SECONDS = 15.0
@@ -34,11 +35,11 @@ class Memory:
     history: History = field(default_factory=History)
 
 
-class HorizontalPodAutoscalerController:
+class HorizontalPodAutoscalerController(KeyedController):
     """One key is one autoscaler: looked at every fifteen seconds, and at once when its spec changes."""
 
     def __init__(self, context: ControllerContext) -> None:
-        self._client, self._clock, self._recorder = context.client, context.clock, context.recorder
+        super().__init__("horizontalpodautoscaler", context)
         self._autoscalers = context.informers.informer(HORIZONTALPODAUTOSCALERS)
         self._pods = context.informers.informer(PODS)
         self._scales = Scales(context.client, context.clock)
@@ -46,13 +47,12 @@ class HorizontalPodAutoscalerController:
         self._memories: dict[str, Memory] = {}
         self._targets: SelectorIndex[str] = SelectorIndex()
         """The autoscalers' keys, by the pods of their targets."""
-        self.loop = KeyedLoop("horizontalpodautoscaler", context.clock)
         self.loop.feed(self._autoscalers, own_key)
 
     async def run(self) -> None:
         """Work until cancelled."""
         await self._pods.wait_synced()
-        await self.loop.run(self.reconcile)
+        await super().run()
 
     async def reconcile(self, key: str) -> float | None:
         """Look at one autoscaler if it is time, and say when to look again."""
@@ -165,9 +165,5 @@ class HorizontalPodAutoscalerController:
         """Write the status if it is another."""
         before = autoscaler.get("status") or {}
         status = status_of(before, replicas, verdict, has_scaled=has_scaled, now=self._clock.now())
-        if normal_status(autoscaler, status) == before:
-            return
-        try:
-            await self._client.update(HORIZONTALPODAUTOSCALERS, {**autoscaler, "status": status}, subresource="status")
-        except NotFoundError:
-            return  # it went meanwhile
+        if normal_status(autoscaler, status) != before:
+            await self._update_status(HORIZONTALPODAUTOSCALERS, autoscaler, status)

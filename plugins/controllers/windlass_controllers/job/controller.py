@@ -6,6 +6,7 @@ from typing import Any
 
 from windlass import ApiError, ConflictError, NotFoundError, Obj
 from windlass.apis.resources import JOBS, PODS
+from windlass.client import own_key, split_key
 from windlass.objects import get_controller_of, is_being_deleted
 from windlass.plugin.interfaces.controller import ControllerContext
 from windlass_controllers.batches import compute, slow_start
@@ -13,7 +14,7 @@ from windlass_controllers.expectations import Expectations
 from windlass_controllers.job.plan import JobPlan, PodWanted, plan_job
 from windlass_controllers.job.tally import FINALIZER, is_open, is_tracked
 from windlass_controllers.job.template import new_pod
-from windlass_controllers.keyed import KeyedLoop, own_key, split_key
+from windlass_controllers.keyed import KeyedController
 from windlass_controllers.ownership import (
     CONTROLLER_INDEX,
     claim_dependents,
@@ -44,11 +45,11 @@ def _left_key(pod: Obj) -> list[str]:
     return [f"{LEFT}{key}" for key in own_key(pod)] if is_left else []
 
 
-class JobController:
+class JobController(KeyedController):
     """One key is one Job, or a pod that left one. Counts only in caches that show all its own writes, of pods and of the Job."""
 
     def __init__(self, context: ControllerContext) -> None:
-        self._client, self._clock, self._recorder = context.client, context.clock, context.recorder
+        super().__init__("job", context, gather_seconds=lambda key: gather_seconds(self._pods.count(OPEN_INDEX, key)))
         self._jobs = context.informers.informer(JOBS)
         self._pods = context.informers.informer(PODS)
         self._pods.add_index(CONTROLLER_INDEX, controller_index)
@@ -58,16 +59,9 @@ class JobController:
         self._writer = PodWriter(context, self._expected)
         self._proven: dict[str, int] = {}
         """How many pods the last look at a Job created without a refusal: the next one need not begin with a single one."""
-        self.loop = KeyedLoop(
-            "job", context.clock, gather_seconds=lambda key: gather_seconds(self._pods.count(OPEN_INDEX, key))
-        )
         self.loop.feed(self._jobs, own_key)
         possible_owners = matching_owners(self._jobs)
         self.loop.feed(self._pods, keys_of_owner("Job", lambda orphan: possible_owners(orphan) + _left_key(orphan)))
-
-    async def run(self) -> None:
-        """Work until cancelled."""
-        await self.loop.run(self.reconcile)
 
     async def reconcile(self, key: str) -> float | None:
         """Bring one Job on."""
@@ -108,7 +102,7 @@ class JobController:
             told = await self._tell(key, job, plan, created)
         if told is not None:
             return told
-        refused = await slow_start(plan.delete, lambda pod: self._delete(key, job, pod), first=len(plan.delete))
+        refused = await slow_start(plan.delete, lambda pod: self._writer.delete(key, job, pod), first=len(plan.delete))
         kept = await slow_start(plan.withdraw, lambda pod: self._withdraw(key, job, pod), first=len(plan.withdraw))
         return made or refused or kept
 
@@ -139,13 +133,10 @@ class JobController:
     async def _create(self, key: str, job: Obj, wanted: PodWanted, created: list[Obj]) -> None:
         created.append(await self._writer.create(key, job, lambda suffix: new_pod(job, wanted, suffix)))
 
-    async def _delete(self, key: str, job: Obj, pod: Obj) -> None:
-        await self._writer.delete(key, job, pod)
-
     async def _withdraw(self, key: str, job: Obj, pod: Obj) -> None:
         """Delete a pod that is not to count. One that has changed meanwhile, and may have ended, is looked at again."""
         if not is_tracked(pod) or await self._release_one(key, pod):
-            await self._delete(key, job, pod)
+            await self._writer.delete(key, job, pod)
 
     async def _release(self, key: str, pods: list[Obj]) -> None:
         """Take the finalizers off pods that have been counted. Raises ApiError."""

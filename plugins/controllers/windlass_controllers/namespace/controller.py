@@ -5,16 +5,17 @@ it begins; here the namespace goes at once and is swept afterwards. Sweeps that 
 """
 
 import asyncio
+from functools import partial
 
 from windlass import ApiError, MethodNotAllowedError, NotFoundError, Obj, Resource
 from windlass.apis.resources import NAMESPACES
-from windlass.client import DiscoveredResource, ServedResources
+from windlass.client import DiscoveredResource, KeyedLoop, ServedResources, own_key
 from windlass.clock import rfc3339
 from windlass.logs import get_logger
 from windlass.objects import normal_status
 from windlass.plugin.interfaces.controller import ControllerContext
 from windlass_controllers.batches import slow_start
-from windlass_controllers.keyed import KeyedLoop, own_key
+from windlass_controllers.keyed import KeyedController, delete_existing
 from windlass_controllers.namespace.plan import Emptying, finalized, needs_emptying, plan_status
 
 CHUNK = 100
@@ -28,15 +29,14 @@ SWEEP_RETRY_SECONDS = (2, 10, 60, 300, 900)
 log = get_logger(__name__)
 
 
-class NamespaceController:
+class NamespaceController(KeyedController):
     """One key is one namespace."""
 
     def __init__(self, context: ControllerContext) -> None:
-        self._client, self._clock = context.client, context.clock
+        super().__init__("namespace", context)
         self._namespaces = context.informers.informer(NAMESPACES)
         self._served = ServedResources(context.client, context.informers, context.clock)
         self._rounds: dict[str, int] = {}
-        self.loop = KeyedLoop("namespace", context.clock)
         self.loop.feed(self._namespaces, own_key)
         self._sweeps = KeyedLoop("namespace-sweep", context.clock, workers=1)
         self._sweep_retries: dict[str, int] = {}
@@ -45,7 +45,7 @@ class NamespaceController:
         """Work until cancelled."""
         async with asyncio.TaskGroup() as group:
             group.create_task(self._sweeps.run(self.sweep))
-            await self.loop.run(self.reconcile)
+            await super().run()
 
     async def reconcile(self, name: str) -> float | None:
         """Empty one namespace as far as possible now; ask to be called again while something is left."""
@@ -97,7 +97,7 @@ class NamespaceController:
                 # Asked after the listing, and deleted by uid: nothing of a new namespace of that name is touched.
                 if items and await self._is_active(name):
                     return {}
-                await self._delete_each(item.resource, name, items)
+                await self._delete_each(item.resource, items)
             except ApiError as error:
                 failures[item.resource.qualified] = str(error)
         return failures
@@ -148,7 +148,7 @@ class NamespaceController:
                     if _has_fresh(items):
                         continue
                     fresh = []
-            await self._delete_each(resource, namespace, fresh)
+            await self._delete_each(resource, fresh)
             kept += len(items)
             found.note(resource.qualified, items, kept)
             continue_ = (page.get("metadata") or {}).get("continue") or ""
@@ -158,16 +158,8 @@ class NamespaceController:
     async def _page(self, resource: Resource, namespace: str, continue_: str) -> Obj:
         return await self._client.list(resource, namespace, limit=CHUNK, continue_=continue_, metadata_only=True)
 
-    async def _delete_each(self, resource: Resource, namespace: str, items: list[Obj]) -> None:
-        async def delete(obj: Obj) -> None:
-            metadata = obj["metadata"]
-            try:
-                await self._client.delete(
-                    resource, metadata["name"], namespace, uid=metadata["uid"], propagation_policy="Background"
-                )
-            except NotFoundError:
-                log.debug("already_gone", resource=resource.qualified, name=metadata["name"])
-
+    async def _delete_each(self, resource: Resource, items: list[Obj]) -> None:
+        delete = partial(delete_existing, self._client, resource, propagation_policy="Background")
         error = await slow_start(items, delete, first=CONCURRENCY)
         if error is not None:
             raise error

@@ -6,12 +6,13 @@ from typing import Any
 from windlass import Obj
 from windlass.aio import each
 from windlass.apis.resources import ENDPOINTSLICES, NAMESPACES, NETWORKPOLICIES, PODS
+from windlass.client import own_key, split_key
 from windlass.objects import Selection, from_label_selector, is_being_deleted
 from windlass.objects.access import POLICY_LABEL, all_pod_peers
 from windlass.plugin.interfaces.controller import ControllerContext
 from windlass_controllers.batches import POD_COST, compute
 from windlass_controllers.endpointslice.writer import SliceWriter
-from windlass_controllers.keyed import KeyedLoop, own_key, split_key
+from windlass_controllers.keyed import KeyedController
 from windlass_controllers.networkpolicy.plan import PeerSelection, plan_policy
 
 POLICY_INDEX, REACH_INDEX, PEER_INDEX = "policy", "reach", "peer"
@@ -41,10 +42,11 @@ def peer_selections(policy: Mapping[str, Any]) -> list[Selection]:
     ]
 
 
-class NetworkPolicyController:
+class NetworkPolicyController(KeyedController):
     """One key is one policy. Never plans on slices that do not show its own last writes."""
 
     def __init__(self, context: ControllerContext) -> None:
+        super().__init__("networkpolicy", context)
         informers = context.informers
         self._policies = informers.informer(NETWORKPOLICIES)
         self._pods = informers.informer(PODS)
@@ -54,7 +56,6 @@ class NetworkPolicyController:
         self._policies.add_selector_index(PEER_INDEX, peer_selections)
         self._slices.add_index(POLICY_INDEX, policy_of)
         self._writer = SliceWriter(context.client, self._slices, context.clock)
-        self.loop = KeyedLoop("networkpolicy", context.clock)
         self.loop.feed(self._policies, own_key)
         self.loop.feed(self._pods, self._speaking_of, among=self._policies)
         self.loop.feed(self._namespaces, lambda _: self._looking_at_namespaces())
@@ -95,10 +96,6 @@ class NetworkPolicyController:
 
     def _looking_at_namespaces(self) -> list[str]:
         return [key for policy in self._policies.by_index(REACH_INDEX, ANYWHERE) for key in own_key(policy)]
-
-    async def run(self) -> None:
-        """Work until cancelled."""
-        await self.loop.run(self.reconcile)
 
     async def reconcile(self, key: str) -> float | None:
         """Bring one policy's slices in line; the garbage collector removes those of a policy that has gone."""

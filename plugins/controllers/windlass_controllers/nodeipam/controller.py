@@ -4,26 +4,26 @@ What is taken is read from the Nodes alone, so a restart or another leader goes 
 list is newer than any write of its predecessor, whose later writes the fence refuses.
 """
 
-from windlass import NotFoundError, Obj
+from windlass import Obj
 from windlass.apis.resources import NODES
+from windlass.client import own_key
 from windlass.plugin.interfaces.controller import ControllerContext
-from windlass_controllers.keyed import KeyedLoop, own_key
+from windlass_controllers.keyed import KeyedController, update_existing
 from windlass_controllers.nodeipam.plan import allocate_all, cluster_ranges, overlap
 
 DEFAULT_CLUSTER_CIDRS = ("10.244.0.0/16",)
 
 
-class NodeIpamController:
+class NodeIpamController(KeyedController):
     """One key is one node; one worker, so that ranges are given out one after the other."""
 
     def __init__(self, context: ControllerContext) -> None:
-        self._client, self._recorder = context.client, context.recorder
+        super().__init__("nodeipam", context, workers=1)
         self._nodes = context.informers.informer(NODES)
         self._ranges = cluster_ranges(context.config.get("cluster_cidrs") or DEFAULT_CLUSTER_CIDRS)
         self._given: dict[str, list[str]] = {}
         self._told: dict[str, str] = {}
         """What nodes lack, by name: told once, and looked at again when a node has gone."""
-        self.loop = KeyedLoop("nodeipam", context.clock, workers=1)
         self.loop.feed(self._nodes, own_key)
 
     async def run(self) -> None:
@@ -31,7 +31,7 @@ class NodeIpamController:
         await self._nodes.wait_synced()
         stop = await self._nodes.subscribe(self._note)
         try:
-            await self.loop.run(self.reconcile)
+            await super().run()
         finally:
             stop()
 
@@ -67,10 +67,9 @@ class NodeIpamController:
             return None
         self._given[name] = cidrs
         spec = {**(node.get("spec") or {}), "podCIDR": cidrs[0], "podCIDRs": cidrs}
-        try:
-            await self._client.update(NODES, {**node, "spec": spec})
-        except NotFoundError:
-            return None  # the event of its deletion frees the range
+        await update_existing(
+            self._client, NODES, {**node, "spec": spec}
+        )  # if it was deleted, that event frees the range
         return None
 
     def _clash(self, node: Obj) -> str:

@@ -16,7 +16,7 @@ from windlass import NotFoundError, Obj
 from windlass.apis.resources import LEASES, NODES, PODS
 from windlass.clock import rfc3339
 from windlass.plugin.interfaces.controller import ControllerContext
-from windlass_controllers.keyed import KeyedLoop
+from windlass_controllers.keyed import KeyedController
 from windlass_controllers.nodelifecycle.plan import (
     EvictionLimiter,
     eviction_rate,
@@ -42,11 +42,11 @@ def _renew_time(lease: Obj | None) -> str:
     return str(((lease or {}).get("spec") or {}).get("renewTime") or "")
 
 
-class NodeLifecycleController:
+class NodeLifecycleController(KeyedController):
     """One key is one node; each is looked at when it changes and every five seconds."""
 
     def __init__(self, context: ControllerContext) -> None:
-        self._client, self._clock, self._recorder = context.client, context.clock, context.recorder
+        super().__init__("nodelifecycle", context)
         self._nodes = context.informers.informer(NODES)
         self._leases = context.informers.informer(LEASES)  # all: garbage collection follows them anyway, and shares
         self._pods = context.informers.informer(PODS)
@@ -56,14 +56,13 @@ class NodeLifecycleController:
         """Like `_heard`, for renewals that the API server had and the cache did not."""
         self._nodes.add_index(READY_INDEX, lambda node: [ready_status(node)])
         self._limiter = EvictionLimiter()
-        self.loop = KeyedLoop("nodelifecycle", context.clock)
         self.loop.feed(self._nodes, lambda node: [node["metadata"]["name"]])
         self.loop.feed(self._leases, self._note_lease)
 
     async def run(self) -> None:
         """Work until cancelled."""
         await self._pods.wait_synced()
-        await self.loop.run(self.reconcile)
+        await super().run()
 
     def _note_lease(self, lease: Obj) -> list[str]:
         name = lease["metadata"]["name"]
@@ -136,11 +135,8 @@ class NodeLifecycleController:
             if conditions is None:
                 continue
             status = {**(pod.get("status") or {}), "conditions": conditions}
-            try:
-                await self._client.update(PODS, {**pod, "status": status}, subresource="status")
-            except NotFoundError:
-                continue
-            self._recorder.event(pod, "Warning", "NodeNotReady", "Node is not ready")
+            if await self._update_status(PODS, pod, status):
+                self._recorder.event(pod, "Warning", "NodeNotReady", "Node is not ready")
 
     async def _set_taints(self, node: Obj) -> None:
         may_evict, ready = False, self._nodes.count(READY_INDEX, "True")

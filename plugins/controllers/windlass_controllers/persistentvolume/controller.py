@@ -13,6 +13,7 @@ from windlass.apis.resources import (
     VOLUMESNAPSHOTCONTENTS,
     VOLUMESNAPSHOTS,
 )
+from windlass.client import own_key, split_key
 from windlass.clock import rfc3339
 from windlass.objects.volumes import (
     BIND_COMPLETED,
@@ -27,7 +28,7 @@ from windlass.objects.volumes import (
 )
 from windlass.plugin.interfaces.controller import ControllerContext
 from windlass_controllers.expectations import Expectations
-from windlass_controllers.keyed import KeyedLoop, own_key, split_key
+from windlass_controllers.keyed import KeyedController, update_existing
 from windlass_controllers.persistentvolume.placement import source_of_content
 from windlass_controllers.persistentvolume.plan import View, plan_claim, plan_volume
 from windlass_controllers.persistentvolume.steps import Step, Telling, class_key, phase_of
@@ -67,11 +68,11 @@ def _provisioners(node: Mapping[str, Any]) -> list[str]:
     return [key for key, value in (node["metadata"].get("labels") or {}).items() if value == PROVISIONER_NODE]
 
 
-class PersistentVolumeBinder:
+class PersistentVolumeBinder(KeyedController):
     """One key is one claim or one volume."""
 
     def __init__(self, context: ControllerContext) -> None:
-        self._client, self._clock, self._recorder = context.client, context.clock, context.recorder
+        super().__init__("persistentvolume-binder", context)
         informers = context.informers
         self._claims = informers.informer(PERSISTENTVOLUMECLAIMS)
         self._volumes = informers.informer(PERSISTENTVOLUMES)
@@ -99,7 +100,6 @@ class PersistentVolumeBinder:
             origin=self._origin,
             snapshot_content=self._snapshot_content,
         )
-        self.loop = KeyedLoop("persistentvolume-binder", context.clock)
         self.loop.feed(self._claims, self._keys_of_claim)
         self.loop.feed(self._volumes, self._keys_of_volume)
         self.loop.feed(self._classes, self._keys_of_class)
@@ -109,7 +109,7 @@ class PersistentVolumeBinder:
     async def run(self) -> None:
         """Work until cancelled."""
         await self._nodes.wait_synced()
-        await self.loop.run(self.reconcile)
+        await super().run()
 
     # -- what concerns whom
 
@@ -212,9 +212,8 @@ class PersistentVolumeBinder:
 
     async def _take(self, key: str, obj: Obj, step: Step) -> float | None:
         if step.obj is not None:
-            try:
-                written = await self._client.update(step.resource, step.obj, subresource=step.subresource)
-            except NotFoundError:
+            written = await update_existing(self._client, step.resource, step.obj, subresource=step.subresource)
+            if written is None:
                 return None  # its deletion comes as an event
             self._written[step.resource].wrote(key, written)
         if step.other:

@@ -10,11 +10,12 @@ from typing import Any
 
 from windlass import ConflictError, NotFoundError, Obj
 from windlass.apis.resources import NODES, PODS
+from windlass.client import own_key, split_key
 from windlass.clock import rfc3339
 from windlass.objects import is_being_deleted
 from windlass.plugin.interfaces.controller import ControllerContext
 from windlass_controllers.batches import compute
-from windlass_controllers.keyed import KeyedLoop, own_key, split_key
+from windlass_controllers.keyed import KeyedController, delete_existing
 from windlass_controllers.nodelifecycle.controller import NODE_INDEX, node_index
 from windlass_controllers.podgc.plan import (
     DEFAULT_MAX_TERMINATED_PODS,
@@ -36,25 +37,24 @@ def _ended(pod: Mapping[str, Any]) -> list[str]:
     return [ENDED] if phase_of(pod) in {"Succeeded", "Failed"} and not is_being_deleted(pod) else []
 
 
-class PodGcController:
+class PodGcController(KeyedController):
     """One key is one pod; `ended` stands for all that have ended."""
 
     def __init__(self, context: ControllerContext) -> None:
-        self._client, self._clock = context.client, context.clock
+        super().__init__("podgc", context)
         self._nodes = context.informers.informer(NODES)
         self._pods = context.informers.informer(PODS)
         self._pods.add_index(NODE_INDEX, node_index)
         self._pods.add_index(ENDED_INDEX, _ended)
         self._max_ended = int(context.config.get("max_terminated_pods") or DEFAULT_MAX_TERMINATED_PODS)
         self._missing: dict[str, float] = {}
-        self.loop = KeyedLoop("podgc", context.clock)
         self.loop.feed(self._nodes, self._pods_of)
         self.loop.feed(self._pods, self._note_pod)
 
     async def run(self) -> None:
         """Work until cancelled."""
         self.loop.queue.add(ENDED)
-        await self.loop.run(self.reconcile)
+        await super().run()
 
     def _pods_of(self, node: Obj) -> list[str]:
         name = node["metadata"]["name"]
@@ -118,14 +118,8 @@ class PodGcController:
     async def _fail(self, pod: Obj, why: str) -> None:
         """Say why the pod ends: for information only, the deletion has its own precondition."""
         status = failed_status(pod, rfc3339(self._clock.now()), why)
-        with suppress(ConflictError, NotFoundError):
-            await self._client.update(PODS, {**pod, "status": status}, subresource="status")
+        with suppress(ConflictError):
+            await self._update_status(PODS, pod, status)
 
     async def _delete(self, pod: Obj) -> None:
-        metadata = pod["metadata"]
-        try:
-            await self._client.delete(
-                PODS, metadata["name"], metadata["namespace"], uid=metadata["uid"], grace_period_seconds=0
-            )
-        except NotFoundError:
-            return
+        await delete_existing(self._client, PODS, pod, grace_period_seconds=0)

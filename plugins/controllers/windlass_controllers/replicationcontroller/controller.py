@@ -3,7 +3,7 @@
 from windlass import Obj
 from windlass.apis.resources import REPLICATIONCONTROLLERS
 from windlass.plugin.interfaces.controller import ControllerContext
-from windlass_controllers.replicaset.controller import ReplicaKind, ReplicaSetController
+from windlass_controllers.replicaset.controller import ReplicaSetController
 
 
 def as_replica_set(replication_controller: Obj) -> Obj:
@@ -14,13 +14,8 @@ def as_replica_set(replication_controller: Obj) -> Obj:
     return {**replication_controller, "spec": {**spec, "selector": selector}}
 
 
-REPLICATION_CONTROLLER = ReplicaKind(
-    "replicationcontroller", "ReplicationController", REPLICATIONCONTROLLERS, as_replica_set
-)
-
-
 class ReplicationControllerController(ReplicaSetController):
     """One key is one ReplicationController."""
 
     def __init__(self, context: ControllerContext) -> None:
-        super().__init__(context, REPLICATION_CONTROLLER)
+        super().__init__(context, "ReplicationController", REPLICATIONCONTROLLERS, as_replica_set)

@@ -6,15 +6,15 @@ A charge whose object does not show yet counts as well (see `quota_charges`), so
 
 from collections.abc import Mapping
 
-from windlass import NotFoundError, Obj
+from windlass import Obj
 from windlass.aio import offload
 from windlass.apis.resources import RESOURCEQUOTAS
-from windlass.client import Informer
+from windlass.client import Informer, own_key, split_key
 from windlass.objects import normal_status
 from windlass.objects.quota import Sort, pending_charges, recount
 from windlass.plugin.interfaces.controller import ControllerContext
 from windlass_controllers.batches import MANY_OBJECTS
-from windlass_controllers.keyed import KeyedLoop, own_key, split_key
+from windlass_controllers.keyed import KeyedController, update_existing
 from windlass_controllers.ownership import gather_seconds
 from windlass_controllers.resourcequota.monitors import GONE, Monitors
 
@@ -24,21 +24,16 @@ NOT_SYNCED_SECONDS = 0.1
 RESYNC_SECONDS = 300.0
 
 
-class ResourceQuotaController:
+class ResourceQuotaController(KeyedController):
     """One key is one quota."""
 
     def __init__(self, context: ControllerContext) -> None:
-        self._client = context.client
+        super().__init__("resourcequota", context)
         self._quotas = context.informers.informer(RESOURCEQUOTAS)
         self._monitors = Monitors(context.client, context.informers, context.clock, self._use_changed)
         self._sizes: dict[str, int] = {}
         """How many objects each quota's last count read."""
-        self.loop = KeyedLoop("resourcequota", context.clock)
         self.loop.feed(self._quotas, self._keys)
-
-    async def run(self) -> None:
-        """Work until cancelled."""
-        await self.loop.run(self.reconcile)
 
     def _keys(self, quota: Obj) -> list[str]:
         """Look at once at a quota whose bounds are not in force; a mere charge can wait for its neighbours."""
@@ -71,10 +66,7 @@ class ResourceQuotaController:
         new = await self._recount(key, quota, informers)
         is_recounted = normal_status(quota, new.get("status") or {}) != quota.get("status")
         if is_recounted or pending_charges(new) != pending_charges(quota):
-            try:
-                await self._client.update(RESOURCEQUOTAS, new, subresource="status")
-            except NotFoundError:
-                return None
+            await update_existing(self._client, RESOURCEQUOTAS, new, subresource="status")
         return SOON_SECONDS if pending_charges(new) else RESYNC_SECONDS
 
     async def _recount(self, key: str, quota: Obj, informers: Mapping[Sort, Informer]) -> Obj:

@@ -2,9 +2,10 @@
 
 from windlass import AlreadyExistsError, ConflictError, ForbiddenError, NotFoundError, Obj
 from windlass.apis.resources import CONFIGMAPS, NAMESPACES
+from windlass.client import own_key
 from windlass.logs import get_logger
 from windlass.plugin.interfaces.controller import ControllerContext
-from windlass_controllers.keyed import KeyedLoop, own_key
+from windlass_controllers.keyed import KeyedController
 from windlass_controllers.serviceaccount.controller import is_active, namespace_key
 
 NAME, KEY = "kube-root-ca.crt", "ca.crt"
@@ -16,14 +17,14 @@ DESCRIPTION = (
 log = get_logger(__name__)
 
 
-class RootCaPublisher:
+class RootCaPublisher(KeyedController):
     """One key is one namespace."""
 
     def __init__(self, context: ControllerContext) -> None:
-        self._client, self._certificate = context.client, context.root_ca
+        super().__init__("root-ca-certificate-publisher", context)
+        self._certificate = context.root_ca
         self._namespaces = context.informers.informer(NAMESPACES)
         self._published = context.informers.informer(CONFIGMAPS, field_selector=f"metadata.name={NAME}")
-        self.loop = KeyedLoop("root-ca-certificate-publisher", context.clock)
         self.loop.feed(self._namespaces, own_key)
         self.loop.feed(self._published, namespace_key)
 
@@ -31,7 +32,7 @@ class RootCaPublisher:
         """Work until cancelled."""
         if not self._certificate:
             log.warning("root_ca_unknown", why="the manager's kubeconfig has no certificate authority")
-        await self.loop.run(self.reconcile)
+        await super().run()
 
     async def reconcile(self, namespace: str) -> float | None:
         """Publish in one namespace, or put right what somebody changed."""

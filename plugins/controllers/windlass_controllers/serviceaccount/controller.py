@@ -2,26 +2,22 @@
 
 from windlass import AlreadyExistsError, ForbiddenError, NotFoundError, Obj
 from windlass.apis.resources import NAMESPACES, SERVICEACCOUNTS
+from windlass.client import own_key
 from windlass.plugin.interfaces.controller import ControllerContext
-from windlass_controllers.keyed import KeyedLoop, own_key
+from windlass_controllers.keyed import KeyedController
 
 DEFAULT = "default"
 
 
-class ServiceAccountController:
+class ServiceAccountController(KeyedController):
     """One key is one namespace."""
 
     def __init__(self, context: ControllerContext) -> None:
-        self._client = context.client
+        super().__init__("serviceaccount", context)
         self._namespaces = context.informers.informer(NAMESPACES)
         self._accounts = context.informers.informer(SERVICEACCOUNTS, field_selector=f"metadata.name={DEFAULT}")
-        self.loop = KeyedLoop("serviceaccount", context.clock)
         self.loop.feed(self._namespaces, own_key)
         self.loop.feed(self._accounts, namespace_key)
-
-    async def run(self) -> None:
-        """Work until cancelled."""
-        await self.loop.run(self.reconcile)
 
     async def reconcile(self, name: str) -> float | None:
         """Make the account of a namespace that is there to stay."""

@@ -4,9 +4,10 @@ import base64
 
 from windlass import NotFoundError, Obj
 from windlass.apis.resources import SECRETS, SERVICEACCOUNTS
+from windlass.client import own_key, split_key
 from windlass.objects import is_being_deleted
 from windlass.plugin.interfaces.controller import ControllerContext
-from windlass_controllers.keyed import KeyedLoop, own_key, split_key
+from windlass_controllers.keyed import KeyedController
 
 TYPE = "kubernetes.io/service-account-token"
 ACCOUNT_NAME, ACCOUNT_UID = "kubernetes.io/service-account.name", "kubernetes.io/service-account.uid"
@@ -14,20 +15,16 @@ SECRET_AUDIENCE = "kubernetes/serviceaccount"  # noqa: S105 - the name of an aud
 """A TokenRequest for this audience returns a token that is valid for as long as the Secret contains it."""
 
 
-class TokenController:
+class TokenController(KeyedController):
     """One key is one Secret. Only the API server has the signing key, so the token comes from a TokenRequest."""
 
     def __init__(self, context: ControllerContext) -> None:
-        self._client, self._certificate = context.client, context.root_ca
+        super().__init__("serviceaccount-token", context)
+        self._certificate = context.root_ca
         self._secrets = context.informers.informer(SECRETS, field_selector=f"type={TYPE}")
         self._accounts = context.informers.informer(SERVICEACCOUNTS)
-        self.loop = KeyedLoop("serviceaccount-token", context.clock)
         self.loop.feed(self._secrets, own_key)
         self.loop.feed(self._accounts, self._secrets_of)
-
-    async def run(self) -> None:
-        """Work until cancelled."""
-        await self.loop.run(self.reconcile)
 
     def _secrets_of(self, account: Obj) -> list[str]:
         namespace, name = account["metadata"]["namespace"], account["metadata"]["name"]

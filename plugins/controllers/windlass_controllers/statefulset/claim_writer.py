@@ -2,12 +2,13 @@
 
 from collections.abc import Sequence
 
-from windlass import AlreadyExistsError, ApiError, ConflictError, NotFoundError, Obj
+from windlass import AlreadyExistsError, ApiError, ConflictError, Obj
 from windlass.aio import each
 from windlass.apis.resources import PERSISTENTVOLUMECLAIMS
 from windlass.objects import is_being_deleted
 from windlass.plugin.interfaces.controller import ControllerContext
 from windlass_controllers.batches import POD_COST
+from windlass_controllers.keyed import update_existing
 from windlass_controllers.pods import phase_of
 from windlass_controllers.statefulset.claims import goes_with_a_former_pod, wanted_claims, wanted_owners
 from windlass_controllers.statefulset.identity import claim_templates, ordinal_of, pod_name
@@ -72,7 +73,4 @@ class ClaimWriter:
         if claim is None or owners is None:
             return
         metadata = {**claim["metadata"], "ownerReferences": list(owners)}
-        try:
-            await self._client.update(PERSISTENTVOLUMECLAIMS, {**claim, "metadata": metadata})
-        except NotFoundError:
-            return
+        await update_existing(self._client, PERSISTENTVOLUMECLAIMS, {**claim, "metadata": metadata})

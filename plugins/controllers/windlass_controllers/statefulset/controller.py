@@ -1,57 +1,37 @@
 """Keeps the numbered pods of each StatefulSet."""
 
-from windlass import ApiError, NotFoundError, Obj
+from windlass import ApiError, Obj
 from windlass.aio import each
-from windlass.apis.resources import CONTROLLERREVISIONS, PODS, STATEFULSETS
+from windlass.apis.resources import PODS, STATEFULSETS
+from windlass.client import own_key
 from windlass.objects import is_being_deleted
 from windlass.plugin.interfaces.controller import ControllerContext
 from windlass_controllers.batches import POD_COST, compute, slow_start
-from windlass_controllers.expectations import Expectations
-from windlass_controllers.keyed import KeyedLoop, own_key, split_key
 from windlass_controllers.ownership import (
     CONTROLLER_INDEX,
     claim_dependents,
-    controller_index,
-    gathering,
     keys_of_owner,
-    matching_owners,
     orphans_for,
 )
-from windlass_controllers.pod_writer import PodWriter
-from windlass_controllers.replicaset.plan import is_same_status
 from windlass_controllers.revision_history import RevisionHistory
 from windlass_controllers.revisions import HASH_LABEL, hash_of
 from windlass_controllers.statefulset.claim_writer import ClaimWriter
 from windlass_controllers.statefulset.claims import is_claim_of
 from windlass_controllers.statefulset.identity import new_pod, ordinal_of, revision_label
 from windlass_controllers.statefulset.plan import Revisions, StatefulPlan, plan_pods, plan_status
+from windlass_controllers.workloads import WorkloadController
 
 
-class StatefulSetController:
-    """One key is one StatefulSet. Acts only on caches that show all its own writes: no number ever has two pods."""
+class StatefulSetController(WorkloadController):
+    """One key is one StatefulSet. No ordinal ever has two pods."""
 
     def __init__(self, context: ControllerContext) -> None:
-        self._client, self._clock = context.client, context.clock
-        informers = context.informers
-        self._sets = informers.informer(STATEFULSETS)
-        self._pods = informers.informer(PODS)
-        self._revisions = informers.informer(CONTROLLERREVISIONS)
-        for informer in (self._pods, self._revisions):
-            informer.add_index(CONTROLLER_INDEX, controller_index)
-        self._expected = Expectations(self._pods, context.clock)
-        self._written = Expectations(self._sets, context.clock)
-        self._writer = PodWriter(context, self._expected)
+        super().__init__(context, "StatefulSet", STATEFULSETS)
         self._claims = ClaimWriter(context)
-        self._history = RevisionHistory(context.client, self._revisions, STATEFULSETS, context.clock)
-        self.loop = KeyedLoop("statefulset", context.clock, gather_seconds=gathering(self._sets, self._pods))
-        self.loop.feed(self._sets, own_key)
-        self.loop.feed(self._pods, keys_of_owner("StatefulSet", matching_owners(self._sets)), among=self._sets)
+        self._history = RevisionHistory(context, STATEFULSETS)
+        self._expectations.append(self._history.expected)
         self.loop.feed(self._claims.informer, self._sets_of_claim)
-        self.loop.feed(self._revisions, keys_of_owner("StatefulSet", lambda _revision: ()))
-
-    async def run(self) -> None:
-        """Work until cancelled."""
-        await self.loop.run(self.reconcile)
+        self.loop.feed(self._history.informer, keys_of_owner("StatefulSet", lambda _revision: ()))
 
     def _sets_of_claim(self, claim: Obj) -> list[str]:
         namespace, name = claim["metadata"]["namespace"], claim["metadata"]["name"]
@@ -59,16 +39,7 @@ class StatefulSetController:
         named = (self._sets.get(namespace, "-".join(parts[start:])) for start in range(1, len(parts)))
         return [key for one in named if one is not None and is_claim_of(one, name) for key in own_key(one)]
 
-    async def reconcile(self, key: str) -> float | None:
-        """Bring one StatefulSet a step on, and report."""
-        namespace, name = split_key(key)
-        stateful_set = self._sets.get(namespace, name)
-        if stateful_set is None:
-            for memory in (self._expected, self._written, self._history):
-                memory.forget(key)
-            return None
-        if not (self._expected.are_met(key) and self._written.are_met(key) and self._history.is_current(key)):
-            return 1.0
+    async def _sync(self, key: str, stateful_set: Obj) -> float | None:
         owned = await self._claim(stateful_set)
         if is_being_deleted(stateful_set):
             return None
@@ -78,7 +49,9 @@ class StatefulSetController:
         plan = await compute(plan_pods, stateful_set, owned, revisions, self._clock.now())
         await self._claims.settle(stateful_set, owned)
         failure = await self._apply(key, stateful_set, plan, owned)
-        await self._report(key, stateful_set, owned, revisions)
+        collisions = int((stateful_set.get("status") or {}).get("collisionCount") or 0)
+        status = await compute(plan_status, stateful_set, owned, revisions, collisions, self._clock.now())
+        await self._report(key, stateful_set, status)
         if failure is not None:
             raise failure
         await self._relabel(key, stateful_set, owned, plan.delete)
@@ -130,14 +103,3 @@ class StatefulSetController:
         """Create a pod's claims, then the pod."""
         await self._claims.create(stateful_set, ordinal)
         return await self._writer.create(key, stateful_set, lambda _suffix: new_pod(stateful_set, ordinal, revision))
-
-    async def _report(self, key: str, stateful_set: Obj, owned: list[Obj], revisions: Revisions) -> None:
-        collisions = int((stateful_set.get("status") or {}).get("collisionCount") or 0)
-        status = await compute(plan_status, stateful_set, owned, revisions, collisions, self._clock.now())
-        if is_same_status(stateful_set.get("status"), status):
-            return
-        try:
-            written = await self._client.update(STATEFULSETS, {**stateful_set, "status": status}, subresource="status")
-        except NotFoundError:
-            return
-        self._written.wrote(key, written)

@@ -3,12 +3,12 @@
 from collections.abc import Mapping
 from typing import Any
 
-from windlass import NotFoundError, Obj, Resource
+from windlass import Obj, Resource
 from windlass.apis.resources import PERSISTENTVOLUMECLAIMS, PERSISTENTVOLUMES, PODS
-from windlass.client import Client
+from windlass.client import Client, own_key, split_key
 from windlass.objects.volumes import claims_of
 from windlass.plugin.interfaces.controller import ControllerContext
-from windlass_controllers.keyed import KeyedLoop, own_key, split_key
+from windlass_controllers.keyed import KeyedController, update_existing
 from windlass_controllers.storageprotection.plan import (
     CLAIM_FINALIZER,
     VOLUME_FINALIZER,
@@ -25,28 +25,19 @@ def claim_keys(pod: Mapping[str, Any]) -> list[str]:
 
 
 async def _write(client: Client, resource: Resource, obj: Obj, finalizers: list[str]) -> None:
-    metadata = {**obj["metadata"], "finalizers": finalizers}
-    try:
-        await client.update(resource, {**obj, "metadata": metadata})
-    except NotFoundError:
-        return  # gone already
+    await update_existing(client, resource, {**obj, "metadata": {**obj["metadata"], "finalizers": finalizers}})
 
 
-class ClaimProtection:
+class ClaimProtection(KeyedController):
     """One key is one claim."""
 
     def __init__(self, context: ControllerContext) -> None:
-        self._client = context.client
+        super().__init__("persistentvolumeclaim-protection", context)
         self._claims = context.informers.informer(PERSISTENTVOLUMECLAIMS)
         self._pods = context.informers.informer(PODS)
         self._pods.add_index(USED_CLAIMS, claim_keys)
-        self.loop = KeyedLoop("persistentvolumeclaim-protection", context.clock)
         self.loop.feed(self._claims, own_key)
         self.loop.feed(self._pods, claim_keys, among=self._claims)
-
-    async def run(self) -> None:
-        """Work until cancelled."""
-        await self.loop.run(self.reconcile)
 
     async def reconcile(self, key: str) -> float | None:
         """Give a claim its finalizer, or take it away when the claim may go."""
@@ -70,18 +61,13 @@ class ClaimProtection:
         return False
 
 
-class VolumeProtection:
+class VolumeProtection(KeyedController):
     """One key is one volume."""
 
     def __init__(self, context: ControllerContext) -> None:
-        self._client = context.client
+        super().__init__("persistentvolume-protection", context)
         self._volumes = context.informers.informer(PERSISTENTVOLUMES)
-        self.loop = KeyedLoop("persistentvolume-protection", context.clock)
         self.loop.feed(self._volumes, own_key)
-
-    async def run(self) -> None:
-        """Work until cancelled."""
-        await self.loop.run(self.reconcile)
 
     async def reconcile(self, name: str) -> float | None:
         """Give a volume its finalizer, or take it away when the volume may go."""

@@ -4,34 +4,31 @@ No eviction is scheduled ahead, so none has to be cancelled. The controller deci
 whenever a pod or its node changes, and when a toleration expires.
 """
 
+from contextlib import suppress
 from datetime import datetime
 
-from windlass import ConflictError, NotFoundError, Obj
+from windlass import ConflictError, Obj
 from windlass.apis.resources import NODES, PODS
+from windlass.client import own_key, split_key
 from windlass.plugin.interfaces.controller import ControllerContext
-from windlass_controllers.keyed import KeyedLoop, own_key, split_key
+from windlass_controllers.keyed import KeyedController, delete_existing
 from windlass_controllers.nodelifecycle.controller import NODE_INDEX, node_index
 from windlass_controllers.tainteviction.plan import disruption_status, plan_eviction
 from windlass_controllers.taints import no_execute
 
 
-class TaintEvictionController:
+class TaintEvictionController(KeyedController):
     """One key is one pod."""
 
     def __init__(self, context: ControllerContext) -> None:
-        self._client, self._clock, self._recorder = context.client, context.clock, context.recorder
+        super().__init__("tainteviction", context)
         self._nodes = context.informers.informer(NODES)
         self._pods = context.informers.informer(PODS)
         self._pods.add_index(NODE_INDEX, node_index)
         self._seen: dict[str, dict[tuple[str, str], datetime]] = {}
         self._waiting: set[str] = set()
-        self.loop = KeyedLoop("tainteviction", context.clock)
         self.loop.feed(self._nodes, self._note_node)
         self.loop.feed(self._pods, self._note_pod)
-
-    async def run(self) -> None:
-        """Work until cancelled."""
-        await self.loop.run(self.reconcile)
 
     def _note_node(self, node: Obj) -> list[str]:
         """Remember since when taints are there; have the node's pods looked at when it has or had any."""
@@ -76,19 +73,10 @@ class TaintEvictionController:
         return None
 
     async def _evict(self, key: str, pod: Obj) -> None:
-        metadata = pod["metadata"]
         self._tell(pod, f"Marking for deletion Pod {key}")
-        try:
-            status = disruption_status(pod, self._clock.now())
-            await self._client.update(PODS, {**pod, "status": status}, subresource="status")
-        except ConflictError:
-            pass  # the condition is for information; the deletion below has its own precondition
-        except NotFoundError:
-            return
-        try:
-            await self._client.delete(PODS, metadata["name"], metadata["namespace"], uid=metadata["uid"])
-        except NotFoundError:
-            return
+        with suppress(ConflictError):  # the condition is for information; the deletion has its own precondition
+            await self._update_status(PODS, pod, disruption_status(pod, self._clock.now()))
+        await delete_existing(self._client, PODS, pod)
 
     def _tell(self, pod: Obj, message: str) -> None:
         self._recorder.event(pod, "Normal", "TaintManagerEviction", message)

@@ -1,13 +1,15 @@
 """Deletes Jobs some time after their end, as `ttlSecondsAfterFinished` says."""
 
+from contextlib import suppress
 from datetime import datetime
 
-from windlass import ConflictError, NotFoundError, Obj
+from windlass import ConflictError, Obj
 from windlass.apis.resources import JOBS
+from windlass.client import own_key, split_key
 from windlass.clock import parse_rfc3339
 from windlass.objects import is_being_deleted
 from windlass.plugin.interfaces.controller import ControllerContext
-from windlass_controllers.keyed import KeyedLoop, own_key, split_key
+from windlass_controllers.keyed import KeyedController, delete_existing
 
 
 def seconds_left(job: Obj, now: datetime) -> float | None:
@@ -21,18 +23,13 @@ def seconds_left(job: Obj, now: datetime) -> float | None:
     return None
 
 
-class TtlAfterFinishedController:
+class TtlAfterFinishedController(KeyedController):
     """One key is one Job."""
 
     def __init__(self, context: ControllerContext) -> None:
-        self._client, self._clock = context.client, context.clock
+        super().__init__("ttlafterfinished", context)
         self._jobs = context.informers.informer(JOBS)
-        self.loop = KeyedLoop("ttlafterfinished", context.clock)
         self.loop.feed(self._jobs, own_key)
-
-    async def run(self) -> None:
-        """Work until cancelled."""
-        await self.loop.run(self.reconcile)
 
     async def reconcile(self, key: str) -> float | None:
         """Delete a Job whose time is over; come back for one whose time is to come."""
@@ -42,13 +39,7 @@ class TtlAfterFinishedController:
             return None
         if left > 0:
             return left
-        metadata = job["metadata"]
-        try:
-            # The version guards against a TTL that was raised a moment ago.
-            await self._client.delete(
-                JOBS, metadata["name"], metadata["namespace"], propagation_policy="Foreground",
-                uid=metadata["uid"], resource_version=metadata["resourceVersion"],
-            )  # fmt: skip
-        except (NotFoundError, ConflictError):
-            return None
+        version = job["metadata"]["resourceVersion"]  # guards against a TTL that was raised a moment ago
+        with suppress(ConflictError):
+            await delete_existing(self._client, JOBS, job, propagation_policy="Foreground", resource_version=version)
         return None

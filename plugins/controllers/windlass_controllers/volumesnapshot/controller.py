@@ -10,10 +10,11 @@ from windlass.apis.resources import (
     VOLUMESNAPSHOTCONTENTS,
     VOLUMESNAPSHOTS,
 )
+from windlass.client import own_key, split_key
 from windlass.clock import rfc3339
 from windlass.objects.volumes import CONTENT_FINALIZER, MADE_BY_NODE, annotations
 from windlass.plugin.interfaces.controller import ControllerContext
-from windlass_controllers.keyed import KeyedLoop, own_key, split_key
+from windlass_controllers.keyed import KeyedController
 from windlass_controllers.volumesnapshot.plan import (
     NoSnapshotError,
     content_name,
@@ -32,17 +33,16 @@ def _claim_keys(snapshot: Any) -> list[str]:
     return [f"{snapshot['metadata']['namespace']}/{name}"] if name else []
 
 
-class VolumeSnapshotController:
+class VolumeSnapshotController(KeyedController):
     """One key is one snapshot or one content."""
 
     def __init__(self, context: ControllerContext) -> None:
-        self._client, self._clock, self._recorder = context.client, context.clock, context.recorder
+        super().__init__("volumesnapshot", context)
         informer = context.informers.informer
         self._snapshots, self._contents = informer(VOLUMESNAPSHOTS), informer(VOLUMESNAPSHOTCONTENTS)
         self._classes = informer(VOLUMESNAPSHOTCLASSES)
         self._claims, self._volumes = informer(PERSISTENTVOLUMECLAIMS), informer(PERSISTENTVOLUMES)
         self._snapshots.add_index(CLAIM_INDEX, _claim_keys)
-        self.loop = KeyedLoop("volumesnapshot", context.clock)
         self.loop.feed(self._snapshots, self._keys_of_snapshot)
         self.loop.feed(self._contents, self._keys_of_content)
         self.loop.feed(
@@ -53,7 +53,7 @@ class VolumeSnapshotController:
     async def run(self) -> None:
         """Work until cancelled."""
         await self._volumes.wait_synced()
-        await self.loop.run(self.reconcile)
+        await super().run()
 
     @staticmethod
     def _keys_of_snapshot(snapshot: Obj) -> list[str]:

@@ -7,10 +7,12 @@ from windlass.apimachinery.field_errors import invalid, invalid_each, not_suppor
 from windlass.apimachinery.meta import get_condition
 from windlass.apimachinery.names import validate_dns1035_label, validate_dns1123_subdomain, validate_path_segment
 from windlass.apimachinery.schema import Bool, Bytes, Int, MergedList, Nested, ObjectSchema, Str
-from windlass.apimachinery.scheme import Column, KindDefinition, Strategy
+from windlass.apimachinery.scheme import Column, Strategy
 from windlass.apimachinery.table import AGE
 from windlass.apimachinery.types import Obj
+from windlass.apis.builtin import builtin_kind
 from windlass.apis.meta.v1 import ApiObject, StatusCondition
+from windlass.apis.resources import APISERVICES
 from windlass.errors import FieldError
 
 PREFIX = "io.k8s.kube-aggregator.pkg.apis.apiregistration.v1"
@@ -153,17 +155,8 @@ def _server_problems(spec: Obj) -> Iterator[FieldError]:
         yield invalid("spec.insecureSkipTLSVerify", unchecked, "may not be true if caBundle is present")
 
 
-API_SERVICES = KindDefinition(
-    group=GROUP,
-    version="v1",
-    kind="APIService",
-    plural="apiservices",
-    singular="apiservice",
-    namespaced=False,
-    schema=APIService,
-    strategy=APIServiceStrategy(),
-    categories=("api-extensions",),
-    subresources=("status",),
+API_SERVICES = builtin_kind(
+    APISERVICES, APIService, APIServiceStrategy(), categories=("api-extensions",), subresources=("status",)
 )
 KINDS = (API_SERVICES,)
 

@@ -6,13 +6,15 @@ from datetime import datetime
 from windlass.apimachinery.checks import non_negative
 from windlass.apimachinery.meta import deep_copy_json
 from windlass.apimachinery.schema import Int, ListOf, MergedList, Nested, ObjectSchema, Str, Time
-from windlass.apimachinery.scheme import Column, KindDefinition, Strategy
+from windlass.apimachinery.scheme import Column, Strategy
 from windlass.apimachinery.table import AGE
 from windlass.apimachinery.types import Obj
 from windlass.apis.autoscaling.metrics import PREFIX, CrossVersionObjectReference, MetricSpec, MetricStatus
 from windlass.apis.autoscaling.printer import targets
 from windlass.apis.autoscaling.validation import validate_spec
+from windlass.apis.builtin import builtin_kind
 from windlass.apis.meta.v1 import ApiObject, StatusCondition
+from windlass.apis.resources import HORIZONTALPODAUTOSCALERS
 from windlass.errors import FieldError
 
 CPU_UTILIZATION = 80
@@ -159,15 +161,10 @@ class HorizontalPodAutoscalerStrategy(Strategy):
         return [error for name in counts for error in non_negative(status.get(name) or 0, f"status.{name}")]
 
 
-KIND = KindDefinition(
-    group="autoscaling",
-    version="v2",
-    kind="HorizontalPodAutoscaler",
-    plural="horizontalpodautoscalers",
-    singular="horizontalpodautoscaler",
-    namespaced=True,
-    schema=HorizontalPodAutoscaler,
-    strategy=HorizontalPodAutoscalerStrategy(),
+KIND = builtin_kind(
+    HORIZONTALPODAUTOSCALERS,
+    HorizontalPodAutoscaler,
+    HorizontalPodAutoscalerStrategy(),
     short_names=("hpa",),
     categories=("all",),
     subresources=("status",),

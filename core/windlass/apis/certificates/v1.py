@@ -7,11 +7,13 @@ from typing import Any
 from windlass.apimachinery.field_errors import forbidden, invalid
 from windlass.apimachinery.names import validate_path_segment
 from windlass.apimachinery.schema import Bytes, Int, ListOf, MapOf, Nested, ObjectSchema, Str, Time
-from windlass.apimachinery.scheme import Column, KindDefinition, Strategy
+from windlass.apimachinery.scheme import Column, Strategy
 from windlass.apimachinery.table import AGE
 from windlass.apimachinery.types import Obj
+from windlass.apis.builtin import builtin_kind
 from windlass.apis.certificates.validation import DECISIONS, FINAL, USAGES, validate_spec, validate_status
 from windlass.apis.meta.v1 import ApiObject, StatusCondition
+from windlass.apis.resources import CERTIFICATESIGNINGREQUESTS
 from windlass.errors import FieldError
 
 PREFIX = "io.k8s.api.certificates.v1"
@@ -174,15 +176,10 @@ def _duration(seconds: int | None) -> str:
 
 
 KINDS = (
-    KindDefinition(
-        group=GROUP,
-        version="v1",
-        kind="CertificateSigningRequest",
-        plural="certificatesigningrequests",
-        singular="certificatesigningrequest",
-        namespaced=False,
-        schema=CertificateSigningRequest,
-        strategy=CertificateSigningRequestStrategy(),
+    builtin_kind(
+        CERTIFICATESIGNINGREQUESTS,
+        CertificateSigningRequest,
+        CertificateSigningRequestStrategy(),
         short_names=("csr",),
         subresources=("status", "approval"),
     ),

@@ -2,10 +2,12 @@
 
 from windlass.apimachinery.field_errors import invalid
 from windlass.apimachinery.schema import Int, MicroTime, Nested, ObjectSchema, Str
-from windlass.apimachinery.scheme import Column, KindDefinition, Strategy
+from windlass.apimachinery.scheme import Column, Strategy
 from windlass.apimachinery.table import AGE
 from windlass.apimachinery.types import Obj
+from windlass.apis.builtin import builtin_kind
 from windlass.apis.meta.v1 import ApiObject
+from windlass.apis.resources import LEASES
 from windlass.errors import FieldError
 
 PREFIX = "io.k8s.api.coordination.v1"
@@ -66,15 +68,4 @@ class LeaseStrategy(Strategy):
         return found
 
 
-KINDS = (
-    KindDefinition(
-        group="coordination.k8s.io",
-        version="v1",
-        kind="Lease",
-        plural="leases",
-        singular="lease",
-        namespaced=True,
-        schema=Lease,
-        strategy=LeaseStrategy(),
-    ),
-)
+KINDS = (builtin_kind(LEASES, Lease, LeaseStrategy()),)

@@ -14,12 +14,14 @@ from windlass.apimachinery.field_errors import (
 )
 from windlass.apimachinery.names import validate_domain_name, validate_ip_address
 from windlass.apimachinery.schema import Bool, Int, ListOf, MapOf, Nested, ObjectSchema, Str
-from windlass.apimachinery.scheme import Column, KindDefinition, Strategy
+from windlass.apimachinery.scheme import Column, Strategy
 from windlass.apimachinery.table import AGE
 from windlass.apimachinery.types import Obj
+from windlass.apis.builtin import builtin_kind
 from windlass.apis.core.v1.references import ObjectReference
 from windlass.apis.core.v1.services.endpoints import endpoint_ip
 from windlass.apis.meta.v1 import ApiObject
+from windlass.apis.resources import ENDPOINTSLICES
 from windlass.errors import FieldError
 
 PREFIX = "io.k8s.api.discovery.v1"
@@ -180,15 +182,4 @@ def _validate_address(address: str, family: str, path: str) -> Sequence[FieldErr
     return endpoint_ip(address, path)
 
 
-KINDS = (
-    KindDefinition(
-        group="discovery.k8s.io",
-        version="v1",
-        kind="EndpointSlice",
-        plural="endpointslices",
-        singular="endpointslice",
-        namespaced=True,
-        schema=EndpointSlice,
-        strategy=EndpointSliceStrategy(),
-    ),
-)
+KINDS = (builtin_kind(ENDPOINTSLICES, EndpointSlice, EndpointSliceStrategy()),)

@@ -2,8 +2,9 @@
 
 from windlass.apimachinery.decoding.normal import normalized
 from windlass.apimachinery.schema import Int, MicroTime, Nested, ObjectSchema, Str, Time
-from windlass.apimachinery.scheme import Column, KindDefinition, Strategy
+from windlass.apimachinery.scheme import Column, Strategy
 from windlass.apimachinery.types import Obj
+from windlass.apis.builtin import builtin_kind
 from windlass.apis.core.v1.event import EventSource, EventStrategy
 from windlass.apis.core.v1.event_validation import (
     validate_event,
@@ -13,6 +14,7 @@ from windlass.apis.core.v1.event_validation import (
 )
 from windlass.apis.core.v1.references import ObjectReference
 from windlass.apis.meta.v1 import ApiObject
+from windlass.apis.resources import EVENTS_V1
 from windlass.errors import FieldError
 
 PREFIX = "io.k8s.api.events.v1"
@@ -123,15 +125,10 @@ class EventsStrategy(Strategy):
 
 
 KINDS = (
-    KindDefinition(
-        group="events.k8s.io",
-        version="v1",
-        kind="Event",
-        plural="events",
-        singular="event",
-        namespaced=True,
-        schema=Event,
-        strategy=EventsStrategy(),
+    builtin_kind(
+        EVENTS_V1,
+        Event,
+        EventsStrategy(),
         short_names=("ev",),
         storage_group="",
         to_storage=to_storage,

@@ -15,10 +15,12 @@ from windlass.apimachinery.checks import dns_label, dns_subdomain, in_range, non
 from windlass.apimachinery.field_errors import duplicates, forbidden, invalid, invalid_each, not_supported, required
 from windlass.apimachinery.names import validate_dns1123_label
 from windlass.apimachinery.schema import Bool, Int, ListOf, Nested, ObjectSchema, Str
-from windlass.apimachinery.scheme import Column, KindDefinition, Strategy
+from windlass.apimachinery.scheme import Column, Strategy
 from windlass.apimachinery.table import AGE
 from windlass.apimachinery.types import Obj
+from windlass.apis.builtin import builtin_kind
 from windlass.apis.meta.v1 import ApiObject, StatusCondition
+from windlass.apis.resources import FLOWSCHEMAS, PRIORITYLEVELCONFIGURATIONS
 from windlass.errors import FieldError
 
 PREFIX = "io.k8s.api.flowcontrol.v1"
@@ -369,13 +371,6 @@ def _validate_hand(queuing: Mapping[str, int], path: str) -> Iterator[FieldError
 
 
 KINDS = (
-    KindDefinition(
-        group=GROUP, version="v1", kind="FlowSchema", plural="flowschemas", singular="flowschema",
-        namespaced=False, schema=FlowSchema, strategy=FlowSchemaStrategy(), subresources=("status",),
-    ),
-    KindDefinition(
-        group=GROUP, version="v1", kind="PriorityLevelConfiguration", plural="prioritylevelconfigurations",
-        singular="prioritylevelconfiguration", namespaced=False, schema=PriorityLevelConfiguration,
-        strategy=PriorityLevelStrategy(), subresources=("status",),
-    ),
+    builtin_kind(FLOWSCHEMAS, FlowSchema, FlowSchemaStrategy(), subresources=("status",)),
+    builtin_kind(PRIORITYLEVELCONFIGURATIONS, PriorityLevelConfiguration, PriorityLevelStrategy(), subresources=("status",)),
 )  # fmt: skip

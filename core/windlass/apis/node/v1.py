@@ -3,14 +3,16 @@
 from windlass.apimachinery import names
 from windlass.apimachinery.field_errors import duplicates, immutable, invalid_each, required
 from windlass.apimachinery.schema import ListOf, MapOf, Nested, ObjectSchema, Quantity, Str
-from windlass.apimachinery.scheme import Column, KindDefinition, Strategy
+from windlass.apimachinery.scheme import Column, Strategy
 from windlass.apimachinery.table import age
 from windlass.apimachinery.types import Obj
+from windlass.apis.builtin import builtin_kind
 from windlass.apis.core.v1.containers.resource_validation import validate_resource_requirements
 from windlass.apis.core.v1.placement.constraints import Toleration
 from windlass.apis.core.v1.placement.validation import validate_tolerations
 from windlass.apis.meta.v1 import ApiObject
 from windlass.apis.meta.validation import validate_labels
+from windlass.apis.resources import RUNTIMECLASSES
 from windlass.errors import FieldError
 
 PREFIX = "io.k8s.api.node.v1"
@@ -83,15 +85,4 @@ class RuntimeClassStrategy(Strategy):
         return immutable("handler", new.get("handler"), old.get("handler"))
 
 
-KINDS = (
-    KindDefinition(
-        group="node.k8s.io",
-        version="v1",
-        kind="RuntimeClass",
-        plural="runtimeclasses",
-        singular="runtimeclass",
-        namespaced=False,
-        schema=RuntimeClass,
-        strategy=RuntimeClassStrategy(),
-    ),
-)
+KINDS = (builtin_kind(RUNTIMECLASSES, RuntimeClass, RuntimeClassStrategy()),)

@@ -14,8 +14,10 @@ from windlass.apimachinery.selectors import from_label_selector
 from windlass.apimachinery.table import AGE
 from windlass.apimachinery.types import Obj
 from windlass.apis.apps.v1.deployment import validate_bound
+from windlass.apis.builtin import builtin_kind
 from windlass.apis.meta.v1 import ApiObject, Condition, DeleteOptions, LabelSelector
 from windlass.apis.meta.validation import validate_status_conditions
+from windlass.apis.resources import PODDISRUPTIONBUDGETS
 from windlass.errors import FieldError
 
 PREFIX = "io.k8s.api.policy.v1"
@@ -152,15 +154,10 @@ def _at_most_all(value: Any, path: str) -> list[FieldError]:
 
 
 KINDS: tuple[KindDefinition, ...] = (
-    KindDefinition(
-        group="policy",
-        version="v1",
-        kind="PodDisruptionBudget",
-        plural="poddisruptionbudgets",
-        singular="poddisruptionbudget",
-        namespaced=True,
-        schema=PodDisruptionBudget,
-        strategy=PodDisruptionBudgetStrategy(),
+    builtin_kind(
+        PODDISRUPTIONBUDGETS,
+        PodDisruptionBudget,
+        PodDisruptionBudgetStrategy(),
         short_names=("pdb",),
         subresources=("status",),
     ),

@@ -7,10 +7,12 @@ from typing import Any
 from windlass.apimachinery import names
 from windlass.apimachinery.field_errors import invalid, invalid_each, not_supported, required
 from windlass.apimachinery.schema import ListOf, Nested, ObjectSchema, Str
-from windlass.apimachinery.scheme import Column, KindDefinition, Strategy
+from windlass.apimachinery.scheme import Column, Strategy
 from windlass.apimachinery.table import AGE
 from windlass.apimachinery.types import Obj
+from windlass.apis.builtin import builtin_kind
 from windlass.apis.meta.v1 import ApiObject, LabelSelector
+from windlass.apis.resources import CLUSTERROLEBINDINGS, CLUSTERROLES, ROLEBINDINGS, ROLES
 from windlass.errors import FieldError
 
 PREFIX = "io.k8s.api.rbac.v1"
@@ -227,17 +229,9 @@ def _validate_subject(subject: Mapping[str, Any], path: str, *, namespaced: bool
     return found
 
 
-def _kind(schema: type[ApiObject], strategy: type[RbacStrategy], *, namespaced: bool) -> KindDefinition:
-    name = schema.__name__
-    return KindDefinition(
-        group=GROUP, version="v1", kind=name, plural=f"{name.lower()}s", singular=name.lower(), namespaced=namespaced,
-        schema=schema, strategy=strategy(namespaced=namespaced),
-    )  # fmt: skip
-
-
 KINDS = (
-    _kind(ClusterRole, RoleStrategy, namespaced=False),
-    _kind(ClusterRoleBinding, BindingStrategy, namespaced=False),
-    _kind(Role, RoleStrategy, namespaced=True),
-    _kind(RoleBinding, BindingStrategy, namespaced=True),
+    builtin_kind(CLUSTERROLES, ClusterRole, RoleStrategy(namespaced=False)),
+    builtin_kind(CLUSTERROLEBINDINGS, ClusterRoleBinding, BindingStrategy(namespaced=False)),
+    builtin_kind(ROLES, Role, RoleStrategy(namespaced=True)),
+    builtin_kind(ROLEBINDINGS, RoleBinding, BindingStrategy(namespaced=True)),
 )

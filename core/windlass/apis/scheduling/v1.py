@@ -2,10 +2,12 @@
 
 from windlass.apimachinery.field_errors import forbidden, immutable
 from windlass.apimachinery.schema import Bool, Int, Str
-from windlass.apimachinery.scheme import Column, KindDefinition, Strategy
+from windlass.apimachinery.scheme import Column, Strategy
 from windlass.apimachinery.table import age
 from windlass.apimachinery.types import Obj
+from windlass.apis.builtin import builtin_kind
 from windlass.apis.meta.v1 import ApiObject
+from windlass.apis.resources import PRIORITYCLASSES
 from windlass.errors import FieldError
 
 HIGHEST_USER_PRIORITY = 1_000_000_000
@@ -74,16 +76,4 @@ class PriorityClassStrategy(Strategy):
         return found
 
 
-KINDS = (
-    KindDefinition(
-        group="scheduling.k8s.io",
-        version="v1",
-        kind="PriorityClass",
-        plural="priorityclasses",
-        singular="priorityclass",
-        namespaced=False,
-        schema=PriorityClass,
-        strategy=PriorityClassStrategy(),
-        short_names=("pc",),
-    ),
-)
+KINDS = (builtin_kind(PRIORITYCLASSES, PriorityClass, PriorityClassStrategy(), short_names=("pc",)),)

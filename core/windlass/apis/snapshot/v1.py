@@ -6,12 +6,14 @@ from typing import Any
 from windlass.apimachinery import names
 from windlass.apimachinery.field_errors import immutable, invalid, invalid_each, required
 from windlass.apimachinery.schema import Bool, Int, MapOf, Nested, ObjectSchema, Quantity, Str, Time
-from windlass.apimachinery.scheme import Column, KindDefinition, Strategy
+from windlass.apimachinery.scheme import Column, Strategy
 from windlass.apimachinery.table import AGE
 from windlass.apimachinery.types import Obj
+from windlass.apis.builtin import builtin_kind
 from windlass.apis.core.v1.references import ObjectReference
 from windlass.apis.core.v1.volumes.claimed_volumes import MADE_BY_NODE, annotations
 from windlass.apis.meta.v1 import ApiObject
+from windlass.apis.resources import VOLUMESNAPSHOTCLASSES, VOLUMESNAPSHOTCONTENTS, VOLUMESNAPSHOTS
 from windlass.errors import FieldError
 
 GROUP = "snapshot.storage.k8s.io"
@@ -253,19 +255,17 @@ class VolumeSnapshotClassStrategy(Strategy):
 
 
 KINDS = (
-    KindDefinition(
-        group=GROUP, version="v1", kind="VolumeSnapshot", plural="volumesnapshots", singular="volumesnapshot",
-        namespaced=True, schema=VolumeSnapshot, strategy=VolumeSnapshotStrategy(), short_names=("vs",),
+    builtin_kind(
+        VOLUMESNAPSHOTS, VolumeSnapshot, VolumeSnapshotStrategy(), short_names=("vs",), subresources=("status",)
+    ),
+    builtin_kind(
+        VOLUMESNAPSHOTCLASSES, VolumeSnapshotClass, VolumeSnapshotClassStrategy(), short_names=("vsclass", "vsclasses")
+    ),
+    builtin_kind(
+        VOLUMESNAPSHOTCONTENTS,
+        VolumeSnapshotContent,
+        VolumeSnapshotContentStrategy(),
+        short_names=("vsc", "vscs"),
         subresources=("status",),
     ),
-    KindDefinition(
-        group=GROUP, version="v1", kind="VolumeSnapshotClass", plural="volumesnapshotclasses",
-        singular="volumesnapshotclass", namespaced=False, schema=VolumeSnapshotClass,
-        strategy=VolumeSnapshotClassStrategy(), short_names=("vsclass", "vsclasses"),
-    ),
-    KindDefinition(
-        group=GROUP, version="v1", kind="VolumeSnapshotContent", plural="volumesnapshotcontents",
-        singular="volumesnapshotcontent", namespaced=False, schema=VolumeSnapshotContent,
-        strategy=VolumeSnapshotContentStrategy(), short_names=("vsc", "vscs"), subresources=("status",),
-    ),
-)  # fmt: skip
+)

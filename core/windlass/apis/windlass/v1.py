@@ -3,10 +3,12 @@
 from windlass.apimachinery.field_errors import invalid
 from windlass.apimachinery.names import validate_path_segment
 from windlass.apimachinery.schema import ListOf, Nested, ObjectSchema, Str, Time
-from windlass.apimachinery.scheme import Column, KindDefinition, Strategy
+from windlass.apimachinery.scheme import Column, Strategy
 from windlass.apimachinery.table import AGE
 from windlass.apimachinery.types import Obj
+from windlass.apis.builtin import builtin_kind
 from windlass.apis.meta.v1 import ApiObject
+from windlass.apis.resources import PLUGINREPORTS
 from windlass.apis.windlass.names import report_name
 from windlass.errors import FieldError
 
@@ -71,15 +73,4 @@ class PluginReportStrategy(Strategy):
         return [] if name == wanted else [invalid("metadata.name", name, f"must be {wanted} for this process")]
 
 
-KINDS = (
-    KindDefinition(
-        group="windlass.dev",
-        version="v1",
-        kind="PluginReport",
-        plural="pluginreports",
-        singular="pluginreport",
-        namespaced=False,
-        schema=PluginReport,
-        strategy=PluginReportStrategy(),
-    ),
-)
+KINDS = (builtin_kind(PLUGINREPORTS, PluginReport, PluginReportStrategy()),)

@@ -9,12 +9,11 @@ from windlass.apimachinery import checks
 from windlass.apimachinery.field_errors import duplicates, invalid, invalid_each, not_supported, required
 from windlass.apimachinery.names import validate_dns1035_label
 from windlass.apimachinery.schema import Int, ListOf, MergedList, Nested, Str
-from windlass.apimachinery.scheme import Column, KindDefinition, Strategy
+from windlass.apimachinery.scheme import Column, Strategy
 from windlass.apimachinery.table import AGE
 from windlass.apimachinery.types import Obj
 from windlass.apis.admissionregistration.v1.matching import (
     FAILURE_POLICIES,
-    GROUP,
     MatchCondition,
     MatchResources,
     RegistrationSchema,
@@ -22,8 +21,10 @@ from windlass.apis.admissionregistration.v1.matching import (
     validate_expression,
     validate_match,
 )
+from windlass.apis.builtin import builtin_kind
 from windlass.apis.meta.v1 import ApiObject, Condition, LabelSelector
 from windlass.apis.meta.validation import validate_status_conditions
+from windlass.apis.resources import VALIDATINGADMISSIONPOLICIES, VALIDATINGADMISSIONPOLICYBINDINGS
 from windlass.errors import FieldError
 
 REASONS = ("Forbidden", "Invalid", "RequestEntityTooLarge")
@@ -284,27 +285,17 @@ def _validate_binding(spec: Obj) -> Iterator[FieldError]:
                                                          "purpose)")  # fmt: skip
 
 
-POLICIES = KindDefinition(
-    group=GROUP,
-    version="v1",
-    kind="ValidatingAdmissionPolicy",
-    plural="validatingadmissionpolicies",
-    singular="validatingadmissionpolicy",
-    namespaced=False,
-    schema=ValidatingAdmissionPolicy,
-    strategy=PolicyStrategy(),
+POLICIES = builtin_kind(
+    VALIDATINGADMISSIONPOLICIES,
+    ValidatingAdmissionPolicy,
+    PolicyStrategy(),
     categories=("api-extensions",),
     subresources=("status",),
 )
-BINDINGS = KindDefinition(
-    group=GROUP,
-    version="v1",
-    kind="ValidatingAdmissionPolicyBinding",
-    plural="validatingadmissionpolicybindings",
-    singular="validatingadmissionpolicybinding",
-    namespaced=False,
-    schema=ValidatingAdmissionPolicyBinding,
-    strategy=BindingStrategy(),
+BINDINGS = builtin_kind(
+    VALIDATINGADMISSIONPOLICYBINDINGS,
+    ValidatingAdmissionPolicyBinding,
+    BindingStrategy(),
     categories=("api-extensions",),
 )
 KINDS = (POLICIES, BINDINGS)

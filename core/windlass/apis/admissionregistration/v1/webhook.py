@@ -1,18 +1,18 @@
 """Mutating and validating webhook configurations."""
 
 from collections.abc import Iterator, Mapping
+from functools import partial
 from typing import Any
 
 from windlass.apimachinery.field_errors import duplicate, invalid, invalid_each, not_supported
 from windlass.apimachinery.names import validate_dns1123_subdomain
 from windlass.apimachinery.schema import Bytes, Int, ListOf, MergedList, Nested, Str
-from windlass.apimachinery.scheme import Column, KindDefinition, Strategy
+from windlass.apimachinery.scheme import Column, Strategy
 from windlass.apimachinery.table import AGE
 from windlass.apimachinery.types import Obj
 from windlass.apis.admissionregistration.v1.client_config import validate_client_config, validate_review_versions
 from windlass.apis.admissionregistration.v1.matching import (
     FAILURE_POLICIES,
-    GROUP,
     MATCH_POLICIES,
     MatchCondition,
     RegistrationSchema,
@@ -21,7 +21,9 @@ from windlass.apis.admissionregistration.v1.matching import (
     validate_rules,
 )
 from windlass.apis.admissionregistration.v1.policy import CONDITION_VARIABLES
+from windlass.apis.builtin import builtin_kind
 from windlass.apis.meta.v1 import ApiObject, LabelSelector
+from windlass.apis.resources import MUTATINGWEBHOOKCONFIGURATIONS, VALIDATINGWEBHOOKCONFIGURATIONS
 from windlass.errors import FieldError
 
 SIDE_EFFECTS = ("None", "NoneOnDryRun")
@@ -150,21 +152,8 @@ def _validate_webhook(webhook: Mapping[str, Any], path: str) -> Iterator[FieldEr
     yield from validate_client_config(webhook["clientConfig"], f"{path}.clientConfig")
 
 
-def _kind(name: str, schema: type[ApiObject]) -> KindDefinition:
-    return KindDefinition(
-        group=GROUP,
-        version="v1",
-        kind=name,
-        plural=f"{name.lower()}s",
-        singular=name.lower(),
-        namespaced=False,
-        schema=schema,
-        strategy=WebhookStrategy(),
-        categories=("api-extensions",),
-    )
-
-
+_kind = partial(builtin_kind, strategy=WebhookStrategy(), categories=("api-extensions",))
 KINDS = (
-    _kind("ValidatingWebhookConfiguration", ValidatingWebhookConfiguration),
-    _kind("MutatingWebhookConfiguration", MutatingWebhookConfiguration),
+    _kind(VALIDATINGWEBHOOKCONFIGURATIONS, ValidatingWebhookConfiguration),
+    _kind(MUTATINGWEBHOOKCONFIGURATIONS, MutatingWebhookConfiguration),
 )

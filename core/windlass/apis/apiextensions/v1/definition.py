@@ -6,11 +6,12 @@ from typing import Any
 
 from windlass.apimachinery.field_errors import immutable, invalid
 from windlass.apimachinery.meta import is_condition_true, set_condition
-from windlass.apimachinery.scheme import Column, KindDefinition, Strategy
+from windlass.apimachinery.scheme import Column, Strategy
 from windlass.apimachinery.types import Obj
 from windlass.apis.apiextensions.v1.declaration import CustomResourceDefinition
-from windlass.apis.apiextensions.v1.schema import GROUP
 from windlass.apis.apiextensions.v1.validation import validate_accepted_names, validate_definition
+from windlass.apis.builtin import builtin_kind
+from windlass.apis.resources import CUSTOMRESOURCEDEFINITIONS
 from windlass.apis.snapshot import v1 as snapshot
 from windlass.errors import FieldError
 
@@ -119,15 +120,10 @@ class DefinitionStrategy(Strategy):
         return found
 
 
-DEFINITIONS = KindDefinition(
-    group=GROUP,
-    version="v1",
-    kind="CustomResourceDefinition",
-    plural="customresourcedefinitions",
-    singular="customresourcedefinition",
-    namespaced=False,
-    schema=CustomResourceDefinition,
-    strategy=DefinitionStrategy(),
+DEFINITIONS = builtin_kind(
+    CUSTOMRESOURCEDEFINITIONS,
+    CustomResourceDefinition,
+    DefinitionStrategy(),
     short_names=("crd", "crds"),
     categories=("api-extensions",),
     subresources=("status",),

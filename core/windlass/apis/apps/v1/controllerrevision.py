@@ -3,10 +3,12 @@
 from windlass.apimachinery.field_errors import immutable, invalid, required
 from windlass.apimachinery.meta import get_controller_of
 from windlass.apimachinery.schema import AnyValue, Int
-from windlass.apimachinery.scheme import Column, KindDefinition, Strategy
+from windlass.apimachinery.scheme import Column, Strategy
 from windlass.apimachinery.table import AGE
 from windlass.apimachinery.types import Obj
 from windlass.apis.apps.v1.workload import NONE, AppsObject
+from windlass.apis.builtin import builtin_kind
+from windlass.apis.resources import CONTROLLERREVISIONS
 from windlass.errors import FieldError
 
 
@@ -47,15 +49,4 @@ class ControllerRevisionStrategy(Strategy):
         return immutable("data", new.get("data"), old.get("data"))
 
 
-KINDS = (
-    KindDefinition(
-        group="apps",
-        version="v1",
-        kind="ControllerRevision",
-        plural="controllerrevisions",
-        singular="controllerrevision",
-        namespaced=True,
-        schema=ControllerRevision,
-        strategy=ControllerRevisionStrategy(),
-    ),
-)
+KINDS = (builtin_kind(CONTROLLERREVISIONS, ControllerRevision, ControllerRevisionStrategy()),)

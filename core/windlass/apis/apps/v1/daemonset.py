@@ -5,7 +5,7 @@ from datetime import datetime
 
 from windlass.apimachinery.field_errors import invalid
 from windlass.apimachinery.schema import Int, IntOrString, MergedList, Nested, Str
-from windlass.apimachinery.scheme import Column, KindDefinition
+from windlass.apimachinery.scheme import Column
 from windlass.apimachinery.table import AGE
 from windlass.apimachinery.types import Obj
 from windlass.apis.apps.v1.deployment import is_zero, validate_at_most_all, validate_bound
@@ -17,9 +17,11 @@ from windlass.apis.apps.v1.workload import (
     validate_selector_update,
     validate_workload,
 )
+from windlass.apis.builtin import builtin_kind
 from windlass.apis.core.v1.pods.template import PodTemplateSpec
 from windlass.apis.core.v1.pods.workload import TEMPLATE_COLUMNS, WorkloadStrategy, status_count, value_at
 from windlass.apis.meta.v1 import LabelSelector, StatusCondition
+from windlass.apis.resources import DAEMONSETS
 from windlass.errors import FieldError
 
 TEMPLATE_GENERATION = "deprecated.daemonset.template.generation"
@@ -173,17 +175,7 @@ def _validate_strategy(strategy: Obj) -> list[FieldError]:
 
 
 KINDS = (
-    KindDefinition(
-        group="apps",
-        version="v1",
-        kind="DaemonSet",
-        plural="daemonsets",
-        singular="daemonset",
-        namespaced=True,
-        schema=DaemonSet,
-        strategy=DaemonSetBehaviour(),
-        short_names=("ds",),
-        categories=("all",),
-        subresources=("status",),
+    builtin_kind(
+        DAEMONSETS, DaemonSet, DaemonSetBehaviour(), short_names=("ds",), categories=("all",), subresources=("status",)
     ),
 )

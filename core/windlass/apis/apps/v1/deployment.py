@@ -6,7 +6,7 @@ from typing import Any
 
 from windlass.apimachinery.field_errors import forbidden, invalid
 from windlass.apimachinery.schema import Bool, Int, IntOrString, MergedList, Nested, Str, Time
-from windlass.apimachinery.scheme import Column, KindDefinition, ScalePaths
+from windlass.apimachinery.scheme import Column, ScalePaths
 from windlass.apimachinery.table import AGE
 from windlass.apimachinery.types import Obj
 from windlass.apis.apps.v1.workload import (
@@ -16,9 +16,11 @@ from windlass.apis.apps.v1.workload import (
     validate_selector_update,
     validate_workload,
 )
+from windlass.apis.builtin import builtin_kind
 from windlass.apis.core.v1.pods.template import PodTemplateSpec
 from windlass.apis.core.v1.pods.workload import TEMPLATE_COLUMNS, WorkloadStrategy, status_count
 from windlass.apis.meta.v1 import LabelSelector, StatusCondition
+from windlass.apis.resources import DEPLOYMENTS
 from windlass.errors import FieldError
 
 PERCENT = re.compile(r"[0-9]+%")
@@ -173,15 +175,10 @@ def is_zero(value: Any) -> bool:
 
 
 KINDS = (
-    KindDefinition(
-        group="apps",
-        version="v1",
-        kind="Deployment",
-        plural="deployments",
-        singular="deployment",
-        namespaced=True,
-        schema=Deployment,
-        strategy=DeploymentBehaviour(),
+    builtin_kind(
+        DEPLOYMENTS,
+        Deployment,
+        DeploymentBehaviour(),
         short_names=("deploy",),
         categories=("all",),
         subresources=("status", "scale"),

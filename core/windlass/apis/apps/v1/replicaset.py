@@ -1,12 +1,14 @@
 """ReplicaSets."""
 
 from windlass.apimachinery.schema import Int, MergedList, Nested
-from windlass.apimachinery.scheme import KindDefinition, ScalePaths
+from windlass.apimachinery.scheme import ScalePaths
 from windlass.apimachinery.types import Obj
 from windlass.apis.apps.v1.workload import AppsObject, AppsSchema, validate_selector_update, validate_workload
+from windlass.apis.builtin import builtin_kind
 from windlass.apis.core.v1.pods.template import PodTemplateSpec
 from windlass.apis.core.v1.pods.workload import REPLICA_COLUMNS, WorkloadStrategy
 from windlass.apis.meta.v1 import LabelSelector, StatusCondition
+from windlass.apis.resources import REPLICASETS
 from windlass.errors import FieldError
 
 
@@ -71,15 +73,10 @@ class ReplicaSetStrategy(WorkloadStrategy):
 
 
 KINDS = (
-    KindDefinition(
-        group="apps",
-        version="v1",
-        kind="ReplicaSet",
-        plural="replicasets",
-        singular="replicaset",
-        namespaced=True,
-        schema=ReplicaSet,
-        strategy=ReplicaSetStrategy(),
+    builtin_kind(
+        REPLICASETS,
+        ReplicaSet,
+        ReplicaSetStrategy(),
         short_names=("rs",),
         categories=("all",),
         subresources=("status", "scale"),

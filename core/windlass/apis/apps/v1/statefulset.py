@@ -8,11 +8,12 @@ from windlass.apimachinery.decoding.decode import decode
 from windlass.apimachinery.field_errors import duplicate, forbidden, invalid, invalid_each, required
 from windlass.apimachinery.quantity import round_amounts
 from windlass.apimachinery.schema import Int, IntOrString, ListOf, MergedList, Nested, Str
-from windlass.apimachinery.scheme import Column, KindDefinition, ScalePaths
+from windlass.apimachinery.scheme import Column, ScalePaths
 from windlass.apimachinery.table import AGE
 from windlass.apimachinery.types import Obj
 from windlass.apis.apps.v1.deployment import is_zero, validate_bound
 from windlass.apis.apps.v1.workload import AppsObject, AppsSchema, validate_collision_count, validate_selection
+from windlass.apis.builtin import builtin_kind
 from windlass.apis.core.v1.gated_fields import drop_fields
 from windlass.apis.core.v1.pods.portability.annotations import validate_pod_annotations
 from windlass.apis.core.v1.pods.portability.spec import validate_portability
@@ -23,6 +24,7 @@ from windlass.apis.core.v1.pods.workload import TEMPLATE_COLUMNS, WorkloadStrate
 from windlass.apis.core.v1.volumes.persistent_volume_claim import PersistentVolumeClaim
 from windlass.apis.core.v1.volumes.persistent_volume_claim_validation import validate_claim_spec
 from windlass.apis.meta.v1 import LabelSelector, StatusCondition
+from windlass.apis.resources import STATEFULSETS
 from windlass.errors import FieldError
 
 MUTABLE = (
@@ -265,15 +267,10 @@ def _validate_strategy(strategy: Obj) -> list[FieldError]:
 
 
 KINDS = (
-    KindDefinition(
-        group="apps",
-        version="v1",
-        kind="StatefulSet",
-        plural="statefulsets",
-        singular="statefulset",
-        namespaced=True,
-        schema=StatefulSet,
-        strategy=StatefulSetBehaviour(),
+    builtin_kind(
+        STATEFULSETS,
+        StatefulSet,
+        StatefulSetBehaviour(),
         short_names=("sts",),
         categories=("all",),
         subresources=("status", "scale"),

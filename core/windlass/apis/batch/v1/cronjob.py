@@ -6,7 +6,7 @@ from typing import Any
 from windlass.apimachinery.field_errors import invalid, not_supported, required
 from windlass.apimachinery.names import max_length_message
 from windlass.apimachinery.schema import Bool, Int, ListOf, Nested, Str, Time
-from windlass.apimachinery.scheme import Column, KindDefinition
+from windlass.apimachinery.scheme import Column
 from windlass.apimachinery.table import AGE, since
 from windlass.apimachinery.types import Obj
 from windlass.apis.apps.v1.workload import NONE
@@ -14,6 +14,7 @@ from windlass.apis.batch.v1.job_spec import JobTemplateSpec
 from windlass.apis.batch.v1.job_validation import validate_job_spec
 from windlass.apis.batch.v1.schedule import Schedule, ScheduleError, check_syntax, time_zone
 from windlass.apis.batch.v1.schema import BatchObject, BatchSchema
+from windlass.apis.builtin import builtin_kind
 from windlass.apis.core.v1.pods.workload import (
     WorkloadStrategy,
     container_columns,
@@ -21,6 +22,7 @@ from windlass.apis.core.v1.pods.workload import (
     value_at,
 )
 from windlass.apis.core.v1.references import ObjectReference
+from windlass.apis.resources import CRONJOBS
 from windlass.errors import FieldError
 
 MAX_NAME = 52
@@ -151,17 +153,7 @@ def _validate_schedule(spec: Obj) -> list[FieldError]:
 
 
 KINDS = (
-    KindDefinition(
-        group="batch",
-        version="v1",
-        kind="CronJob",
-        plural="cronjobs",
-        singular="cronjob",
-        namespaced=True,
-        schema=CronJob,
-        strategy=CronJobStrategy(),
-        short_names=("cj",),
-        categories=("all",),
-        subresources=("status",),
+    builtin_kind(
+        CRONJOBS, CronJob, CronJobStrategy(), short_names=("cj",), categories=("all",), subresources=("status",)
     ),
 )

@@ -6,7 +6,7 @@ from windlass.apimachinery.durations import human
 from windlass.apimachinery.field_errors import invalid
 from windlass.apimachinery.names import validate_dns1123_label
 from windlass.apimachinery.schema import Int, ListOf, Nested, Str, Time
-from windlass.apimachinery.scheme import Column, KindDefinition
+from windlass.apimachinery.scheme import Column
 from windlass.apimachinery.selectors import from_label_selector
 from windlass.apimachinery.table import AGE
 from windlass.apimachinery.types import Obj
@@ -20,6 +20,7 @@ from windlass.apis.batch.v1.job_validation import (
 )
 from windlass.apis.batch.v1.schema import BatchObject, BatchSchema
 from windlass.apis.batch.v1.status_validation import validate_job_status, validate_job_status_update
+from windlass.apis.builtin import builtin_kind
 from windlass.apis.core.v1.pods.workload import (
     TEMPLATE_COLUMNS,
     WorkloadStrategy,
@@ -27,6 +28,7 @@ from windlass.apis.core.v1.pods.workload import (
     value_at,
 )
 from windlass.apis.meta.v1 import StatusCondition
+from windlass.apis.resources import JOBS
 from windlass.clock import parse_rfc3339
 from windlass.errors import FieldError
 
@@ -180,17 +182,4 @@ class JobStrategy(WorkloadStrategy):
         return {"status.successful": str((obj.get("status") or {}).get("succeeded") or 0)}
 
 
-KINDS = (
-    KindDefinition(
-        group="batch",
-        version="v1",
-        kind="Job",
-        plural="jobs",
-        singular="job",
-        namespaced=True,
-        schema=Job,
-        strategy=JobStrategy(),
-        categories=("all",),
-        subresources=("status",),
-    ),
-)
+KINDS = (builtin_kind(JOBS, Job, JobStrategy(), categories=("all",), subresources=("status",)),)

@@ -6,10 +6,12 @@ from typing import Any
 from windlass.apimachinery import names
 from windlass.apimachinery.field_errors import forbidden, invalid, invalid_each, too_long
 from windlass.apimachinery.schema import Bool, Bytes, MapOf, Str
-from windlass.apimachinery.scheme import Column, KindDefinition, Strategy
+from windlass.apimachinery.scheme import Column, Strategy
 from windlass.apimachinery.table import AGE
 from windlass.apimachinery.types import Obj
+from windlass.apis.builtin import builtin_kind
 from windlass.apis.core.v1.schema import CoreObject
+from windlass.apis.resources import CONFIGMAPS
 from windlass.errors import FieldError
 
 MAX_BYTES = 1024 * 1024
@@ -79,16 +81,4 @@ class ConfigMapStrategy(Strategy):
         return validate_frozen(new, old, ("data", "binaryData"))
 
 
-KINDS = (
-    KindDefinition(
-        group="",
-        version="v1",
-        kind="ConfigMap",
-        plural="configmaps",
-        singular="configmap",
-        namespaced=True,
-        schema=ConfigMap,
-        strategy=ConfigMapStrategy(),
-        short_names=("cm",),
-    ),
-)
+KINDS = (builtin_kind(CONFIGMAPS, ConfigMap, ConfigMapStrategy(), short_names=("cm",)),)

@@ -6,13 +6,15 @@ from typing import Any
 
 from windlass.apimachinery.names import validate_path_segment
 from windlass.apimachinery.schema import Int, MicroTime, Nested, Str, Time
-from windlass.apimachinery.scheme import Column, KindDefinition, Strategy
+from windlass.apimachinery.scheme import Column, Strategy
 from windlass.apimachinery.table import since
 from windlass.apimachinery.types import Obj
+from windlass.apis.builtin import builtin_kind
 from windlass.apis.core.v1.event_validation import validate_event
 from windlass.apis.core.v1.references import ObjectReference
 from windlass.apis.core.v1.schema import CoreObject, CoreSchema
 from windlass.apis.meta.v1 import ObjectMeta
+from windlass.apis.resources import EVENTS
 from windlass.errors import FieldError
 
 
@@ -122,16 +124,4 @@ class EventStrategy(Strategy):
         }
 
 
-KINDS = (
-    KindDefinition(
-        group="",
-        version="v1",
-        kind="Event",
-        plural="events",
-        singular="event",
-        namespaced=True,
-        schema=Event,
-        strategy=EventStrategy(),
-        short_names=("ev",),
-    ),
-)
+KINDS = (builtin_kind(EVENTS, Event, EventStrategy(), short_names=("ev",)),)

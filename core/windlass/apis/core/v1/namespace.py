@@ -3,12 +3,14 @@
 from windlass.apimachinery import names
 from windlass.apimachinery.field_errors import invalid
 from windlass.apimachinery.schema import ListOf, MergedList, Nested, Str
-from windlass.apimachinery.scheme import Column, KindDefinition, Strategy
+from windlass.apimachinery.scheme import Column, Strategy
 from windlass.apimachinery.table import AGE
 from windlass.apimachinery.types import Obj
+from windlass.apis.builtin import builtin_kind
 from windlass.apis.core.v1.schema import CoreObject, CoreSchema
 from windlass.apis.meta.v1 import StatusCondition
 from windlass.apis.meta.validation import validate_finalizers, validate_qualified_finalizers
+from windlass.apis.resources import NAMESPACES
 from windlass.errors import FieldError
 
 NAME_LABEL = "kubernetes.io/metadata.name"
@@ -98,16 +100,5 @@ class NamespaceStrategy(Strategy):
 
 
 KINDS = (
-    KindDefinition(
-        group="",
-        version="v1",
-        kind="Namespace",
-        plural="namespaces",
-        singular="namespace",
-        namespaced=False,
-        schema=Namespace,
-        strategy=NamespaceStrategy(),
-        short_names=("ns",),
-        subresources=("status", "finalize"),
-    ),
+    builtin_kind(NAMESPACES, Namespace, NamespaceStrategy(), short_names=("ns",), subresources=("status", "finalize")),
 )

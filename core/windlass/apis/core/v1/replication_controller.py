@@ -4,14 +4,16 @@ from collections.abc import Mapping
 
 from windlass.apimachinery.field_errors import invalid, required
 from windlass.apimachinery.schema import Int, MapOf, MergedList, Nested, Str
-from windlass.apimachinery.scheme import KindDefinition, ScalePaths
+from windlass.apimachinery.scheme import ScalePaths
 from windlass.apimachinery.selectors import from_labels
 from windlass.apimachinery.types import Obj
+from windlass.apis.builtin import builtin_kind
 from windlass.apis.core.v1.pods.template import PodTemplateSpec
 from windlass.apis.core.v1.pods.validation import validate_pod_template
 from windlass.apis.core.v1.pods.workload import REPLICA_COLUMNS, WorkloadStrategy, validate_long_running
 from windlass.apis.core.v1.schema import CoreObject, CoreSchema
 from windlass.apis.meta.v1 import StatusCondition
+from windlass.apis.resources import REPLICATIONCONTROLLERS
 from windlass.errors import FieldError
 
 
@@ -97,15 +99,10 @@ class ReplicationControllerStrategy(WorkloadStrategy):
 
 
 KINDS = (
-    KindDefinition(
-        group="",
-        version="v1",
-        kind="ReplicationController",
-        plural="replicationcontrollers",
-        singular="replicationcontroller",
-        namespaced=True,
-        schema=ReplicationController,
-        strategy=ReplicationControllerStrategy(),
+    builtin_kind(
+        REPLICATIONCONTROLLERS,
+        ReplicationController,
+        ReplicationControllerStrategy(),
         short_names=("rc",),
         categories=("all",),
         subresources=("status", "scale"),

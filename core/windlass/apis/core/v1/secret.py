@@ -6,11 +6,13 @@ import json
 
 from windlass.apimachinery.field_errors import immutable, invalid, required, too_long
 from windlass.apimachinery.schema import Bool, Bytes, MapOf, Str
-from windlass.apimachinery.scheme import Column, KindDefinition, Strategy
+from windlass.apimachinery.scheme import Column, Strategy
 from windlass.apimachinery.table import AGE
 from windlass.apimachinery.types import Obj
+from windlass.apis.builtin import builtin_kind
 from windlass.apis.core.v1.configmap import MAX_BYTES, decoded_bytes, validate_frozen, validate_keys
 from windlass.apis.core.v1.schema import CoreObject
+from windlass.apis.resources import SECRETS
 from windlass.errors import FieldError
 
 OPAQUE = "Opaque"
@@ -88,15 +90,4 @@ def _is_json(encoded: str) -> bool:
         return False
 
 
-KINDS = (
-    KindDefinition(
-        group="",
-        version="v1",
-        kind="Secret",
-        plural="secrets",
-        singular="secret",
-        namespaced=True,
-        schema=Secret,
-        strategy=SecretStrategy(),
-    ),
-)
+KINDS = (builtin_kind(SECRETS, Secret, SecretStrategy()),)

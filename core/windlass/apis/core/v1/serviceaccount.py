@@ -1,11 +1,13 @@
 """ServiceAccounts."""
 
 from windlass.apimachinery.schema import Bool, ListOf, MergedList
-from windlass.apimachinery.scheme import Column, KindDefinition, Strategy
+from windlass.apimachinery.scheme import Column, Strategy
 from windlass.apimachinery.table import AGE
 from windlass.apimachinery.types import Obj
+from windlass.apis.builtin import builtin_kind
 from windlass.apis.core.v1.references import LocalObjectReference, ObjectReference
 from windlass.apis.core.v1.schema import CoreObject
+from windlass.apis.resources import SERVICEACCOUNTS
 
 TOKEN_MOUNT_PATH = "/var/run/secrets/kubernetes.io/serviceaccount"  # noqa: S105 - a place
 """The directory in which client libraries look for a pod's API credentials."""
@@ -38,16 +40,7 @@ class ServiceAccountStrategy(Strategy):
 
 
 KINDS = (
-    KindDefinition(
-        group="",
-        version="v1",
-        kind="ServiceAccount",
-        plural="serviceaccounts",
-        singular="serviceaccount",
-        namespaced=True,
-        schema=ServiceAccount,
-        strategy=ServiceAccountStrategy(),
-        short_names=("sa",),
-        subresources=("token",),
+    builtin_kind(
+        SERVICEACCOUNTS, ServiceAccount, ServiceAccountStrategy(), short_names=("sa",), subresources=("token",)
     ),
 )

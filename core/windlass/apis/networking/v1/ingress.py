@@ -7,12 +7,14 @@ from typing import Any
 from windlass.apimachinery import checks, names
 from windlass.apimachinery.field_errors import invalid, invalid_each, required
 from windlass.apimachinery.schema import Int, ListOf, Nested, Str
-from windlass.apimachinery.scheme import Column, KindDefinition, Strategy
+from windlass.apimachinery.scheme import Column, Strategy
 from windlass.apimachinery.table import AGE
 from windlass.apimachinery.types import Obj
+from windlass.apis.builtin import builtin_kind
 from windlass.apis.core.v1.references import TypedLocalObjectReference
 from windlass.apis.meta.v1 import ApiObject
-from windlass.apis.networking.v1.schema import GROUP, NetworkingSchema
+from windlass.apis.networking.v1.schema import NetworkingSchema
+from windlass.apis.resources import INGRESSES
 from windlass.errors import FieldError
 
 ABSOLUTE_TYPES = ("Exact", "Prefix")
@@ -246,17 +248,4 @@ def validate_backend(backend: Mapping[str, Any], path: str) -> list[FieldError]:
     return found
 
 
-KINDS = (
-    KindDefinition(
-        group=GROUP,
-        version="v1",
-        kind="Ingress",
-        plural="ingresses",
-        singular="ingress",
-        namespaced=True,
-        schema=Ingress,
-        strategy=IngressStrategy(),
-        short_names=("ing",),
-        subresources=("status",),
-    ),
-)
+KINDS = (builtin_kind(INGRESSES, Ingress, IngressStrategy(), short_names=("ing",), subresources=("status",)),)

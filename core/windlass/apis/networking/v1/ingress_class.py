@@ -6,12 +6,14 @@ from datetime import datetime
 from windlass.apimachinery import names
 from windlass.apimachinery.field_errors import forbidden, immutable, invalid, invalid_each, required
 from windlass.apimachinery.schema import Nested, Str
-from windlass.apimachinery.scheme import Column, KindDefinition, Strategy
+from windlass.apimachinery.scheme import Column, Strategy
 from windlass.apimachinery.table import AGE
 from windlass.apimachinery.types import Obj
+from windlass.apis.builtin import builtin_kind
 from windlass.apis.meta.v1 import ApiObject
 from windlass.apis.networking.v1.ingress import validate_typed_reference
-from windlass.apis.networking.v1.schema import GROUP, NetworkingSchema
+from windlass.apis.networking.v1.schema import NetworkingSchema
+from windlass.apis.resources import INGRESSCLASSES
 from windlass.errors import FieldError
 
 MAX_CONTROLLER_LENGTH = 250
@@ -97,15 +99,4 @@ def _validate_parameters(parameters: Obj) -> list[FieldError]:
     return []
 
 
-KINDS = (
-    KindDefinition(
-        group=GROUP,
-        version="v1",
-        kind="IngressClass",
-        plural="ingressclasses",
-        singular="ingressclass",
-        namespaced=False,
-        schema=IngressClass,
-        strategy=IngressClassStrategy(),
-    ),
-)
+KINDS = (builtin_kind(INGRESSCLASSES, IngressClass, IngressClassStrategy()),)

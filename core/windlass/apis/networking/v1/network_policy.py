@@ -8,13 +8,15 @@ from windlass.apimachinery import names
 from windlass.apimachinery.checks import port_or_name
 from windlass.apimachinery.field_errors import forbidden, invalid, invalid_each, required
 from windlass.apimachinery.schema import Int, IntOrString, ListOf, Nested, Str
-from windlass.apimachinery.scheme import Column, KindDefinition, Strategy
+from windlass.apimachinery.scheme import Column, Strategy
 from windlass.apimachinery.selectors import describe_label_selector
 from windlass.apimachinery.table import AGE
 from windlass.apimachinery.types import Obj
+from windlass.apis.builtin import builtin_kind
 from windlass.apis.meta.v1 import ApiObject, LabelSelector
 from windlass.apis.meta.validation import validate_label_selector
-from windlass.apis.networking.v1.schema import GROUP, NetworkingSchema
+from windlass.apis.networking.v1.schema import NetworkingSchema
+from windlass.apis.resources import NETWORKPOLICIES
 from windlass.errors import FieldError
 
 INGRESS = "Ingress"
@@ -177,16 +179,4 @@ def _validate_block(block: Mapping[str, Any], path: str) -> list[FieldError]:
     return found
 
 
-KINDS = (
-    KindDefinition(
-        group=GROUP,
-        version="v1",
-        kind="NetworkPolicy",
-        plural="networkpolicies",
-        singular="networkpolicy",
-        namespaced=True,
-        schema=NetworkPolicy,
-        strategy=NetworkPolicyStrategy(),
-        short_names=("netpol",),
-    ),
-)
+KINDS = (builtin_kind(NETWORKPOLICIES, NetworkPolicy, NetworkPolicyStrategy(), short_names=("netpol",)),)

@@ -4,11 +4,13 @@ from datetime import datetime
 
 from windlass.apimachinery.field_errors import duplicate, immutable, invalid, not_supported, required
 from windlass.apimachinery.schema import Bool, Int, ListOf, Nested, Str
-from windlass.apimachinery.scheme import Column, KindDefinition, Strategy
+from windlass.apimachinery.scheme import Column, Strategy
 from windlass.apimachinery.table import AGE
 from windlass.apimachinery.types import Obj
+from windlass.apis.builtin import builtin_kind
 from windlass.apis.meta.v1 import ApiObject
-from windlass.apis.storage.v1.schema import GROUP, StorageSchema
+from windlass.apis.resources import CSIDRIVERS
+from windlass.apis.storage.v1.schema import StorageSchema
 from windlass.errors import FieldError
 
 LIFECYCLES = ("Ephemeral", "Persistent")
@@ -123,15 +125,4 @@ def _validate_expiration(seconds: int | None, path: str) -> list[FieldError]:
     return []
 
 
-KINDS = (
-    KindDefinition(
-        group=GROUP,
-        version="v1",
-        kind="CSIDriver",
-        plural="csidrivers",
-        singular="csidriver",
-        namespaced=False,
-        schema=CSIDriver,
-        strategy=CSIDriverStrategy(),
-    ),
-)
+KINDS = (builtin_kind(CSIDRIVERS, CSIDriver, CSIDriverStrategy()),)

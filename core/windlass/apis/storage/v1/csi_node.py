@@ -6,12 +6,14 @@ from typing import Any
 from windlass.apimachinery import names
 from windlass.apimachinery.field_errors import duplicate, immutable, invalid, invalid_each, required
 from windlass.apimachinery.schema import Int, ListOf, MergedList, Nested, Str
-from windlass.apimachinery.scheme import Column, KindDefinition, Strategy
+from windlass.apimachinery.scheme import Column, Strategy
 from windlass.apimachinery.table import AGE
 from windlass.apimachinery.types import Obj
+from windlass.apis.builtin import builtin_kind
 from windlass.apis.core.v1.volumes.persistent_volume_validation import validate_driver_name
 from windlass.apis.meta.v1 import ApiObject
-from windlass.apis.storage.v1.schema import GROUP, StorageSchema
+from windlass.apis.resources import CSINODES
+from windlass.apis.storage.v1.schema import StorageSchema
 from windlass.errors import FieldError
 
 MAX_NODE_ID_BYTES = 256
@@ -105,15 +107,4 @@ def _validate_keys(keys: Sequence[str], path: str) -> list[FieldError]:
     return found
 
 
-KINDS = (
-    KindDefinition(
-        group=GROUP,
-        version="v1",
-        kind="CSINode",
-        plural="csinodes",
-        singular="csinode",
-        namespaced=False,
-        schema=CSINode,
-        strategy=CSINodeStrategy(),
-    ),
-)
+KINDS = (builtin_kind(CSINODES, CSINode, CSINodeStrategy()),)

@@ -3,11 +3,13 @@
 from windlass.apimachinery.field_errors import immutable, invalid, required
 from windlass.apimachinery.quantity import canonical, parse_quantity
 from windlass.apimachinery.schema import Nested, Quantity, Str
-from windlass.apimachinery.scheme import Column, KindDefinition, Strategy
+from windlass.apimachinery.scheme import Column, Strategy
 from windlass.apimachinery.types import Obj
+from windlass.apis.builtin import builtin_kind
 from windlass.apis.core.v1.volumes.access_modes import validate_class_name
 from windlass.apis.meta.v1 import ApiObject, LabelSelector
-from windlass.apis.storage.v1.schema import GROUP, StorageSchema
+from windlass.apis.resources import CSISTORAGECAPACITIES
+from windlass.apis.storage.v1.schema import StorageSchema
 from windlass.errors import FieldError
 
 
@@ -53,15 +55,4 @@ class CSIStorageCapacityStrategy(Strategy):
         ]
 
 
-KINDS = (
-    KindDefinition(
-        group=GROUP,
-        version="v1",
-        kind="CSIStorageCapacity",
-        plural="csistoragecapacities",
-        singular="csistoragecapacity",
-        namespaced=True,
-        schema=CSIStorageCapacity,
-        strategy=CSIStorageCapacityStrategy(),
-    ),
-)
+KINDS = (builtin_kind(CSISTORAGECAPACITIES, CSIStorageCapacity, CSIStorageCapacityStrategy()),)

@@ -15,12 +15,14 @@ from windlass.apimachinery.field_errors import (
     too_long,
 )
 from windlass.apimachinery.schema import Bool, ListOf, MapOf, Str
-from windlass.apimachinery.scheme import Column, KindDefinition, Strategy
+from windlass.apimachinery.scheme import Column, Strategy
 from windlass.apimachinery.table import AGE
 from windlass.apimachinery.types import Obj
+from windlass.apis.builtin import builtin_kind
 from windlass.apis.core.v1.volumes.topology_selector import TopologySelectorTerm
 from windlass.apis.meta.v1 import ApiObject
-from windlass.apis.storage.v1.schema import GROUP, StorageSchema
+from windlass.apis.resources import STORAGECLASSES
+from windlass.apis.storage.v1.schema import StorageSchema
 from windlass.errors import FieldError
 
 IS_DEFAULT = "storageclass.kubernetes.io/is-default-class"
@@ -131,16 +133,4 @@ def _validate_topology_values(values: Sequence[str], path: str) -> list[FieldErr
     return [duplicate(f"{path}[{index}]", value) for index, value in enumerate(values) if value in values[:index]]
 
 
-KINDS = (
-    KindDefinition(
-        group=GROUP,
-        version="v1",
-        kind="StorageClass",
-        plural="storageclasses",
-        singular="storageclass",
-        namespaced=False,
-        schema=StorageClass,
-        strategy=StorageClassStrategy(),
-        short_names=("sc",),
-    ),
-)
+KINDS = (builtin_kind(STORAGECLASSES, StorageClass, StorageClassStrategy(), short_names=("sc",)),)

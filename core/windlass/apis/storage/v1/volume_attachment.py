@@ -3,13 +3,15 @@
 from windlass.apimachinery import checks
 from windlass.apimachinery.field_errors import forbidden, immutable, required
 from windlass.apimachinery.schema import Bool, MapOf, Nested, Str, Time
-from windlass.apimachinery.scheme import Column, KindDefinition, Strategy
+from windlass.apimachinery.scheme import Column, Strategy
 from windlass.apimachinery.table import AGE
 from windlass.apimachinery.types import Obj
+from windlass.apis.builtin import builtin_kind
 from windlass.apis.core.v1.volumes.persistent_volume import PersistentVolumeSpec
 from windlass.apis.core.v1.volumes.persistent_volume_validation import validate_driver_name, validate_volume_spec
 from windlass.apis.meta.v1 import ApiObject
-from windlass.apis.storage.v1.schema import GROUP, StorageSchema
+from windlass.apis.resources import VOLUMEATTACHMENTS
+from windlass.apis.storage.v1.schema import StorageSchema
 from windlass.errors import FieldError
 
 INLINE = "spec.source.inlineVolumeSpec"
@@ -126,16 +128,4 @@ class VolumeAttachmentStrategy(Strategy):
         return immutable("spec", new.get("spec"), old.get("spec"))
 
 
-KINDS = (
-    KindDefinition(
-        group=GROUP,
-        version="v1",
-        kind="VolumeAttachment",
-        plural="volumeattachments",
-        singular="volumeattachment",
-        namespaced=False,
-        schema=VolumeAttachment,
-        strategy=VolumeAttachmentStrategy(),
-        subresources=("status",),
-    ),
-)
+KINDS = (builtin_kind(VOLUMEATTACHMENTS, VolumeAttachment, VolumeAttachmentStrategy(), subresources=("status",)),)

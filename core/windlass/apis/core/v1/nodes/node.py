@@ -6,14 +6,16 @@ from windlass.apimachinery import names
 from windlass.apimachinery.field_errors import duplicate, forbidden, immutable, invalid, invalid_each
 from windlass.apimachinery.quantity import round_amounts
 from windlass.apimachinery.schema import Nested
-from windlass.apimachinery.scheme import KindDefinition, Strategy
+from windlass.apimachinery.scheme import Strategy
 from windlass.apimachinery.types import Obj
+from windlass.apis.builtin import builtin_kind
 from windlass.apis.core.v1.containers.resource_validation import validate_quantity
 from windlass.apis.core.v1.nodes.printer import NODE_COLUMNS
 from windlass.apis.core.v1.nodes.spec import NodeSpec
 from windlass.apis.core.v1.nodes.status import NodeStatus
 from windlass.apis.core.v1.placement.validation import validate_taints
 from windlass.apis.core.v1.schema import CoreObject
+from windlass.apis.resources import NODES
 from windlass.errors import FieldError
 
 
@@ -97,17 +99,4 @@ class NodeStrategy(Strategy):
         return {"spec.unschedulable": "true" if (obj.get("spec") or {}).get("unschedulable") else "false"}
 
 
-KINDS = (
-    KindDefinition(
-        group="",
-        version="v1",
-        kind="Node",
-        plural="nodes",
-        singular="node",
-        namespaced=False,
-        schema=Node,
-        strategy=NodeStrategy(),
-        short_names=("no",),
-        subresources=("status", "proxy"),
-    ),
-)
+KINDS = (builtin_kind(NODES, Node, NodeStrategy(), short_names=("no",), subresources=("status", "proxy")),)

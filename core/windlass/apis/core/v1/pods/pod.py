@@ -5,8 +5,9 @@ from collections.abc import Iterator, Mapping
 from windlass.apimachinery.field_errors import forbidden, immutable, invalid, invalid_each
 from windlass.apimachinery.names import validate_dns1123_subdomain
 from windlass.apimachinery.schema import Nested
-from windlass.apimachinery.scheme import KindDefinition, Strategy
+from windlass.apimachinery.scheme import Strategy
 from windlass.apimachinery.types import Obj
+from windlass.apis.builtin import builtin_kind
 from windlass.apis.core.v1.containers.ephemeral import keep_all_but_ephemeral, validate_ephemeral_update
 from windlass.apis.core.v1.pods.defaults import (
     containers_with_paths,
@@ -30,6 +31,7 @@ from windlass.apis.core.v1.pods.update_validation import validate_pod_spec_updat
 from windlass.apis.core.v1.pods.validation import validate_pod_spec
 from windlass.apis.core.v1.pods.warnings import pod_spec_warnings
 from windlass.apis.core.v1.schema import CoreObject
+from windlass.apis.resources import PODS
 from windlass.errors import FieldError
 
 DEFAULT_GRACE_SECONDS = 30
@@ -188,15 +190,10 @@ class EphemeralContainersStrategy(PodStrategy):
 
 EPHEMERAL_CONTAINERS = EphemeralContainersStrategy()
 KINDS = (
-    KindDefinition(
-        group="",
-        version="v1",
-        kind="Pod",
-        plural="pods",
-        singular="pod",
-        namespaced=True,
-        schema=Pod,
-        strategy=PodStrategy(),
+    builtin_kind(
+        PODS,
+        Pod,
+        PodStrategy(),
         short_names=("po",),
         categories=("all",),
         subresources=(

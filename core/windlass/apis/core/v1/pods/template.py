@@ -5,8 +5,9 @@ from datetime import datetime
 from windlass.apimachinery.decoding.decode import decode
 from windlass.apimachinery.memoize import once_for_equals
 from windlass.apimachinery.schema import Nested
-from windlass.apimachinery.scheme import Column, KindDefinition
+from windlass.apimachinery.scheme import Column
 from windlass.apimachinery.types import Obj
+from windlass.apis.builtin import builtin_kind
 from windlass.apis.core.v1.pods.defaults import default_pod_spec
 from windlass.apis.core.v1.pods.printer import NONE
 from windlass.apis.core.v1.pods.spec import PodSpec
@@ -14,6 +15,7 @@ from windlass.apis.core.v1.pods.validation import validate_pod_template
 from windlass.apis.core.v1.pods.workload import WorkloadStrategy, container_columns, unchecked_template_metadata
 from windlass.apis.core.v1.schema import CoreObject, CoreSchema
 from windlass.apis.meta.v1 import ObjectMeta
+from windlass.apis.resources import PODTEMPLATES
 from windlass.errors import FieldError
 
 
@@ -72,15 +74,4 @@ class PodTemplateStrategy(WorkloadStrategy):
         return validate_pod_template(obj.get("template"), "template")
 
 
-KINDS = (
-    KindDefinition(
-        group="",
-        version="v1",
-        kind="PodTemplate",
-        plural="podtemplates",
-        singular="podtemplate",
-        namespaced=True,
-        schema=PodTemplate,
-        strategy=PodTemplateStrategy(),
-    ),
-)
+KINDS = (builtin_kind(PODTEMPLATES, PodTemplate, PodTemplateStrategy()),)

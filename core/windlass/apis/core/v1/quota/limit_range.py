@@ -8,11 +8,13 @@ from windlass.apimachinery.field_errors import duplicate, forbidden, invalid, in
 from windlass.apimachinery.meta import new_uid
 from windlass.apimachinery.quantity import parse_quantity, round_amounts
 from windlass.apimachinery.schema import ListOf, MapOf, Nested, Quantity, Str
-from windlass.apimachinery.scheme import Column, KindDefinition, Strategy
+from windlass.apimachinery.scheme import Column, Strategy
 from windlass.apimachinery.types import Obj
+from windlass.apis.builtin import builtin_kind
 from windlass.apis.core.v1.containers.resource_validation import CONTAINER_RESOURCES, may_be_overcommitted
 from windlass.apis.core.v1.quota.resources import HUGE_PAGES, STANDARD
 from windlass.apis.core.v1.schema import CoreObject, CoreSchema
+from windlass.apis.resources import LIMITRANGES
 from windlass.errors import FieldError
 
 CONTAINER, POD, CLAIM = "Container", "Pod", "PersistentVolumeClaim"
@@ -155,16 +157,4 @@ class LimitRangeStrategy(Strategy):
         return found
 
 
-KINDS = (
-    KindDefinition(
-        group="",
-        version="v1",
-        kind="LimitRange",
-        plural="limitranges",
-        singular="limitrange",
-        namespaced=True,
-        schema=LimitRange,
-        strategy=LimitRangeStrategy(),
-        short_names=("limits",),
-    ),
-)
+KINDS = (builtin_kind(LIMITRANGES, LimitRange, LimitRangeStrategy(), short_names=("limits",)),)

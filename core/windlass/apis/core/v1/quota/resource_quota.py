@@ -6,9 +6,10 @@ from typing import Any
 from windlass.apimachinery.field_errors import immutable, invalid, required
 from windlass.apimachinery.quantity import round_amounts
 from windlass.apimachinery.schema import ListOf, MapOf, Nested, Quantity, Str
-from windlass.apimachinery.scheme import Column, KindDefinition, Strategy
+from windlass.apimachinery.scheme import Column, Strategy
 from windlass.apimachinery.table import AGE
 from windlass.apimachinery.types import Obj
+from windlass.apis.builtin import builtin_kind
 from windlass.apis.core.v1.quota.resources import (
     BEST_EFFORT,
     NOT_BEST_EFFORT,
@@ -21,6 +22,7 @@ from windlass.apis.core.v1.quota.resources import (
     validate_amounts,
 )
 from windlass.apis.core.v1.schema import CoreObject, CoreSchema
+from windlass.apis.resources import RESOURCEQUOTAS
 from windlass.errors import FieldError
 
 PENDING = "quota.windlass.dev/pending-charges"
@@ -183,16 +185,7 @@ class ResourceQuotaStrategy(Strategy):
 
 
 KINDS = (
-    KindDefinition(
-        group="",
-        version="v1",
-        kind="ResourceQuota",
-        plural="resourcequotas",
-        singular="resourcequota",
-        namespaced=True,
-        schema=ResourceQuota,
-        strategy=ResourceQuotaStrategy(),
-        short_names=("quota",),
-        subresources=("status",),
+    builtin_kind(
+        RESOURCEQUOTAS, ResourceQuota, ResourceQuotaStrategy(), short_names=("quota",), subresources=("status",)
     ),
 )

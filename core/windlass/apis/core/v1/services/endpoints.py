@@ -10,11 +10,13 @@ from windlass.apimachinery.checks import dns_label, dns_subdomain, ip_address, p
 from windlass.apimachinery.field_errors import invalid, invalid_each, required
 from windlass.apimachinery.names import validate_ip_address, validate_qualified_name
 from windlass.apimachinery.schema import Int, ListOf, Nested, Str
-from windlass.apimachinery.scheme import Column, KindDefinition, Strategy
+from windlass.apimachinery.scheme import Column, Strategy
 from windlass.apimachinery.table import AGE
 from windlass.apimachinery.types import Obj
+from windlass.apis.builtin import builtin_kind
 from windlass.apis.core.v1.references import ObjectReference
 from windlass.apis.core.v1.schema import CoreObject, CoreSchema
+from windlass.apis.resources import ENDPOINTS
 from windlass.errors import FieldError
 
 NONE = "<none>"
@@ -120,16 +122,4 @@ class EndpointsStrategy(Strategy):
         return found
 
 
-KINDS = (
-    KindDefinition(
-        group="",
-        version="v1",
-        kind="Endpoints",
-        plural="endpoints",
-        singular="endpoints",
-        namespaced=True,
-        schema=Endpoints,
-        strategy=EndpointsStrategy(),
-        short_names=("ep",),
-    ),
-)
+KINDS = (builtin_kind(ENDPOINTS, Endpoints, EndpointsStrategy(), short_names=("ep",)),)

@@ -5,9 +5,10 @@ from datetime import datetime
 from windlass.apimachinery import names
 from windlass.apimachinery.checks import ip_address, port
 from windlass.apimachinery.schema import Bool, Int, IntOrString, ListOf, MapOf, MergedList, Nested, Str
-from windlass.apimachinery.scheme import Column, KindDefinition, Strategy
+from windlass.apimachinery.scheme import Column, Strategy
 from windlass.apimachinery.table import AGE
 from windlass.apimachinery.types import Obj
+from windlass.apis.builtin import builtin_kind
 from windlass.apis.core.v1.schema import CoreObject, CoreSchema
 from windlass.apis.core.v1.services.endpoints import endpoint_ip
 from windlass.apis.core.v1.services.transitions import (
@@ -19,6 +20,7 @@ from windlass.apis.core.v1.services.transitions import (
 )
 from windlass.apis.core.v1.services.validation import validate_service, validate_service_status, validate_service_update
 from windlass.apis.meta.v1 import Condition
+from windlass.apis.resources import SERVICES
 from windlass.errors import FieldError
 
 NONE = "<none>"
@@ -282,15 +284,10 @@ def _default_reach(spec: Obj) -> None:
 
 
 KINDS = (
-    KindDefinition(
-        group="",
-        version="v1",
-        kind="Service",
-        plural="services",
-        singular="service",
-        namespaced=True,
-        schema=Service,
-        strategy=ServiceStrategy(),
+    builtin_kind(
+        SERVICES,
+        Service,
+        ServiceStrategy(),
         short_names=("svc",),
         categories=("all",),
         subresources=("status", "proxy"),

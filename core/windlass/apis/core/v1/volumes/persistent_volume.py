@@ -4,9 +4,10 @@ from datetime import datetime
 
 from windlass.apimachinery.quantity import round_amounts
 from windlass.apimachinery.schema import ListOf, MapOf, Nested, Quantity, Str, Time
-from windlass.apimachinery.scheme import Column, KindDefinition, Strategy
+from windlass.apimachinery.scheme import Column, Strategy
 from windlass.apimachinery.table import AGE
 from windlass.apimachinery.types import Obj
+from windlass.apis.builtin import builtin_kind
 from windlass.apis.core.v1.gated_fields import drop_fields
 from windlass.apis.core.v1.placement.affinity import NodeSelector
 from windlass.apis.core.v1.references import ObjectReference
@@ -30,6 +31,7 @@ from windlass.apis.core.v1.volumes.persistent_volume_sources import (
 from windlass.apis.core.v1.volumes.persistent_volume_validation import validate_volume_spec, validate_volume_update
 from windlass.apis.core.v1.volumes.source_validation import validate_iscsi_name
 from windlass.apis.core.v1.volumes.volume import HostPathVolumeSource
+from windlass.apis.resources import PERSISTENTVOLUMES
 from windlass.errors import FieldError
 
 RECYCLE_WARNING = (
@@ -179,16 +181,7 @@ class PersistentVolumeStrategy(Strategy):
 
 
 KINDS = (
-    KindDefinition(
-        group="",
-        version="v1",
-        kind="PersistentVolume",
-        plural="persistentvolumes",
-        singular="persistentvolume",
-        namespaced=False,
-        schema=PersistentVolume,
-        strategy=PersistentVolumeStrategy(),
-        short_names=("pv",),
-        subresources=("status",),
+    builtin_kind(
+        PERSISTENTVOLUMES, PersistentVolume, PersistentVolumeStrategy(), short_names=("pv",), subresources=("status",)
     ),
 )

@@ -2,9 +2,10 @@
 
 from windlass.apimachinery.quantity import round_amounts
 from windlass.apimachinery.schema import ListOf, MapOf, MergedList, Nested, Quantity, Str, Time
-from windlass.apimachinery.scheme import Column, KindDefinition, Strategy
+from windlass.apimachinery.scheme import Column, Strategy
 from windlass.apimachinery.table import AGE
 from windlass.apimachinery.types import Obj
+from windlass.apis.builtin import builtin_kind
 from windlass.apis.core.v1.gated_fields import drop_fields
 from windlass.apis.core.v1.schema import CoreObject, CoreSchema
 from windlass.apis.core.v1.volumes.access_modes import UNSET, short_modes, shown_phase, shown_storage, storage_class_of
@@ -18,6 +19,7 @@ from windlass.apis.core.v1.volumes.persistent_volume_claim_validation import (
     validate_claim_update,
 )
 from windlass.apis.meta.v1 import StatusCondition
+from windlass.apis.resources import PERSISTENTVOLUMECLAIMS
 from windlass.errors import FieldError
 
 
@@ -133,15 +135,10 @@ class PersistentVolumeClaimStrategy(Strategy):
 
 
 KINDS = (
-    KindDefinition(
-        group="",
-        version="v1",
-        kind="PersistentVolumeClaim",
-        plural="persistentvolumeclaims",
-        singular="persistentvolumeclaim",
-        namespaced=True,
-        schema=PersistentVolumeClaim,
-        strategy=PersistentVolumeClaimStrategy(),
+    builtin_kind(
+        PERSISTENTVOLUMECLAIMS,
+        PersistentVolumeClaim,
+        PersistentVolumeClaimStrategy(),
         short_names=("pvc",),
         subresources=("status",),
     ),

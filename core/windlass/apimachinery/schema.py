@@ -9,7 +9,8 @@ r"""Declare the fields of a kind: marshmallow schemas with the extra metadata th
 
 Attribute names are snake_case and become camelCase on the wire by `camel_case`; give `data_key` where that is not the
 wire name. The class docstring's first line is the type's description in OpenAPI. `openapi_name` names the published
-definition (`io.k8s.api.core.v1.ContainerPort`); `openapi_prefix` on a module's own base class saves repeating it.
+definition (`io.k8s.api.core.v1.ContainerPort`); `openapi_prefix` on a module's own base class saves repeating it. A
+built-in schema gets its prefix from `OPENAPI_PREFIX` in its module or in the nearest package above it.
 
 `Schema().load` is ordinary marshmallow deserialization. The API server uses `windlass.apimachinery.decoding` instead, which
 compiles the same declarations and is faster. It also gives built-in kinds the zero values of their Go types.
@@ -19,6 +20,7 @@ compiles the same declarations and is faster. It also gives built-in kinds the z
 import binascii
 import copy
 import re
+import sys
 from collections.abc import Callable, Mapping, Sequence
 from datetime import datetime
 from functools import lru_cache
@@ -445,6 +447,14 @@ class ObjectSchema(marshmallow.Schema):
     """Fields, as named on the wire, that are equal in many objects, so that it pays to decode each value once."""
     object_checks: ClassVar[Sequence[Callable[[Mapping[str, Any], str], Sequence[FieldError]]]] = ()
     """Checks across the fields of this one object; they get the decoded object and its path."""
+
+    def __init_subclass__(cls, **kwargs: Any) -> None:
+        super().__init_subclass__(**kwargs)
+        module = cls.__module__
+        while module.startswith("windlass.") and "openapi_prefix" not in vars(cls):
+            if prefix := getattr(sys.modules[module], "OPENAPI_PREFIX", ""):
+                cls.openapi_prefix = prefix
+            module = module.rpartition(".")[0]
 
     def __init__(self, **kwargs: Any) -> None:
         super().__init__(**{"unknown": marshmallow.INCLUDE if self.keeps_unknown else None, **kwargs})

@@ -14,10 +14,10 @@ from windlass.api.http.request import ApiRequest
 from windlass.api.http.response import warning_headers
 from windlass.api.http.streams import respond
 from windlass.api.resources.handler import list_options
-from windlass.apimachinery.schema import ListOf, Str
+from windlass.apimachinery.schema import ListOf, ObjectSchema, Str
 from windlass.apimachinery.scheme import Column, KindDefinition, Strategy
 from windlass.apimachinery.types import Obj
-from windlass.apis.core.v1.schema import CoreObject, CoreSchema
+from windlass.apis.meta.v1 import ApiObject
 from windlass.clock import parse_rfc3339
 from windlass.errors import MethodNotAllowedError, WindlassError
 from windlass.registry.backend import Backend
@@ -26,9 +26,10 @@ from windlass.registry.generic.reading import Selection, parse_selection
 
 DEPRECATED = "v1 ComponentStatus is deprecated in v1.19+"
 MANAGER_LEASE = ("leases.coordination.k8s.io", "kube-system", "windlass-manager")
+OPENAPI_PREFIX = "io.k8s.api.core.v1"
 
 
-class ComponentCondition(CoreSchema):
+class ComponentCondition(ObjectSchema):
     """One aspect of a component's state."""
 
     type = Str("Type of the condition: Healthy.", required=True)
@@ -37,7 +38,7 @@ class ComponentCondition(CoreSchema):
     error = Str("Why the check failed.")
 
 
-class ComponentStatus(CoreObject):
+class ComponentStatus(ApiObject):
     """The health of a control plane component. Deprecated."""
 
     conditions = ListOf("The component's conditions.", ComponentCondition)

@@ -15,7 +15,7 @@ from windlass.apis.meta.v1 import ApiObject, StatusCondition
 from windlass.apis.resources import APISERVICES
 from windlass.errors import FieldError
 
-PREFIX = "io.k8s.kube-aggregator.pkg.apis.apiregistration.v1"
+OPENAPI_PREFIX = "io.k8s.kube-aggregator.pkg.apis.apiregistration.v1"
 GROUP = "apiregistration.k8s.io"
 AVAILABLE = "Available"
 LOCAL = {"type": AVAILABLE, "status": "True", "reason": "Local", "message": "Local APIServices are always available"}
@@ -27,8 +27,6 @@ PRIORITIES = {"groupPriorityMinimum": 20000, "versionPriority": 1000}
 class ServiceReference(ObjectSchema):
     """A reference to the Service of an extension API server."""
 
-    openapi_prefix = PREFIX
-
     name = Str("Name of the Service.")
     namespace = Str("Namespace of the Service.")
     port = Int("Port of the Service.", default=HTTPS)
@@ -36,8 +34,6 @@ class ServiceReference(ObjectSchema):
 
 class APIServiceSpec(ObjectSchema):
     """The API group version, and the server that provides it."""
-
-    openapi_prefix = PREFIX
 
     ca_bundle = Bytes("PEM-encoded CA certificates for verifying the server. Defaults to the system's trust store.")
     group = Str("Name of the API group.")
@@ -54,15 +50,11 @@ class APIServiceSpec(ObjectSchema):
 class APIServiceCondition(StatusCondition):
     """A status condition of an APIService."""
 
-    openapi_prefix = PREFIX
-
     type = Str("Condition type: Available.", required=True, allow_empty=True)
 
 
 class APIServiceStatus(ObjectSchema):
     """Observed state of an APIService."""
-
-    openapi_prefix = PREFIX
 
     conditions = MergedList(
         "Status conditions. Available is True when the server responds to discovery.", APIServiceCondition, "type"
@@ -71,8 +63,6 @@ class APIServiceStatus(ObjectSchema):
 
 class APIService(ApiObject):
     """Registers an API group version that an extension API server provides (API aggregation)."""
-
-    openapi_prefix = PREFIX
 
     spec = Nested("API group version and its server.", APIServiceSpec)
     status = Nested("Observed state of the APIService.", APIServiceStatus)

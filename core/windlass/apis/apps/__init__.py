@@ -1,1 +1,3 @@
 """The API group `apps`."""
+
+OPENAPI_PREFIX = "io.k8s.api.apps.v1"

@@ -2,14 +2,12 @@
 
 from windlass.apimachinery.schema import Bool, Int, ListOf, Nested, ObjectSchema, Str, Time
 from windlass.apimachinery.scheme import KindDefinition
-from windlass.apis.authentication.v1 import PREFIX, UserInfo
+from windlass.apis.authentication.v1 import UserInfo
 from windlass.apis.meta.v1 import ApiObject
 
 
 class BoundObjectReference(ObjectSchema):
     """The object that a token is bound to. Deleting the object invalidates the token."""
-
-    openapi_prefix = PREFIX
 
     api_version = Str("API version of the object.")
     kind = Str("Kind of the object: Pod, Secret or Node.")
@@ -19,8 +17,6 @@ class BoundObjectReference(ObjectSchema):
 
 class TokenRequestSpec(ObjectSchema):
     """The parameters of a requested token."""
-
-    openapi_prefix = PREFIX
 
     audiences = ListOf("Intended audiences of the token. Defaults to the API server.", Str("An audience."))
     bound_object_ref = Nested(
@@ -32,8 +28,6 @@ class TokenRequestSpec(ObjectSchema):
 class TokenRequestStatus(ObjectSchema):
     """The issued token."""
 
-    openapi_prefix = PREFIX
-
     expiration_timestamp = Time("When the token expires.")
     token = Str("The bearer token.")
 
@@ -41,16 +35,12 @@ class TokenRequestStatus(ObjectSchema):
 class TokenRequest(ApiObject):
     """Requests a token for a service account."""
 
-    openapi_prefix = PREFIX
-
     spec = Nested("Parameters of the requested token.", TokenRequestSpec, required=True)
     status = Nested("The issued token, set by the server.", TokenRequestStatus)
 
 
 class TokenReviewSpec(ObjectSchema):
     """The token to authenticate."""
-
-    openapi_prefix = PREFIX
 
     audiences = ListOf(
         "Accepted audiences. The token must be valid for at least one. Defaults to the API server.", Str("An audience.")
@@ -61,8 +51,6 @@ class TokenReviewSpec(ObjectSchema):
 class TokenReviewStatus(ObjectSchema):
     """Result of the review, set by the server."""
 
-    openapi_prefix = PREFIX
-
     audiences = ListOf("The requested audiences for which the token is valid.", Str("An audience."))
     authenticated = Bool("Whether the token is valid.")
     error = Str("Error that prevented authentication.")
@@ -71,8 +59,6 @@ class TokenReviewStatus(ObjectSchema):
 
 class TokenReview(ApiObject):
     """Authenticates a token and returns its user."""
-
-    openapi_prefix = PREFIX
 
     spec = Nested("Token to authenticate.", TokenReviewSpec, required=True)
     status = Nested("Result of the review, set by the server.", TokenReviewStatus)

@@ -4,13 +4,9 @@ from windlass.apimachinery.schema import ListOf, MapOf, Nested, ObjectSchema, St
 from windlass.apimachinery.scheme import KindDefinition
 from windlass.apis.meta.v1 import ApiObject
 
-PREFIX = "io.k8s.api.authentication.v1"
-
 
 class UserInfo(ObjectSchema):
     """An authenticated user."""
-
-    openapi_prefix = PREFIX
 
     extra = MapOf("Additional attributes from the authenticator.", ListOf("Values of the key.", Str("A value.")))
     groups = ListOf("Groups that the user belongs to.", Str("A group."))
@@ -21,15 +17,11 @@ class UserInfo(ObjectSchema):
 class SelfSubjectReviewStatus(ObjectSchema):
     """Result of the review, set by the server."""
 
-    openapi_prefix = PREFIX
-
     user_info = Nested("The authenticated caller.", UserInfo)
 
 
 class SelfSubjectReview(ApiObject):
     """Returns the identity of the caller, as in `kubectl auth whoami`."""
-
-    openapi_prefix = PREFIX
 
     status = Nested("Result of the review, set by the server.", SelfSubjectReviewStatus)
 

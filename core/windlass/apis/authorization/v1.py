@@ -10,7 +10,7 @@ from windlass.apimachinery.types import Obj
 from windlass.apis.meta.v1 import ApiObject
 from windlass.errors import FieldError
 
-PREFIX = "io.k8s.api.authorization.v1"
+OPENAPI_PREFIX = "io.k8s.api.authorization.v1"
 GROUP = "authorization.k8s.io"
 
 
@@ -37,8 +37,6 @@ class LabelSelectorCondition(SelectorRequirement):
 class FieldSelectorAttributes(ObjectSchema):
     """The field selector of the request."""
 
-    openapi_prefix = PREFIX
-
     raw_selector = Str("The selector as a query string value.")
     requirements = ListOf("The selector as a list of requirements.", FieldSelectorRequirement)
 
@@ -46,16 +44,12 @@ class FieldSelectorAttributes(ObjectSchema):
 class LabelSelectorAttributes(ObjectSchema):
     """The label selector of the request."""
 
-    openapi_prefix = PREFIX
-
     raw_selector = Str("The selector as a query string value.")
     requirements = ListOf("The selector as a list of requirements.", LabelSelectorCondition)
 
 
 class ResourceAttributes(ObjectSchema):
     """The attributes of a resource request."""
-
-    openapi_prefix = PREFIX
 
     field_selector = Nested("Field selector of the request.", FieldSelectorAttributes)
     group = Str("Group of the resource; `*` means all.")
@@ -71,8 +65,6 @@ class ResourceAttributes(ObjectSchema):
 class NonResourceAttributes(ObjectSchema):
     """The attributes of a request for a non-resource URL."""
 
-    openapi_prefix = PREFIX
-
     path = Str("URL path, such as `/healthz`.")
     verb = Str("HTTP method in lowercase.")
 
@@ -80,16 +72,12 @@ class NonResourceAttributes(ObjectSchema):
 class SelfSubjectAccessReviewSpec(ObjectSchema):
     """The request to authorize. Set exactly one field."""
 
-    openapi_prefix = PREFIX
-
     non_resource_attributes = Nested("Attributes of a request for a non-resource URL.", NonResourceAttributes)
     resource_attributes = Nested("Attributes of a resource request.", ResourceAttributes)
 
 
 class SubjectAccessReviewSpec(SelfSubjectAccessReviewSpec):
     """The request to authorize, and the user who would make it."""
-
-    openapi_prefix = PREFIX
 
     extra = MapOf("Additional attributes of the user from the authenticator.", ListOf("Values.", Str("A value.")))
     groups = ListOf("Groups that the user belongs to.", Str("A group."))
@@ -99,8 +87,6 @@ class SubjectAccessReviewSpec(SelfSubjectAccessReviewSpec):
 
 class SubjectAccessReviewStatus(ObjectSchema):
     """Result of the review, set by the server."""
-
-    openapi_prefix = PREFIX
 
     allowed = Bool("Whether the request would be allowed.", required=True)
     denied = Bool(
@@ -113,16 +99,12 @@ class SubjectAccessReviewStatus(ObjectSchema):
 class SelfSubjectAccessReview(ApiObject):
     """Checks whether the caller can perform an action, as in `kubectl auth can-i`."""
 
-    openapi_prefix = PREFIX
-
     spec = Nested("Request to authorize.", SelfSubjectAccessReviewSpec, required=True)
     status = Nested("Result of the review, set by the server.", SubjectAccessReviewStatus)
 
 
 class SubjectAccessReview(ApiObject):
     """Checks whether a given user or group can perform an action."""
-
-    openapi_prefix = PREFIX
 
     spec = Nested("Request to authorize.", SubjectAccessReviewSpec, required=True)
     status = Nested("Result of the review, set by the server.", SubjectAccessReviewStatus)
@@ -131,13 +113,9 @@ class SubjectAccessReview(ApiObject):
 class LocalSubjectAccessReview(SubjectAccessReview):
     """Checks whether a given user or group can perform an action in one namespace."""
 
-    openapi_prefix = PREFIX
-
 
 class ResourceRule(ObjectSchema):
     """Verbs that are allowed on resources."""
-
-    openapi_prefix = PREFIX
 
     api_groups = ListOf("Groups of the resources; `*` means all.", Str("A group."))
     resource_names = ListOf("Object names that the rule is restricted to. If empty, it applies to all.", Str("A name."))
@@ -148,8 +126,6 @@ class ResourceRule(ObjectSchema):
 class NonResourceRule(ObjectSchema):
     """Verbs that are allowed on non-resource URLs."""
 
-    openapi_prefix = PREFIX
-
     non_resource_urls = ListOf(
         "URL paths. A trailing `*` matches any suffix.", Str("A path."), data_key="nonResourceURLs"
     )
@@ -159,15 +135,11 @@ class NonResourceRule(ObjectSchema):
 class SelfSubjectRulesReviewSpec(ObjectSchema):
     """The namespace for which to list permissions."""
 
-    openapi_prefix = PREFIX
-
     namespace = Str("Namespace for which to list permissions. Required.")
 
 
 class SubjectRulesReviewStatus(ObjectSchema):
     """The caller's permissions."""
-
-    openapi_prefix = PREFIX
 
     evaluation_error = Str("Error that made the list of rules incomplete.")
     incomplete = Bool("Whether the caller may have permissions that are not listed.", required=True)
@@ -177,8 +149,6 @@ class SubjectRulesReviewStatus(ObjectSchema):
 
 class SelfSubjectRulesReview(ApiObject):
     """Lists the caller's permissions in one namespace, as in `kubectl auth can-i --list`."""
-
-    openapi_prefix = PREFIX
 
     spec = Nested("Namespace for which to list permissions.", SelfSubjectRulesReviewSpec, required=True)
     status = Nested("Result of the review, set by the server.", SubjectRulesReviewStatus)

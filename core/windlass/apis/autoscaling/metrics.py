@@ -3,13 +3,9 @@
 from windlass.apimachinery.schema import Int, Nested, ObjectSchema, Quantity, Str
 from windlass.apis.meta.v1 import LabelSelector
 
-PREFIX = "io.k8s.api.autoscaling.v2"
-
 
 class CrossVersionObjectReference(ObjectSchema):
     """A reference to an object in the same namespace, by kind and name."""
-
-    openapi_prefix = PREFIX
 
     api_version = Str("API group and version of the object.")
     kind = Str("Kind of the object.", required=True)
@@ -19,16 +15,12 @@ class CrossVersionObjectReference(ObjectSchema):
 class MetricIdentifier(ObjectSchema):
     """Identifies a metric by name and labels."""
 
-    openapi_prefix = PREFIX
-
     name = Str("Name of the metric.", required=True)
     selector = Nested("Label selector that is passed to the metrics source to narrow the query.", LabelSelector)
 
 
 class MetricTarget(ObjectSchema):
     """The target value of a metric."""
-
-    openapi_prefix = PREFIX
 
     average_utilization = Int("Target average usage across all pods, as a percentage of their requests.")
     average_value = Quantity("Target average value per pod.")
@@ -39,8 +31,6 @@ class MetricTarget(ObjectSchema):
 class MetricValueStatus(ObjectSchema):
     """The current value of a metric."""
 
-    openapi_prefix = PREFIX
-
     average_utilization = Int("Average usage across all pods, as a percentage of their requests.")
     average_value = Quantity("Average value per pod.")
     value = Quantity("Total value.")
@@ -49,8 +39,6 @@ class MetricValueStatus(ObjectSchema):
 class ResourceMetricSource(ObjectSchema):
     """Scales on the CPU or memory usage of the pods."""
 
-    openapi_prefix = PREFIX
-
     name = Str("Name of the resource: cpu or memory.", required=True)
     target = Nested("Target value of the metric.", MetricTarget, required=True)
 
@@ -58,16 +46,12 @@ class ResourceMetricSource(ObjectSchema):
 class ResourceMetricStatus(ObjectSchema):
     """The current CPU or memory usage of the pods."""
 
-    openapi_prefix = PREFIX
-
     name = Str("Name of the resource: cpu or memory.", required=True)
     current = Nested("Current value of the metric.", MetricValueStatus, required=True)
 
 
 class ContainerResourceMetricSource(ObjectSchema):
     """Scales on the CPU or memory usage of one container in each pod."""
-
-    openapi_prefix = PREFIX
 
     container = Str("Name of the container.", required=True)
     name = Str("Name of the resource: cpu or memory.", required=True)
@@ -77,8 +61,6 @@ class ContainerResourceMetricSource(ObjectSchema):
 class ContainerResourceMetricStatus(ObjectSchema):
     """The current CPU or memory usage of one container in each pod."""
 
-    openapi_prefix = PREFIX
-
     container = Str("Name of the container.", required=True)
     name = Str("Name of the resource: cpu or memory.", required=True)
     current = Nested("Current value of the metric.", MetricValueStatus, required=True)
@@ -87,8 +69,6 @@ class ContainerResourceMetricStatus(ObjectSchema):
 class PodsMetricSource(ObjectSchema):
     """Scales on a custom metric of each pod, averaged across the pods."""
 
-    openapi_prefix = PREFIX
-
     metric = Nested("Name and selector of the metric.", MetricIdentifier, required=True)
     target = Nested("Target value of the metric.", MetricTarget, required=True)
 
@@ -96,16 +76,12 @@ class PodsMetricSource(ObjectSchema):
 class PodsMetricStatus(ObjectSchema):
     """The current value of a custom pod metric."""
 
-    openapi_prefix = PREFIX
-
     metric = Nested("Name and selector of the metric.", MetricIdentifier, required=True)
     current = Nested("Current value of the metric.", MetricValueStatus, required=True)
 
 
 class ObjectMetricSource(ObjectSchema):
     """Scales on a metric of one object, such as an Ingress."""
-
-    openapi_prefix = PREFIX
 
     described_object = Nested("Object that the metric describes.", CrossVersionObjectReference, required=True)
     metric = Nested("Name and selector of the metric.", MetricIdentifier, required=True)
@@ -115,8 +91,6 @@ class ObjectMetricSource(ObjectSchema):
 class ObjectMetricStatus(ObjectSchema):
     """The current value of an object's metric."""
 
-    openapi_prefix = PREFIX
-
     described_object = Nested("Object that the metric describes.", CrossVersionObjectReference, required=True)
     metric = Nested("Name and selector of the metric.", MetricIdentifier, required=True)
     current = Nested("Current value of the metric.", MetricValueStatus, required=True)
@@ -125,8 +99,6 @@ class ObjectMetricStatus(ObjectSchema):
 class ExternalMetricSource(ObjectSchema):
     """Scales on a metric from outside the cluster, such as the length of a queue."""
 
-    openapi_prefix = PREFIX
-
     metric = Nested("Name and selector of the metric.", MetricIdentifier, required=True)
     target = Nested("Target value of the metric.", MetricTarget, required=True)
 
@@ -134,16 +106,12 @@ class ExternalMetricSource(ObjectSchema):
 class ExternalMetricStatus(ObjectSchema):
     """The current value of an external metric."""
 
-    openapi_prefix = PREFIX
-
     metric = Nested("Name and selector of the metric.", MetricIdentifier, required=True)
     current = Nested("Current value of the metric.", MetricValueStatus, required=True)
 
 
 class MetricSpec(ObjectSchema):
     """A metric to scale on. Set `type` and the matching field."""
-
-    openapi_prefix = PREFIX
 
     container_resource = Nested("Set for the type ContainerResource.", ContainerResourceMetricSource)
     external = Nested("Set for the type External.", ExternalMetricSource)
@@ -155,8 +123,6 @@ class MetricSpec(ObjectSchema):
 
 class MetricStatus(ObjectSchema):
     """The most recent value of one metric."""
-
-    openapi_prefix = PREFIX
 
     container_resource = Nested("Set for the type ContainerResource.", ContainerResourceMetricStatus)
     external = Nested("Set for the type External.", ExternalMetricStatus)

@@ -18,13 +18,11 @@ from windlass.apis.autoscaling.conversion import from_storage, to_storage
 from windlass.apis.meta.v1 import ApiObject
 from windlass.errors import FieldError
 
-PREFIX = "io.k8s.api.autoscaling.v1"
+OPENAPI_PREFIX = "io.k8s.api.autoscaling.v1"
 
 
 class ScaleSpec(ObjectSchema):
     """The desired scale of a workload."""
-
-    openapi_prefix = PREFIX
 
     replicas = Int("Desired number of replicas.")
 
@@ -32,16 +30,12 @@ class ScaleSpec(ObjectSchema):
 class ScaleStatus(ObjectSchema):
     """The observed scale of a workload."""
 
-    openapi_prefix = PREFIX
-
     replicas = Int("Observed number of replicas.", required=True)
     selector = Str("Label selector of the pods, in string form.")
 
 
 class Scale(ApiObject):
     """The desired and observed number of replicas of a workload."""
-
-    openapi_prefix = PREFIX
 
     spec = Nested("Desired scale.", ScaleSpec)
     status = Nested("Observed scale.", ScaleStatus)
@@ -75,7 +69,6 @@ SCALE_KIND = KindDefinition(
 class CrossVersionObjectReference(ObjectSchema):
     """A reference to an object in the same namespace, by kind and name."""
 
-    openapi_prefix = PREFIX
     openapi_map_type = "atomic"
 
     api_version = Str("API group and version of the object.")
@@ -85,8 +78,6 @@ class CrossVersionObjectReference(ObjectSchema):
 
 class HorizontalPodAutoscalerSpec(ObjectSchema):
     """The scale target, replica range and CPU target of an autoscaler."""
-
-    openapi_prefix = PREFIX
 
     max_replicas = Int("Maximum number of replicas.", required=True)
     min_replicas = Int("Minimum number of replicas.", default=1)
@@ -104,8 +95,6 @@ class HorizontalPodAutoscalerSpec(ObjectSchema):
 class HorizontalPodAutoscalerStatus(ObjectSchema):
     """Observed state of an autoscaler."""
 
-    openapi_prefix = PREFIX
-
     current_cpu_utilization_percentage = Int(
         "Current average CPU usage across all pods, as a percentage of their requests.",
         data_key="currentCPUUtilizationPercentage",
@@ -118,8 +107,6 @@ class HorizontalPodAutoscalerStatus(ObjectSchema):
 
 class HorizontalPodAutoscaler(ApiObject):
     """Scales a workload automatically, based on its CPU usage."""
-
-    openapi_prefix = PREFIX
 
     spec = Nested("Scale target, replica range and CPU target.", HorizontalPodAutoscalerSpec)
     status = Nested("Observed state of the autoscaler.", HorizontalPodAutoscalerStatus)

@@ -9,7 +9,7 @@ from windlass.apimachinery.schema import Int, ListOf, MergedList, Nested, Object
 from windlass.apimachinery.scheme import Column, Strategy
 from windlass.apimachinery.table import AGE
 from windlass.apimachinery.types import Obj
-from windlass.apis.autoscaling.metrics import PREFIX, CrossVersionObjectReference, MetricSpec, MetricStatus
+from windlass.apis.autoscaling.metrics import CrossVersionObjectReference, MetricSpec, MetricStatus
 from windlass.apis.autoscaling.printer import targets
 from windlass.apis.autoscaling.validation import validate_spec
 from windlass.apis.builtin import builtin_kind
@@ -30,8 +30,6 @@ FASTEST: Mapping[str, Obj] = {
 class HPAScalingPolicy(ObjectSchema):
     """A limit on the change in replicas during a period."""
 
-    openapi_prefix = PREFIX
-
     period_seconds = Int("Length of the period in seconds, at most 1800.", required=True)
     type = Str("Unit of `value`: Pods or Percent.", required=True)
     value = Int("Maximum change during the period.", required=True)
@@ -39,8 +37,6 @@ class HPAScalingPolicy(ObjectSchema):
 
 class HPAScalingRules(ObjectSchema):
     """The scaling behavior in one direction."""
-
-    openapi_prefix = PREFIX
 
     policies = ListOf("Rate limits. At least one is required.", HPAScalingPolicy)
     policies.keeps_empty = True
@@ -53,16 +49,12 @@ class HPAScalingRules(ObjectSchema):
 class HorizontalPodAutoscalerBehavior(ObjectSchema):
     """Rate limits and stabilization for scaling up and down."""
 
-    openapi_prefix = PREFIX
-
     scale_down = Nested("Behavior when scaling down.", HPAScalingRules)
     scale_up = Nested("Behavior when scaling up.", HPAScalingRules)
 
 
 class HorizontalPodAutoscalerSpec(ObjectSchema):
     """The scale target, replica range and metrics of an autoscaler."""
-
-    openapi_prefix = PREFIX
 
     behavior = Nested("Rate limits and stabilization for scaling up and down.", HorizontalPodAutoscalerBehavior)
     max_replicas = Int("Maximum number of replicas.", required=True)
@@ -78,15 +70,11 @@ class HorizontalPodAutoscalerSpec(ObjectSchema):
 class HorizontalPodAutoscalerCondition(StatusCondition):
     """A status condition of an autoscaler."""
 
-    openapi_prefix = PREFIX
-
     type = Str("Condition type: AbleToScale, ScalingActive or ScalingLimited.", required=True, allow_empty=True)
 
 
 class HorizontalPodAutoscalerStatus(ObjectSchema):
     """Observed state of an autoscaler."""
-
-    openapi_prefix = PREFIX
 
     conditions = MergedList(
         "Status conditions. They show whether the autoscaler can scale, and why not.",
@@ -102,8 +90,6 @@ class HorizontalPodAutoscalerStatus(ObjectSchema):
 
 class HorizontalPodAutoscaler(ApiObject):
     """Scales a workload automatically, based on resource usage or other metrics."""
-
-    openapi_prefix = PREFIX
 
     spec = Nested("Scale target, replica range and metrics.", HorizontalPodAutoscalerSpec)
     status = Nested("Observed state of the autoscaler.", HorizontalPodAutoscalerStatus)

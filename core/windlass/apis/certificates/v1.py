@@ -16,14 +16,12 @@ from windlass.apis.meta.v1 import ApiObject, StatusCondition
 from windlass.apis.resources import CERTIFICATESIGNINGREQUESTS
 from windlass.errors import FieldError
 
-PREFIX = "io.k8s.api.certificates.v1"
+OPENAPI_PREFIX = "io.k8s.api.certificates.v1"
 GROUP = "certificates.k8s.io"
 
 
 class CertificateSigningRequestSpec(ObjectSchema):
     """The requested certificate and its requester."""
-
-    openapi_prefix = PREFIX
 
     expiration_seconds = Int("Requested lifetime of the certificate, in seconds.")
     extra = MapOf("Additional attributes of the requester. Set by the server.", ListOf("Values.", Str("A value.")))
@@ -42,16 +40,12 @@ class CertificateSigningRequestSpec(ObjectSchema):
 class CertificateSigningRequestCondition(StatusCondition):
     """The approval, denial or failure of a signing request."""
 
-    openapi_prefix = PREFIX
-
     last_update_time = Time("Time when the condition was last updated.")
     type = Str("Condition type: Approved, Denied or Failed.", required=True)
 
 
 class CertificateSigningRequestStatus(ObjectSchema):
     """The approval state of a request, and the issued certificate."""
-
-    openapi_prefix = PREFIX
 
     certificate = Bytes("PEM-encoded certificate. The signer sets it after approval.")
     conditions = ListOf(
@@ -64,8 +58,6 @@ class CertificateSigningRequestStatus(ObjectSchema):
 
 class CertificateSigningRequest(ApiObject):
     """Requests an X.509 certificate from a signer. It must be approved before the certificate is issued."""
-
-    openapi_prefix = PREFIX
 
     spec = Nested("Requested certificate and its requester.", CertificateSigningRequestSpec, required=True)
     status = Nested("Approval state and the issued certificate.", CertificateSigningRequestStatus)

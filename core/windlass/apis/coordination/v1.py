@@ -10,13 +10,11 @@ from windlass.apis.meta.v1 import ApiObject
 from windlass.apis.resources import LEASES
 from windlass.errors import FieldError
 
-PREFIX = "io.k8s.api.coordination.v1"
+OPENAPI_PREFIX = "io.k8s.api.coordination.v1"
 
 
 class LeaseSpec(ObjectSchema):
     """The holder and timing of a Lease."""
-
-    openapi_prefix = PREFIX
 
     acquire_time = MicroTime("Time when the current holder acquired the lease.")
     holder_identity = Str("Identity of the current holder.")
@@ -31,8 +29,6 @@ class LeaseSpec(ObjectSchema):
 
 class Lease(ApiObject):
     """A lock that expires unless it is renewed. Used for leader election and node heartbeats."""
-
-    openapi_prefix = PREFIX
 
     spec = Nested("Holder and timing of the lease.", LeaseSpec)
 

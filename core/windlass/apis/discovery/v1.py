@@ -24,7 +24,7 @@ from windlass.apis.meta.v1 import ApiObject
 from windlass.apis.resources import ENDPOINTSLICES
 from windlass.errors import FieldError
 
-PREFIX = "io.k8s.api.discovery.v1"
+OPENAPI_PREFIX = "io.k8s.api.discovery.v1"
 MAX_ENDPOINTS = 1000
 MAX_PORTS = 20_000
 MAX_ADDRESSES = 100
@@ -35,23 +35,17 @@ SHOWN = 3
 class ForZone(ObjectSchema):
     """A zone that should use an endpoint."""
 
-    openapi_prefix = PREFIX
-
     name = Str("Name of the zone.", required=True, allow_empty=True, checks=(label_value,))
 
 
 class EndpointHints(ObjectSchema):
     """Hints for topology-aware routing."""
 
-    openapi_prefix = PREFIX
-
     for_zones = ListOf("Zones whose traffic should use this endpoint.", ForZone, max_items=MAX_ZONES)
 
 
 class EndpointConditions(ObjectSchema):
     """The readiness and termination state of an endpoint."""
-
-    openapi_prefix = PREFIX
 
     ready = Bool("Whether the endpoint should receive new connections.")
     serving = Bool("Whether the endpoint passes its readiness checks, even if it is terminating.")
@@ -60,8 +54,6 @@ class EndpointConditions(ObjectSchema):
 
 class Endpoint(ObjectSchema):
     """One backend of a Service, usually a pod."""
-
-    openapi_prefix = PREFIX
 
     addresses = ListOf(
         "Addresses of the endpoint, of the slice's `addressType`.", Str("One entry."), required=True, list_type="set"
@@ -78,7 +70,6 @@ class Endpoint(ObjectSchema):
 class EndpointPort(ObjectSchema):
     """One port of every endpoint of a slice."""
 
-    openapi_prefix = PREFIX
     openapi_map_type = "atomic"
 
     app_protocol = Str(
@@ -93,8 +84,6 @@ class EndpointPort(ObjectSchema):
 
 class EndpointSlice(ApiObject):
     """A subset of the endpoints behind a Service."""
-
-    openapi_prefix = PREFIX
 
     address_type = Str(
         "Type of all addresses in the slice: IPv4, IPv6 or FQDN.", required=True, enum=("IPv4", "IPv6", "FQDN")

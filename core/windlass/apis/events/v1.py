@@ -17,7 +17,7 @@ from windlass.apis.meta.v1 import ApiObject
 from windlass.apis.resources import EVENTS_V1
 from windlass.errors import FieldError
 
-PREFIX = "io.k8s.api.events.v1"
+OPENAPI_PREFIX = "io.k8s.api.events.v1"
 RENAMED = {
     "regarding": "involvedObject",
     "note": "message",
@@ -33,16 +33,12 @@ _BACK = {core: new for new, core in RENAMED.items()}
 class EventSeries(ObjectSchema):
     """The repetitions of a recurring event."""
 
-    openapi_prefix = PREFIX
-
     count = Int("Number of occurrences so far.", required=True)
     last_observed_time = MicroTime("Time of the latest occurrence.", required=True)
 
 
 class Event(ApiObject):
     """A record of something that happened to an object. `kubectl describe` shows recent events."""
-
-    openapi_prefix = PREFIX
 
     action = Str("Action that was taken or that failed.")
     deprecated_count = Int("Deprecated. The `count` of a core/v1 Event.")

@@ -23,7 +23,7 @@ from windlass.apis.meta.v1 import ApiObject, StatusCondition
 from windlass.apis.resources import FLOWSCHEMAS, PRIORITYLEVELCONFIGURATIONS
 from windlass.errors import FieldError
 
-PREFIX = "io.k8s.api.flowcontrol.v1"
+OPENAPI_PREFIX = "io.k8s.api.flowcontrol.v1"
 GROUP = "flowcontrol.apiserver.k8s.io"
 EXEMPT = "exempt"
 SUBJECTS = {"User": "user", "Group": "group", "ServiceAccount": "serviceAccount"}
@@ -36,32 +36,26 @@ URL_PATH = re.compile(r"\*|/|(/[^/* ]+)*(/[^/* ]+/?|/\*)")
 percentage = in_range(0, 100)
 
 
-class FlowControlSchema(ObjectSchema):
-    """A part of a flowcontrol.apiserver.k8s.io/v1 object."""
-
-    openapi_prefix = PREFIX
-
-
-class UserSubject(FlowControlSchema):
+class UserSubject(ObjectSchema):
     """A user."""
 
     name = Str("Name of the user. `*` matches all.", required=True, min_length=1)
 
 
-class GroupSubject(FlowControlSchema):
+class GroupSubject(ObjectSchema):
     """A group of users."""
 
     name = Str("Name of the group. `*` matches all.", required=True, min_length=1)
 
 
-class ServiceAccountSubject(FlowControlSchema):
+class ServiceAccountSubject(ObjectSchema):
     """A service account."""
 
     name = Str("Name of the service account. `*` matches all in the namespace.", required=True, min_length=1)
     namespace = Str("Namespace of the account.", required=True, min_length=1, checks=(dns_label,))
 
 
-class Subject(FlowControlSchema):
+class Subject(ObjectSchema):
     """The user, group or service account that sends a request."""
 
     group = Nested("The group, for kind Group.", GroupSubject)
@@ -74,7 +68,7 @@ def _any_of(description: str, **options: Any) -> ListOf:
     return ListOf(description, Str("A value to match, or `*` as the only entry."), list_type="set", **options)
 
 
-class ResourcePolicyRule(FlowControlSchema):
+class ResourcePolicyRule(ObjectSchema):
     """Matches resource requests."""
 
     api_groups = _any_of("API groups to match.", required=True, min_items=1)
@@ -84,7 +78,7 @@ class ResourcePolicyRule(FlowControlSchema):
     verbs = _any_of("Verbs to match.", required=True, min_items=1)
 
 
-class NonResourcePolicyRule(FlowControlSchema):
+class NonResourcePolicyRule(ObjectSchema):
     """Matches requests for non-resource URLs."""
 
     non_resource_urls = _any_of(
@@ -93,7 +87,7 @@ class NonResourcePolicyRule(FlowControlSchema):
     verbs = _any_of("Verbs to match.", required=True, min_items=1)
 
 
-class PolicyRulesWithSubjects(FlowControlSchema):
+class PolicyRulesWithSubjects(ObjectSchema):
     """Matches requests by their subject and target."""
 
     non_resource_rules = ListOf("Rules for non-resource URLs.", NonResourcePolicyRule)
@@ -101,19 +95,19 @@ class PolicyRulesWithSubjects(FlowControlSchema):
     subjects = ListOf("Users, groups and service accounts to match.", Subject, required=True, min_items=1)
 
 
-class FlowDistinguisherMethod(FlowControlSchema):
+class FlowDistinguisherMethod(ObjectSchema):
     """How matching requests are divided into flows."""
 
     type = Str("ByUser or ByNamespace.", required=True, enum=("ByNamespace", "ByUser"))
 
 
-class PriorityLevelConfigurationReference(FlowControlSchema):
+class PriorityLevelConfigurationReference(ObjectSchema):
     """A reference to a priority level."""
 
     name = Str("Name of the level.", required=True, min_length=1, checks=(dns_subdomain,))
 
 
-class FlowSchemaSpec(FlowControlSchema):
+class FlowSchemaSpec(ObjectSchema):
     """The requests that a FlowSchema matches, and their priority level."""
 
     distinguisher_method = Nested(
@@ -130,7 +124,7 @@ class FlowSchemaSpec(FlowControlSchema):
     rules = ListOf("Rules that select the requests.", PolicyRulesWithSubjects)
 
 
-class FlowSchemaCondition(FlowControlSchema, StatusCondition):
+class FlowSchemaCondition(StatusCondition):
     """A status condition of a FlowSchema."""
 
     status = Str("State of the condition: True, False or Unknown.")
@@ -152,7 +146,7 @@ def _conditions(schema: type[ObjectSchema]) -> ListOf:
     )
 
 
-class FlowSchemaStatus(FlowControlSchema):
+class FlowSchemaStatus(ObjectSchema):
     """Observed state of a FlowSchema."""
 
     conditions = _conditions(FlowSchemaCondition)
@@ -161,14 +155,13 @@ class FlowSchemaStatus(FlowControlSchema):
 class FlowSchema(ApiObject):
     """Assigns API requests to a priority level. Windlass stores it but does not enforce it."""
 
-    openapi_prefix = PREFIX
-    openapi_name = f"{PREFIX}.FlowSchema"
+    openapi_name = f"{OPENAPI_PREFIX}.FlowSchema"
 
     spec = Nested("Matching rules and priority level.", FlowSchemaSpec)
     status = Nested("Observed state of the FlowSchema.", FlowSchemaStatus)
 
 
-class QueuingConfiguration(FlowControlSchema):
+class QueuingConfiguration(ObjectSchema):
     """The queuing parameters of a priority level."""
 
     hand_size = Int("Number of queues that one flow can use.", default=8, checks=(positive,))
@@ -176,14 +169,14 @@ class QueuingConfiguration(FlowControlSchema):
     queues = Int("Number of queues.", default=64, checks=(in_range(1, MAX_QUEUES),))
 
 
-class LimitResponse(FlowControlSchema):
+class LimitResponse(ObjectSchema):
     """How requests above the concurrency limit are handled."""
 
     queuing = Nested("Queuing parameters, for type Queue.", QueuingConfiguration)
     type = Str("Whether to Queue or Reject the requests.", required=True, enum=("Queue", "Reject"))
 
 
-class LimitedPriorityLevelConfiguration(FlowControlSchema):
+class LimitedPriorityLevelConfiguration(ObjectSchema):
     """The concurrency limits of a priority level."""
 
     borrowing_limit_percent = Int(
@@ -194,14 +187,14 @@ class LimitedPriorityLevelConfiguration(FlowControlSchema):
     nominal_concurrency_shares = Int(SHARES, default=30, checks=(non_negative,))
 
 
-class ExemptPriorityLevelConfiguration(FlowControlSchema):
+class ExemptPriorityLevelConfiguration(ObjectSchema):
     """The concurrency shares of a priority level that has no limit."""
 
     lendable_percent = Int(LENDABLE, default=0, checks=(percentage,))
     nominal_concurrency_shares = Int(SHARES, default=0, checks=(non_negative,))
 
 
-class PriorityLevelConfigurationSpec(FlowControlSchema):
+class PriorityLevelConfigurationSpec(ObjectSchema):
     """The concurrency settings of a priority level."""
 
     exempt = Nested("Settings for type Exempt.", ExemptPriorityLevelConfiguration)
@@ -209,7 +202,7 @@ class PriorityLevelConfigurationSpec(FlowControlSchema):
     type = Str("Whether the level is Limited or Exempt from limits.", required=True, enum=("Exempt", "Limited"))
 
 
-class PriorityLevelConfigurationStatus(FlowControlSchema):
+class PriorityLevelConfigurationStatus(ObjectSchema):
     """Observed state of a priority level."""
 
     conditions = _conditions(PriorityLevelConfigurationCondition)
@@ -217,8 +210,6 @@ class PriorityLevelConfigurationStatus(FlowControlSchema):
 
 class PriorityLevelConfiguration(ApiObject):
     """Defines a priority level's share of API server concurrency. Windlass stores it but does not enforce it."""
-
-    openapi_prefix = PREFIX
 
     spec = Nested("Concurrency settings of the level.", PriorityLevelConfigurationSpec)
     status = Nested("Observed state of the priority level.", PriorityLevelConfigurationStatus)

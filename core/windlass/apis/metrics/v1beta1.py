@@ -9,14 +9,12 @@ from windlass.apimachinery.scheme import Column, KindDefinition, Strategy
 from windlass.apimachinery.types import Obj
 from windlass.apis.meta.v1 import ApiObject
 
-PREFIX = "io.k8s.metrics.pkg.apis.metrics.v1beta1"
+OPENAPI_PREFIX = "io.k8s.metrics.pkg.apis.metrics.v1beta1"
 MEBIBYTE = 1 << 20
 
 
 class ContainerMetrics(ObjectSchema):
     """The resource usage of one container."""
-
-    openapi_prefix = PREFIX
 
     name = Str("Name of the container.", required=True)
     usage = MapOf("Resource usage: average CPU over the window, and memory at its end.", Quantity("Amount of the resource."),
@@ -26,8 +24,6 @@ class ContainerMetrics(ObjectSchema):
 class NodeMetrics(ApiObject):
     """The resource usage of one node."""
 
-    openapi_prefix = PREFIX
-
     timestamp = Time("End of the measurement window.", required=True)
     usage = MapOf("Resource usage: average CPU over the window, and memory at its end.", Quantity("Amount of the resource."),
                   required=True)  # fmt: skip
@@ -36,8 +32,6 @@ class NodeMetrics(ApiObject):
 
 class PodMetrics(ApiObject):
     """The resource usage of a pod's containers."""
-
-    openapi_prefix = PREFIX
 
     containers = ListOf("Resource usage of each container.", ContainerMetrics, required=True)
     timestamp = Time("End of the measurement window.", required=True)

@@ -15,14 +15,12 @@ from windlass.apis.meta.validation import validate_labels
 from windlass.apis.resources import RUNTIMECLASSES
 from windlass.errors import FieldError
 
-PREFIX = "io.k8s.api.node.v1"
+OPENAPI_PREFIX = "io.k8s.api.node.v1"
 TOLERATED = ("key", "operator", "value", "effect")
 
 
 class Overhead(ObjectSchema):
     """The resource overhead of a RuntimeClass."""
-
-    openapi_prefix = PREFIX
 
     pod_fixed = MapOf(
         "Resources that each pod uses in addition to its containers.", Quantity("Amount of the resource.")
@@ -31,8 +29,6 @@ class Overhead(ObjectSchema):
 
 class Scheduling(ObjectSchema):
     """Scheduling constraints that direct pods to nodes with this runtime."""
-
-    openapi_prefix = PREFIX
 
     node_selector = MapOf(
         "Labels of the nodes that support the class. They are merged into each pod's `nodeSelector`.",
@@ -44,8 +40,6 @@ class Scheduling(ObjectSchema):
 
 class RuntimeClass(ApiObject):
     """A container runtime configuration that pods select with `runtimeClassName`."""
-
-    openapi_prefix = PREFIX
 
     handler = Str("Name of the runtime handler on the node, such as `runc`.", required=True)
     overhead = Nested("Resource overhead of each pod of this class.", Overhead)

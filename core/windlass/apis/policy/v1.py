@@ -20,7 +20,7 @@ from windlass.apis.meta.validation import validate_status_conditions
 from windlass.apis.resources import PODDISRUPTIONBUDGETS
 from windlass.errors import FieldError
 
-PREFIX = "io.k8s.api.policy.v1"
+OPENAPI_PREFIX = "io.k8s.api.policy.v1"
 ALWAYS_ALLOW = "AlwaysAllow"
 IF_HEALTHY_BUDGET = "IfHealthyBudget"
 DISRUPTION_ALLOWED = "DisruptionAllowed"
@@ -31,15 +31,11 @@ COUNTS = ("currentHealthy", "desiredHealthy", "disruptionsAllowed", "expectedPod
 class Eviction(ApiObject):
     """Requests the deletion of the pod of the same name. It fails with 429 if that would violate a disruption budget."""
 
-    openapi_prefix = PREFIX
-
     delete_options = Nested("Options for deleting the pod.", DeleteOptions)
 
 
 class PodDisruptionBudgetSpec(ObjectSchema):
     """The pods that a budget protects, and how many must stay available."""
-
-    openapi_prefix = PREFIX
 
     max_unavailable = IntOrString(
         "Number or percentage of pods that can be unavailable after an eviction. Excludes `minAvailable`."
@@ -61,8 +57,6 @@ class PodDisruptionBudgetSpec(ObjectSchema):
 class PodDisruptionBudgetStatus(ObjectSchema):
     """Observed state of a PodDisruptionBudget. It can lag behind the pods."""
 
-    openapi_prefix = PREFIX
-
     conditions = MergedList("Status conditions, such as DisruptionAllowed.", Condition, "type")
     current_healthy = Int("Number of pods that are ready and not being deleted.", required=True, default=0)
     desired_healthy = Int("Minimum number of healthy pods.", required=True, default=0)
@@ -77,8 +71,6 @@ class PodDisruptionBudgetStatus(ObjectSchema):
 
 class PodDisruptionBudget(ApiObject):
     """Limits how many pods of an application can be down because of evictions, for example during `kubectl drain`."""
-
-    openapi_prefix = PREFIX
 
     spec = Nested("Protected pods and their required availability.", PodDisruptionBudgetSpec)
     status = Nested("Observed state of the budget.", PodDisruptionBudgetStatus)

@@ -15,7 +15,7 @@ from windlass.apis.meta.v1 import ApiObject, LabelSelector
 from windlass.apis.resources import CLUSTERROLEBINDINGS, CLUSTERROLES, ROLEBINDINGS, ROLES
 from windlass.errors import FieldError
 
-PREFIX = "io.k8s.api.rbac.v1"
+OPENAPI_PREFIX = "io.k8s.api.rbac.v1"
 GROUP = "rbac.authorization.k8s.io"
 ACCOUNT = "ServiceAccount"
 SUBJECT_GROUPS = {ACCOUNT: "", "Group": GROUP, "User": GROUP}
@@ -24,8 +24,6 @@ SUBJECT_GROUPS = {ACCOUNT: "", "Group": GROUP, "User": GROUP}
 
 class RbacSchema(ObjectSchema):
     """A part of an rbac.authorization.k8s.io/v1 object."""
-
-    openapi_prefix = PREFIX
 
 
 def _names(description: str, **options: Any) -> ListOf:
@@ -75,15 +73,11 @@ class Subject(RbacSchema):
 class Role(ApiObject):
     """A set of permissions within one namespace. A RoleBinding grants it."""
 
-    openapi_prefix = PREFIX
-
     rules = ListOf("Permissions of the role.", PolicyRule)
 
 
 class ClusterRole(ApiObject):
     """A set of permissions that a ClusterRoleBinding grants cluster-wide, or a RoleBinding grants in one namespace."""
-
-    openapi_prefix = PREFIX
 
     aggregation_rule = Nested(
         "Selects other ClusterRoles to aggregate. If set, a controller overwrites `rules`.", AggregationRule
@@ -94,16 +88,12 @@ class ClusterRole(ApiObject):
 class RoleBinding(ApiObject):
     """Grants a Role or ClusterRole to subjects within one namespace."""
 
-    openapi_prefix = PREFIX
-
     role_ref = Nested("Role or ClusterRole to grant. Immutable.", RoleRef, required=True)
     subjects = ListOf("Users, groups and service accounts that receive the permissions.", Subject)
 
 
 class ClusterRoleBinding(ApiObject):
     """Grants a ClusterRole to subjects in the whole cluster."""
-
-    openapi_prefix = PREFIX
 
     role_ref = Nested("ClusterRole to grant. Immutable.", RoleRef, required=True)
     subjects = ListOf("Users, groups and service accounts that receive the permissions.", Subject)

@@ -14,12 +14,11 @@ HIGHEST_USER_PRIORITY = 1_000_000_000
 SYSTEM_PREFIX = "system-"
 SYSTEM_CLASSES = {"system-node-critical": 2_000_001_000, "system-cluster-critical": 2_000_000_000}
 DEFAULT_PREEMPTION_POLICY = "PreemptLowerPriority"
+OPENAPI_PREFIX = "io.k8s.api.scheduling.v1"
 
 
 class PriorityClass(ApiObject):
     """A named priority that pods select with `priorityClassName`."""
-
-    openapi_prefix = "io.k8s.api.scheduling.v1"
 
     description = Str("Free text that explains when to use the class.")
     global_default = Bool("Whether this class applies to pods that specify none.")

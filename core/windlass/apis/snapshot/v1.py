@@ -31,34 +31,31 @@ def content_to_restore(contents: Iterable[Obj], name: str) -> Obj | None:
     return found if found and (found.get("status") or {}).get("readyToUse") else None
 
 
-class SnapshotSchema(ObjectSchema):
-    """A part of an object of this group."""
-
-    openapi_prefix = "io.k8s.storage.snapshot.v1"
+OPENAPI_PREFIX = "io.k8s.storage.snapshot.v1"
 
 
-class VolumeSnapshotSource(SnapshotSchema):
+class VolumeSnapshotSource(ObjectSchema):
     """The source of a snapshot. Set exactly one field."""
 
     persistent_volume_claim_name = Str("Claim whose volume to snapshot.")
     volume_snapshot_content_name = Str("Existing VolumeSnapshotContent to bind to.")
 
 
-class VolumeSnapshotSpec(SnapshotSchema):
+class VolumeSnapshotSpec(ObjectSchema):
     """Desired state of a VolumeSnapshot."""
 
     source = Nested("Claim to snapshot, or existing content to bind to.", VolumeSnapshotSource, required=True)
     volume_snapshot_class_name = Str("VolumeSnapshotClass to use. Defaults to the driver's default class.")
 
 
-class VolumeSnapshotError(SnapshotSchema):
+class VolumeSnapshotError(ObjectSchema):
     """An error from creating a snapshot."""
 
     message = Str("Details in human-readable form.")
     time = Time("Time of the error.")
 
 
-class VolumeSnapshotStatus(SnapshotSchema):
+class VolumeSnapshotStatus(ObjectSchema):
     """Observed state of a snapshot."""
 
     bound_volume_snapshot_content_name = Str("VolumeSnapshotContent that the snapshot is bound to.")
@@ -71,20 +68,18 @@ class VolumeSnapshotStatus(SnapshotSchema):
 class VolumeSnapshot(ApiObject):
     """A request for a point-in-time snapshot of a claim's volume."""
 
-    openapi_prefix = SnapshotSchema.openapi_prefix
-
     spec = Nested("Source and class of the snapshot.", VolumeSnapshotSpec, required=True)
     status = Nested("Observed state of the snapshot.", VolumeSnapshotStatus)
 
 
-class VolumeSnapshotContentSource(SnapshotSchema):
+class VolumeSnapshotContentSource(ObjectSchema):
     """The volume to snapshot, or an existing snapshot. Set exactly one field."""
 
     snapshot_handle = Str("The driver's ID for an existing snapshot.")
     volume_handle = Str("The driver's ID for the volume to snapshot.")
 
 
-class VolumeSnapshotContentSpec(SnapshotSchema):
+class VolumeSnapshotContentSpec(ObjectSchema):
     """The source, driver and deletion policy of a stored snapshot."""
 
     deletion_policy = Str(
@@ -99,7 +94,7 @@ class VolumeSnapshotContentSpec(SnapshotSchema):
     volume_snapshot_ref = Nested("VolumeSnapshot that this content is bound to.", ObjectReference, required=True)
 
 
-class VolumeSnapshotContentStatus(SnapshotSchema):
+class VolumeSnapshotContentStatus(ObjectSchema):
     """Observed state of a stored snapshot."""
 
     creation_time = Int("Time when the snapshot was taken, in nanoseconds since the Unix epoch.", bits=64)
@@ -112,16 +107,12 @@ class VolumeSnapshotContentStatus(SnapshotSchema):
 class VolumeSnapshotContent(ApiObject):
     """A snapshot that a storage driver stores. It is bound to one VolumeSnapshot."""
 
-    openapi_prefix = SnapshotSchema.openapi_prefix
-
     spec = Nested("Source, driver and deletion policy.", VolumeSnapshotContentSpec, required=True)
     status = Nested("Observed state of the stored snapshot.", VolumeSnapshotContentStatus)
 
 
 class VolumeSnapshotClass(ApiObject):
     """A class of snapshots, with the driver and parameters that create them."""
-
-    openapi_prefix = SnapshotSchema.openapi_prefix
 
     deletion_policy = Str(
         "Whether to Delete or Retain a stored snapshot when its VolumeSnapshot is deleted.",

@@ -1,1 +1,3 @@
 """The API group `storage.k8s.io`."""
+
+OPENAPI_PREFIX = "io.k8s.api.storage.v1"

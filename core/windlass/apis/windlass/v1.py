@@ -12,13 +12,11 @@ from windlass.apis.resources import PLUGINREPORTS
 from windlass.apis.windlass.names import report_name
 from windlass.errors import FieldError
 
-PREFIX = "dev.windlass.v1"
+OPENAPI_PREFIX = "dev.windlass.v1"
 
 
 class ReportedPlugin(ObjectSchema):
     """One plugin of a process."""
-
-    openapi_prefix = PREFIX
 
     name = Str("Name of the plugin.", required=True)
     state = Str("One of loaded, skipped, failed and blocked.", required=True)
@@ -31,8 +29,6 @@ class ReportedPlugin(ObjectSchema):
 class PluginReportSpec(ObjectSchema):
     """A process and its plugins."""
 
-    openapi_prefix = PREFIX
-
     process = Str("One of apiserver, manager and hostagent.", required=True)
     instance = Str("Name of the agent's node, or host and port of another process.", required=True)
     version = Str("Version of Windlass.", required=True)
@@ -42,8 +38,6 @@ class PluginReportSpec(ObjectSchema):
 
 class PluginReport(ApiObject):
     """The plugins of one running process, written by that process."""
-
-    openapi_prefix = PREFIX
 
     spec = Nested("The process and its plugins.", PluginReportSpec, required=True)
 

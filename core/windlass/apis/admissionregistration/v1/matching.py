@@ -22,13 +22,7 @@ REQUEST_FIELDS = ("kind", "resource", "subResource", "requestKind", "requestReso
 UNTYPED_FIELD = re.compile(r"(object|oldObject|params)(\.\w+)*")
 
 
-class RegistrationSchema(ObjectSchema):
-    """A part of an admissionregistration.k8s.io/v1 object."""
-
-    openapi_prefix = "io.k8s.api.admissionregistration.v1"
-
-
-class RuleWithOperations(RegistrationSchema):
+class RuleWithOperations(ObjectSchema):
     """Matches requests by operation and resource."""
 
     api_groups = ListOf("API groups to match. `*` matches all.", Str("A group."))
@@ -46,14 +40,14 @@ class NamedRuleWithOperations(RuleWithOperations):
     resource_names = ListOf("Object names to match. If empty, all match.", Str("A name."))
 
 
-class MatchCondition(RegistrationSchema):
+class MatchCondition(ObjectSchema):
     """A CEL expression that must be true for a request to match."""
 
     expression = Str("CEL expression. It can use `object`, `oldObject`, `request` and `authorizer`.", required=True)
     name = Str("Name of the condition.", required=True)
 
 
-class MatchResources(RegistrationSchema):
+class MatchResources(ObjectSchema):
     """Criteria that select requests."""
 
     openapi_map_type = "atomic"

@@ -8,7 +8,7 @@ from typing import Any
 from windlass.apimachinery import checks
 from windlass.apimachinery.field_errors import duplicates, invalid, invalid_each, not_supported, required
 from windlass.apimachinery.names import validate_dns1035_label
-from windlass.apimachinery.schema import Int, ListOf, MergedList, Nested, Str
+from windlass.apimachinery.schema import Int, ListOf, MergedList, Nested, ObjectSchema, Str
 from windlass.apimachinery.scheme import Column, Strategy
 from windlass.apimachinery.table import AGE
 from windlass.apimachinery.types import Obj
@@ -16,7 +16,6 @@ from windlass.apis.admissionregistration.v1.matching import (
     FAILURE_POLICIES,
     MatchCondition,
     MatchResources,
-    RegistrationSchema,
     validate_conditions,
     validate_expression,
     validate_match,
@@ -39,7 +38,7 @@ ACTIONS = ("Audit", "Deny", "Warn")
 CONDITION_VARIABLES = ("object", "oldObject", "request", "namespaceObject", "authorizer")
 
 
-class AuditAnnotation(RegistrationSchema):
+class AuditAnnotation(ObjectSchema):
     """An annotation for the audit log."""
 
     key = Str("Key of the annotation.", required=True)
@@ -50,14 +49,14 @@ class AuditAnnotation(RegistrationSchema):
     )
 
 
-class ExpressionWarning(RegistrationSchema):
+class ExpressionWarning(ObjectSchema):
     """A type-checking warning about an expression."""
 
     field_ref = Str("Path of the expression.", required=True)
     warning = Str("Text of the warning.", required=True)
 
 
-class ParamKind(RegistrationSchema):
+class ParamKind(ObjectSchema):
     """The kind of a policy's parameter objects."""
 
     openapi_map_type = "atomic"
@@ -66,7 +65,7 @@ class ParamKind(RegistrationSchema):
     kind = Str("Name of the kind.")
 
 
-class ParamRef(RegistrationSchema):
+class ParamRef(ObjectSchema):
     """Selects the parameter objects for a policy."""
 
     openapi_map_type = "atomic"
@@ -79,13 +78,13 @@ class ParamRef(RegistrationSchema):
     selector = Nested("Selects the objects by their labels.", LabelSelector)
 
 
-class TypeChecking(RegistrationSchema):
+class TypeChecking(ObjectSchema):
     """The results of type-checking a policy's expressions."""
 
     expression_warnings = ListOf("Warnings, with one entry for each affected expression.", ExpressionWarning)
 
 
-class Validation(RegistrationSchema):
+class Validation(ObjectSchema):
     """A CEL rule that requests must satisfy."""
 
     expression = Str("CEL expression that must be true for the request to pass.", required=True)
@@ -94,7 +93,7 @@ class Validation(RegistrationSchema):
     reason = Str("Machine-readable reason for a denial, such as Invalid or Forbidden. It determines the HTTP status.")
 
 
-class Variable(RegistrationSchema):
+class Variable(ObjectSchema):
     """A named CEL expression that other expressions can use."""
 
     openapi_map_type = "atomic"
@@ -103,7 +102,7 @@ class Variable(RegistrationSchema):
     name = Str("Name of the variable. Other expressions use it as `variables.NAME`.", required=True)
 
 
-class ValidatingAdmissionPolicySpec(RegistrationSchema):
+class ValidatingAdmissionPolicySpec(ObjectSchema):
     """The rules of a policy, and the requests that they apply to."""
 
     audit_annotations = ListOf("Annotations for the audit log.", AuditAnnotation, max_items=MAX_ANNOTATIONS)
@@ -121,7 +120,7 @@ class ValidatingAdmissionPolicySpec(RegistrationSchema):
     variables = MergedList("Named expressions that the rules can use.", Variable, "name")
 
 
-class ValidatingAdmissionPolicyStatus(RegistrationSchema):
+class ValidatingAdmissionPolicyStatus(ObjectSchema):
     """Observed state of a policy."""
 
     conditions = ListOf("Status conditions.", Condition, list_type="map", list_map_keys=("type",))
@@ -132,13 +131,11 @@ class ValidatingAdmissionPolicyStatus(RegistrationSchema):
 class ValidatingAdmissionPolicy(ApiObject):
     """Validates requests with CEL rules. It takes effect only through a ValidatingAdmissionPolicyBinding."""
 
-    openapi_prefix = RegistrationSchema.openapi_prefix
-
     spec = Nested("Rules of the policy.", ValidatingAdmissionPolicySpec)
     status = Nested("Observed state of the policy.", ValidatingAdmissionPolicyStatus)
 
 
-class ValidatingAdmissionPolicyBindingSpec(RegistrationSchema):
+class ValidatingAdmissionPolicyBindingSpec(ObjectSchema):
     """The policy to enforce, its parameters, and the requests that it applies to."""
 
     match_resources = Nested("Further restricts the requests that the policy matches.", MatchResources)
@@ -150,8 +147,6 @@ class ValidatingAdmissionPolicyBindingSpec(RegistrationSchema):
 
 class ValidatingAdmissionPolicyBinding(ApiObject):
     """Enables a ValidatingAdmissionPolicy for a set of requests."""
-
-    openapi_prefix = RegistrationSchema.openapi_prefix
 
     spec = Nested("Policy, parameters and scope of the binding.", ValidatingAdmissionPolicyBindingSpec)
 

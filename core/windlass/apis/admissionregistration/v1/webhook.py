@@ -6,7 +6,7 @@ from typing import Any
 
 from windlass.apimachinery.field_errors import duplicate, invalid, invalid_each, not_supported
 from windlass.apimachinery.names import validate_dns1123_subdomain
-from windlass.apimachinery.schema import Bytes, Int, ListOf, MergedList, Nested, Str
+from windlass.apimachinery.schema import Bytes, Int, ListOf, MergedList, Nested, ObjectSchema, Str
 from windlass.apimachinery.scheme import Column, Strategy
 from windlass.apimachinery.table import AGE
 from windlass.apimachinery.types import Obj
@@ -15,7 +15,6 @@ from windlass.apis.admissionregistration.v1.matching import (
     FAILURE_POLICIES,
     MATCH_POLICIES,
     MatchCondition,
-    RegistrationSchema,
     RuleWithOperations,
     validate_conditions,
     validate_rules,
@@ -32,7 +31,7 @@ HTTPS = 443
 VARIABLES = CONDITION_VARIABLES
 
 
-class ServiceReference(RegistrationSchema):
+class ServiceReference(ObjectSchema):
     """A reference to the Service of a webhook."""
 
     name = Str("Name of the Service.", required=True)
@@ -41,7 +40,7 @@ class ServiceReference(RegistrationSchema):
     port = Int("Port of the Service.", default=HTTPS)
 
 
-class WebhookClientConfig(RegistrationSchema):
+class WebhookClientConfig(ObjectSchema):
     """How the API server connects to a webhook."""
 
     ca_bundle = Bytes("PEM-encoded CA certificates for verifying the webhook's server certificate.")
@@ -49,7 +48,7 @@ class WebhookClientConfig(RegistrationSchema):
     url = Str("HTTPS URL of the webhook. Set either this or `service`.")
 
 
-class ValidatingWebhook(RegistrationSchema):
+class ValidatingWebhook(ObjectSchema):
     """A webhook that can deny requests, and the requests that are sent to it."""
 
     admission_review_versions = ListOf(
@@ -90,15 +89,11 @@ class MutatingWebhook(ValidatingWebhook):
 class ValidatingWebhookConfiguration(ApiObject):
     """Registers admission webhooks that can deny requests."""
 
-    openapi_prefix = RegistrationSchema.openapi_prefix
-
     webhooks = MergedList("Webhooks to call.", ValidatingWebhook, "name")
 
 
 class MutatingWebhookConfiguration(ApiObject):
     """Registers admission webhooks that can modify objects before they are stored."""
-
-    openapi_prefix = RegistrationSchema.openapi_prefix
 
     webhooks = MergedList("Webhooks to call, in order.", MutatingWebhook, "name")
 

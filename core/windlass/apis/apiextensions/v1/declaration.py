@@ -1,12 +1,11 @@
 """The fields of a CustomResourceDefinition."""
 
-from windlass.apimachinery.schema import Bool, Bytes, Int, ListOf, Nested, Str
+from windlass.apimachinery.schema import Bool, Bytes, Int, ListOf, Nested, ObjectSchema, Str
 from windlass.apis.apiextensions.v1.json_schema import JSONSchemaProps
-from windlass.apis.apiextensions.v1.schema import ExtensionsSchema
 from windlass.apis.meta.v1 import ApiObject, StatusCondition
 
 
-class CustomResourceColumnDefinition(ExtensionsSchema):
+class CustomResourceColumnDefinition(ObjectSchema):
     """A column that `kubectl get` prints."""
 
     description = Str("Description of the column.")
@@ -17,7 +16,7 @@ class CustomResourceColumnDefinition(ExtensionsSchema):
     type = Str("Type of the value: integer, number, string, boolean or date.", required=True)
 
 
-class CustomResourceSubresourceScale(ExtensionsSchema):
+class CustomResourceSubresourceScale(ObjectSchema):
     """The fields that the `scale` subresource maps to."""
 
     label_selector_path = Str("JSONPath of the pods' label selector in string form. Autoscalers need it.")
@@ -25,11 +24,11 @@ class CustomResourceSubresourceScale(ExtensionsSchema):
     status_replicas_path = Str("JSONPath of the observed number of replicas, under `.status`.", required=True)
 
 
-class CustomResourceSubresourceStatus(ExtensionsSchema):
+class CustomResourceSubresourceStatus(ObjectSchema):
     """An empty object that enables the `status` subresource."""
 
 
-class CustomResourceSubresources(ExtensionsSchema):
+class CustomResourceSubresources(ObjectSchema):
     """The subresources of a custom resource."""
 
     scale = Nested(
@@ -41,7 +40,7 @@ class CustomResourceSubresources(ExtensionsSchema):
     )
 
 
-class CustomResourceValidation(ExtensionsSchema):
+class CustomResourceValidation(ObjectSchema):
     """The validation schema of a custom resource."""
 
     open_apiv3_schema = Nested(
@@ -49,13 +48,13 @@ class CustomResourceValidation(ExtensionsSchema):
     )
 
 
-class SelectableField(ExtensionsSchema):
+class SelectableField(ObjectSchema):
     """A field that field selectors can use."""
 
     json_path = Str("JSONPath of the field, such as `.spec.color`.", required=True)
 
 
-class CustomResourceDefinitionVersion(ExtensionsSchema):
+class CustomResourceDefinitionVersion(ObjectSchema):
     """One API version of a custom resource."""
 
     additional_printer_columns = ListOf("Columns that `kubectl get` prints.", CustomResourceColumnDefinition)
@@ -71,7 +70,7 @@ class CustomResourceDefinitionVersion(ExtensionsSchema):
     subresources = Nested("Subresources of this version.", CustomResourceSubresources)
 
 
-class ServiceReference(ExtensionsSchema):
+class ServiceReference(ObjectSchema):
     """A reference to the Service of a webhook."""
 
     name = Str("Name of the Service.", required=True)
@@ -80,7 +79,7 @@ class ServiceReference(ExtensionsSchema):
     port = Int("Port of the Service. Defaults to 443.")
 
 
-class WebhookClientConfig(ExtensionsSchema):
+class WebhookClientConfig(ObjectSchema):
     """How the API server connects to a webhook."""
 
     ca_bundle = Bytes("PEM-encoded CA certificates for verifying the webhook's server certificate.")
@@ -88,7 +87,7 @@ class WebhookClientConfig(ExtensionsSchema):
     url = Str("HTTPS URL of the webhook. Set either this or `service`.")
 
 
-class WebhookConversion(ExtensionsSchema):
+class WebhookConversion(ObjectSchema):
     """The configuration of a conversion webhook."""
 
     client_config = Nested("How to connect to the webhook.", WebhookClientConfig)
@@ -96,14 +95,14 @@ class WebhookConversion(ExtensionsSchema):
                                         required=True)  # fmt: skip
 
 
-class CustomResourceConversion(ExtensionsSchema):
+class CustomResourceConversion(ObjectSchema):
     """How objects are converted between versions."""
 
     strategy = Str("`None` only changes `apiVersion`. `Webhook` calls a conversion webhook.", required=True)
     webhook = Nested("Conversion webhook to call. Required for the strategy `Webhook`.", WebhookConversion)
 
 
-class CustomResourceDefinitionNames(ExtensionsSchema):
+class CustomResourceDefinitionNames(ObjectSchema):
     """The names of a custom resource."""
 
     categories = ListOf(
@@ -116,7 +115,7 @@ class CustomResourceDefinitionNames(ExtensionsSchema):
     singular = Str("Singular name in lowercase. Defaults to the lowercased kind.")
 
 
-class CustomResourceDefinitionSpec(ExtensionsSchema):
+class CustomResourceDefinitionSpec(ObjectSchema):
     """The group, names, scope and versions of a custom resource."""
 
     conversion = Nested("How objects are converted between versions.", CustomResourceConversion)
@@ -127,7 +126,7 @@ class CustomResourceDefinitionSpec(ExtensionsSchema):
     versions = ListOf("API versions of the resource.", CustomResourceDefinitionVersion, required=True)
 
 
-class CustomResourceDefinitionCondition(ExtensionsSchema, StatusCondition):
+class CustomResourceDefinitionCondition(StatusCondition):
     """A status condition of a definition."""
 
     type = Str(
@@ -137,7 +136,7 @@ class CustomResourceDefinitionCondition(ExtensionsSchema, StatusCondition):
     )
 
 
-class CustomResourceDefinitionStatus(ExtensionsSchema):
+class CustomResourceDefinitionStatus(ObjectSchema):
     """Observed state of a CustomResourceDefinition."""
 
     accepted_names = Nested("Names under which the resource is served.", CustomResourceDefinitionNames)
@@ -152,8 +151,6 @@ class CustomResourceDefinitionStatus(ExtensionsSchema):
 
 class CustomResourceDefinition(ApiObject):
     """Adds a custom resource to the API, with its names, versions and schemas."""
-
-    openapi_prefix = ExtensionsSchema.openapi_prefix
 
     spec = Nested("Definition of the custom resource.", CustomResourceDefinitionSpec, required=True)
     status = Nested("Observed state of the definition.", CustomResourceDefinitionStatus)

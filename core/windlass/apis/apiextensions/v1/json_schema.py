@@ -1,17 +1,28 @@
 """JSONSchemaProps: the schema language of custom resources."""
 
-from windlass.apimachinery.schema import AnyValue, Bool, Either, Float, Int, ListOf, MapOf, MergedList, Nested, Str
-from windlass.apis.apiextensions.v1.schema import ExtensionsSchema
+from windlass.apimachinery.schema import (
+    AnyValue,
+    Bool,
+    Either,
+    Float,
+    Int,
+    ListOf,
+    MapOf,
+    MergedList,
+    Nested,
+    ObjectSchema,
+    Str,
+)
 
 
-class ExternalDocumentation(ExtensionsSchema):
+class ExternalDocumentation(ObjectSchema):
     """A link to external documentation."""
 
     description = Str("Description of the linked page.")
     url = Str("URL of the linked page.")
 
 
-class ValidationRule(ExtensionsSchema):
+class ValidationRule(ObjectSchema):
     """A validation rule in the Common Expression Language (CEL)."""
 
     field_path = Str("Field to report in the error, relative to the rule's location.")
@@ -26,7 +37,7 @@ class ValidationRule(ExtensionsSchema):
     )
 
 
-class JSONSchemaProps(ExtensionsSchema):
+class JSONSchemaProps(ObjectSchema):
     """A JSON schema with Kubernetes extensions."""
 
     ref = Str("Not supported. Write schemas inline, without references.", data_key="$ref")

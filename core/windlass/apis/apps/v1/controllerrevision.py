@@ -6,13 +6,14 @@ from windlass.apimachinery.schema import AnyValue, Int
 from windlass.apimachinery.scheme import Column, Strategy
 from windlass.apimachinery.table import AGE
 from windlass.apimachinery.types import Obj
-from windlass.apis.apps.v1.workload import NONE, AppsObject
+from windlass.apis.apps.v1.workload import NONE
 from windlass.apis.builtin import builtin_kind
+from windlass.apis.meta.v1 import ApiObject
 from windlass.apis.resources import CONTROLLERREVISIONS
 from windlass.errors import FieldError
 
 
-class ControllerRevision(AppsObject):
+class ControllerRevision(ApiObject):
     """An immutable, numbered revision of a DaemonSet or StatefulSet, used for rollouts and rollbacks."""
 
     data = AnyValue("Serialized state of the revision, in the controller's format. Immutable.")

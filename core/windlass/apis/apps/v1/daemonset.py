@@ -4,30 +4,23 @@ import re
 from datetime import datetime
 
 from windlass.apimachinery.field_errors import invalid
-from windlass.apimachinery.schema import Int, IntOrString, MergedList, Nested, Str
+from windlass.apimachinery.schema import Int, IntOrString, MergedList, Nested, ObjectSchema, Str
 from windlass.apimachinery.scheme import Column
 from windlass.apimachinery.table import AGE
 from windlass.apimachinery.types import Obj
 from windlass.apis.apps.v1.deployment import is_zero, validate_at_most_all, validate_bound
-from windlass.apis.apps.v1.workload import (
-    NONE,
-    AppsObject,
-    AppsSchema,
-    validate_collision_count,
-    validate_selector_update,
-    validate_workload,
-)
+from windlass.apis.apps.v1.workload import NONE, validate_collision_count, validate_selector_update, validate_workload
 from windlass.apis.builtin import builtin_kind
 from windlass.apis.core.v1.pods.template import PodTemplateSpec
 from windlass.apis.core.v1.pods.workload import TEMPLATE_COLUMNS, WorkloadStrategy, status_count, value_at
-from windlass.apis.meta.v1 import LabelSelector, StatusCondition
+from windlass.apis.meta.v1 import ApiObject, LabelSelector, StatusCondition
 from windlass.apis.resources import DAEMONSETS
 from windlass.errors import FieldError
 
 TEMPLATE_GENERATION = "deprecated.daemonset.template.generation"
 
 
-class RollingUpdateDaemonSet(AppsSchema):
+class RollingUpdateDaemonSet(ObjectSchema):
     """Parameters of a DaemonSet's rolling update."""
 
     max_surge = IntOrString("Number or percentage of nodes that can run an old and a new pod at the same time.")
@@ -36,7 +29,7 @@ class RollingUpdateDaemonSet(AppsSchema):
     )
 
 
-class DaemonSetUpdateStrategy(AppsSchema):
+class DaemonSetUpdateStrategy(ObjectSchema):
     """How a DaemonSet replaces its pods when the template changes."""
 
     rolling_update = Nested("Parameters for the type RollingUpdate.", RollingUpdateDaemonSet)
@@ -47,7 +40,7 @@ class DaemonSetUpdateStrategy(AppsSchema):
     )
 
 
-class DaemonSetSpec(AppsSchema):
+class DaemonSetSpec(ObjectSchema):
     """Desired state of a DaemonSet."""
 
     min_ready_seconds = Int("Seconds that a new pod must stay ready before it counts as available.", minimum=0)
@@ -65,11 +58,11 @@ class DaemonSetSpec(AppsSchema):
     )
 
 
-class DaemonSetCondition(AppsSchema, StatusCondition):
+class DaemonSetCondition(StatusCondition):
     """A status condition of a DaemonSet."""
 
 
-class DaemonSetStatus(AppsSchema):
+class DaemonSetStatus(ObjectSchema):
     """Observed state of a DaemonSet."""
 
     collision_count = Int("Number of hash collisions in ControllerRevision names. It is an input to the next hash.")
@@ -84,7 +77,7 @@ class DaemonSetStatus(AppsSchema):
     updated_number_scheduled = Int("Number of nodes whose pod uses the current template.")
 
 
-class DaemonSet(AppsObject):
+class DaemonSet(ApiObject):
     """Runs one pod on every node, or on every node that the template selects."""
 
     spec = Nested("Desired state of the DaemonSet.", DaemonSetSpec)

@@ -5,28 +5,22 @@ from datetime import datetime
 from typing import Any
 
 from windlass.apimachinery.field_errors import forbidden, invalid
-from windlass.apimachinery.schema import Bool, Int, IntOrString, MergedList, Nested, Str, Time
+from windlass.apimachinery.schema import Bool, Int, IntOrString, MergedList, Nested, ObjectSchema, Str, Time
 from windlass.apimachinery.scheme import Column, ScalePaths
 from windlass.apimachinery.table import AGE
 from windlass.apimachinery.types import Obj
-from windlass.apis.apps.v1.workload import (
-    AppsObject,
-    AppsSchema,
-    validate_collision_count,
-    validate_selector_update,
-    validate_workload,
-)
+from windlass.apis.apps.v1.workload import validate_collision_count, validate_selector_update, validate_workload
 from windlass.apis.builtin import builtin_kind
 from windlass.apis.core.v1.pods.template import PodTemplateSpec
 from windlass.apis.core.v1.pods.workload import TEMPLATE_COLUMNS, WorkloadStrategy, status_count
-from windlass.apis.meta.v1 import LabelSelector, StatusCondition
+from windlass.apis.meta.v1 import ApiObject, LabelSelector, StatusCondition
 from windlass.apis.resources import DEPLOYMENTS
 from windlass.errors import FieldError
 
 PERCENT = re.compile(r"[0-9]+%")
 
 
-class RollingUpdateDeployment(AppsSchema):
+class RollingUpdateDeployment(ObjectSchema):
     """Parameters of a Deployment's rolling update."""
 
     max_surge = IntOrString(
@@ -37,7 +31,7 @@ class RollingUpdateDeployment(AppsSchema):
     )
 
 
-class DeploymentStrategy(AppsSchema):
+class DeploymentStrategy(ObjectSchema):
     """How a Deployment replaces its pods when the template changes."""
 
     rolling_update = Nested("Parameters for the type RollingUpdate.", RollingUpdateDeployment)
@@ -48,7 +42,7 @@ class DeploymentStrategy(AppsSchema):
     )
 
 
-class DeploymentSpec(AppsSchema):
+class DeploymentSpec(ObjectSchema):
     """Desired state of a Deployment."""
 
     min_ready_seconds = Int("Seconds that a new pod must stay ready before it counts as available.", minimum=0)
@@ -67,14 +61,14 @@ class DeploymentSpec(AppsSchema):
     template = Nested("Template for the pods. Changing it starts a rollout.", PodTemplateSpec, required=True)
 
 
-class DeploymentCondition(AppsSchema, StatusCondition):
+class DeploymentCondition(StatusCondition):
     """A status condition of a Deployment."""
 
     last_update_time = Time("Time when the condition was last updated.")
     type = Str("Condition type: Available, Progressing or ReplicaFailure.", required=True, allow_empty=True)
 
 
-class DeploymentStatus(AppsSchema):
+class DeploymentStatus(ObjectSchema):
     """Observed state of a Deployment."""
 
     available_replicas = Int("Number of pods that have been ready for `minReadySeconds`.")
@@ -87,7 +81,7 @@ class DeploymentStatus(AppsSchema):
     updated_replicas = Int("Number of pods that use the current template.")
 
 
-class Deployment(AppsObject):
+class Deployment(ApiObject):
     """Runs a number of identical pods, and rolls out changes to their template through ReplicaSets."""
 
     spec = Nested("Desired state of the Deployment.", DeploymentSpec)

@@ -1,18 +1,18 @@
 """ReplicaSets."""
 
-from windlass.apimachinery.schema import Int, MergedList, Nested
+from windlass.apimachinery.schema import Int, MergedList, Nested, ObjectSchema
 from windlass.apimachinery.scheme import ScalePaths
 from windlass.apimachinery.types import Obj
-from windlass.apis.apps.v1.workload import AppsObject, AppsSchema, validate_selector_update, validate_workload
+from windlass.apis.apps.v1.workload import validate_selector_update, validate_workload
 from windlass.apis.builtin import builtin_kind
 from windlass.apis.core.v1.pods.template import PodTemplateSpec
 from windlass.apis.core.v1.pods.workload import REPLICA_COLUMNS, WorkloadStrategy
-from windlass.apis.meta.v1 import LabelSelector, StatusCondition
+from windlass.apis.meta.v1 import ApiObject, LabelSelector, StatusCondition
 from windlass.apis.resources import REPLICASETS
 from windlass.errors import FieldError
 
 
-class ReplicaSetSpec(AppsSchema):
+class ReplicaSetSpec(ObjectSchema):
     """Desired state of a ReplicaSet."""
 
     min_ready_seconds = Int("Seconds that a new pod must stay ready before it counts as available.", minimum=0)
@@ -23,11 +23,11 @@ class ReplicaSetSpec(AppsSchema):
     template = Nested("Template for the pods.", PodTemplateSpec)
 
 
-class ReplicaSetCondition(AppsSchema, StatusCondition):
+class ReplicaSetCondition(StatusCondition):
     """A status condition of a ReplicaSet."""
 
 
-class ReplicaSetStatus(AppsSchema):
+class ReplicaSetStatus(ObjectSchema):
     """Observed state of a ReplicaSet."""
 
     available_replicas = Int("Number of pods that have been ready for `minReadySeconds`.")
@@ -38,7 +38,7 @@ class ReplicaSetStatus(AppsSchema):
     replicas = Int("Number of pods, excluding those that have terminated.", required=True, default=0)
 
 
-class ReplicaSet(AppsObject):
+class ReplicaSet(ApiObject):
     """Keeps a number of identical pods running. Usually managed by a Deployment."""
 
     spec = Nested("Desired state of the ReplicaSet.", ReplicaSetSpec)

@@ -7,12 +7,12 @@ from windlass.apimachinery import names
 from windlass.apimachinery.decoding.decode import decode
 from windlass.apimachinery.field_errors import duplicate, forbidden, invalid, invalid_each, required
 from windlass.apimachinery.quantity import round_amounts
-from windlass.apimachinery.schema import Int, IntOrString, ListOf, MergedList, Nested, Str
+from windlass.apimachinery.schema import Int, IntOrString, ListOf, MergedList, Nested, ObjectSchema, Str
 from windlass.apimachinery.scheme import Column, ScalePaths
 from windlass.apimachinery.table import AGE
 from windlass.apimachinery.types import Obj
 from windlass.apis.apps.v1.deployment import is_zero, validate_bound
-from windlass.apis.apps.v1.workload import AppsObject, AppsSchema, validate_collision_count, validate_selection
+from windlass.apis.apps.v1.workload import validate_collision_count, validate_selection
 from windlass.apis.builtin import builtin_kind
 from windlass.apis.core.v1.gated_fields import drop_fields
 from windlass.apis.core.v1.pods.portability.annotations import validate_pod_annotations
@@ -23,7 +23,7 @@ from windlass.apis.core.v1.pods.validation import validate_pod_template
 from windlass.apis.core.v1.pods.workload import TEMPLATE_COLUMNS, WorkloadStrategy, value_at
 from windlass.apis.core.v1.volumes.persistent_volume_claim import PersistentVolumeClaim
 from windlass.apis.core.v1.volumes.persistent_volume_claim_validation import validate_claim_spec
-from windlass.apis.meta.v1 import LabelSelector, StatusCondition
+from windlass.apis.meta.v1 import ApiObject, LabelSelector, StatusCondition
 from windlass.apis.resources import STATEFULSETS
 from windlass.errors import FieldError
 
@@ -43,7 +43,7 @@ FROZEN = (
 )
 
 
-class RollingUpdateStatefulSetStrategy(AppsSchema):
+class RollingUpdateStatefulSetStrategy(ObjectSchema):
     """Parameters of a StatefulSet's rolling update."""
 
     max_unavailable = IntOrString(
@@ -52,7 +52,7 @@ class RollingUpdateStatefulSetStrategy(AppsSchema):
     partition = Int("Lowest ordinal to update. Pods with lower ordinals keep the previous revision.", minimum=0)
 
 
-class StatefulSetUpdateStrategy(AppsSchema):
+class StatefulSetUpdateStrategy(ObjectSchema):
     """How a StatefulSet replaces its pods when the template changes."""
 
     rolling_update = Nested("Parameters for the type RollingUpdate.", RollingUpdateStatefulSetStrategy)
@@ -62,13 +62,13 @@ class StatefulSetUpdateStrategy(AppsSchema):
     )
 
 
-class StatefulSetOrdinals(AppsSchema):
+class StatefulSetOrdinals(ObjectSchema):
     """Numbering of a StatefulSet's pods."""
 
     start = Int("Ordinal of the first pod.", minimum=0)
 
 
-class StatefulSetPersistentVolumeClaimRetentionPolicy(AppsSchema):
+class StatefulSetPersistentVolumeClaimRetentionPolicy(ObjectSchema):
     """Whether the claims created from `volumeClaimTemplates` are retained or deleted."""
 
     when_deleted = Str(
@@ -83,7 +83,7 @@ class StatefulSetPersistentVolumeClaimRetentionPolicy(AppsSchema):
     )
 
 
-class StatefulSetSpec(AppsSchema):
+class StatefulSetSpec(ObjectSchema):
     """Desired state of a StatefulSet."""
 
     min_ready_seconds = Int("Seconds that a new pod must stay ready before it counts as available.", minimum=0)
@@ -115,11 +115,11 @@ class StatefulSetSpec(AppsSchema):
     )
 
 
-class StatefulSetCondition(AppsSchema, StatusCondition):
+class StatefulSetCondition(StatusCondition):
     """A status condition of a StatefulSet."""
 
 
-class StatefulSetStatus(AppsSchema):
+class StatefulSetStatus(ObjectSchema):
     """Observed state of a StatefulSet."""
 
     available_replicas = Int("Number of pods that have been ready for `minReadySeconds`.")
@@ -134,7 +134,7 @@ class StatefulSetStatus(AppsSchema):
     updated_replicas = Int("Number of pods at `updateRevision`.")
 
 
-class StatefulSet(AppsObject):
+class StatefulSet(ApiObject):
     """Runs pods that each have a stable name, DNS entry and storage."""
 
     spec = Nested("Desired state of the StatefulSet.", StatefulSetSpec)

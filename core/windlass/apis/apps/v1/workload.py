@@ -3,29 +3,14 @@
 from collections.abc import Mapping
 
 from windlass.apimachinery.field_errors import immutable, invalid, required
-from windlass.apimachinery.schema import ObjectSchema
 from windlass.apimachinery.selectors import from_label_selector
 from windlass.apimachinery.types import Obj
 from windlass.apis.core.v1.pods.validation import validate_pod_template
 from windlass.apis.core.v1.pods.workload import validate_long_running, value_at
-from windlass.apis.meta.v1 import ApiObject
 from windlass.apis.meta.validation import validate_label_selector
 from windlass.errors import FieldError
 
-PREFIX = "io.k8s.api.apps.v1"
 NONE = "<none>"
-
-
-class AppsSchema(ObjectSchema):
-    """Root of the types in apps/v1 that are parts of objects."""
-
-    openapi_prefix = PREFIX
-
-
-class AppsObject(ApiObject):
-    """Root of the kinds in apps/v1."""
-
-    openapi_prefix = PREFIX
 
 
 def validate_workload(obj: Obj) -> list[FieldError]:

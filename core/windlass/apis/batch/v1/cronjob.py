@@ -5,7 +5,7 @@ from typing import Any
 
 from windlass.apimachinery.field_errors import invalid, not_supported, required
 from windlass.apimachinery.names import max_length_message
-from windlass.apimachinery.schema import Bool, Int, ListOf, Nested, Str, Time
+from windlass.apimachinery.schema import Bool, Int, ListOf, Nested, ObjectSchema, Str, Time
 from windlass.apimachinery.scheme import Column
 from windlass.apimachinery.table import AGE, since
 from windlass.apimachinery.types import Obj
@@ -13,7 +13,6 @@ from windlass.apis.apps.v1.workload import NONE
 from windlass.apis.batch.v1.job_spec import JobTemplateSpec
 from windlass.apis.batch.v1.job_validation import validate_job_spec
 from windlass.apis.batch.v1.schedule import Schedule, ScheduleError, check_syntax, time_zone
-from windlass.apis.batch.v1.schema import BatchObject, BatchSchema
 from windlass.apis.builtin import builtin_kind
 from windlass.apis.core.v1.pods.workload import (
     WorkloadStrategy,
@@ -22,6 +21,7 @@ from windlass.apis.core.v1.pods.workload import (
     value_at,
 )
 from windlass.apis.core.v1.references import ObjectReference
+from windlass.apis.meta.v1 import ApiObject
 from windlass.apis.resources import CRONJOBS
 from windlass.errors import FieldError
 
@@ -31,7 +31,7 @@ FORMER_DEFAULTS = frozenset({"backoffLimit", "completionMode", "parallelism", "p
 """A template with all of these was stored by a release that gave it the defaults of a Job."""
 
 
-class CronJobSpec(BatchSchema):
+class CronJobSpec(ObjectSchema):
     """Desired state of a CronJob."""
 
     concurrency_policy = Str(
@@ -54,7 +54,7 @@ class CronJobSpec(BatchSchema):
     time_zone = Str("Time zone of the schedule, such as `Europe/Berlin`. Defaults to UTC.")
 
 
-class CronJobStatus(BatchSchema):
+class CronJobStatus(ObjectSchema):
     """Observed state of a CronJob."""
 
     active = ListOf("Jobs that are currently running.", ObjectReference, list_type="atomic")
@@ -62,7 +62,7 @@ class CronJobStatus(BatchSchema):
     last_successful_time = Time("Time when a Job last completed successfully.")
 
 
-class CronJob(BatchObject):
+class CronJob(ApiObject):
     """Creates Jobs on a cron schedule."""
 
     spec = Nested("Desired state of the CronJob.", CronJobSpec)

@@ -5,7 +5,7 @@ from datetime import datetime
 from windlass.apimachinery.durations import human
 from windlass.apimachinery.field_errors import invalid
 from windlass.apimachinery.names import validate_dns1123_label
-from windlass.apimachinery.schema import Int, ListOf, Nested, Str, Time
+from windlass.apimachinery.schema import Int, ListOf, Nested, ObjectSchema, Str, Time
 from windlass.apimachinery.scheme import Column
 from windlass.apimachinery.selectors import from_label_selector
 from windlass.apimachinery.table import AGE
@@ -18,7 +18,6 @@ from windlass.apis.batch.v1.job_validation import (
     validate_job_update,
     validate_selector,
 )
-from windlass.apis.batch.v1.schema import BatchObject, BatchSchema
 from windlass.apis.batch.v1.status_validation import validate_job_status, validate_job_status_update
 from windlass.apis.builtin import builtin_kind
 from windlass.apis.core.v1.pods.workload import (
@@ -27,7 +26,7 @@ from windlass.apis.core.v1.pods.workload import (
     unchecked_template_metadata,
     value_at,
 )
-from windlass.apis.meta.v1 import StatusCondition
+from windlass.apis.meta.v1 import ApiObject, StatusCondition
 from windlass.apis.resources import JOBS
 from windlass.clock import parse_rfc3339
 from windlass.errors import FieldError
@@ -36,21 +35,21 @@ UID_LABELS = ("batch.kubernetes.io/controller-uid", "controller-uid")
 NAME_LABELS = ("batch.kubernetes.io/job-name", "job-name")
 
 
-class JobCondition(BatchSchema, StatusCondition):
+class JobCondition(StatusCondition):
     """A status condition of a Job."""
 
     last_probe_time = Time("Time of the last probe of this condition.")
     type = Str("Condition type, such as Complete, Failed or Suspended.", required=True, allow_empty=True)
 
 
-class UncountedTerminatedPods(BatchSchema):
+class UncountedTerminatedPods(ObjectSchema):
     """UIDs of terminated pods that the Job's counters do not include yet."""
 
     failed = ListOf("UIDs of failed pods.", Str("Uid of a pod."), list_type="set")
     succeeded = ListOf("UIDs of succeeded pods.", Str("Uid of a pod."), list_type="set")
 
 
-class JobStatus(BatchSchema):
+class JobStatus(ObjectSchema):
     """Observed state of a Job."""
 
     active = Int("Number of pending and running pods.")
@@ -69,7 +68,7 @@ class JobStatus(BatchSchema):
     )
 
 
-class Job(BatchObject):
+class Job(ApiObject):
     """Runs pods until a given number of them have completed successfully."""
 
     spec = Nested("Desired state of the Job.", JobSpec)

@@ -1,14 +1,13 @@
 """The spec of a Job."""
 
-from windlass.apimachinery.schema import Bool, Int, ListOf, Nested, Str
-from windlass.apis.batch.v1.schema import BatchSchema
+from windlass.apimachinery.schema import Bool, Int, ListOf, Nested, ObjectSchema, Str
 from windlass.apis.core.v1.pods.template import PodTemplateSpec
 from windlass.apis.meta.v1 import LabelSelector, ObjectMeta
 
 ACTIONS = ("FailJob", "FailIndex", "Ignore", "Count")
 
 
-class PodFailurePolicyOnExitCodesRequirement(BatchSchema):
+class PodFailurePolicyOnExitCodesRequirement(ObjectSchema):
     """Matches a failed pod by its containers' exit codes."""
 
     container_name = Str("Container whose exit code is checked. If unset, all containers are checked.")
@@ -16,14 +15,14 @@ class PodFailurePolicyOnExitCodesRequirement(BatchSchema):
     values = ListOf("Exit codes to compare with.", Int("One entry."), required=True, list_type="set")
 
 
-class PodFailurePolicyOnPodConditionsPattern(BatchSchema):
+class PodFailurePolicyOnPodConditionsPattern(ObjectSchema):
     """Matches a failed pod by one of its conditions."""
 
     status = Str("Status that the condition must have. In a Job, it defaults to True.", required=True, default="")
     type = Str("Condition type, such as DisruptionTarget.", required=True)
 
 
-class PodFailurePolicyRule(BatchSchema):
+class PodFailurePolicyRule(ObjectSchema):
     """The action to take when a failed pod matches. Set either `onExitCodes` or `onPodConditions`."""
 
     action = Str(
@@ -39,7 +38,7 @@ class PodFailurePolicyRule(BatchSchema):
     )
 
 
-class PodFailurePolicy(BatchSchema):
+class PodFailurePolicy(ObjectSchema):
     """Rules for handling failed pods."""
 
     rules = ListOf(
@@ -51,14 +50,14 @@ class PodFailurePolicy(BatchSchema):
     )
 
 
-class SuccessPolicyRule(BatchSchema):
+class SuccessPolicyRule(ObjectSchema):
     """A criterion for the success of an Indexed Job."""
 
     succeeded_count = Int("Number of indexes that must succeed.")
     succeeded_indexes = Str("Indexes that must succeed, such as `1,3-5`.")
 
 
-class SuccessPolicy(BatchSchema):
+class SuccessPolicy(ObjectSchema):
     """Criteria by which an Indexed Job succeeds before all of its indexes have."""
 
     rules = ListOf(
@@ -66,7 +65,7 @@ class SuccessPolicy(BatchSchema):
     )
 
 
-class JobSpec(BatchSchema):
+class JobSpec(ObjectSchema):
     """Desired state of a Job."""
 
     active_deadline_seconds = Int(
@@ -102,7 +101,7 @@ class JobSpec(BatchSchema):
     ttl_seconds_after_finished = Int("Seconds after which a finished Job is deleted. If unset, it is kept.", minimum=0)
 
 
-class JobTemplateSpec(BatchSchema):
+class JobTemplateSpec(ObjectSchema):
     """Template from which a CronJob creates Jobs."""
 
     metadata = Nested("Labels and annotations for the created Jobs.", ObjectMeta, default={})

@@ -10,14 +10,14 @@ from windlass.apimachinery.scheme import Column, Strategy
 from windlass.apimachinery.table import AGE
 from windlass.apimachinery.types import Obj
 from windlass.apis.builtin import builtin_kind
-from windlass.apis.core.v1.schema import CoreObject
+from windlass.apis.meta.v1 import ApiObject
 from windlass.apis.resources import CONFIGMAPS
 from windlass.errors import FieldError
 
 MAX_BYTES = 1024 * 1024
 
 
-class ConfigMap(CoreObject):
+class ConfigMap(ApiObject):
     """Non-confidential configuration that pods can read as environment variables or files."""
 
     binary_data = MapOf(

@@ -5,34 +5,33 @@ from datetime import datetime
 from typing import Any
 
 from windlass.apimachinery.names import validate_path_segment
-from windlass.apimachinery.schema import Int, MicroTime, Nested, Str, Time
+from windlass.apimachinery.schema import Int, MicroTime, Nested, ObjectSchema, Str, Time
 from windlass.apimachinery.scheme import Column, Strategy
 from windlass.apimachinery.table import since
 from windlass.apimachinery.types import Obj
 from windlass.apis.builtin import builtin_kind
 from windlass.apis.core.v1.event_validation import validate_event
 from windlass.apis.core.v1.references import ObjectReference
-from windlass.apis.core.v1.schema import CoreObject, CoreSchema
-from windlass.apis.meta.v1 import ObjectMeta
+from windlass.apis.meta.v1 import ApiObject, ObjectMeta
 from windlass.apis.resources import EVENTS
 from windlass.errors import FieldError
 
 
-class EventSeries(CoreSchema):
+class EventSeries(ObjectSchema):
     """The repetitions of a recurring event."""
 
     count = Int("Number of occurrences so far.")
     last_observed_time = MicroTime("Time of the latest occurrence.")
 
 
-class EventSource(CoreSchema):
+class EventSource(ObjectSchema):
     """The component that reported an event."""
 
     component = Str("Name of the component.")
     host = Str("Node on which the component runs.")
 
 
-class Event(CoreObject):
+class Event(ApiObject):
     """A record of something that happened to an object. `kubectl describe` shows recent events."""
 
     action = Str("Action that was taken or that failed.")

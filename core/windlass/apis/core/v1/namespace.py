@@ -2,13 +2,12 @@
 
 from windlass.apimachinery import names
 from windlass.apimachinery.field_errors import invalid
-from windlass.apimachinery.schema import ListOf, MergedList, Nested, Str
+from windlass.apimachinery.schema import ListOf, MergedList, Nested, ObjectSchema, Str
 from windlass.apimachinery.scheme import Column, Strategy
 from windlass.apimachinery.table import AGE
 from windlass.apimachinery.types import Obj
 from windlass.apis.builtin import builtin_kind
-from windlass.apis.core.v1.schema import CoreObject, CoreSchema
-from windlass.apis.meta.v1 import StatusCondition
+from windlass.apis.meta.v1 import ApiObject, StatusCondition
 from windlass.apis.meta.validation import validate_finalizers, validate_qualified_finalizers
 from windlass.apis.resources import NAMESPACES
 from windlass.errors import FieldError
@@ -17,17 +16,17 @@ NAME_LABEL = "kubernetes.io/metadata.name"
 KUBERNETES_FINALIZER = "kubernetes"
 
 
-class NamespaceSpec(CoreSchema):
+class NamespaceSpec(ObjectSchema):
     """Desired state of a namespace."""
 
     finalizers = ListOf("Finalizers that must be removed before the namespace is deleted.", Str("Name of one of them."))
 
 
-class NamespaceCondition(CoreSchema, StatusCondition):
+class NamespaceCondition(StatusCondition):
     """A status condition of a namespace."""
 
 
-class NamespaceStatus(CoreSchema):
+class NamespaceStatus(ObjectSchema):
     """Observed state of a namespace."""
 
     conditions = MergedList(
@@ -36,7 +35,7 @@ class NamespaceStatus(CoreSchema):
     phase = Str("Active, or Terminating while the objects in the namespace are being deleted.")
 
 
-class Namespace(CoreObject):
+class Namespace(ApiObject):
     """A scope for object names, access control and quotas. Deleting a namespace deletes all objects in it."""
 
     spec = Nested("Desired state of the namespace.", NamespaceSpec)

@@ -1,10 +1,9 @@
 """References to other objects and to parts of them."""
 
-from windlass.apimachinery.schema import Bool, Quantity, Str
-from windlass.apis.core.v1.schema import CoreSchema
+from windlass.apimachinery.schema import Bool, ObjectSchema, Quantity, Str
 
 
-class LocalObjectReference(CoreSchema):
+class LocalObjectReference(ObjectSchema):
     """A reference to an object in the same namespace."""
 
     openapi_map_type = "atomic"
@@ -12,7 +11,7 @@ class LocalObjectReference(CoreSchema):
     name = Str("Name of the object.")
 
 
-class ObjectReference(CoreSchema):
+class ObjectReference(ObjectSchema):
     """A reference to any object, or to a part of it."""
 
     openapi_map_type = "atomic"
@@ -26,7 +25,7 @@ class ObjectReference(CoreSchema):
     uid = Str("UID of the object.")
 
 
-class TypedLocalObjectReference(CoreSchema):
+class TypedLocalObjectReference(ObjectSchema):
     """A reference to an object of any kind in the same namespace."""
 
     openapi_map_type = "atomic"
@@ -36,7 +35,7 @@ class TypedLocalObjectReference(CoreSchema):
     name = Str("Name of the object.", required=True)
 
 
-class TypedObjectReference(CoreSchema):
+class TypedObjectReference(ObjectSchema):
     """A reference to an object of any kind, optionally in another namespace."""
 
     api_group = Str("API group of the object. Empty for the core group.")
@@ -45,7 +44,7 @@ class TypedObjectReference(CoreSchema):
     namespace = Str("Namespace of the object. Defaults to the namespace of the referring object.")
 
 
-class ObjectFieldSelector(CoreSchema):
+class ObjectFieldSelector(ObjectSchema):
     """Selects a field of the pod."""
 
     openapi_map_type = "atomic"
@@ -54,7 +53,7 @@ class ObjectFieldSelector(CoreSchema):
     field_path = Str("Path of the field, such as `metadata.name` or `status.podIP`.", required=True)
 
 
-class ResourceFieldSelector(CoreSchema):
+class ResourceFieldSelector(ObjectSchema):
     """Selects a resource limit or request of a container."""
 
     openapi_map_type = "atomic"
@@ -64,7 +63,7 @@ class ResourceFieldSelector(CoreSchema):
     resource = Str("Resource to expose, such as `limits.cpu`.", required=True)
 
 
-class ConfigMapKeySelector(CoreSchema):
+class ConfigMapKeySelector(ObjectSchema):
     """Selects one key of a ConfigMap."""
 
     openapi_map_type = "atomic"
@@ -74,7 +73,7 @@ class ConfigMapKeySelector(CoreSchema):
     optional = Bool("Whether the container can start if the ConfigMap or the key is missing.")
 
 
-class SecretKeySelector(CoreSchema):
+class SecretKeySelector(ObjectSchema):
     """Selects one key of a Secret."""
 
     openapi_map_type = "atomic"

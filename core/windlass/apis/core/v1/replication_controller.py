@@ -3,7 +3,7 @@
 from collections.abc import Mapping
 
 from windlass.apimachinery.field_errors import invalid, required
-from windlass.apimachinery.schema import Int, MapOf, MergedList, Nested, Str
+from windlass.apimachinery.schema import Int, MapOf, MergedList, Nested, ObjectSchema, Str
 from windlass.apimachinery.scheme import ScalePaths
 from windlass.apimachinery.selectors import from_labels
 from windlass.apimachinery.types import Obj
@@ -11,13 +11,12 @@ from windlass.apis.builtin import builtin_kind
 from windlass.apis.core.v1.pods.template import PodTemplateSpec
 from windlass.apis.core.v1.pods.validation import validate_pod_template
 from windlass.apis.core.v1.pods.workload import REPLICA_COLUMNS, WorkloadStrategy, validate_long_running
-from windlass.apis.core.v1.schema import CoreObject, CoreSchema
-from windlass.apis.meta.v1 import StatusCondition
+from windlass.apis.meta.v1 import ApiObject, StatusCondition
 from windlass.apis.resources import REPLICATIONCONTROLLERS
 from windlass.errors import FieldError
 
 
-class ReplicationControllerSpec(CoreSchema):
+class ReplicationControllerSpec(ObjectSchema):
     """Desired state of a ReplicationController."""
 
     min_ready_seconds = Int("Seconds that a new pod must stay ready before it counts as available.", minimum=0)
@@ -27,11 +26,11 @@ class ReplicationControllerSpec(CoreSchema):
     template = Nested("Template for the pods.", PodTemplateSpec)
 
 
-class ReplicationControllerCondition(CoreSchema, StatusCondition):
+class ReplicationControllerCondition(StatusCondition):
     """A status condition of a ReplicationController."""
 
 
-class ReplicationControllerStatus(CoreSchema):
+class ReplicationControllerStatus(ObjectSchema):
     """Observed state of a ReplicationController."""
 
     available_replicas = Int("Number of pods that have been ready for `minReadySeconds`.")
@@ -42,7 +41,7 @@ class ReplicationControllerStatus(CoreSchema):
     replicas = Int("Number of pods, excluding those that have terminated.", required=True, default=0)
 
 
-class ReplicationController(CoreObject):
+class ReplicationController(ApiObject):
     """Keeps a number of identical pods running. Prefer a Deployment for new workloads."""
 
     spec = Nested("Desired state of the ReplicationController.", ReplicationControllerSpec)

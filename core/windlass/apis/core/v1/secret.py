@@ -11,7 +11,7 @@ from windlass.apimachinery.table import AGE
 from windlass.apimachinery.types import Obj
 from windlass.apis.builtin import builtin_kind
 from windlass.apis.core.v1.configmap import MAX_BYTES, decoded_bytes, validate_frozen, validate_keys
-from windlass.apis.core.v1.schema import CoreObject
+from windlass.apis.meta.v1 import ApiObject
 from windlass.apis.resources import SECRETS
 from windlass.errors import FieldError
 
@@ -28,7 +28,7 @@ JSON_KEYS = {"kubernetes.io/dockerconfigjson": ".dockerconfigjson", "kubernetes.
 BASIC_AUTH = "kubernetes.io/basic-auth"
 
 
-class Secret(CoreObject):
+class Secret(ApiObject):
     """Confidential data, such as passwords or keys, that pods can read as environment variables or files."""
 
     data = MapOf("Values by key, encoded in base64.", Bytes("One value."))

@@ -6,14 +6,14 @@ from windlass.apimachinery.table import AGE
 from windlass.apimachinery.types import Obj
 from windlass.apis.builtin import builtin_kind
 from windlass.apis.core.v1.references import LocalObjectReference, ObjectReference
-from windlass.apis.core.v1.schema import CoreObject
+from windlass.apis.meta.v1 import ApiObject
 from windlass.apis.resources import SERVICEACCOUNTS
 
 TOKEN_MOUNT_PATH = "/var/run/secrets/kubernetes.io/serviceaccount"  # noqa: S105 - a place
 """The directory in which client libraries look for a pod's API credentials."""
 
 
-class ServiceAccount(CoreObject):
+class ServiceAccount(ApiObject):
     """An identity that pods use to authenticate to the API server."""
 
     automount_service_account_token = Bool(

@@ -6,14 +6,13 @@ from typing import Any
 
 from windlass.apimachinery import checks, names
 from windlass.apimachinery.field_errors import invalid, invalid_each, required
-from windlass.apimachinery.schema import Int, ListOf, Nested, Str
+from windlass.apimachinery.schema import Int, ListOf, Nested, ObjectSchema, Str
 from windlass.apimachinery.scheme import Column, Strategy
 from windlass.apimachinery.table import AGE
 from windlass.apimachinery.types import Obj
 from windlass.apis.builtin import builtin_kind
 from windlass.apis.core.v1.references import TypedLocalObjectReference
 from windlass.apis.meta.v1 import ApiObject
-from windlass.apis.networking.v1.schema import NetworkingSchema
 from windlass.apis.resources import INGRESSES
 from windlass.errors import FieldError
 
@@ -28,7 +27,7 @@ def _no_address(host: str, path: str) -> list[FieldError]:
     return [] if names.validate_ip_address(host) else [invalid(path, host, "must be a DNS name, not an IP address")]
 
 
-class ServiceBackendPort(NetworkingSchema):
+class ServiceBackendPort(ObjectSchema):
     """A Service's port, by name or number."""
 
     openapi_map_type = "atomic"
@@ -37,14 +36,14 @@ class ServiceBackendPort(NetworkingSchema):
     number = Int("Number of the port.")
 
 
-class IngressServiceBackend(NetworkingSchema):
+class IngressServiceBackend(ObjectSchema):
     """A Service that receives traffic from an Ingress."""
 
     name = Str("Name of the Service, in the same namespace.", required=True)
     port = Nested("Port of the Service.", ServiceBackendPort)
 
 
-class IngressBackend(NetworkingSchema):
+class IngressBackend(ObjectSchema):
     """The destination of requests. Set either `service` or `resource`."""
 
     resource = Nested(
@@ -53,7 +52,7 @@ class IngressBackend(NetworkingSchema):
     service = Nested("Service that receives the requests.", IngressServiceBackend)
 
 
-class HTTPIngressPath(NetworkingSchema):
+class HTTPIngressPath(ObjectSchema):
     """Routes the requests that match a URL path to a backend."""
 
     backend = Nested("Backend that receives the matching requests.", IngressBackend, required=True)
@@ -65,27 +64,27 @@ class HTTPIngressPath(NetworkingSchema):
     )
 
 
-class HTTPIngressRuleValue(NetworkingSchema):
+class HTTPIngressRuleValue(ObjectSchema):
     """The HTTP routes of one host."""
 
     paths = ListOf("URL paths and their backends.", HTTPIngressPath, required=True, list_type="atomic")
 
 
-class IngressRule(NetworkingSchema):
+class IngressRule(ObjectSchema):
     """Routes the requests for one host name, or for all hosts."""
 
     host = Str("Host name to match, or a wildcard such as `*.example.com`. If unset, all hosts match.")
     http = Nested("HTTP routes for the host.", HTTPIngressRuleValue)
 
 
-class IngressTLS(NetworkingSchema):
+class IngressTLS(ObjectSchema):
     """A TLS certificate and the hosts that it serves."""
 
     hosts = ListOf("Host names that the certificate covers.", Str("One entry."), list_type="atomic")
     secret_name = Str("Name of the Secret that contains `tls.crt` and `tls.key`.", checks=(checks.dns_subdomain,))
 
 
-class IngressSpec(NetworkingSchema):
+class IngressSpec(ObjectSchema):
     """The routing rules and TLS settings of an Ingress."""
 
     default_backend = Nested("Backend for the requests that match no rule.", IngressBackend)
@@ -94,7 +93,7 @@ class IngressSpec(NetworkingSchema):
     tls = ListOf("TLS certificates for the hosts.", IngressTLS, list_type="atomic")
 
 
-class IngressPortStatus(NetworkingSchema):
+class IngressPortStatus(ObjectSchema):
     """Status of one port of an ingress load balancer."""
 
     error = Str("Machine-readable error code, if the port has a problem.")
@@ -102,7 +101,7 @@ class IngressPortStatus(NetworkingSchema):
     protocol = Str("Transport protocol: TCP, UDP or SCTP.", required=True, allow_empty=True)
 
 
-class IngressLoadBalancerIngress(NetworkingSchema):
+class IngressLoadBalancerIngress(ObjectSchema):
     """An address at which an Ingress is reachable."""
 
     hostname = Str("DNS name of the load balancer.", checks=(checks.dns_subdomain, _no_address))
@@ -110,13 +109,13 @@ class IngressLoadBalancerIngress(NetworkingSchema):
     ports = ListOf("Status of each port.", IngressPortStatus, list_type="atomic")
 
 
-class IngressLoadBalancerStatus(NetworkingSchema):
+class IngressLoadBalancerStatus(ObjectSchema):
     """Status of the load balancer of an Ingress."""
 
     ingress = ListOf("Addresses at which the Ingress accepts traffic.", IngressLoadBalancerIngress, list_type="atomic")
 
 
-class IngressStatus(NetworkingSchema):
+class IngressStatus(ObjectSchema):
     """Observed state of an Ingress."""
 
     load_balancer = Nested("Addresses at which the Ingress is reachable.", IngressLoadBalancerStatus)
@@ -124,8 +123,6 @@ class IngressStatus(NetworkingSchema):
 
 class Ingress(ApiObject):
     """Routes external HTTP and HTTPS requests to Services by host name and path."""
-
-    openapi_prefix = NetworkingSchema.openapi_prefix
 
     spec = Nested("Routing rules and TLS settings.", IngressSpec)
     status = Nested("Observed state of the Ingress.", IngressStatus)

@@ -5,14 +5,13 @@ from datetime import datetime
 
 from windlass.apimachinery import names
 from windlass.apimachinery.field_errors import forbidden, immutable, invalid, invalid_each, required
-from windlass.apimachinery.schema import Nested, Str
+from windlass.apimachinery.schema import Nested, ObjectSchema, Str
 from windlass.apimachinery.scheme import Column, Strategy
 from windlass.apimachinery.table import AGE
 from windlass.apimachinery.types import Obj
 from windlass.apis.builtin import builtin_kind
 from windlass.apis.meta.v1 import ApiObject
 from windlass.apis.networking.v1.ingress import validate_typed_reference
-from windlass.apis.networking.v1.schema import NetworkingSchema
 from windlass.apis.resources import INGRESSCLASSES
 from windlass.errors import FieldError
 
@@ -20,7 +19,7 @@ MAX_CONTROLLER_LENGTH = 250
 URL_PATH = re.compile(r"[A-Za-z0-9/._~%!$&'()*+,;=:-]+")
 
 
-class IngressClassParametersReference(NetworkingSchema):
+class IngressClassParametersReference(ObjectSchema):
     """A reference to an object that configures the ingress controller."""
 
     api_group = Str("API group of the object. Empty for the core group.")
@@ -30,7 +29,7 @@ class IngressClassParametersReference(NetworkingSchema):
     scope = Str("Scope of the object: Cluster or Namespace.", default="Cluster", enum=("Cluster", "Namespace"))
 
 
-class IngressClassSpec(NetworkingSchema):
+class IngressClassSpec(ObjectSchema):
     """The controller of an IngressClass and its parameters."""
 
     controller = Str("Name of the controller as a domain and path, such as `example.com/ingress`.")
@@ -39,8 +38,6 @@ class IngressClassSpec(NetworkingSchema):
 
 class IngressClass(ApiObject):
     """Identifies an ingress controller. An Ingress selects one with `ingressClassName`."""
-
-    openapi_prefix = NetworkingSchema.openapi_prefix
 
     spec = Nested("Controller and parameters of the class.", IngressClassSpec)
 

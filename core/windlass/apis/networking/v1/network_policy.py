@@ -7,7 +7,7 @@ from typing import Any
 from windlass.apimachinery import names
 from windlass.apimachinery.checks import port_or_name
 from windlass.apimachinery.field_errors import forbidden, invalid, invalid_each, required
-from windlass.apimachinery.schema import Int, IntOrString, ListOf, Nested, Str
+from windlass.apimachinery.schema import Int, IntOrString, ListOf, Nested, ObjectSchema, Str
 from windlass.apimachinery.scheme import Column, Strategy
 from windlass.apimachinery.selectors import describe_label_selector
 from windlass.apimachinery.table import AGE
@@ -15,7 +15,6 @@ from windlass.apimachinery.types import Obj
 from windlass.apis.builtin import builtin_kind
 from windlass.apis.meta.v1 import ApiObject, LabelSelector
 from windlass.apis.meta.validation import validate_label_selector
-from windlass.apis.networking.v1.schema import NetworkingSchema
 from windlass.apis.resources import NETWORKPOLICIES
 from windlass.errors import FieldError
 
@@ -23,7 +22,7 @@ INGRESS = "Ingress"
 EGRESS = "Egress"
 
 
-class NetworkPolicyPort(NetworkingSchema):
+class NetworkPolicyPort(ObjectSchema):
     """A port or port range."""
 
     end_port = Int("Last port of the range that starts at `port`, inclusive.")
@@ -31,14 +30,14 @@ class NetworkPolicyPort(NetworkingSchema):
     protocol = Str("Transport protocol: TCP, UDP or SCTP.", default="TCP", enum=("TCP", "UDP", "SCTP"))
 
 
-class IPBlock(NetworkingSchema):
+class IPBlock(ObjectSchema):
     """A range of IP addresses, with optional exceptions."""
 
     cidr = Str("IP range in CIDR notation, such as `192.0.2.0/24`.", required=True)
     except_ = ListOf("CIDR ranges within `cidr` to exclude.", Str("One entry."), data_key="except", list_type="atomic")
 
 
-class NetworkPolicyPeer(NetworkingSchema):
+class NetworkPolicyPeer(ObjectSchema):
     """The source or destination of allowed traffic: selected pods or an IP range."""
 
     ip_block = Nested("Range of IP addresses. Cannot be combined with the selectors.", IPBlock)
@@ -50,7 +49,7 @@ class NetworkPolicyPeer(NetworkingSchema):
     )
 
 
-class NetworkPolicyIngressRule(NetworkingSchema):
+class NetworkPolicyIngressRule(ObjectSchema):
     """Allows incoming traffic that matches both `from` and `ports`."""
 
     from_ = ListOf(
@@ -59,14 +58,14 @@ class NetworkPolicyIngressRule(NetworkingSchema):
     ports = ListOf("Allowed destination ports. If empty, all ports are allowed.", NetworkPolicyPort, list_type="atomic")
 
 
-class NetworkPolicyEgressRule(NetworkingSchema):
+class NetworkPolicyEgressRule(ObjectSchema):
     """Allows outgoing traffic that matches both `to` and `ports`."""
 
     ports = ListOf("Allowed destination ports. If empty, all ports are allowed.", NetworkPolicyPort, list_type="atomic")
     to = ListOf("Allowed destinations. If empty, all destinations are allowed.", NetworkPolicyPeer, list_type="atomic")
 
 
-class NetworkPolicySpec(NetworkingSchema):
+class NetworkPolicySpec(ObjectSchema):
     """The pods that a NetworkPolicy applies to, and the traffic that it allows."""
 
     egress = ListOf(
@@ -90,8 +89,6 @@ class NetworkPolicySpec(NetworkingSchema):
 
 class NetworkPolicy(ApiObject):
     """Restricts the network traffic of the selected pods. Policies are additive: traffic passes if any of them allows it."""
-
-    openapi_prefix = NetworkingSchema.openapi_prefix
 
     spec = Nested("Selected pods and allowed traffic.", NetworkPolicySpec, default={})
 

@@ -3,28 +3,27 @@
 from datetime import datetime
 
 from windlass.apimachinery.field_errors import duplicate, immutable, invalid, not_supported, required
-from windlass.apimachinery.schema import Bool, Int, ListOf, Nested, Str
+from windlass.apimachinery.schema import Bool, Int, ListOf, Nested, ObjectSchema, Str
 from windlass.apimachinery.scheme import Column, Strategy
 from windlass.apimachinery.table import AGE
 from windlass.apimachinery.types import Obj
 from windlass.apis.builtin import builtin_kind
 from windlass.apis.meta.v1 import ApiObject
 from windlass.apis.resources import CSIDRIVERS
-from windlass.apis.storage.v1.schema import StorageSchema
 from windlass.errors import FieldError
 
 LIFECYCLES = ("Ephemeral", "Persistent")
 MIN_TOKEN_SECONDS, MAX_TOKEN_SECONDS = 600, 1 << 32
 
 
-class TokenRequest(StorageSchema):
+class TokenRequest(ObjectSchema):
     """A service account token to pass to a CSI driver."""
 
     audience = Str("Intended audience of the token. If empty, it is the API server.", required=True, default="")
     expiration_seconds = Int("Lifetime of the token, in seconds.", bits=64)
 
 
-class CSIDriverSpec(StorageSchema):
+class CSIDriverSpec(ObjectSchema):
     """The capabilities and requirements of a CSI driver."""
 
     attach_required = Bool("Whether volumes must be attached to a node before they are mounted.", default=True)
@@ -46,8 +45,6 @@ class CSIDriverSpec(StorageSchema):
 
 class CSIDriver(ApiObject):
     """Describes a CSI driver that is installed in the cluster."""
-
-    openapi_prefix = StorageSchema.openapi_prefix
 
     spec = Nested("Capabilities and requirements of the driver.", CSIDriverSpec, required=True)
 

@@ -5,7 +5,7 @@ from typing import Any
 
 from windlass.apimachinery import names
 from windlass.apimachinery.field_errors import duplicate, immutable, invalid, invalid_each, required
-from windlass.apimachinery.schema import Int, ListOf, MergedList, Nested, Str
+from windlass.apimachinery.schema import Int, ListOf, MergedList, Nested, ObjectSchema, Str
 from windlass.apimachinery.scheme import Column, Strategy
 from windlass.apimachinery.table import AGE
 from windlass.apimachinery.types import Obj
@@ -13,19 +13,18 @@ from windlass.apis.builtin import builtin_kind
 from windlass.apis.core.v1.volumes.persistent_volume_validation import validate_driver_name
 from windlass.apis.meta.v1 import ApiObject
 from windlass.apis.resources import CSINODES
-from windlass.apis.storage.v1.schema import StorageSchema
 from windlass.errors import FieldError
 
 MAX_NODE_ID_BYTES = 256
 
 
-class VolumeNodeResources(StorageSchema):
+class VolumeNodeResources(ObjectSchema):
     """The volume limit of a driver on a node."""
 
     count = Int("Maximum number of the driver's volumes in use on the node. If unset, there is no limit.")
 
 
-class CSINodeDriver(StorageSchema):
+class CSINodeDriver(ObjectSchema):
     """A CSI driver that is installed on a node."""
 
     allocatable = Nested("Limit on the driver's volumes on this node.", VolumeNodeResources)
@@ -34,7 +33,7 @@ class CSINodeDriver(StorageSchema):
     topology_keys = ListOf("Node labels that the driver uses to describe topology.", Str("One entry."))
 
 
-class CSINodeSpec(StorageSchema):
+class CSINodeSpec(ObjectSchema):
     """The CSI drivers of a node."""
 
     drivers = MergedList(
@@ -44,8 +43,6 @@ class CSINodeSpec(StorageSchema):
 
 class CSINode(ApiObject):
     """Lists the CSI drivers on the node of the same name."""
-
-    openapi_prefix = StorageSchema.openapi_prefix
 
     spec = Nested("CSI drivers of the node.", CSINodeSpec, required=True)
 

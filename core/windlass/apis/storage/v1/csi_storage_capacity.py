@@ -9,14 +9,11 @@ from windlass.apis.builtin import builtin_kind
 from windlass.apis.core.v1.volumes.access_modes import validate_class_name
 from windlass.apis.meta.v1 import ApiObject, LabelSelector
 from windlass.apis.resources import CSISTORAGECAPACITIES
-from windlass.apis.storage.v1.schema import StorageSchema
 from windlass.errors import FieldError
 
 
 class CSIStorageCapacity(ApiObject):
     """Reports the free capacity of a StorageClass in one topology domain."""
-
-    openapi_prefix = StorageSchema.openapi_prefix
 
     capacity = Quantity("Free capacity for new volumes.")
     maximum_volume_size = Quantity("Size of the largest volume that can be provisioned.")

@@ -22,7 +22,6 @@ from windlass.apis.builtin import builtin_kind
 from windlass.apis.core.v1.volumes.topology_selector import TopologySelectorTerm
 from windlass.apis.meta.v1 import ApiObject
 from windlass.apis.resources import STORAGECLASSES
-from windlass.apis.storage.v1.schema import StorageSchema
 from windlass.errors import FieldError
 
 IS_DEFAULT = "storageclass.kubernetes.io/is-default-class"
@@ -34,8 +33,6 @@ MAX_PARAMETER_BYTES = 256 * 1024
 
 class StorageClass(ApiObject):
     """A class of storage that claims can request by name, and the provisioner that creates its volumes."""
-
-    openapi_prefix = StorageSchema.openapi_prefix
 
     allow_volume_expansion = Bool("Whether claims of this class can be expanded.")
     allowed_topologies = ListOf(

@@ -2,7 +2,7 @@
 
 from windlass.apimachinery import checks
 from windlass.apimachinery.field_errors import forbidden, immutable, required
-from windlass.apimachinery.schema import Bool, MapOf, Nested, Str, Time
+from windlass.apimachinery.schema import Bool, MapOf, Nested, ObjectSchema, Str, Time
 from windlass.apimachinery.scheme import Column, Strategy
 from windlass.apimachinery.table import AGE
 from windlass.apimachinery.types import Obj
@@ -11,7 +11,6 @@ from windlass.apis.core.v1.volumes.persistent_volume import PersistentVolumeSpec
 from windlass.apis.core.v1.volumes.persistent_volume_validation import validate_driver_name, validate_volume_spec
 from windlass.apis.meta.v1 import ApiObject
 from windlass.apis.resources import VOLUMEATTACHMENTS
-from windlass.apis.storage.v1.schema import StorageSchema
 from windlass.errors import FieldError
 
 INLINE = "spec.source.inlineVolumeSpec"
@@ -33,14 +32,14 @@ class InlineVolumeSpec(PersistentVolumeSpec):  # noqa: D101 - it is published as
     volume_mode = _without_default("volumeMode")
 
 
-class VolumeAttachmentSource(StorageSchema):
+class VolumeAttachmentSource(ObjectSchema):
     """The volume to attach."""
 
     inline_volume_spec = Nested("Spec of a pod's inline volume.", InlineVolumeSpec)
     persistent_volume_name = Str("Name of the PersistentVolume.", min_length=1, checks=(checks.dns_subdomain,))
 
 
-class VolumeAttachmentSpec(StorageSchema):
+class VolumeAttachmentSpec(ObjectSchema):
     """The volume, node and driver of an attachment."""
 
     attacher = Str("Name of the driver that attaches the volume.", required=True)
@@ -48,14 +47,14 @@ class VolumeAttachmentSpec(StorageSchema):
     source = Nested("Volume to attach.", VolumeAttachmentSource, required=True)
 
 
-class VolumeError(StorageSchema):
+class VolumeError(ObjectSchema):
     """An error from attaching or detaching a volume."""
 
     message = Str("Details in human-readable form.", checks=(checks.max_bytes(1024),))
     time = Time("Time of the error.")
 
 
-class VolumeAttachmentStatus(StorageSchema):
+class VolumeAttachmentStatus(ObjectSchema):
     """Observed state of an attachment."""
 
     attach_error = Nested("Last error from attaching the volume.", VolumeError)
@@ -68,8 +67,6 @@ class VolumeAttachmentStatus(StorageSchema):
 
 class VolumeAttachment(ApiObject):
     """A request to attach a volume to a node."""
-
-    openapi_prefix = StorageSchema.openapi_prefix
 
     spec = Nested("Volume, node and driver of the attachment.", VolumeAttachmentSpec, required=True)
     status = Nested("Observed state of the attachment.", VolumeAttachmentStatus)

@@ -1,14 +1,13 @@
 """The spec of a container."""
 
-from windlass.apimachinery.schema import Bool, Int, ListOf, MergedList, Nested, Str
+from windlass.apimachinery.schema import Bool, Int, ListOf, MergedList, Nested, ObjectSchema, Str
 from windlass.apis.core.v1.containers.env import EnvFromSource, EnvVar
 from windlass.apis.core.v1.containers.probe import Lifecycle, Probe
 from windlass.apis.core.v1.containers.resources import ContainerResizePolicy, ResourceRequirements
 from windlass.apis.core.v1.containers.security import SecurityContext
-from windlass.apis.core.v1.schema import CoreSchema
 
 
-class ContainerPort(CoreSchema):
+class ContainerPort(ObjectSchema):
     """A port that a container listens on."""
 
     container_port = Int("Port number on the pod's IP address.", required=True)
@@ -18,14 +17,14 @@ class ContainerPort(CoreSchema):
     protocol = Str("Transport protocol: TCP, UDP or SCTP.", default="TCP", enum=("SCTP", "TCP", "UDP"))
 
 
-class VolumeDevice(CoreSchema):
+class VolumeDevice(ObjectSchema):
     """Maps a raw block volume into a container."""
 
     device_path = Str("Path of the device file in the container.", required=True)
     name = Str("Name of an entry in the pod's `volumes`.", required=True)
 
 
-class VolumeMount(CoreSchema):
+class VolumeMount(ObjectSchema):
     """Mounts a volume in a container."""
 
     mount_path = Str("Path in the container at which the volume is mounted.", required=True)
@@ -42,7 +41,7 @@ class VolumeMount(CoreSchema):
     sub_path_expr = Str("Like `subPath`, but `$(NAME)` is expanded from the container's environment variables.")
 
 
-class Container(CoreSchema):
+class Container(ObjectSchema):
     """A container in a pod."""
 
     args = ListOf(

@@ -1,16 +1,15 @@
 """Environment variables of a container and where their values come from."""
 
-from windlass.apimachinery.schema import Bool, Nested, Str
+from windlass.apimachinery.schema import Bool, Nested, ObjectSchema, Str
 from windlass.apis.core.v1.references import (
     ConfigMapKeySelector,
     ObjectFieldSelector,
     ResourceFieldSelector,
     SecretKeySelector,
 )
-from windlass.apis.core.v1.schema import CoreSchema
 
 
-class EnvVarSource(CoreSchema):
+class EnvVarSource(ObjectSchema):
     """The source of an environment variable's value. Set exactly one field."""
 
     config_map_key_ref = Nested("Key of a ConfigMap in the pod's namespace.", ConfigMapKeySelector)
@@ -19,7 +18,7 @@ class EnvVarSource(CoreSchema):
     secret_key_ref = Nested("Key of a Secret in the pod's namespace.", SecretKeySelector)
 
 
-class EnvVar(CoreSchema):
+class EnvVar(ObjectSchema):
     """An environment variable of a container."""
 
     name = Str("Name of the variable.", required=True)
@@ -27,21 +26,21 @@ class EnvVar(CoreSchema):
     value_from = Nested("Source of the value. Cannot be combined with `value`.", EnvVarSource)
 
 
-class ConfigMapEnvSource(CoreSchema):
+class ConfigMapEnvSource(ObjectSchema):
     """Imports every key of a ConfigMap as an environment variable."""
 
     name = Str("Name of the ConfigMap.")
     optional = Bool("Whether the container can start without the ConfigMap.")
 
 
-class SecretEnvSource(CoreSchema):
+class SecretEnvSource(ObjectSchema):
     """Imports every key of a Secret as an environment variable."""
 
     name = Str("Name of the Secret.")
     optional = Bool("Whether the container can start without the Secret.")
 
 
-class EnvFromSource(CoreSchema):
+class EnvFromSource(ObjectSchema):
     """A ConfigMap or Secret to import as environment variables."""
 
     config_map_ref = Nested("ConfigMap to import.", ConfigMapEnvSource)

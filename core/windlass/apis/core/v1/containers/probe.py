@@ -1,23 +1,22 @@
 """Actions that the agent takes on a container: probes and lifecycle hooks."""
 
-from windlass.apimachinery.schema import Int, IntOrString, ListOf, Nested, Str
-from windlass.apis.core.v1.schema import CoreSchema
+from windlass.apimachinery.schema import Int, IntOrString, ListOf, Nested, ObjectSchema, Str
 
 
-class ExecAction(CoreSchema):
+class ExecAction(ObjectSchema):
     """Runs a command in the container. Exit code 0 means success."""
 
     command = ListOf("Command and arguments. They are not run in a shell.", Str("One entry."))
 
 
-class HTTPHeader(CoreSchema):
+class HTTPHeader(ObjectSchema):
     """A header sent with an HTTP request."""
 
     name = Str("Name of the header.", required=True)
     value = Str("Value of the header.", required=True, default="")
 
 
-class HTTPGetAction(CoreSchema):
+class HTTPGetAction(ObjectSchema):
     """Sends an HTTP GET request. Status codes from 200 to 399 mean success."""
 
     host = Str("Host to connect to. Defaults to the pod's IP address.")
@@ -27,27 +26,27 @@ class HTTPGetAction(CoreSchema):
     scheme = Str("URL scheme: HTTP or HTTPS.", default="HTTP", enum=("HTTP", "HTTPS"))
 
 
-class TCPSocketAction(CoreSchema):
+class TCPSocketAction(ObjectSchema):
     """Opens a TCP connection. An accepted connection means success."""
 
     host = Str("Host to connect to. Defaults to the pod's IP address.")
     port = IntOrString("Number or name of the port to connect to.", required=True)
 
 
-class GRPCAction(CoreSchema):
+class GRPCAction(ObjectSchema):
     """Calls the gRPC health checking service. The status SERVING means success."""
 
     port = Int("Number of the port to connect to.", required=True)
     service = Str("Service name to send in the health check request.", default="")
 
 
-class SleepAction(CoreSchema):
+class SleepAction(ObjectSchema):
     """Pauses for a fixed time."""
 
     seconds = Int("Duration of the pause, in seconds.", required=True, bits=64)
 
 
-class Probe(CoreSchema):
+class Probe(ObjectSchema):
     """A periodic health check of a container. Set exactly one of `exec`, `httpGet`, `tcpSocket` and `grpc`."""
 
     exec = Nested("Probe by running a command in the container.", ExecAction)
@@ -67,7 +66,7 @@ class Probe(CoreSchema):
     timeout_seconds = Int("Timeout of each check, in seconds.", default=1, minimum=0)
 
 
-class LifecycleHandler(CoreSchema):
+class LifecycleHandler(ObjectSchema):
     """The action of a lifecycle hook. Set exactly one field."""
 
     exec = Nested("Runs a command in the container.", ExecAction)
@@ -76,7 +75,7 @@ class LifecycleHandler(CoreSchema):
     tcp_socket = Nested("Deprecated. Accepted for compatibility, but not supported in hooks.", TCPSocketAction)
 
 
-class Lifecycle(CoreSchema):
+class Lifecycle(ObjectSchema):
     """Lifecycle hooks of a container."""
 
     post_start = Nested(

@@ -1,17 +1,16 @@
 """Resource requests and limits."""
 
-from windlass.apimachinery.schema import ListOf, MapOf, Quantity, Str
-from windlass.apis.core.v1.schema import CoreSchema
+from windlass.apimachinery.schema import ListOf, MapOf, ObjectSchema, Quantity, Str
 
 
-class ResourceClaim(CoreSchema):
+class ResourceClaim(ObjectSchema):
     """Refers to one of the pod's resource claims."""
 
     name = Str("Name of an entry in the pod's resourceClaims.", required=True)
     request = Str("Name of one request in the claim. If empty, the container gets the whole claim.")
 
 
-class ResourceRequirements(CoreSchema):
+class ResourceRequirements(ObjectSchema):
     """Resource requests and limits."""
 
     claims = ListOf(
@@ -30,14 +29,14 @@ class ResourceRequirements(CoreSchema):
     )
 
 
-class VolumeResourceRequirements(CoreSchema):
+class VolumeResourceRequirements(ObjectSchema):
     """Storage requests and limits of a claim."""
 
     limits = MapOf("Maximum size of the volume.", Quantity("Value of the key."))
     requests = MapOf("Minimum size of the volume, such as `storage: 10Gi`.", Quantity("Value of the key."))
 
 
-class ContainerResizePolicy(CoreSchema):
+class ContainerResizePolicy(ObjectSchema):
     """Whether resizing a resource in place restarts the container."""
 
     resource_name = Str(

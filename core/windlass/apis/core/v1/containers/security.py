@@ -1,10 +1,9 @@
 """Privileges and identity that pods and containers run with."""
 
-from windlass.apimachinery.schema import Bool, Int, ListOf, Nested, Str
-from windlass.apis.core.v1.schema import CoreSchema
+from windlass.apimachinery.schema import Bool, Int, ListOf, Nested, ObjectSchema, Str
 
 
-class AppArmorProfile(CoreSchema):
+class AppArmorProfile(ObjectSchema):
     """Selects an AppArmor profile."""
 
     localhost_profile = Str("Name of a profile that is loaded on the node. Only for type Localhost.")
@@ -15,14 +14,14 @@ class AppArmorProfile(CoreSchema):
     )
 
 
-class Capabilities(CoreSchema):
+class Capabilities(ObjectSchema):
     """Linux capabilities to add to or drop from the runtime's default set."""
 
     add = ListOf("Capabilities to add, such as `NET_ADMIN`.", Str("One entry."))
     drop = ListOf("Capabilities to drop. `ALL` drops every capability.", Str("One entry."))
 
 
-class SELinuxOptions(CoreSchema):
+class SELinuxOptions(ObjectSchema):
     """The SELinux context of a container."""
 
     level = Str("SELinux level.")
@@ -31,7 +30,7 @@ class SELinuxOptions(CoreSchema):
     user = Str("SELinux user.")
 
 
-class SeccompProfile(CoreSchema):
+class SeccompProfile(ObjectSchema):
     """Selects a seccomp profile, which restricts system calls."""
 
     localhost_profile = Str(
@@ -44,7 +43,7 @@ class SeccompProfile(CoreSchema):
     )
 
 
-class WindowsSecurityContextOptions(CoreSchema):
+class WindowsSecurityContextOptions(ObjectSchema):
     """Settings that only Windows nodes use."""
 
     gmsa_credential_spec = Str("Contents of the credential spec of a group Managed Service Account (gMSA).")
@@ -53,7 +52,7 @@ class WindowsSecurityContextOptions(CoreSchema):
     run_as_user_name = Str("Windows user that runs the entrypoint.")
 
 
-class SecurityContext(CoreSchema):
+class SecurityContext(ObjectSchema):
     """Security settings of a container. They override the pod's settings."""
 
     allow_privilege_escalation = Bool(
@@ -74,14 +73,14 @@ class SecurityContext(CoreSchema):
     windows_options = Nested("Settings for Windows nodes.", WindowsSecurityContextOptions)
 
 
-class Sysctl(CoreSchema):
+class Sysctl(ObjectSchema):
     """A kernel parameter (sysctl) for a pod."""
 
     name = Str("Name of the parameter, such as `net.core.somaxconn`.", required=True)
     value = Str("Value of the parameter.", required=True, default="")
 
 
-class PodSecurityContext(CoreSchema):
+class PodSecurityContext(ObjectSchema):
     """Security settings that apply to all containers of a pod."""
 
     app_armor_profile = Nested("AppArmor profile of the containers.", AppArmorProfile)

@@ -1,17 +1,16 @@
 """The status of a container."""
 
-from windlass.apimachinery.schema import Bool, Int, ListOf, MapOf, MergedList, Nested, Quantity, Str, Time
+from windlass.apimachinery.schema import Bool, Int, ListOf, MapOf, MergedList, Nested, ObjectSchema, Quantity, Str, Time
 from windlass.apis.core.v1.containers.resources import ResourceRequirements
-from windlass.apis.core.v1.schema import CoreSchema
 
 
-class ContainerStateRunning(CoreSchema):
+class ContainerStateRunning(ObjectSchema):
     """State of a running container."""
 
     started_at = Time("When the container was last started.")
 
 
-class ContainerStateTerminated(CoreSchema):
+class ContainerStateTerminated(ObjectSchema):
     """State of a terminated container."""
 
     container_id = Str("ID of the terminated container, as `<runtime>://<id>`.", data_key="containerID")
@@ -23,14 +22,14 @@ class ContainerStateTerminated(CoreSchema):
     started_at = Time("Time when the container started.")
 
 
-class ContainerStateWaiting(CoreSchema):
+class ContainerStateWaiting(ObjectSchema):
     """State of a container that is not running yet."""
 
     message = Str("Human-readable explanation of why the container is waiting.")
     reason = Str("Machine-readable cause, such as `ContainerCreating` or `CrashLoopBackOff`.")
 
 
-class ContainerState(CoreSchema):
+class ContainerState(ObjectSchema):
     """The state of a container. Only one field is set."""
 
     running = Nested("Set while the container is running.", ContainerStateRunning)
@@ -38,7 +37,7 @@ class ContainerState(CoreSchema):
     waiting = Nested("Set while the container is waiting to start.", ContainerStateWaiting)
 
 
-class LinuxContainerUser(CoreSchema):
+class LinuxContainerUser(ObjectSchema):
     """User and groups of a container's first process on Linux."""
 
     gid = Int("Primary GID.", required=True, bits=64, default=0)
@@ -46,27 +45,27 @@ class LinuxContainerUser(CoreSchema):
     uid = Int("UID of the process.", required=True, bits=64, default=0)
 
 
-class ContainerUser(CoreSchema):
+class ContainerUser(ObjectSchema):
     """User that a container's first process runs as."""
 
     linux = Nested("The user on a Linux node.", LinuxContainerUser)
 
 
-class ResourceHealth(CoreSchema):
+class ResourceHealth(ObjectSchema):
     """Health of one device."""
 
     health = Str("Healthy, Unhealthy or Unknown.")
     resource_id = Str("ID of the device.", data_key="resourceID", required=True, default="")
 
 
-class ResourceStatus(CoreSchema):
+class ResourceStatus(ObjectSchema):
     """Health of the devices of one resource."""
 
     name = Str("Name of the resource.", required=True, default="")
     resources = ListOf("Health of each device.", ResourceHealth, list_type="map", list_map_keys=("resourceID",))
 
 
-class VolumeMountStatus(CoreSchema):
+class VolumeMountStatus(ObjectSchema):
     """Status of a volume mount."""
 
     mount_path = Str("Path in the container.", required=True, default="")
@@ -75,7 +74,7 @@ class VolumeMountStatus(CoreSchema):
     recursive_read_only = Str("Whether `readOnly` also applies to submounts.")
 
 
-class ContainerStatus(CoreSchema):
+class ContainerStatus(ObjectSchema):
     """Observed state of one container."""
 
     allocated_resources = MapOf(

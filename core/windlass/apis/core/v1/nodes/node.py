@@ -14,12 +14,12 @@ from windlass.apis.core.v1.nodes.printer import NODE_COLUMNS
 from windlass.apis.core.v1.nodes.spec import NodeSpec
 from windlass.apis.core.v1.nodes.status import NodeStatus
 from windlass.apis.core.v1.placement.validation import validate_taints
-from windlass.apis.core.v1.schema import CoreObject
+from windlass.apis.meta.v1 import ApiObject
 from windlass.apis.resources import NODES
 from windlass.errors import FieldError
 
 
-class Node(CoreObject):
+class Node(ApiObject):
     """A machine that runs pods."""
 
     spec = Nested("Desired state of the node.", NodeSpec, default={})

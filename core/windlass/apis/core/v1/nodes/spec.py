@@ -1,12 +1,11 @@
 """The spec of a node."""
 
-from windlass.apimachinery.schema import Bool, ListOf, Nested, Str
+from windlass.apimachinery.schema import Bool, ListOf, Nested, ObjectSchema, Str
 from windlass.apis.core.v1.nodes.status import NodeConfigSource
 from windlass.apis.core.v1.placement.constraints import Taint
-from windlass.apis.core.v1.schema import CoreSchema
 
 
-class NodeSpec(CoreSchema):
+class NodeSpec(ObjectSchema):
     """Desired state of a node."""
 
     config_source = Nested("Deprecated and unused.", NodeConfigSource)

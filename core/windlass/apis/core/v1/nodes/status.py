@@ -1,25 +1,24 @@
 """The status of a node."""
 
-from windlass.apimachinery.schema import Bool, Int, ListOf, MapOf, MergedList, Nested, Quantity, Str, Time
-from windlass.apis.core.v1.schema import CoreSchema
+from windlass.apimachinery.schema import Bool, Int, ListOf, MapOf, MergedList, Nested, ObjectSchema, Quantity, Str, Time
 from windlass.apis.meta.v1 import StatusCondition
 
 
-class AttachedVolume(CoreSchema):
+class AttachedVolume(ObjectSchema):
     """A volume attached to a node."""
 
     device_path = Str("Path of the device on the node.", required=True, default="")
     name = Str("Name of the volume.", required=True, default="")
 
 
-class ContainerImage(CoreSchema):
+class ContainerImage(ObjectSchema):
     """A container image that is present on a node."""
 
     names = ListOf("Tags and digests of the image.", Str("One entry."))
     size_bytes = Int("Size of the image in bytes.", bits=64)
 
 
-class ConfigMapNodeConfigSource(CoreSchema):
+class ConfigMapNodeConfigSource(ObjectSchema):
     """Deprecated. A ConfigMap with the host agent's configuration."""
 
     kubelet_config_key = Str("Key that contains the configuration.", required=True)
@@ -29,13 +28,13 @@ class ConfigMapNodeConfigSource(CoreSchema):
     uid = Str("UID of the ConfigMap.")
 
 
-class NodeConfigSource(CoreSchema):
+class NodeConfigSource(ObjectSchema):
     """Deprecated. The source of the host agent's configuration."""
 
     config_map = Nested("ConfigMap that contains the configuration.", ConfigMapNodeConfigSource)
 
 
-class NodeConfigStatus(CoreSchema):
+class NodeConfigStatus(ObjectSchema):
     """Deprecated. The status of the host agent's configuration."""
 
     active = Nested("Configuration in use.", NodeConfigSource)
@@ -44,39 +43,39 @@ class NodeConfigStatus(CoreSchema):
     last_known_good = Nested("Fallback configuration.", NodeConfigSource)
 
 
-class DaemonEndpoint(CoreSchema):
+class DaemonEndpoint(ObjectSchema):
     """A port that a daemon listens on."""
 
     port = Int("Number of the port.", data_key="Port", required=True, default=0)
 
 
-class NodeDaemonEndpoints(CoreSchema):
+class NodeDaemonEndpoints(ObjectSchema):
     """Ports of the node's daemons."""
 
     kubelet_endpoint = Nested("Port of the host agent's HTTPS server.", DaemonEndpoint, default={"Port": 0})
 
 
-class NodeFeatures(CoreSchema):
+class NodeFeatures(ObjectSchema):
     """Features that the node's container runtime supports."""
 
     supplemental_groups_policy = Bool("Whether the runtime supports `supplementalGroupsPolicy`.")
 
 
-class NodeRuntimeHandlerFeatures(CoreSchema):
+class NodeRuntimeHandlerFeatures(ObjectSchema):
     """Features that a runtime handler supports."""
 
     recursive_read_only_mounts = Bool("Whether the handler supports recursive read-only mounts.")
     user_namespaces = Bool("Whether the handler supports user namespaces.")
 
 
-class NodeRuntimeHandler(CoreSchema):
+class NodeRuntimeHandler(ObjectSchema):
     """A runtime handler of the node."""
 
     features = Nested("Features that the handler supports.", NodeRuntimeHandlerFeatures)
     name = Str("Name of the handler; empty for the default one.")
 
 
-class NodeSystemInfo(CoreSchema):
+class NodeSystemInfo(ObjectSchema):
     """Identifiers and software versions of a node."""
 
     architecture = Str("CPU architecture, such as `amd64`.", required=True, default="")
@@ -91,21 +90,21 @@ class NodeSystemInfo(CoreSchema):
     system_uuid = Str("UUID that the machine's firmware reports.", data_key="systemUUID", required=True, default="")
 
 
-class NodeAddress(CoreSchema):
+class NodeAddress(ObjectSchema):
     """An address of a node."""
 
     address = Str("IP address or host name.", required=True, default="")
     type = Str("Address type: Hostname, InternalIP, ExternalIP, InternalDNS or ExternalDNS.", required=True, default="")
 
 
-class NodeCondition(CoreSchema, StatusCondition):
+class NodeCondition(StatusCondition):
     """A status condition of a node."""
 
     last_heartbeat_time = Time("Time when the host agent last reported this condition.")
     type = Str("Condition type, such as Ready, MemoryPressure or DiskPressure.", required=True, allow_empty=True)
 
 
-class NodeStatus(CoreSchema):
+class NodeStatus(ObjectSchema):
     """Observed state of a node."""
 
     addresses = MergedList("IP addresses and host names of the node.", NodeAddress, "type")

@@ -1,11 +1,10 @@
 """Rules for the nodes that a pod may or should run on."""
 
-from windlass.apimachinery.schema import Int, ListOf, Nested, Str
-from windlass.apis.core.v1.schema import CoreSchema
+from windlass.apimachinery.schema import Int, ListOf, Nested, ObjectSchema, Str
 from windlass.apis.meta.v1 import LabelSelector
 
 
-class NodeSelectorRequirement(CoreSchema):
+class NodeSelectorRequirement(ObjectSchema):
     """A requirement on one label or field of a node."""
 
     key = Str("Label key or field to test.", required=True)
@@ -19,7 +18,7 @@ class NodeSelectorRequirement(CoreSchema):
     )
 
 
-class NodeSelectorTerm(CoreSchema):
+class NodeSelectorTerm(ObjectSchema):
     """Requirements that a node must all meet. An empty term matches no node."""
 
     openapi_map_type = "atomic"
@@ -28,7 +27,7 @@ class NodeSelectorTerm(CoreSchema):
     match_fields = ListOf("Requirements on the node's fields, such as `metadata.name`.", NodeSelectorRequirement)
 
 
-class NodeSelector(CoreSchema):
+class NodeSelector(ObjectSchema):
     """Selects nodes that match at least one of the terms."""
 
     openapi_map_type = "atomic"
@@ -36,14 +35,14 @@ class NodeSelector(CoreSchema):
     node_selector_terms = ListOf("Selector terms. A node must match at least one.", NodeSelectorTerm, required=True)
 
 
-class PreferredSchedulingTerm(CoreSchema):
+class PreferredSchedulingTerm(ObjectSchema):
     """A weighted preference for nodes that match a term."""
 
     preference = Nested("Requirements that a preferred node meets.", NodeSelectorTerm, required=True, default={})
     weight = Int("Weight of the preference, from 1 to 100. It is added to the score of a matching node.", required=True)
 
 
-class NodeAffinity(CoreSchema):
+class NodeAffinity(ObjectSchema):
     """Scheduling rules based on node labels and fields."""
 
     preferred_during_scheduling_ignored_during_execution = ListOf(
@@ -55,7 +54,7 @@ class NodeAffinity(CoreSchema):
     )
 
 
-class PodAffinityTerm(CoreSchema):
+class PodAffinityTerm(ObjectSchema):
     """Selects a set of pods, and the topology domain in which they count as co-located."""
 
     label_selector = Nested("Selects the pods by label. If unset, the term matches no pod.", LabelSelector)
@@ -78,7 +77,7 @@ class PodAffinityTerm(CoreSchema):
     )
 
 
-class WeightedPodAffinityTerm(CoreSchema):
+class WeightedPodAffinityTerm(ObjectSchema):
     """A pod affinity term with a weight."""
 
     pod_affinity_term = Nested(
@@ -87,7 +86,7 @@ class WeightedPodAffinityTerm(CoreSchema):
     weight = Int("Weight of the preference, from 1 to 100. It is added to the score of a matching node.", required=True)
 
 
-class PodAffinity(CoreSchema):
+class PodAffinity(ObjectSchema):
     """Rules that schedule a pod in the same topology domain as other pods."""
 
     preferred_during_scheduling_ignored_during_execution = ListOf(
@@ -100,7 +99,7 @@ class PodAffinity(CoreSchema):
     )
 
 
-class PodAntiAffinity(CoreSchema):
+class PodAntiAffinity(ObjectSchema):
     """Rules that keep a pod out of the topology domains of other pods."""
 
     preferred_during_scheduling_ignored_during_execution = ListOf(
@@ -113,7 +112,7 @@ class PodAntiAffinity(CoreSchema):
     )
 
 
-class Affinity(CoreSchema):
+class Affinity(ObjectSchema):
     """The affinity and anti-affinity rules of a pod."""
 
     node_affinity = Nested("Rules based on node labels and fields.", NodeAffinity)

@@ -1,11 +1,10 @@
 """Taints, tolerations and even spreading of pods."""
 
-from windlass.apimachinery.schema import Int, ListOf, Nested, Str, Time
-from windlass.apis.core.v1.schema import CoreSchema
+from windlass.apimachinery.schema import Int, ListOf, Nested, ObjectSchema, Str, Time
 from windlass.apis.meta.v1 import LabelSelector
 
 
-class Taint(CoreSchema):
+class Taint(ObjectSchema):
     """A mark on a node that repels pods without a matching toleration."""
 
     effect = Str(
@@ -18,7 +17,7 @@ class Taint(CoreSchema):
     value = Str("Value of the taint.")
 
 
-class Toleration(CoreSchema):
+class Toleration(ObjectSchema):
     """Allows a pod to run on nodes that have a matching taint."""
 
     effect = Str(
@@ -36,7 +35,7 @@ class Toleration(CoreSchema):
     value = Str("Taint value to tolerate, for the operator Equal.")
 
 
-class TopologySpreadConstraint(CoreSchema):
+class TopologySpreadConstraint(ObjectSchema):
     """Spreads matching pods evenly across topology domains."""
 
     label_selector = Nested("Selects the pods to count in each domain.", LabelSelector)

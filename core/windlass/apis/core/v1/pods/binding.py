@@ -3,10 +3,10 @@
 from windlass.apimachinery.schema import Nested
 from windlass.apimachinery.scheme import KindDefinition
 from windlass.apis.core.v1.references import ObjectReference
-from windlass.apis.core.v1.schema import CoreObject
+from windlass.apis.meta.v1 import ApiObject
 
 
-class Binding(CoreObject):
+class Binding(ApiObject):
     """Assigns the pod of the same name to a node. Schedulers create Bindings."""
 
     target = Nested("Node to assign the pod to.", ObjectReference, required=True)

@@ -30,7 +30,7 @@ from windlass.apis.core.v1.pods.status_validation import validate_pod_status, va
 from windlass.apis.core.v1.pods.update_validation import validate_pod_spec_update
 from windlass.apis.core.v1.pods.validation import validate_pod_spec
 from windlass.apis.core.v1.pods.warnings import pod_spec_warnings
-from windlass.apis.core.v1.schema import CoreObject
+from windlass.apis.meta.v1 import ApiObject
 from windlass.apis.resources import PODS
 from windlass.errors import FieldError
 
@@ -43,7 +43,7 @@ GATED_CONDITION = {
 }
 
 
-class Pod(CoreObject):
+class Pod(ApiObject):
     """A group of containers that run on one node and share a network namespace and volumes."""
 
     often_equal = ("spec",)

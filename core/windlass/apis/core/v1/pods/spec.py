@@ -1,31 +1,30 @@
 """The spec of a pod."""
 
-from windlass.apimachinery.schema import Bool, Int, ListOf, MapOf, MergedList, Nested, Quantity, Str
+from windlass.apimachinery.schema import Bool, Int, ListOf, MapOf, MergedList, Nested, ObjectSchema, Quantity, Str
 from windlass.apis.core.v1.containers.container import Container, EphemeralContainer
 from windlass.apis.core.v1.containers.resources import ResourceRequirements
 from windlass.apis.core.v1.containers.security import PodSecurityContext
 from windlass.apis.core.v1.placement.affinity import Affinity
 from windlass.apis.core.v1.placement.constraints import Toleration, TopologySpreadConstraint
 from windlass.apis.core.v1.references import LocalObjectReference
-from windlass.apis.core.v1.schema import CoreSchema
 from windlass.apis.core.v1.volumes.volume import Volume
 
 
-class HostAlias(CoreSchema):
+class HostAlias(ObjectSchema):
     """An entry for the pod's `/etc/hosts` file."""
 
     hostnames = ListOf("Host names that resolve to the IP address.", Str("One entry."))
     ip = Str("IP address of the entry.", required=True)
 
 
-class PodDNSConfigOption(CoreSchema):
+class PodDNSConfigOption(ObjectSchema):
     """An option for the pod's `/etc/resolv.conf`."""
 
     name = Str("Name of the option, such as `ndots`.")
     value = Str("Value of the option.")
 
 
-class PodDNSConfig(CoreSchema):
+class PodDNSConfig(ObjectSchema):
     """DNS settings that are merged with those from `dnsPolicy`."""
 
     nameservers = ListOf("IP addresses of additional name servers.", Str("One entry."))
@@ -33,19 +32,19 @@ class PodDNSConfig(CoreSchema):
     searches = ListOf("Additional DNS search domains.", Str("One entry."))
 
 
-class PodOS(CoreSchema):
+class PodOS(ObjectSchema):
     """The operating system that a pod requires."""
 
     name = Str("Name of the operating system.", required=True, enum=("linux", "windows"))
 
 
-class PodReadinessGate(CoreSchema):
+class PodReadinessGate(ObjectSchema):
     """An additional condition that must be True before the pod is ready."""
 
     condition_type = Str("Type of the condition in `status.conditions`.", required=True)
 
 
-class PodResourceClaim(CoreSchema):
+class PodResourceClaim(ObjectSchema):
     """A ResourceClaim that the pod's containers can use."""
 
     name = Str("Name by which containers refer to the claim.", required=True)
@@ -53,13 +52,13 @@ class PodResourceClaim(CoreSchema):
     resource_claim_template_name = Str("Name of the template from which a ResourceClaim is created for this pod.")
 
 
-class PodSchedulingGate(CoreSchema):
+class PodSchedulingGate(ObjectSchema):
     """A gate that prevents the pod from being scheduled until it is removed."""
 
     name = Str("Name of the gate.", required=True)
 
 
-class PodSpec(CoreSchema):
+class PodSpec(ObjectSchema):
     """Desired state of a pod."""
 
     active_deadline_seconds = Int(

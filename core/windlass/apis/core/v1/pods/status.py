@@ -1,12 +1,11 @@
 """The status of a pod."""
 
-from windlass.apimachinery.schema import ListOf, MergedList, Str, Time
+from windlass.apimachinery.schema import ListOf, MergedList, ObjectSchema, Str, Time
 from windlass.apis.core.v1.containers.status import ContainerStatus
-from windlass.apis.core.v1.schema import CoreSchema
 from windlass.apis.meta.v1 import StatusCondition
 
 
-class PodCondition(CoreSchema, StatusCondition):
+class PodCondition(StatusCondition):
     """A status condition of a pod."""
 
     last_probe_time = Time("Time of the last probe of this condition.")
@@ -15,26 +14,26 @@ class PodCondition(CoreSchema, StatusCondition):
     )
 
 
-class HostIP(CoreSchema):
+class HostIP(ObjectSchema):
     """An IP address of the pod's node."""
 
     ip = Str("The IPv4 or IPv6 address.", required=True)
 
 
-class PodIP(CoreSchema):
+class PodIP(ObjectSchema):
     """An IP address of the pod."""
 
     ip = Str("The IPv4 or IPv6 address.", required=True)
 
 
-class PodResourceClaimStatus(CoreSchema):
+class PodResourceClaimStatus(ObjectSchema):
     """The ResourceClaim that was created for an entry of `spec.resourceClaims`."""
 
     name = Str("Name of the entry.", required=True)
     resource_claim_name = Str("Name of the generated ResourceClaim. Unset if none was needed.")
 
 
-class PodStatus(CoreSchema):
+class PodStatus(ObjectSchema):
     """Observed state of a pod."""
 
     often_equal = ("conditions",)

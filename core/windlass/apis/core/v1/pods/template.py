@@ -4,7 +4,7 @@ from datetime import datetime
 
 from windlass.apimachinery.decoding.decode import decode
 from windlass.apimachinery.memoize import once_for_equals
-from windlass.apimachinery.schema import Nested
+from windlass.apimachinery.schema import Nested, ObjectSchema
 from windlass.apimachinery.scheme import Column
 from windlass.apimachinery.types import Obj
 from windlass.apis.builtin import builtin_kind
@@ -13,13 +13,12 @@ from windlass.apis.core.v1.pods.printer import NONE
 from windlass.apis.core.v1.pods.spec import PodSpec
 from windlass.apis.core.v1.pods.validation import validate_pod_template
 from windlass.apis.core.v1.pods.workload import WorkloadStrategy, container_columns, unchecked_template_metadata
-from windlass.apis.core.v1.schema import CoreObject, CoreSchema
-from windlass.apis.meta.v1 import ObjectMeta
+from windlass.apis.meta.v1 import ApiObject, ObjectMeta
 from windlass.apis.resources import PODTEMPLATES
 from windlass.errors import FieldError
 
 
-class PodTemplateSpec(CoreSchema):
+class PodTemplateSpec(ObjectSchema):
     """Template from which a controller creates pods."""
 
     often_equal = ("spec",)
@@ -44,7 +43,7 @@ def comparable_template(template: Obj) -> Obj:
     return normal
 
 
-class PodTemplate(CoreObject):
+class PodTemplate(ApiObject):
     """A pod template that is stored as its own object."""
 
     template = Nested("The pod template.", PodTemplateSpec, default={})

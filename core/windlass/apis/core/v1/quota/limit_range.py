@@ -7,13 +7,13 @@ from windlass.apimachinery import names
 from windlass.apimachinery.field_errors import duplicate, forbidden, invalid, invalid_each, required
 from windlass.apimachinery.meta import new_uid
 from windlass.apimachinery.quantity import parse_quantity, round_amounts
-from windlass.apimachinery.schema import ListOf, MapOf, Nested, Quantity, Str
+from windlass.apimachinery.schema import ListOf, MapOf, Nested, ObjectSchema, Quantity, Str
 from windlass.apimachinery.scheme import Column, Strategy
 from windlass.apimachinery.types import Obj
 from windlass.apis.builtin import builtin_kind
 from windlass.apis.core.v1.containers.resource_validation import CONTAINER_RESOURCES, may_be_overcommitted
 from windlass.apis.core.v1.quota.resources import HUGE_PAGES, STANDARD
-from windlass.apis.core.v1.schema import CoreObject, CoreSchema
+from windlass.apis.meta.v1 import ApiObject
 from windlass.apis.resources import LIMITRANGES
 from windlass.errors import FieldError
 
@@ -22,7 +22,7 @@ TYPES = (CONTAINER, POD, CLAIM)
 MAPS = ("max", "min", "default", "defaultRequest", "maxLimitRequestRatio")
 
 
-class LimitRangeItem(CoreSchema):
+class LimitRangeItem(ObjectSchema):
     """Resource constraints and defaults for one type of object."""
 
     default = MapOf("Default limits for containers that specify none.", Quantity("The amount."))
@@ -33,7 +33,7 @@ class LimitRangeItem(CoreSchema):
     type = Str("Type that the constraints apply to: Container, Pod or PersistentVolumeClaim.", required=True)
 
 
-class LimitRangeSpec(CoreSchema):
+class LimitRangeSpec(ObjectSchema):
     """The constraints of a LimitRange."""
 
     limits = ListOf(
@@ -45,7 +45,7 @@ class LimitRangeSpec(CoreSchema):
     )
 
 
-class LimitRange(CoreObject):
+class LimitRange(ApiObject):
     """Sets default, minimum and maximum resources for each container, pod or claim in a namespace."""
 
     spec = Nested("Constraints and defaults to enforce.", LimitRangeSpec)

@@ -5,7 +5,7 @@ from typing import Any
 
 from windlass.apimachinery.field_errors import immutable, invalid, required
 from windlass.apimachinery.quantity import round_amounts
-from windlass.apimachinery.schema import ListOf, MapOf, Nested, Quantity, Str
+from windlass.apimachinery.schema import ListOf, MapOf, Nested, ObjectSchema, Quantity, Str
 from windlass.apimachinery.scheme import Column, Strategy
 from windlass.apimachinery.table import AGE
 from windlass.apimachinery.types import Obj
@@ -21,7 +21,7 @@ from windlass.apis.core.v1.quota.resources import (
     scope_allows,
     validate_amounts,
 )
-from windlass.apis.core.v1.schema import CoreObject, CoreSchema
+from windlass.apis.meta.v1 import ApiObject
 from windlass.apis.resources import RESOURCEQUOTAS
 from windlass.errors import FieldError
 
@@ -33,7 +33,7 @@ ONLY_EXISTS = (
 )
 
 
-class ScopedResourceSelectorRequirement(CoreSchema):
+class ScopedResourceSelectorRequirement(ObjectSchema):
     """A requirement on one quota scope."""
 
     operator = Str("Comparison to apply: In, NotIn, Exists or DoesNotExist.", required=True)
@@ -41,7 +41,7 @@ class ScopedResourceSelectorRequirement(CoreSchema):
     values = ListOf("Values for In and NotIn.", Str("One value."), list_type="atomic")
 
 
-class ScopeSelector(CoreSchema):
+class ScopeSelector(ObjectSchema):
     """Selects the objects that a quota counts, by scope."""
 
     openapi_map_type = "atomic"
@@ -51,7 +51,7 @@ class ScopeSelector(CoreSchema):
     )
 
 
-class ResourceQuotaSpec(CoreSchema):
+class ResourceQuotaSpec(ObjectSchema):
     """The limits and scopes of a ResourceQuota."""
 
     hard = MapOf("Maximum total for each resource, such as `requests.cpu` or `pods`.", Quantity("The bound."))
@@ -63,14 +63,14 @@ class ResourceQuotaSpec(CoreSchema):
     )
 
 
-class ResourceQuotaStatus(CoreSchema):
+class ResourceQuotaStatus(ObjectSchema):
     """The enforced limits and the current usage of a ResourceQuota."""
 
     hard = MapOf("Limits that are currently enforced.", Quantity("The bound."))
     used = MapOf("Current usage of each resource in the namespace.", Quantity("The amount."))
 
 
-class ResourceQuota(CoreObject):
+class ResourceQuota(ApiObject):
     """Limits the total resource usage and the number of objects in a namespace."""
 
     spec = Nested("Limits to enforce.", ResourceQuotaSpec)

@@ -9,13 +9,13 @@ from typing import Any
 from windlass.apimachinery.checks import dns_label, dns_subdomain, ip_address, port
 from windlass.apimachinery.field_errors import invalid, invalid_each, required
 from windlass.apimachinery.names import validate_ip_address, validate_qualified_name
-from windlass.apimachinery.schema import Int, ListOf, Nested, Str
+from windlass.apimachinery.schema import Int, ListOf, Nested, ObjectSchema, Str
 from windlass.apimachinery.scheme import Column, Strategy
 from windlass.apimachinery.table import AGE
 from windlass.apimachinery.types import Obj
 from windlass.apis.builtin import builtin_kind
 from windlass.apis.core.v1.references import ObjectReference
-from windlass.apis.core.v1.schema import CoreObject, CoreSchema
+from windlass.apis.meta.v1 import ApiObject
 from windlass.apis.resources import ENDPOINTS
 from windlass.errors import FieldError
 
@@ -51,7 +51,7 @@ def validate_app_protocols(ports: Sequence[Mapping[str, Any]], path: str) -> lis
     ]
 
 
-class EndpointAddress(CoreSchema):
+class EndpointAddress(ObjectSchema):
     """The address of one endpoint."""
 
     openapi_map_type = "atomic"
@@ -62,7 +62,7 @@ class EndpointAddress(CoreSchema):
     target_ref = Nested("Object behind the endpoint, usually a pod.", ObjectReference)
 
 
-class EndpointPort(CoreSchema):
+class EndpointPort(ObjectSchema):
     """A port on every address of a subset."""
 
     openapi_map_type = "atomic"
@@ -73,7 +73,7 @@ class EndpointPort(CoreSchema):
     protocol = Str("Transport protocol: TCP, UDP or SCTP.", default="TCP", enum=PROTOCOLS)
 
 
-class EndpointSubset(CoreSchema):
+class EndpointSubset(ObjectSchema):
     """A group of addresses with the same ports."""
 
     addresses = ListOf("Addresses that are ready.", EndpointAddress)
@@ -81,7 +81,7 @@ class EndpointSubset(CoreSchema):
     ports = ListOf("Ports of every address.", EndpointPort)
 
 
-class Endpoints(CoreObject):
+class Endpoints(ApiObject):
     """The addresses behind a Service. EndpointSlices are the newer form."""
 
     subsets = ListOf("The addresses, grouped by their ports.", EndpointSubset)

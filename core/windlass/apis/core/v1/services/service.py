@@ -4,12 +4,11 @@ from datetime import datetime
 
 from windlass.apimachinery import names
 from windlass.apimachinery.checks import ip_address, port
-from windlass.apimachinery.schema import Bool, Int, IntOrString, ListOf, MapOf, MergedList, Nested, Str
+from windlass.apimachinery.schema import Bool, Int, IntOrString, ListOf, MapOf, MergedList, Nested, ObjectSchema, Str
 from windlass.apimachinery.scheme import Column, Strategy
 from windlass.apimachinery.table import AGE
 from windlass.apimachinery.types import Obj
 from windlass.apis.builtin import builtin_kind
-from windlass.apis.core.v1.schema import CoreObject, CoreSchema
 from windlass.apis.core.v1.services.endpoints import endpoint_ip
 from windlass.apis.core.v1.services.transitions import (
     drop_unused,
@@ -19,7 +18,7 @@ from windlass.apis.core.v1.services.transitions import (
     keep_allocated,
 )
 from windlass.apis.core.v1.services.validation import validate_service, validate_service_status, validate_service_update
-from windlass.apis.meta.v1 import Condition
+from windlass.apis.meta.v1 import ApiObject, Condition
 from windlass.apis.resources import SERVICES
 from windlass.errors import FieldError
 
@@ -28,7 +27,7 @@ PROTOCOLS = ("TCP", "UDP", "SCTP")
 TYPES = ("ClusterIP", "NodePort", "LoadBalancer", "ExternalName")
 
 
-class ServicePort(CoreSchema):
+class ServicePort(ObjectSchema):
     """A port that a Service exposes."""
 
     app_protocol = Str("Application protocol of the port, such as `http`. It is a hint for proxies.")
@@ -43,19 +42,19 @@ class ServicePort(CoreSchema):
     target_port = IntOrString("Number or name of the pod port that receives the traffic. Defaults to `port`.")
 
 
-class ClientIPConfig(CoreSchema):
+class ClientIPConfig(ObjectSchema):
     """Settings for session affinity by client IP address."""
 
     timeout_seconds = Int("Seconds of inactivity after which a client's affinity expires.")
 
 
-class SessionAffinityConfig(CoreSchema):
+class SessionAffinityConfig(ObjectSchema):
     """Settings for session affinity."""
 
     client_ip = Nested("Settings for `sessionAffinity: ClientIP`.", ClientIPConfig, data_key="clientIP")
 
 
-class ServiceSpec(CoreSchema):
+class ServiceSpec(ObjectSchema):
     """Desired state of a Service."""
 
     allocate_load_balancer_node_ports = Bool("Whether node ports are allocated for a Service of type LoadBalancer.")
@@ -125,7 +124,7 @@ class ServiceSpec(CoreSchema):
     )
 
 
-class PortStatus(CoreSchema):
+class PortStatus(ObjectSchema):
     """Status of one port of a load balancer."""
 
     error = Str("Machine-readable error code, if the port has a problem.")
@@ -133,7 +132,7 @@ class PortStatus(CoreSchema):
     protocol = Str("Transport protocol: TCP, UDP or SCTP.", required=True)
 
 
-class LoadBalancerIngress(CoreSchema):
+class LoadBalancerIngress(ObjectSchema):
     """An address of a load balancer."""
 
     hostname = Str("Host name of the load balancer.")
@@ -144,20 +143,20 @@ class LoadBalancerIngress(CoreSchema):
     ports = ListOf("Status of each port.", PortStatus)
 
 
-class LoadBalancerStatus(CoreSchema):
+class LoadBalancerStatus(ObjectSchema):
     """Status of a load balancer."""
 
     ingress = ListOf("Addresses at which the load balancer accepts traffic.", LoadBalancerIngress)
 
 
-class ServiceStatus(CoreSchema):
+class ServiceStatus(ObjectSchema):
     """Observed state of a Service."""
 
     conditions = MergedList("Status conditions.", Condition, "type")
     load_balancer = Nested("Addresses of the load balancer, for type LoadBalancer.", LoadBalancerStatus)
 
 
-class Service(CoreObject):
+class Service(ApiObject):
     """A stable DNS name and virtual IP address that distributes traffic to a set of pods."""
 
     spec = Nested("Desired state of the Service.", ServiceSpec)

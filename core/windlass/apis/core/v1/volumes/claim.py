@@ -1,13 +1,12 @@
 """Claims for storage, as pods and claim objects write them."""
 
-from windlass.apimachinery.schema import Bool, ListOf, Nested, Str
+from windlass.apimachinery.schema import Bool, ListOf, Nested, ObjectSchema, Str
 from windlass.apis.core.v1.containers.resources import VolumeResourceRequirements
 from windlass.apis.core.v1.references import TypedLocalObjectReference, TypedObjectReference
-from windlass.apis.core.v1.schema import CoreSchema
 from windlass.apis.meta.v1 import LabelSelector, ObjectMeta
 
 
-class PersistentVolumeClaimSpec(CoreSchema):
+class PersistentVolumeClaimSpec(ObjectSchema):
     """The storage that a claim requests."""
 
     access_modes = ListOf(
@@ -33,20 +32,20 @@ class PersistentVolumeClaimSpec(CoreSchema):
     volume_name = Str("Name of the PersistentVolume that the claim is bound to.")
 
 
-class PersistentVolumeClaimTemplate(CoreSchema):
+class PersistentVolumeClaimTemplate(ObjectSchema):
     """Template for the claim of an ephemeral volume."""
 
     metadata = Nested("Labels and annotations for the claim.", ObjectMeta, default={})
     spec = Nested("Spec for the claim.", PersistentVolumeClaimSpec, required=True)
 
 
-class EphemeralVolumeSource(CoreSchema):
+class EphemeralVolumeSource(ObjectSchema):
     """A volume whose claim is created for the pod and deleted with it."""
 
     volume_claim_template = Nested("Template for the claim.", PersistentVolumeClaimTemplate)
 
 
-class PersistentVolumeClaimVolumeSource(CoreSchema):
+class PersistentVolumeClaimVolumeSource(ObjectSchema):
     """Mounts the volume that is bound to a PersistentVolumeClaim."""
 
     claim_name = Str("Name of a claim in the pod's namespace.", required=True)

@@ -1,11 +1,10 @@
 """Volumes that a cloud or a storage product provides; kept so that manifests can be read."""
 
-from windlass.apimachinery.schema import Bool, Int, Nested, Str
+from windlass.apimachinery.schema import Bool, Int, Nested, ObjectSchema, Str
 from windlass.apis.core.v1.references import LocalObjectReference
-from windlass.apis.core.v1.schema import CoreSchema
 
 
-class AWSElasticBlockStoreVolumeSource(CoreSchema):
+class AWSElasticBlockStoreVolumeSource(ObjectSchema):
     """An AWS Elastic Block Store volume."""
 
     fs_type = Str("Filesystem type, such as `ext4`.")
@@ -14,7 +13,7 @@ class AWSElasticBlockStoreVolumeSource(CoreSchema):
     volume_id = Str("ID of the disk.", data_key="volumeID", required=True)
 
 
-class AzureDiskVolumeSource(CoreSchema):
+class AzureDiskVolumeSource(ObjectSchema):
     """An Azure data disk."""
 
     caching_mode = Str("Host caching mode of the disk.", default="ReadWrite", enum=("None", "ReadOnly", "ReadWrite"))
@@ -25,7 +24,7 @@ class AzureDiskVolumeSource(CoreSchema):
     read_only = Bool("Whether the volume is mounted read-only.", default=False)
 
 
-class AzureFileVolumeSource(CoreSchema):
+class AzureFileVolumeSource(ObjectSchema):
     """An Azure Files share."""
 
     read_only = Bool("Whether the volume is mounted read-only.")
@@ -33,7 +32,7 @@ class AzureFileVolumeSource(CoreSchema):
     share_name = Str("Name of the share.", required=True)
 
 
-class CinderVolumeSource(CoreSchema):
+class CinderVolumeSource(ObjectSchema):
     """An OpenStack Cinder volume."""
 
     fs_type = Str("Filesystem type, such as `ext4`.")
@@ -42,7 +41,7 @@ class CinderVolumeSource(CoreSchema):
     volume_id = Str("ID of the disk.", data_key="volumeID", required=True)
 
 
-class GCEPersistentDiskVolumeSource(CoreSchema):
+class GCEPersistentDiskVolumeSource(ObjectSchema):
     """A Google Compute Engine persistent disk."""
 
     fs_type = Str("Filesystem type, such as `ext4`.")
@@ -51,14 +50,14 @@ class GCEPersistentDiskVolumeSource(CoreSchema):
     read_only = Bool("Whether the volume is mounted read-only.")
 
 
-class PhotonPersistentDiskVolumeSource(CoreSchema):
+class PhotonPersistentDiskVolumeSource(ObjectSchema):
     """A Photon Controller persistent disk."""
 
     fs_type = Str("Filesystem type, such as `ext4`.")
     pd_id = Str("ID of the disk.", data_key="pdID", required=True)
 
 
-class PortworxVolumeSource(CoreSchema):
+class PortworxVolumeSource(ObjectSchema):
     """A Portworx volume."""
 
     fs_type = Str("Filesystem type, such as `ext4`.")
@@ -66,7 +65,7 @@ class PortworxVolumeSource(CoreSchema):
     volume_id = Str("ID of the volume.", data_key="volumeID", required=True)
 
 
-class ScaleIOVolumeSource(CoreSchema):
+class ScaleIOVolumeSource(ObjectSchema):
     """A ScaleIO volume."""
 
     fs_type = Str("Filesystem type, such as `ext4`.", default="xfs")
@@ -82,7 +81,7 @@ class ScaleIOVolumeSource(CoreSchema):
     volume_name = Str("Name of the volume.")
 
 
-class StorageOSVolumeSource(CoreSchema):
+class StorageOSVolumeSource(ObjectSchema):
     """A StorageOS volume."""
 
     fs_type = Str("Filesystem type, such as `ext4`.")
@@ -92,7 +91,7 @@ class StorageOSVolumeSource(CoreSchema):
     volume_namespace = Str("StorageOS namespace of the volume.")
 
 
-class VsphereVirtualDiskVolumeSource(CoreSchema):
+class VsphereVirtualDiskVolumeSource(ObjectSchema):
     """A vSphere virtual disk."""
 
     fs_type = Str("Filesystem type, such as `ext4`.")

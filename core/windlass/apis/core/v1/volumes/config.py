@@ -1,12 +1,11 @@
 """Volumes made of data that the API holds."""
 
-from windlass.apimachinery.schema import Bool, Int, ListOf, Nested, Str
+from windlass.apimachinery.schema import Bool, Int, ListOf, Nested, ObjectSchema, Str
 from windlass.apis.core.v1.references import ObjectFieldSelector, ResourceFieldSelector
-from windlass.apis.core.v1.schema import CoreSchema
 from windlass.apis.meta.v1 import LabelSelector
 
 
-class KeyToPath(CoreSchema):
+class KeyToPath(ObjectSchema):
     """Maps a key to a file in the volume."""
 
     key = Str("Key whose value becomes the file's content.", required=True)
@@ -14,7 +13,7 @@ class KeyToPath(CoreSchema):
     path = Str("Path of the file, relative to the volume's root.", required=True)
 
 
-class ConfigMapVolumeSource(CoreSchema):
+class ConfigMapVolumeSource(ObjectSchema):
     """Mounts a ConfigMap, with one file for each key."""
 
     default_mode = Int(
@@ -25,7 +24,7 @@ class ConfigMapVolumeSource(CoreSchema):
     optional = Bool("Whether the pod can start if the ConfigMap or a listed key is missing.")
 
 
-class SecretVolumeSource(CoreSchema):
+class SecretVolumeSource(ObjectSchema):
     """Mounts a Secret, with one file for each key."""
 
     default_mode = Int(
@@ -36,7 +35,7 @@ class SecretVolumeSource(CoreSchema):
     secret_name = Str("Name of the Secret.")
 
 
-class DownwardAPIVolumeFile(CoreSchema):
+class DownwardAPIVolumeFile(ObjectSchema):
     """Maps a field of the pod to a file."""
 
     field_ref = Nested("Field of the pod to write to the file.", ObjectFieldSelector)
@@ -45,7 +44,7 @@ class DownwardAPIVolumeFile(CoreSchema):
     resource_field_ref = Nested("Resource limit or request to write to the file.", ResourceFieldSelector)
 
 
-class DownwardAPIVolumeSource(CoreSchema):
+class DownwardAPIVolumeSource(ObjectSchema):
     """Exposes fields of the pod as files (the downward API)."""
 
     default_mode = Int(
@@ -54,7 +53,7 @@ class DownwardAPIVolumeSource(CoreSchema):
     items = ListOf("Files to create, and the field for each.", DownwardAPIVolumeFile)
 
 
-class ClusterTrustBundleProjection(CoreSchema):
+class ClusterTrustBundleProjection(ObjectSchema):
     """Projects trusted certificates into a file."""
 
     label_selector = Nested("Selects the bundles to combine by label. Requires `signerName`.", LabelSelector)
@@ -64,7 +63,7 @@ class ClusterTrustBundleProjection(CoreSchema):
     signer_name = Str("Signer whose bundles are combined.")
 
 
-class ConfigMapProjection(CoreSchema):
+class ConfigMapProjection(ObjectSchema):
     """Projects the keys of a ConfigMap as files."""
 
     items = ListOf("Keys to include, and their paths. If unset, every key becomes a file of the same name.", KeyToPath)
@@ -72,13 +71,13 @@ class ConfigMapProjection(CoreSchema):
     optional = Bool("Whether the pod can start if the ConfigMap or a listed key is missing.")
 
 
-class DownwardAPIProjection(CoreSchema):
+class DownwardAPIProjection(ObjectSchema):
     """Projects fields of the pod as files."""
 
     items = ListOf("Files to create, and the field for each.", DownwardAPIVolumeFile)
 
 
-class SecretProjection(CoreSchema):
+class SecretProjection(ObjectSchema):
     """Projects the keys of a Secret as files."""
 
     items = ListOf("Keys to include, and their paths. If unset, every key becomes a file of the same name.", KeyToPath)
@@ -86,7 +85,7 @@ class SecretProjection(CoreSchema):
     optional = Bool("Whether the pod can start if the Secret or a listed key is missing.")
 
 
-class ServiceAccountTokenProjection(CoreSchema):
+class ServiceAccountTokenProjection(ObjectSchema):
     """Projects a token for the pod's service account into a file."""
 
     audience = Str("Intended audience of the token. Defaults to the API server.")
@@ -94,7 +93,7 @@ class ServiceAccountTokenProjection(CoreSchema):
     path = Str("Path of the file, relative to the volume's root.", required=True)
 
 
-class VolumeProjection(CoreSchema):
+class VolumeProjection(ObjectSchema):
     """One source of a projected volume. Set exactly one field."""
 
     cluster_trust_bundle = Nested("Trusted certificates to project.", ClusterTrustBundleProjection)
@@ -104,7 +103,7 @@ class VolumeProjection(CoreSchema):
     service_account_token = Nested("Service account token to project.", ServiceAccountTokenProjection)
 
 
-class ProjectedVolumeSource(CoreSchema):
+class ProjectedVolumeSource(ObjectSchema):
     """Combines several sources in one directory."""
 
     default_mode = Int(

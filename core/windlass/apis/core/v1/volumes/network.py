@@ -1,11 +1,10 @@
 """Volumes that come over the network."""
 
-from windlass.apimachinery.schema import Bool, Int, ListOf, MapOf, Nested, Str
+from windlass.apimachinery.schema import Bool, Int, ListOf, MapOf, Nested, ObjectSchema, Str
 from windlass.apis.core.v1.references import LocalObjectReference
-from windlass.apis.core.v1.schema import CoreSchema
 
 
-class NFSVolumeSource(CoreSchema):
+class NFSVolumeSource(ObjectSchema):
     """An NFS export."""
 
     path = Str("Path that the server exports.", required=True)
@@ -13,7 +12,7 @@ class NFSVolumeSource(CoreSchema):
     server = Str("Host name or address of the server.", required=True)
 
 
-class CSIVolumeSource(CoreSchema):
+class CSIVolumeSource(ObjectSchema):
     """An inline ephemeral volume that a CSI driver provides."""
 
     driver = Str("Name of the driver.", required=True)
@@ -23,7 +22,7 @@ class CSIVolumeSource(CoreSchema):
     volume_attributes = MapOf("Driver-specific parameters.", Str("Value of the key."))
 
 
-class ISCSIVolumeSource(CoreSchema):
+class ISCSIVolumeSource(ObjectSchema):
     """An iSCSI disk."""
 
     chap_auth_discovery = Bool("Whether discovery uses CHAP.")
@@ -39,7 +38,7 @@ class ISCSIVolumeSource(CoreSchema):
     target_portal = Str("Address of the target's portal.", required=True)
 
 
-class CephFSVolumeSource(CoreSchema):
+class CephFSVolumeSource(ObjectSchema):
     """A CephFS directory."""
 
     monitors = ListOf("Addresses of the Ceph monitors.", Str("One entry."), required=True)
@@ -50,7 +49,7 @@ class CephFSVolumeSource(CoreSchema):
     user = Str("User name for authentication.")
 
 
-class RBDVolumeSource(CoreSchema):
+class RBDVolumeSource(ObjectSchema):
     """A Ceph block device."""
 
     fs_type = Str("Filesystem type, such as `ext4`.")
@@ -63,7 +62,7 @@ class RBDVolumeSource(CoreSchema):
     user = Str("User name for authentication.", default="admin")
 
 
-class GlusterfsVolumeSource(CoreSchema):
+class GlusterfsVolumeSource(ObjectSchema):
     """A Gluster volume."""
 
     endpoints = Str("Name of the Endpoints object that lists the servers.", required=True)
@@ -71,7 +70,7 @@ class GlusterfsVolumeSource(CoreSchema):
     read_only = Bool("Whether the volume is mounted read-only.")
 
 
-class FCVolumeSource(CoreSchema):
+class FCVolumeSource(ObjectSchema):
     """A Fibre Channel disk."""
 
     fs_type = Str("Filesystem type, such as `ext4`.")
@@ -83,7 +82,7 @@ class FCVolumeSource(CoreSchema):
     )
 
 
-class FlexVolumeSource(CoreSchema):
+class FlexVolumeSource(ObjectSchema):
     """A volume that an exec-based driver mounts."""
 
     driver = Str("Name of the driver.", required=True)
@@ -93,14 +92,14 @@ class FlexVolumeSource(CoreSchema):
     secret_ref = Nested("Secret that contains the credentials.", LocalObjectReference)
 
 
-class FlockerVolumeSource(CoreSchema):
+class FlockerVolumeSource(ObjectSchema):
     """A Flocker dataset."""
 
     dataset_name = Str("Name of the dataset.")
     dataset_uuid = Str("UID of the dataset.", data_key="datasetUUID")
 
 
-class QuobyteVolumeSource(CoreSchema):
+class QuobyteVolumeSource(ObjectSchema):
     """A Quobyte volume."""
 
     group = Str("Group that the mount maps to.")

@@ -3,7 +3,7 @@
 from datetime import datetime
 
 from windlass.apimachinery.quantity import round_amounts
-from windlass.apimachinery.schema import ListOf, MapOf, Nested, Quantity, Str, Time
+from windlass.apimachinery.schema import ListOf, MapOf, Nested, ObjectSchema, Quantity, Str, Time
 from windlass.apimachinery.scheme import Column, Strategy
 from windlass.apimachinery.table import AGE
 from windlass.apimachinery.types import Obj
@@ -11,7 +11,6 @@ from windlass.apis.builtin import builtin_kind
 from windlass.apis.core.v1.gated_fields import drop_fields
 from windlass.apis.core.v1.placement.affinity import NodeSelector
 from windlass.apis.core.v1.references import ObjectReference
-from windlass.apis.core.v1.schema import CoreObject, CoreSchema
 from windlass.apis.core.v1.volumes import cloud, network
 from windlass.apis.core.v1.volumes.access_modes import UNSET, short_modes, shown_phase, shown_storage, storage_class_of
 from windlass.apis.core.v1.volumes.claimed_volumes import MADE_BY_NODE, annotations
@@ -31,6 +30,7 @@ from windlass.apis.core.v1.volumes.persistent_volume_sources import (
 from windlass.apis.core.v1.volumes.persistent_volume_validation import validate_volume_spec, validate_volume_update
 from windlass.apis.core.v1.volumes.source_validation import validate_iscsi_name
 from windlass.apis.core.v1.volumes.volume import HostPathVolumeSource
+from windlass.apis.meta.v1 import ApiObject
 from windlass.apis.resources import PERSISTENTVOLUMES
 from windlass.errors import FieldError
 
@@ -40,13 +40,13 @@ RECYCLE_WARNING = (
 )
 
 
-class VolumeNodeAffinity(CoreSchema):
+class VolumeNodeAffinity(ObjectSchema):
     """The nodes from which a volume is accessible."""
 
     required = Nested("Selector that a node must match to use the volume.", NodeSelector)
 
 
-class PersistentVolumeSpec(CoreSchema):
+class PersistentVolumeSpec(ObjectSchema):
     """The capacity, source and access modes of a PersistentVolume."""
 
     access_modes = ListOf("Access modes that the volume supports.", Str("One entry."))
@@ -92,7 +92,7 @@ class PersistentVolumeSpec(CoreSchema):
     vsphere_volume = Nested("A vSphere virtual disk.", cloud.VsphereVirtualDiskVolumeSource)
 
 
-class PersistentVolumeStatus(CoreSchema):
+class PersistentVolumeStatus(ObjectSchema):
     """Observed state of a volume."""
 
     last_phase_transition_time = Time("When the phase last changed.")
@@ -101,7 +101,7 @@ class PersistentVolumeStatus(CoreSchema):
     reason = Str("Machine-readable cause of a failure.")
 
 
-class PersistentVolume(CoreObject):
+class PersistentVolume(ApiObject):
     """A storage volume whose lifetime is independent of any pod. Pods use it through a PersistentVolumeClaim."""
 
     spec = Nested("Capacity, source and access modes of the volume.", PersistentVolumeSpec)

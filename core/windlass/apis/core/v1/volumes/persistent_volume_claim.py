@@ -1,13 +1,12 @@
 """PersistentVolumeClaims."""
 
 from windlass.apimachinery.quantity import round_amounts
-from windlass.apimachinery.schema import ListOf, MapOf, MergedList, Nested, Quantity, Str, Time
+from windlass.apimachinery.schema import ListOf, MapOf, MergedList, Nested, ObjectSchema, Quantity, Str, Time
 from windlass.apimachinery.scheme import Column, Strategy
 from windlass.apimachinery.table import AGE
 from windlass.apimachinery.types import Obj
 from windlass.apis.builtin import builtin_kind
 from windlass.apis.core.v1.gated_fields import drop_fields
-from windlass.apis.core.v1.schema import CoreObject, CoreSchema
 from windlass.apis.core.v1.volumes.access_modes import UNSET, short_modes, shown_phase, shown_storage, storage_class_of
 from windlass.apis.core.v1.volumes.claim import PersistentVolumeClaimSpec
 from windlass.apis.core.v1.volumes.claimed_volumes import SELECTED_NODE, annotations
@@ -18,25 +17,25 @@ from windlass.apis.core.v1.volumes.persistent_volume_claim_validation import (
     validate_claim_status,
     validate_claim_update,
 )
-from windlass.apis.meta.v1 import StatusCondition
+from windlass.apis.meta.v1 import ApiObject, StatusCondition
 from windlass.apis.resources import PERSISTENTVOLUMECLAIMS
 from windlass.errors import FieldError
 
 
-class ModifyVolumeStatus(CoreSchema):
+class ModifyVolumeStatus(ObjectSchema):
     """Progress of a change to the volume's attributes."""
 
     status = Str("State of the change: Pending, InProgress or Infeasible.", required=True)
     target_volume_attributes_class_name = Str("VolumeAttributesClass that is being applied.")
 
 
-class PersistentVolumeClaimCondition(CoreSchema, StatusCondition):
+class PersistentVolumeClaimCondition(StatusCondition):
     """A status condition of a claim."""
 
     last_probe_time = Time("Time of the last probe of this condition.")
 
 
-class PersistentVolumeClaimStatus(CoreSchema):
+class PersistentVolumeClaimStatus(ObjectSchema):
     """Observed state of a claim."""
 
     access_modes = ListOf("Access modes that the volume supports.", Str("One entry."), list_type="atomic")
@@ -54,7 +53,7 @@ class PersistentVolumeClaimStatus(CoreSchema):
     phase = Str("Lifecycle phase: Pending, Bound or Lost.")
 
 
-class PersistentVolumeClaim(CoreObject):
+class PersistentVolumeClaim(ApiObject):
     """A request for storage. It binds to a PersistentVolume, and pods mount it by name."""
 
     spec = Nested("Requested storage.", PersistentVolumeClaimSpec)

@@ -3,12 +3,11 @@
 A persistent volume belongs to no namespace, so its secrets are named with theirs.
 """
 
-from windlass.apimachinery.schema import Bool, Int, ListOf, MapOf, Nested, Str
+from windlass.apimachinery.schema import Bool, Int, ListOf, MapOf, Nested, ObjectSchema, Str
 from windlass.apis.core.v1.references import ObjectReference
-from windlass.apis.core.v1.schema import CoreSchema
 
 
-class SecretReference(CoreSchema):
+class SecretReference(ObjectSchema):
     """A reference to a Secret in any namespace."""
 
     openapi_map_type = "atomic"
@@ -17,14 +16,14 @@ class SecretReference(CoreSchema):
     namespace = Str("Namespace of the Secret.")
 
 
-class LocalVolumeSource(CoreSchema):
+class LocalVolumeSource(ObjectSchema):
     """A directory or block device on one specific node."""
 
     fs_type = Str("Filesystem type to use if the path is a block device.")
     path = Str("Path on the node.", required=True)
 
 
-class CSIPersistentVolumeSource(CoreSchema):
+class CSIPersistentVolumeSource(ObjectSchema):
     """A volume that a CSI driver manages."""
 
     controller_expand_secret_ref = Nested("Secret that the driver needs to expand the volume.", SecretReference)
@@ -39,7 +38,7 @@ class CSIPersistentVolumeSource(CoreSchema):
     volume_handle = Str("The driver's ID for the volume.", required=True)
 
 
-class AzureFilePersistentVolumeSource(CoreSchema):
+class AzureFilePersistentVolumeSource(ObjectSchema):
     """An Azure Files share."""
 
     read_only = Bool("Whether the volume is mounted read-only.")
@@ -48,7 +47,7 @@ class AzureFilePersistentVolumeSource(CoreSchema):
     share_name = Str("Name of the share.", required=True)
 
 
-class CephFSPersistentVolumeSource(CoreSchema):
+class CephFSPersistentVolumeSource(ObjectSchema):
     """A CephFS directory."""
 
     monitors = ListOf("Addresses of the Ceph monitors.", Str("One entry."), required=True)
@@ -59,7 +58,7 @@ class CephFSPersistentVolumeSource(CoreSchema):
     user = Str("User name for authentication.")
 
 
-class CinderPersistentVolumeSource(CoreSchema):
+class CinderPersistentVolumeSource(ObjectSchema):
     """An OpenStack Cinder volume."""
 
     fs_type = Str("Filesystem type, such as `ext4`.")
@@ -68,7 +67,7 @@ class CinderPersistentVolumeSource(CoreSchema):
     volume_id = Str("ID of the disk.", data_key="volumeID", required=True)
 
 
-class FlexPersistentVolumeSource(CoreSchema):
+class FlexPersistentVolumeSource(ObjectSchema):
     """A volume that an exec-based driver mounts."""
 
     driver = Str("Name of the driver.", required=True)
@@ -78,7 +77,7 @@ class FlexPersistentVolumeSource(CoreSchema):
     secret_ref = Nested("Secret that contains the credentials.", SecretReference)
 
 
-class GlusterfsPersistentVolumeSource(CoreSchema):
+class GlusterfsPersistentVolumeSource(ObjectSchema):
     """A Gluster volume."""
 
     endpoints = Str("Name of the Endpoints object that lists the servers.", required=True)
@@ -87,7 +86,7 @@ class GlusterfsPersistentVolumeSource(CoreSchema):
     read_only = Bool("Whether the volume is mounted read-only.")
 
 
-class ISCSIPersistentVolumeSource(CoreSchema):
+class ISCSIPersistentVolumeSource(ObjectSchema):
     """An iSCSI disk."""
 
     chap_auth_discovery = Bool("Whether discovery uses CHAP.")
@@ -103,7 +102,7 @@ class ISCSIPersistentVolumeSource(CoreSchema):
     target_portal = Str("Address of the target's portal.", required=True)
 
 
-class RBDPersistentVolumeSource(CoreSchema):
+class RBDPersistentVolumeSource(ObjectSchema):
     """A Ceph block device."""
 
     fs_type = Str("Filesystem type, such as `ext4`.")
@@ -116,7 +115,7 @@ class RBDPersistentVolumeSource(CoreSchema):
     user = Str("User name for authentication.", default="admin")
 
 
-class ScaleIOPersistentVolumeSource(CoreSchema):
+class ScaleIOPersistentVolumeSource(ObjectSchema):
     """A ScaleIO volume."""
 
     fs_type = Str("Filesystem type, such as `ext4`.", default="xfs")
@@ -132,7 +131,7 @@ class ScaleIOPersistentVolumeSource(CoreSchema):
     volume_name = Str("Name of the volume.")
 
 
-class StorageOSPersistentVolumeSource(CoreSchema):
+class StorageOSPersistentVolumeSource(ObjectSchema):
     """A StorageOS volume."""
 
     fs_type = Str("Filesystem type, such as `ext4`.")

@@ -1,17 +1,16 @@
 """The topology selectors of a StorageClass."""
 
-from windlass.apimachinery.schema import ListOf, Str
-from windlass.apis.core.v1.schema import CoreSchema
+from windlass.apimachinery.schema import ListOf, ObjectSchema, Str
 
 
-class TopologySelectorLabelRequirement(CoreSchema):
+class TopologySelectorLabelRequirement(ObjectSchema):
     """A node label and its allowed values."""
 
     key = Str("Label of the node.", required=True)
     values = ListOf("Values that are allowed.", Str("One entry."), required=True)
 
 
-class TopologySelectorTerm(CoreSchema):
+class TopologySelectorTerm(ObjectSchema):
     """Label requirements that a node must all meet."""
 
     openapi_map_type = "atomic"

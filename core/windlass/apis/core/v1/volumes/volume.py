@@ -1,7 +1,6 @@
 """Volumes of a pod."""
 
-from windlass.apimachinery.schema import Nested, Quantity, Str
-from windlass.apis.core.v1.schema import CoreSchema
+from windlass.apimachinery.schema import Nested, ObjectSchema, Quantity, Str
 from windlass.apis.core.v1.volumes.claim import EphemeralVolumeSource, PersistentVolumeClaimVolumeSource
 from windlass.apis.core.v1.volumes.cloud import (
     AWSElasticBlockStoreVolumeSource,
@@ -35,14 +34,14 @@ from windlass.apis.core.v1.volumes.network import (
 )
 
 
-class EmptyDirVolumeSource(CoreSchema):
+class EmptyDirVolumeSource(ObjectSchema):
     """A directory that starts empty and is deleted with the pod. It survives container restarts."""
 
     medium = Str("Storage medium: empty for the node's disk, or `Memory` for a tmpfs.")
     size_limit = Quantity("Maximum size of the volume's contents.")
 
 
-class GitRepoVolumeSource(CoreSchema):
+class GitRepoVolumeSource(ObjectSchema):
     """Deprecated. A clone of a Git repository; accepted only for compatibility."""
 
     directory = Str("Directory to clone into.")
@@ -50,7 +49,7 @@ class GitRepoVolumeSource(CoreSchema):
     revision = Str("Commit to check out.")
 
 
-class HostPathVolumeSource(CoreSchema):
+class HostPathVolumeSource(ObjectSchema):
     """Mounts a file or directory from the node's filesystem."""
 
     path = Str("Path on the node.", required=True)
@@ -61,7 +60,7 @@ class HostPathVolumeSource(CoreSchema):
     )
 
 
-class ImageVolumeSource(CoreSchema):
+class ImageVolumeSource(ObjectSchema):
     """Mounts the contents of a container image."""
 
     pull_policy = Str(
@@ -71,7 +70,7 @@ class ImageVolumeSource(CoreSchema):
     reference = Str("Image to mount.")
 
 
-class Volume(CoreSchema):
+class Volume(ObjectSchema):
     """A named volume that a pod's containers can mount. Set exactly one source; the default is `emptyDir`."""
 
     aws_elastic_block_store = Nested("An AWS Elastic Block Store volume.", AWSElasticBlockStoreVolumeSource)

@@ -49,9 +49,6 @@ class LeaseStrategy(Strategy):
         for name in ("preferredHolder", "strategy"):
             (obj.get("spec") or {}).pop(name, None)
 
-    def prepare_for_update(self, new: Obj, old: Obj) -> None:
-        """Leases have no status."""
-
     def validate(self, obj: Obj) -> list[FieldError]:
         """Require a positive duration and a count that is none below zero."""
         spec = obj.get("spec") or {}

@@ -116,12 +116,6 @@ class EndpointSliceStrategy(Strategy):
         AGE,
     )
 
-    def prepare_for_create(self, obj: Obj) -> None:
-        """Slices have no status."""
-
-    def prepare_for_update(self, new: Obj, old: Obj) -> None:
-        """Slices have no status."""
-
     def default(self, obj: Obj) -> None:
         """Drop `deprecatedTopology`, which this API version cannot write."""
         for endpoint in obj.get("endpoints") or ():

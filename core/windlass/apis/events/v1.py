@@ -1,5 +1,7 @@
 """events.k8s.io/v1: the same stored events as the core group's, under newer field names."""
 
+from dataclasses import replace
+
 from windlass.apimachinery.decoding.normal import normalized
 from windlass.apimachinery.schema import Int, MicroTime, Nested, ObjectSchema, Str, Time
 from windlass.apimachinery.scheme import Column, Strategy
@@ -72,14 +74,7 @@ def from_storage(stored: Obj) -> Obj:
 
 
 def _as_core(column: Column) -> Column:
-    return Column(
-        column.name,
-        lambda obj, now, value=column.value: value(to_storage(obj), now),  # type: ignore[misc]
-        column.type,
-        column.format,
-        column.priority,
-        column.description,
-    )
+    return replace(column, value=lambda obj, now: column.value(to_storage(obj), now))
 
 
 def _renamed(error: FieldError) -> FieldError:
@@ -92,9 +87,6 @@ class EventsStrategy(Strategy):
 
     allow_create_on_update = True
     columns = tuple(_as_core(column) for column in EventStrategy.columns)
-
-    def prepare_for_update(self, new: Obj, old: Obj) -> None:
-        """Events have no status."""
 
     def validate(self, obj: Obj) -> list[FieldError]:
         """Require who reports what, and when; what an existing event of the old form lacks is forgiven."""

@@ -24,7 +24,6 @@ from windlass.apis.resources import FLOWSCHEMAS, PRIORITYLEVELCONFIGURATIONS
 from windlass.errors import FieldError
 
 OPENAPI_PREFIX = "io.k8s.api.flowcontrol.v1"
-GROUP = "flowcontrol.apiserver.k8s.io"
 EXEMPT = "exempt"
 SUBJECTS = {"User": "user", "Group": "group", "ServiceAccount": "serviceAccount"}
 SHARES = "Share of the server's concurrency, relative to other levels."

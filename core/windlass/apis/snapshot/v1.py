@@ -16,7 +16,6 @@ from windlass.apis.meta.v1 import ApiObject
 from windlass.apis.resources import VOLUMESNAPSHOTCLASSES, VOLUMESNAPSHOTCONTENTS, VOLUMESNAPSHOTS
 from windlass.errors import FieldError
 
-GROUP = "snapshot.storage.k8s.io"
 IS_DEFAULT = "snapshot.storage.kubernetes.io/is-default-class"
 CONTENT_FINALIZER = "snapshot.storage.kubernetes.io/volumesnapshotcontent-bound-protection"
 """Keeps a VolumeSnapshotContent until its data has been deleted."""
@@ -31,6 +30,7 @@ def content_to_restore(contents: Iterable[Obj], name: str) -> Obj | None:
     return found if found and (found.get("status") or {}).get("readyToUse") else None
 
 
+GROUP = "snapshot.storage.k8s.io"
 OPENAPI_PREFIX = "io.k8s.storage.snapshot.v1"
 
 
@@ -165,10 +165,6 @@ class VolumeSnapshotStrategy(Strategy):
         AGE,
     )  # fmt: skip
 
-    def prepare_for_create(self, obj: Obj) -> None:
-        """Start without content."""
-        obj.pop("status", None)
-
     def validate(self, obj: Obj) -> list[FieldError]:
         """Check the source."""
         spec = obj.get("spec") or {}
@@ -196,10 +192,6 @@ class VolumeSnapshotContentStrategy(Strategy):
         _column("VolumeSnapshotNamespace", "spec", "volumeSnapshotRef", "namespace", description="Its namespace."),
         AGE,
     )  # fmt: skip
-
-    def prepare_for_create(self, obj: Obj) -> None:
-        """Start without a copy."""
-        obj.pop("status", None)
 
     def validate(self, obj: Obj) -> list[FieldError]:
         """Check driver, source and snapshot."""

@@ -11,7 +11,6 @@ from windlass.apimachinery.schema import ListOf, Nested, ObjectSchema, Str
 from windlass.apis.meta.v1 import LabelSelector
 from windlass.errors import FieldError
 
-GROUP = "admissionregistration.k8s.io"
 OPERATIONS = ("*", "CONNECT", "CREATE", "DELETE", "UPDATE")
 SCOPES = ("*", "Cluster", "Namespaced")
 MATCH_POLICIES = ("Equivalent", "Exact")

@@ -1,12 +1,11 @@
 """ReplicaSets."""
 
 from windlass.apimachinery.schema import Int, MergedList, Nested, ObjectSchema
-from windlass.apimachinery.scheme import ScalePaths
 from windlass.apimachinery.types import Obj
 from windlass.apis.apps.v1.workload import validate_selector_update, validate_workload
 from windlass.apis.builtin import builtin_kind
 from windlass.apis.core.v1.pods.template import PodTemplateSpec
-from windlass.apis.core.v1.pods.workload import REPLICA_COLUMNS, WorkloadStrategy
+from windlass.apis.core.v1.pods.workload import ReplicaStrategy
 from windlass.apis.meta.v1 import ApiObject, LabelSelector, StatusCondition
 from windlass.apis.resources import REPLICASETS
 from windlass.errors import FieldError
@@ -45,15 +44,8 @@ class ReplicaSet(ApiObject):
     status = Nested("Observed state of the ReplicaSet.", ReplicaSetStatus)
 
 
-class ReplicaSetStrategy(WorkloadStrategy):
+class ReplicaSetStrategy(ReplicaStrategy):
     """Behaviour of ReplicaSets."""
-
-    scale = ScalePaths()
-    columns = REPLICA_COLUMNS
-
-    def prepare_for_create(self, obj: Obj) -> None:
-        """Begin with no pods."""
-        obj["status"] = {"replicas": 0}
 
     def validate(self, obj: Obj) -> list[FieldError]:
         """Check that selector and template fit."""
@@ -66,10 +58,6 @@ class ReplicaSetStrategy(WorkloadStrategy):
     def warnings(self, obj: Obj) -> list[str]:
         """Return the warnings of the template, unless a Deployment has already given them."""
         return [] if obj["metadata"].get("ownerReferences") else super().warnings(obj)
-
-    def selectable_fields(self, obj: Obj) -> dict[str, str]:
-        """Select by number of pods."""
-        return {"status.replicas": str((obj.get("status") or {}).get("replicas") or 0)}
 
 
 KINDS = (

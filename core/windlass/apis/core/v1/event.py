@@ -103,9 +103,6 @@ class EventStrategy(Strategy):
         """Allow any path segment: an event is named after its object, which may be a role such as `system:node`."""
         return validate_path_segment(name) or ([] if name.isprintable() else ["may not contain unprintable characters"])
 
-    def prepare_for_update(self, new: Obj, old: Obj) -> None:
-        """Events have no status."""
-
     def validate(self, obj: Obj) -> list[FieldError]:
         """Hold the event to what it is about and, in the newer form, to saying who reports it."""
         return validate_event(obj)

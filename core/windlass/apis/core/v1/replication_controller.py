@@ -1,16 +1,13 @@
 """ReplicationControllers: the predecessor of ReplicaSets, with an equality-based selector."""
 
-from collections.abc import Mapping
-
 from windlass.apimachinery.field_errors import invalid, required
 from windlass.apimachinery.schema import Int, MapOf, MergedList, Nested, ObjectSchema, Str
-from windlass.apimachinery.scheme import ScalePaths
 from windlass.apimachinery.selectors import from_labels
 from windlass.apimachinery.types import Obj
 from windlass.apis.builtin import builtin_kind
 from windlass.apis.core.v1.pods.template import PodTemplateSpec
 from windlass.apis.core.v1.pods.validation import validate_pod_template
-from windlass.apis.core.v1.pods.workload import REPLICA_COLUMNS, WorkloadStrategy, validate_long_running
+from windlass.apis.core.v1.pods.workload import ReplicaStrategy, validate_long_running
 from windlass.apis.meta.v1 import ApiObject, StatusCondition
 from windlass.apis.resources import REPLICATIONCONTROLLERS
 from windlass.errors import FieldError
@@ -53,11 +50,8 @@ def _template_labels(spec: Obj) -> dict[str, str]:
     return labels
 
 
-class ReplicationControllerStrategy(WorkloadStrategy):
+class ReplicationControllerStrategy(ReplicaStrategy):
     """Behaviour of ReplicationControllers."""
-
-    scale = ScalePaths()
-    columns = REPLICA_COLUMNS
 
     def default(self, obj: Obj) -> None:
         """Take selector and labels from the template where none are given."""
@@ -69,10 +63,6 @@ class ReplicationControllerStrategy(WorkloadStrategy):
             if not obj["metadata"].get("labels"):
                 obj["metadata"]["labels"] = dict(labels)
         super().default(obj)
-
-    def prepare_for_create(self, obj: Obj) -> None:
-        """Begin with no pods."""
-        obj["status"] = {"replicas": 0}
 
     def validate(self, obj: Obj) -> list[FieldError]:
         """Check that selector and template fit."""
@@ -91,10 +81,6 @@ class ReplicationControllerStrategy(WorkloadStrategy):
             *validate_long_running(self.pod_spec(obj), "ReplicationController"),
             *validate_pod_template(template, "spec.template"),
         ]
-
-    def selectable_fields(self, obj: Obj) -> Mapping[str, str]:
-        """Select by number of pods."""
-        return {"status.replicas": str((obj.get("status") or {}).get("replicas") or 0)}
 
 
 KINDS = (

@@ -6,7 +6,7 @@ from typing import Any, ClassVar
 
 from windlass.apimachinery import checks
 from windlass.apimachinery.field_errors import forbidden, invalid, not_supported
-from windlass.apimachinery.scheme import Column, Strategy
+from windlass.apimachinery.scheme import Column, ScalePaths, Strategy
 from windlass.apimachinery.selectors import describe_label_selector
 from windlass.apimachinery.table import AGE
 from windlass.apimachinery.types import Obj
@@ -127,11 +127,25 @@ TEMPLATE_COLUMNS = (
     *container_columns("spec.template"),
     Column("Selector", _selector, priority=1, description="Label selector of the pods."),
 )
-REPLICA_COLUMNS = (
-    Column("Desired", lambda obj, _now: (obj.get("spec") or {}).get("replicas") or 0, type="integer",
-           description="Desired number of pods."),
-    Column("Current", status_count("replicas"), type="integer", description="Current number of pods."),
-    Column("Ready", status_count("readyReplicas"), type="integer", description="Number of ready pods."),
-    AGE,
-    *TEMPLATE_COLUMNS,
-)  # fmt: skip
+
+
+class ReplicaStrategy(WorkloadStrategy):
+    """The behaviour that ReplicaSets and ReplicationControllers share."""
+
+    scale = ScalePaths()
+    columns = (
+        Column("Desired", lambda obj, _now: (obj.get("spec") or {}).get("replicas") or 0, type="integer",
+               description="Desired number of pods."),
+        Column("Current", status_count("replicas"), type="integer", description="Current number of pods."),
+        Column("Ready", status_count("readyReplicas"), type="integer", description="Number of ready pods."),
+        AGE,
+        *TEMPLATE_COLUMNS,
+    )  # fmt: skip
+
+    def prepare_for_create(self, obj: Obj) -> None:
+        """Start with no pods."""
+        obj["status"] = {"replicas": 0}
+
+    def selectable_fields(self, obj: Obj) -> dict[str, str]:
+        """Select by number of pods."""
+        return {"status.replicas": str((obj.get("status") or {}).get("replicas") or 0)}

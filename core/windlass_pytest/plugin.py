@@ -1,7 +1,6 @@
-"""Windlass' fixtures for pytest. A package of its own, because every pytest run of its environment imports it.
+"""Windlass' pytest fixtures. This is a separate package, because every pytest run in the environment imports it.
 
-It imports nothing of Windlass unless a test asks for a cluster, so that other tests pay next to nothing. See
-docs/testing_plugins.md.
+It imports Windlass only when a test requests a cluster, so other tests are not slowed down. See docs/testing_plugins.md.
 """
 
 import sys
@@ -18,7 +17,7 @@ if TYPE_CHECKING:
 
 MARKER = "windlass(**options): options of the fixture `windlass_cluster`, see windlass.testing.cluster.ClusterOptions"
 CLUSTER_FIXTURES = frozenset({"windlass_cluster_factory", "windlass_module_cluster", "windlass_session_cluster"})
-"""The other fixtures ask for one of these."""
+"""The other fixtures depend on one of these."""
 PACKAGES = frozenset({
     "windlass", "windlass_hostagent", "windlass_scheduler", "windlass_runtime", "windlass_network", "windlass_storage",
     "windlass_controllers", "windlass_admission", "windlass_audit", "windlass_dashboard",
@@ -26,10 +25,10 @@ PACKAGES = frozenset({
 
 
 class _Unrewritten:
-    """Finds Windlass' modules before pytest does, but for the kit, whose assertions are tests.
+    """Imports Windlass' modules without assertion rewriting, except for the test kit.
 
-    pytest rewrites the assertions of every module of a distribution that has a plugin for it. So it would compile all of
-    Windlass anew, which takes longer than the rest of a short run.
+    pytest rewrites every module of a distribution that has a pytest plugin. Recompiling all of Windlass would take longer
+    than the rest of a short run.
     """
 
     def find_spec(self, name: str, path: Sequence[str] | None = None, _target: object = None) -> ModuleSpec | None:
@@ -47,7 +46,7 @@ def pytest_load_initial_conftests(early_config: pytest.Config) -> None:
 
 
 def pytest_configure(config: pytest.Config) -> None:
-    """Make the marker known."""
+    """Register the marker."""
     config.addinivalue_line("markers", MARKER)
 
 
@@ -75,7 +74,7 @@ def _marked_options(request: pytest.FixtureRequest) -> dict[str, Any]:
 
 @pytest.fixture
 def windlass_cluster_factory(tmp_path: Path) -> "Iterator[Callable[..., InProcessCluster]]":
-    """Start clusters with `factory(nodes=3, ...)`; they end with the test."""
+    """Start clusters with `factory(nodes=3, ...)`. They are stopped after the test."""
     from windlass.testing.cluster import ClusterOptions, InProcessCluster  # noqa: PLC0415 - see the module's docstring
 
     with ExitStack() as stack:

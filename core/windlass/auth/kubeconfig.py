@@ -1,4 +1,4 @@
-"""Write a kubeconfig whose certificates stand inside it, so that the file alone is enough."""
+"""Write a self-contained kubeconfig with embedded certificates."""
 
 import base64
 from pathlib import Path
@@ -13,7 +13,7 @@ from windlass.text import EncodingError, decode_text
 def write_kubeconfig(path: Path, *, server: str, ca: Path, certificate: Path, key: Path) -> None:
     """Write PATH (owner-only) with one cluster `windlass`, one user (named after the file) and one context.
 
-    A file that has this cluster and user already stays as it is: contexts and what else is in it are the user's own.
+    A file that already has this cluster and user is not changed, so the user's own contexts and settings are kept.
     """
     user = path.stem
 

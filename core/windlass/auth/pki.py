@@ -1,7 +1,7 @@
-"""The cluster's own certificate authority: made at the first start, kept in DATA_DIR/pki, files readable by their owner only.
+"""The cluster's certificate authority. It is created at the first start, in owner-only files in DATA_DIR/pki.
 
-Certificates carry the identity in Kubernetes' way: CN is the user, each O a group. EC P-256 keys: a start needs
-several and they are made in a millisecond.
+As in Kubernetes, a certificate's CN is the user and each O is a group. Keys are EC P-256, because a start needs several and
+each takes only a millisecond to generate.
 """
 
 import hashlib
@@ -24,14 +24,14 @@ from windlass.errors import ConfigError
 
 CA_LIFETIME = timedelta(days=3650)
 EXTENDED_USAGES = {"client auth": ExtendedKeyUsageOID.CLIENT_AUTH, "server auth": ExtendedKeyUsageOID.SERVER_AUTH}
-"""Kubernetes' words for what certificates of its signers are used for; the others stand in no extension of their own here."""
+"""The Kubernetes key usages that map to an extended key usage. The others add no extension."""
 FRONT_PROXY = "front-proxy"
-"""Folder of what the API server shows to the servers of aggregated APIs."""
+"""The directory of the client certificate that the API server presents to aggregated API servers."""
 
 
 @contextmanager
 def _unreadable_is_value_error() -> Iterator[None]:
-    """Raise ValueError for all that cryptography has against a signing request: some of its errors are no ValueErrors."""
+    """Convert cryptography's errors for an invalid signing request to ValueError, which not all of them are."""
     try:
         yield
     except (
@@ -50,7 +50,7 @@ class CertificateRequest:
 
 
 class CertificateAuthority:
-    """Issues certificates into a directory and reuses those that are still good."""
+    """Issues certificates into a directory, and reuses those that are still valid."""
 
     def __init__(
         self, directory: Path, clock: Clock | None = None, *, lifetime_seconds: float = LIFETIME_SECONDS
@@ -67,7 +67,7 @@ class CertificateAuthority:
         return self.directory / "ca.crt"
 
     def issue(self, name: str, request: CertificateRequest) -> tuple[Path, Path]:
-        """Return (certificate, key) paths of NAME.crt and NAME.key, issuing them unless a fitting pair is there."""
+        """Return the paths of NAME.crt and NAME.key. Issues them unless a matching pair exists."""
         certificate_path, key_path = self.directory / f"{name}.crt", self.directory / f"{name}.key"
         if certificate_path.exists() and key_path.exists() and self._fits(certificate_path, request):
             return certificate_path, key_path
@@ -77,7 +77,7 @@ class CertificateAuthority:
 
     @_unreadable_is_value_error()
     def read_request(self, pem: bytes) -> tuple[ec.EllipticCurvePublicKey, str]:
-        """Return the key of a signing request, and its hash. Raises ValueError unless who asks has the private key."""
+        """Return a signing request's public key and its hash. Raises ValueError if the request's signature is invalid."""
         request = x509.load_pem_x509_csr(pem)
         key = request.public_key()
         if not isinstance(key, ec.EllipticCurvePublicKey) or not request.is_signature_valid:
@@ -91,9 +91,9 @@ class CertificateAuthority:
 
     @_unreadable_is_value_error()
     def certify_request(self, pem: bytes, usages: Sequence[str], lifetime: timedelta) -> bytes:
-        """Return the certificate, in PEM, for a signing request as it stands: subject and names are the request's own.
+        """Return a certificate in PEM with the subject and the names of a signing request.
 
-        Whoever calls has made sure that somebody may have them. Raises ValueError.
+        The caller must have checked that the request is approved. Raises ValueError.
         """
         request = x509.load_pem_x509_csr(pem)
         key = request.public_key()
@@ -121,7 +121,7 @@ class CertificateAuthority:
         extensions = {type(one.value): one.value for one in old.extensions}
         key = old.public_key()
         if not isinstance(key, ec.EllipticCurvePublicKey | rsa.RSAPublicKey):
-            raise ValueError("expected a certificate for an EC or RSA key")  # noqa: TRY004 - it is the input that is wrong
+            raise ValueError("expected a certificate for an EC or RSA key")  # noqa: TRY004 - the input is invalid
         names, usages = extensions.get(x509.SubjectAlternativeName), list(extensions.get(x509.ExtendedKeyUsage, ()))
         return self._issue(old.subject, key, names, usages, self._lifetime).public_bytes(serialization.Encoding.PEM)
 
@@ -234,9 +234,9 @@ class CertificateAuthority:
 
 
 def issue_front_proxy(pki: Path, lifetime_seconds: float = LIFETIME_SECONDS) -> None:
-    """Make the API server's identity towards the servers of aggregated APIs, which believe it about who asks.
+    """Issue the client certificate with which the API server asserts users' identities to aggregated API servers.
 
-    The CA is one of its own: nobody else can get a certificate of it.
+    It has a separate CA, which issues no other certificate.
     """
     CertificateAuthority(pki / FRONT_PROXY, lifetime_seconds=lifetime_seconds).issue(
         "client", CertificateRequest(f"{FRONT_PROXY}-client")
@@ -244,24 +244,24 @@ def issue_front_proxy(pki: Path, lifetime_seconds: float = LIFETIME_SECONDS) -> 
 
 
 def key_hash(key: ec.EllipticCurvePublicKey) -> str:
-    """Return a public key's hash, as kubeadm writes that of a CA."""
+    """Return a public key's hash, in the format of kubeadm's CA hash."""
     spki = key.public_bytes(serialization.Encoding.DER, serialization.PublicFormat.SubjectPublicKeyInfo)
     return f"sha256:{hashlib.sha256(spki).hexdigest()}"
 
 
 def certificate_key_hash(pem: bytes) -> str:
-    """Return the hash of a certificate's key. Raises ValueError, also for anything beside it, which would be trusted with it."""
+    """Return the hash of a certificate's key. Raises ValueError, also for extra PEM content, which would be trusted too."""
     certificate = x509.load_pem_x509_certificate(pem)
     if pem.split() != certificate.public_bytes(serialization.Encoding.PEM).split():
         raise ValueError("expected exactly one PEM certificate and no other data")
     key = certificate.public_key()
     if not isinstance(key, ec.EllipticCurvePublicKey):
-        raise ValueError("not an EC key")  # noqa: TRY004 - it is the file that is wrong
+        raise ValueError("not an EC key")  # noqa: TRY004 - the file is invalid
     return key_hash(key)
 
 
 def signing_request(directory: Path, name: str) -> bytes:
-    """Return a signing request, in PEM, for the key in NAME.key, which is made unless it is there."""
+    """Return a signing request in PEM for the key in NAME.key, which is created if it is missing."""
     key = _private_key(directory / f"{name}.key")
     subject = _subject(CertificateRequest(name))
     request = x509.CertificateSigningRequestBuilder().subject_name(subject).sign(key, hashes.SHA256())

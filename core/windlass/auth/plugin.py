@@ -1,4 +1,4 @@
-"""Registers the built-in authenticators and authorisers, by the same road as a third party's."""
+"""Registers the built-in authenticators and authorizers through the same hooks as third-party plugins."""
 
 from collections.abc import Mapping, Sequence
 from pathlib import Path
@@ -77,7 +77,7 @@ def register_authenticators() -> Sequence[DriverRegistration]:
 
 @hookimpl
 def register_authorizers() -> Sequence[DriverRegistration]:
-    """Hand out administrators, health, nodes, machines that join, and roles for everybody else."""
+    """Register the authorizers for administrators, health checks, nodes, joining machines and RBAC."""
     return (
         DriverRegistration("admin", lambda _: AdminAuthorizer(), "allows all requests of the group system:masters"),
         DriverRegistration("health", lambda _: HealthAuthorizer(), "allows anyone to read health and cluster-info"),

@@ -43,7 +43,7 @@ OWN_COMMANDS = {
 
 
 class WindlassGroup(click.Group):
-    """Imports a command only when it is asked for: `windlass version` must not pay for the API server."""
+    """Imports each command on first use, so that `windlass version` does not import the API server."""
 
     def list_commands(self, ctx: click.Context) -> list[str]:
         """Return our own commands, then the plugins'."""

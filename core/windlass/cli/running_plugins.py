@@ -13,7 +13,7 @@ from windlass.apis.resources import NODES, PLUGINREPORTS
 from windlass.cli.connection import connect, kubeconfig_variable
 from windlass.cli.local.cluster import Cluster
 from windlass.cli.local.datadir import DataDir
-from windlass.cli.local.ready import ANSWER_SECONDS, ApiReader
+from windlass.cli.local.ready import RESPONSE_SECONDS, ApiReader
 from windlass.errors import ForbiddenError, WindlassError
 from windlass.plugin.reports.comparing import compare_reports, is_stale, mark_stale, shortened
 
@@ -34,7 +34,7 @@ def read_reports(data_dir: DataDir, kubeconfig: Path | None) -> list[Obj]:
     """Return the reports of the cluster that the options or KUBECONFIG name, else of this machine's cluster if it runs."""
 
     async def read(client: "Client") -> list[Obj]:
-        async with asyncio.timeout(ANSWER_SECONDS):
+        async with asyncio.timeout(RESPONSE_SECONDS):
             reports: list[Obj] = (await client.list(PLUGINREPORTS))["items"]
             with suppress(ForbiddenError):
                 reports = mark_stale(reports, (await client.list(NODES))["items"])

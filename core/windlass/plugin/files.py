@@ -19,7 +19,7 @@ WORLD_WRITABLE = 0o002
 
 @dataclass(frozen=True, slots=True)
 class PluginFile:
-    """A file that stands for an entry point."""
+    """A plugin file that is used like an entry point."""
 
     path: Path
     dist = None
@@ -31,7 +31,7 @@ class PluginFile:
 
     @property
     def module(self) -> str:
-        """What `load_module` takes."""
+        """The argument for `load_module`."""
         return str(self.path)
 
     def load(self) -> ModuleType:

@@ -9,9 +9,9 @@ from datetime import UTC, datetime, timedelta
 from windlass.aio.fairness import wait_for_offloaded
 
 _TURNS = 20
-"""How often the event loop turns after each woken sleeper, so that what it does is done before the next one wakes."""
+"""The loop iterations after each woken sleeper, which let it finish its work before the next one wakes."""
 _MOST_TURNS = 1000
-"""The same for work that does not end by itself: it may be waiting for this clock."""
+"""The limit of iterations for work that does not finish, because it may be waiting for this clock."""
 
 
 class FakeClock:

@@ -37,7 +37,7 @@ def busybox_path() -> Path | None:
 
 
 def busybox_layer() -> bytes:
-    """Return a tar of a root file system that holds busybox and its usual names. Raises FileNotFoundError."""
+    """Return a tar of a root file system with busybox and its applets. Raises FileNotFoundError."""
     binary = busybox_path()
     if binary is None:
         raise FileNotFoundError("no busybox on this machine: install busybox-static")
@@ -227,7 +227,7 @@ class PrivateDockerd:
 
 
 def _shims(root: Path) -> list[int]:
-    """Return the processes that hold the containers of a daemon under `root`."""
+    """Return the shim processes of the containers of the daemon under `root`."""
     found = []
     for path in Path("/proc").glob("[0-9]*/cmdline"):
         with suppress(OSError):

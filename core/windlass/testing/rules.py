@@ -1,10 +1,10 @@
-"""What the fakes of drivers that keep a node's rules have in common: failures on demand, and interference."""
+"""The shared part of the fake proxy and policy drivers: injected failures and simulated interference."""
 
 from windlass.errors import NetworkDriverError
 
 
 class FakeRules:
-    """Notes the calls of `sync` and `apply`. `failures` are raised by the next of them, one each."""
+    """Records the calls of `sync` and `apply`. Each call raises the next of `failures`, if there is one."""
 
     def __init__(self) -> None:
         self.failures: list[NetworkDriverError] = []
@@ -18,6 +18,6 @@ class FakeRules:
             raise self.failures.pop(0)
 
     async def check(self) -> None:
-        """Raise when a test has said that somebody interfered."""
+        """Raise if the test has simulated an external change of the rules."""
         if not self.intact:
             raise NetworkDriverError("the rules were changed externally")

@@ -44,8 +44,8 @@ class Server:
     def start(self) -> None:
         """Start the JVM; does not wait for it."""
         classpath = ":".join(str(JARS / f"{name}.jar") for name in NAMES)
-        # Of the servers' processor time in their first minute, the optimising compiler takes half. What is written stays,
-        # and is copied once in a pause: a small young generation makes that many short ones.
+        # The optimizing compiler takes half of the servers' CPU time in their first minute. Written data is long-lived and
+        # is copied once in a GC pause, so a small young generation keeps the pauses short.
         command = [
             "java", f"-Xmx{max(256, self.heap_mb)}m", f"-Xms{self.heap_mb}m", f"-Xmn{YOUNG_MB}m", "-XX:+UseSerialGC",
             "-XX:TieredStopAtLevel=1", "-Dzookeeper.admin.enableServer=false",

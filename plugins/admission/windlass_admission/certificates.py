@@ -8,18 +8,18 @@ from windlass.objects.access import CERTIFICATES_GROUP, subject_of
 CLIENT_SIGNER = "kubernetes.io/kube-apiserver-client"
 ADMIN_GROUP = "system:masters"
 REQUESTER_FIELDS = ("username", "uid", "groups", "extra")
-"""Fields that say who asks."""
+"""The fields that identify the requester."""
 
 
 class CertificateSubjectRestriction:
-    """Notes who asks; refuses to make administrators, who could never be made less again."""
+    """Records the requester, and denies administrator certificates, which cannot be revoked."""
 
     name = "CertificateSubjectRestriction"
     keeps_schema = True
     admits = validates = ("certificatesigningrequests.certificates.k8s.io",)
 
     def admit(self, request: AdmissionRequest) -> None:
-        """Fill in who asks, whatever the request says of that."""
+        """Set the requester's fields, and overwrite those that the client sent."""
         if request.obj is None or not _is_new(request):
             return
         user, spec = request.user, request.obj["spec"]

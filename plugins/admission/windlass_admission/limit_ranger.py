@@ -12,7 +12,7 @@ PODS, CLAIMS = "pods", "persistentvolumeclaims"
 
 
 class LimitRanger:
-    """Gives and holds what the namespace's LimitRanges say."""
+    """Applies and enforces the namespace's LimitRanges."""
 
     name = "LimitRanger"
     keeps_schema = True
@@ -20,13 +20,13 @@ class LimitRanger:
     validates = (PODS, CLAIMS)
 
     def admit(self, request: AdmissionRequest) -> None:
-        """Give a new pod's containers the requests and limits they lack."""
+        """Set the missing requests and limits of a new pod's containers."""
         if request.resource == PODS:
             for limit_range in self._ranges(request):
                 apply_defaults(request.obj or {}, limit_range)
 
     def validate(self, request: AdmissionRequest) -> None:
-        """Reject with 403 what is outside a range; everything wrong by one range is named at once."""
+        """Reject an object outside a LimitRange with 403. The message lists all violations of that range."""
         find = pod_problems if request.resource == PODS else claim_problems
         for limit_range in self._ranges(request):
             found = list(dict.fromkeys(find(request.obj or {}, limit_range)))
@@ -40,5 +40,5 @@ class LimitRanger:
         if request.group or request.subresource or request.operation not in operations or request.obj is None:
             return ()
         if request.obj["metadata"].get("deletionTimestamp"):
-            return ()  # on its way out: only finalizers change
+            return ()  # it is being deleted, so only finalizers change
         return request.reader.list(RANGES, request.namespace)

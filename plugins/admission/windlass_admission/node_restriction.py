@@ -9,10 +9,10 @@ from windlass_admission.node_volumes import check_claim, check_content, check_vo
 NODE_GROUP = "system:nodes"
 NODE_PREFIX = "system:node:"
 RESTRICTED_LABELS = ".node-restriction.kubernetes.io/"
-"""That domain and all below it."""
+"""This domain and its subdomains."""
 MIRROR = "kubernetes.io/config.mirror"
 MIRROR_VOLUMES = frozenset({"name", "emptyDir", "hostPath", "downwardAPI"})
-"""What a volume of a static pod may be: nothing through which its node could read an object of the API."""
+"""The volume types that a static pod may use. None of them lets its node read an API object."""
 OF_ONE_NODE = {"csinodes": "CSINode", "leases": "Lease", "pluginreports": "PluginReport"}
 STORAGE_CHECKS = {
     "persistentvolumeclaims": check_claim,
@@ -22,7 +22,7 @@ STORAGE_CHECKS = {
 
 
 class NodeRestriction:
-    """Second line behind the node authoriser: looks inside what a node writes."""
+    """Complements the node authorizer by checking the content of a node's writes."""
 
     name = "NodeRestriction"
     keeps_schema = True
@@ -32,7 +32,7 @@ class NodeRestriction:
         """Do nothing: this plugin only validates."""
 
     def validate(self, request: AdmissionRequest) -> None:
-        """Reject what is another node's (Node, Lease, pods, volumes), and what would steer pods or claims onto this one."""
+        """Reject writes to another node's objects, and changes that would attract pods or claims to this node."""
         if NODE_GROUP not in request.user.groups:
             return
         node = request.user.name.removeprefix(NODE_PREFIX)
@@ -40,7 +40,7 @@ class NodeRestriction:
             self._check_node(request, node)
             _check_pod_cidrs(request, node)
         if request.resource in OF_ONE_NODE and request.name != node:
-            # A create has no name in its path, so the authoriser cannot tell.
+            # A create has no name in its path, so the authorizer cannot check it.
             what = OF_ONE_NODE[request.resource]
             raise ForbiddenError(
                 f'{request.resource} "{request.name}" is forbidden: node {node} may only write its own {what}'

@@ -7,11 +7,11 @@ from windlass.objects.volumes import MADE_BY_NODE, SELECTED_NODE, annotations
 
 HOSTNAME = "kubernetes.io/hostname"
 GROWTH = frozenset({"capacity", "conditions", "allocatedResources", "allocatedResourceStatuses"})
-"""What of a claim's status is a node's to write."""
+"""The fields of a claim's status that a node may write."""
 
 
 def check_volume(request: AdmissionRequest, node: str) -> None:
-    """Reject a node's PersistentVolume that is another's, another claim's, or shows another node's files."""
+    """Reject a PersistentVolume that belongs to another node or claim, or exposes another node's files."""
     volume, old = request.obj, request.old
     reason = ""
     if old is not None and annotations(old).get(MADE_BY_NODE) != node:
@@ -51,7 +51,7 @@ def _is_only_for(spec: ObjView, node: str) -> bool:
 
 
 def check_content(request: AdmissionRequest, node: str) -> None:
-    """Reject whatever a node changes of a snapshot's content beside its status and finalizers."""
+    """Reject a node's changes to a snapshot content, except to its status and finalizers."""
     new, old = request.obj, request.old
     if new is None or old is None:
         return
@@ -62,7 +62,7 @@ def check_content(request: AdmissionRequest, node: str) -> None:
 
 
 def check_claim(request: AdmissionRequest, node: str) -> None:
-    """Reject whatever a node changes of a claim beside giving back that it was selected for it, and how far it has grown."""
+    """Reject a node's changes to a claim, except for removing the node selection and reporting an expansion."""
     claim, old = request.obj, request.old
     if claim is None or old is None:
         return

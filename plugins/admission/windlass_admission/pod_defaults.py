@@ -70,7 +70,7 @@ class Priority:
 
 
 class DefaultTolerations:
-    """Lets a Pod stay 300 s on a node that is lost, unless it says otherwise."""
+    """Lets a Pod tolerate a lost node for 300 s, unless it has its own tolerations for that."""
 
     name = "DefaultTolerationSeconds"
     keeps_schema = True
@@ -78,7 +78,7 @@ class DefaultTolerations:
     validates = ()
 
     def admit(self, request: AdmissionRequest) -> None:
-        """Add the two tolerations that are not there."""
+        """Add the two tolerations if they are missing."""
         if not _writes_pod(request) or request.obj is None:
             return
         tolerations = request.obj["spec"].setdefault("tolerations", [])

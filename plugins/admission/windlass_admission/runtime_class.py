@@ -6,7 +6,7 @@ CLASSES = "runtimeclasses.node.k8s.io"
 
 
 class RuntimeClass:
-    """Rejects a new Pod whose class is not there, and one that contradicts its class."""
+    """Rejects a new Pod whose class does not exist, or that conflicts with its class."""
 
     name = "RuntimeClass"
     keeps_schema = True

@@ -10,13 +10,13 @@ from windlass_admission.node_restriction import MIRROR
 DEFAULT = "default"
 VOLUME_PREFIX = "kube-api-access-"
 VOLUME = f"{VOLUME_PREFIX}token"
-"""The same in all pods: names of volumes are a pod's own, and pods of one template thus have equal specs."""
+"""The same name in all pods, so that pods of one template have equal specs."""
 TOKEN_SECONDS = 3607
-"""Kubernetes' own number: an hour, and odd enough to tell that the token was not asked for by hand."""
+"""Kubernetes' value: about an hour, and distinct from any lifetime that a user would request."""
 
 
 class ServiceAccount:
-    """Names the account that a pod runs as, `default` unless it says otherwise, and gives the pod what the account has."""
+    """Sets a pod's service account, `default` if it names none, and adds that account's token and pull secrets."""
 
     name = "ServiceAccount"
     keeps_schema = True
@@ -35,7 +35,7 @@ class ServiceAccount:
         ):
             return
         if MIRROR in (pod["metadata"].get("annotations") or {}):
-            return  # a static pod runs without the API, so as no account of it
+            return  # a static pod does not use the API, so it has no account
         spec = pod["spec"]
         name = spec.get("serviceAccountName") or spec.get("serviceAccount") or DEFAULT
         spec["serviceAccountName"] = spec["serviceAccount"] = name
@@ -45,7 +45,7 @@ class ServiceAccount:
                 f'pods "{request.name}" is forbidden: error looking up service account {request.namespace}/{name}: '
                 f'serviceaccount "{name}" not found'
             )
-        # Every namespace gets its `default` in a moment; until then it is as if it were there, unchanged.
+        # The account `default` is created shortly after its namespace. Until then, assume that it exists.
         account = account or {}
         if account.get("imagePullSecrets") and not spec.get("imagePullSecrets"):
             spec["imagePullSecrets"] = [dict(reference) for reference in account["imagePullSecrets"]]
@@ -57,13 +57,13 @@ class ServiceAccount:
 
 
 def mounts_token(spec: Mapping[str, Any], account: Mapping[str, Any]) -> bool:
-    """Return whether a pod gets the token: its own word beats its account's; without either it does."""
+    """Return whether a pod gets the token. The pod's setting overrides the account's, and the default is True."""
     own = spec.get("automountServiceAccountToken")
     return bool(account.get("automountServiceAccountToken", True) if own is None else own)
 
 
 def add_volume(spec: Obj) -> None:
-    """Mount the volume in every container that has nothing in its place. A pod that brings one of that name keeps it."""
+    """Mount the volume in every container that has no mount at its path. An existing volume of that name is kept."""
     volumes = spec.get("volumes") or []
     own = next((volume["name"] for volume in volumes if volume["name"].startswith(VOLUME_PREFIX)), "")
     name = own or VOLUME
@@ -78,7 +78,7 @@ def add_volume(spec: Obj) -> None:
 
 
 def _sources() -> list[Obj]:
-    """Return what is in the volume: the pod's own, as plugins that come later may change it."""
+    """Return a new copy of the volume's sources, because later plugins may change them."""
     namespace = {"path": "namespace", "fieldRef": {"apiVersion": "v1", "fieldPath": "metadata.namespace"}}
     return [
         {"serviceAccountToken": {"expirationSeconds": TOKEN_SECONDS, "path": "token"}},

@@ -23,7 +23,7 @@ def _is(request: AdmissionRequest, operation: str, *resources: str) -> bool:
 
 
 class StorageObjectInUseProtection:
-    """Keeps claims that pods use, and volumes that claims are bound to, from vanishing: each gets a finalizer."""
+    """Adds a finalizer to claims and volumes, so that they are not deleted while they are in use."""
 
     name = "StorageObjectInUseProtection"
     keeps_schema = True
@@ -31,7 +31,7 @@ class StorageObjectInUseProtection:
     validates = ()
 
     def admit(self, request: AdmissionRequest) -> None:
-        """Add the finalizer that a controller takes away."""
+        """Add the finalizer. A controller removes it."""
         if request.obj is None or not _is(request, "CREATE", *FINALIZERS):
             return
         finalizer, found = FINALIZERS[request.resource], request.obj["metadata"].get("finalizers") or []
@@ -43,7 +43,7 @@ class StorageObjectInUseProtection:
 
 
 class DefaultStorageClass:
-    """Names the default class in claims that name none."""
+    """Sets the default class in claims that have none."""
 
     name = "DefaultStorageClass"
     keeps_schema = True
@@ -51,7 +51,7 @@ class DefaultStorageClass:
     validates = ()
 
     def admit(self, request: AdmissionRequest) -> None:
-        """Fill `spec.storageClassName`; of several default classes the newest counts."""
+        """Set `spec.storageClassName`. If there are several default classes, the newest is used."""
         if request.obj is None or not _is(request, "CREATE", "persistentvolumeclaims"):
             return
         spec = request.obj.setdefault("spec", {})
@@ -71,7 +71,7 @@ def _name(obj: Mapping[str, Any]) -> str:
 
 
 class PersistentVolumeClaimResize:
-    """Lets claims grow only where their class says that they may."""
+    """Allows a claim to grow only if its class allows expansion."""
 
     name = "PersistentVolumeClaimResize"
     keeps_schema = True

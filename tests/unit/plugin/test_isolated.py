@@ -10,7 +10,7 @@ from windlass.plugin import hookspecs
 from windlass.plugin.interfaces import network, policy, proxy, runtime, volume
 from windlass.plugin.interfaces.network import Attachment, NodeAddressing, NodeNetworkConfig, PeerRouting
 from windlass.plugin.isolation.contracts import KINDS, conforms
-from windlass.plugin.isolation.driver import Isolated, IsolatedDriver, Patience
+from windlass.plugin.isolation.driver import Isolated, IsolatedDriver, Timeouts
 from windlass.plugin.isolation.guarding import PLUGIN_FAILURES
 from windlass.plugin.loading.manager import PluginManager
 
@@ -67,9 +67,9 @@ async def start(make_plugin):
     started = []
 
     def build(name="odd", backoff_seconds=0.0):
-        patience = Patience(GUARD_SECONDS, GUARD_SECONDS, GUARD_SECONDS, backoff_seconds)
+        timeouts = Timeouts(GUARD_SECONDS, GUARD_SECONDS, GUARD_SECONDS, backoff_seconds)
         which = Isolated("odd", module, "register_network_drivers", name)
-        driver = IsolatedDriver(which, {}, patience, reasons.append)
+        driver = IsolatedDriver(which, {}, timeouts, reasons.append)
         started.append(driver)
         return driver
 
@@ -137,11 +137,11 @@ async def test_one_that_hangs_is_timed_out_and_others_go_on(start, what):
     driver = start()
     await driver.setup(NODE)
     first = (await driver.add("a", "")).ips[1]
-    patience = driver._patience
-    driver._patience = replace(patience, call_seconds=1.0, ping_seconds=1.0 if what == "block" else GUARD_SECONDS)
+    timeouts = driver._timeouts
+    driver._timeouts = replace(timeouts, call_seconds=1.0, ping_seconds=1.0 if what == "block" else GUARD_SECONDS)
     with pytest.raises(NetworkDriverError, match="add did not return within 1 s"):
         await driver.add(what, "")
-    driver._patience = patience
+    driver._timeouts = timeouts
     again = (await driver.add("a", "")).ips
     assert again[0] == "node1", "a new process is set up as the last one was"
     assert (again[1] == first) == (what == "sleep"), "only one whose loop stands still is replaced"
@@ -160,7 +160,7 @@ async def test_one_that_keeps_dying_is_started_later_each_time(start):
 async def test_one_that_cannot_be_built_is_an_error_that_names_it(start):
     with pytest.raises(PluginError, match="plugin odd: broken cannot be built: ZeroDivisionError"):
         start("broken")
-    assert not start("absent").is_there
+    assert not start("absent").is_built
 
 
 def manager_of(entry_point, config):

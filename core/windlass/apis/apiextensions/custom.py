@@ -34,7 +34,7 @@ if TYPE_CHECKING:
     from windlass.apimachinery.cel.rules import Ruled
 
 BLOCKING = frozenset({"FieldValueRequired", "FieldValueTooLong", "FieldValueTooMany", "FieldValueTypeInvalid"})
-"""With these wrong a value is not what rules rely on."""
+"""After these errors, a value does not have the form that CEL rules rely on."""
 IMPLICIT = frozenset({"apiVersion", "kind", "metadata"})
 _VERSION = re.compile(r"v(\d+)(?:(alpha|beta)(\d+))?")
 _TYPES: dict[str, Callable[[Any], bool]] = {
@@ -51,15 +51,15 @@ class CustomObject(ApiObject):
     openapi_prefix = ""
 
     class Meta(ApiObject.Meta):
-        """Schemas that come and go must not stay in marshmallow's registry."""
+        """Keeps schemas that are created at run time out of marshmallow's registry."""
 
         register = False
 
 
 def kinds_of(definition: Obj) -> list[KindDefinition]:
-    """Return the kinds that an established definition declares: one for each served version, the preferred one first.
+    """Return the kinds of an established definition: one for each served version, the preferred one first.
 
-    Versions are taken to differ in their name alone; where a webhook converts, the registry says so.
+    Conversion changes only `apiVersion` here. The registry adds the conversion webhook, if there is one.
     """
     versions = [version for version in definition["spec"]["versions"] if version["served"]]
     versions.sort(key=lambda one: version_rank(one["name"]), reverse=True)
@@ -86,7 +86,7 @@ def _stored_defaults(definition: Obj) -> dict[str, Defaults]:
 
 
 def _content(version: Obj, *, defaults: bool) -> Structure:
-    """Compile a version's schema for whole objects; it leaves alone what every object has."""
+    """Compile a version's schema for whole objects. It ignores `apiVersion`, `kind` and `metadata`."""
     schema = version["schema"]["openAPIV3Schema"]
     properties = {key: part for key, part in (schema.get("properties") or {}).items() if key not in IMPLICIT}
     return compile_structure(
@@ -103,9 +103,9 @@ def version_rank(name: str) -> tuple[int, int, int, int, str]:
 
 
 class _Conversion:
-    """Conversion between versions that differ in their name alone.
+    """Conversion between versions that differ only in their name.
 
-    What was read with the defaults of another version is pruned: a writer would be told of unknown fields that he never sent.
+    Defaults of another version are pruned. Otherwise a client would be warned about unknown fields that it never sent.
     """
 
     def __init__(self, group: str, version: Obj, storage: str, defaults: Mapping[str, Defaults]) -> None:
@@ -125,7 +125,7 @@ class _Conversion:
 
 
 def _conversion(definition: Obj, version: Obj, defaults: Mapping[str, Defaults]) -> _Conversion | None:
-    """Return what converts a version, None when objects have never been stored in another one."""
+    """Return a version's conversion, or None if objects have never been stored in another version."""
     storage = _storage(definition)["name"]
     if {version["name"], storage, *(definition["status"].get("storedVersions") or ())} == {storage}:
         return None
@@ -156,7 +156,7 @@ def _kind_of(definition: Obj, version: Obj, defaults: Mapping[str, Defaults]) ->
 
 
 def object_schema(name: str, schema: Schema) -> type[ObjectSchema]:
-    """Make the marshmallow schema of a kind's objects."""
+    """Create the marshmallow schema of a kind's objects."""
     structure = compile_structure(schema)
     defaults, wanted = dict(structure.defaults), schema.get("required") or ()
     fields: dict[str, Any] = {
@@ -226,11 +226,11 @@ class CustomStrategy(Strategy):
         return self._all_errors(obj, ABSENT)
 
     def unsettled(self, found: list[FieldError], new: Obj, old: Obj) -> list[FieldError]:  # noqa: ARG002
-        """Forgive each value that is left as it was. All is looked at anew: what was found may have hidden more."""
+        """Ignore the errors of unchanged values. Validates again, because the known errors may have hidden others."""
         return self._all_errors(_with_names_only(new), _with_names_only(old))
 
     def validate_create(self, obj: Obj) -> list[FieldError]:
-        """Check rules about changes that hold for new objects, too."""
+        """Evaluate the transition rules that also apply to new objects."""
         return self._rule_errors(obj, ABSENT, changes=True) if self._has_rules else []
 
     def validate_update(self, new: Obj, old: Obj) -> list[FieldError]:
@@ -242,7 +242,7 @@ class CustomStrategy(Strategy):
         return found if _blocks(found) or not self._has_rules else [*found, *self._rule_errors(obj, old, changes=False)]
 
     def _schema_errors(self, obj: Obj, old: Obj) -> list[FieldError]:
-        """Check by the schema. Who writes a status does not answer for what that asks of the object as a whole."""
+        """Validate against the schema. A status update is not subject to the constraints on the whole object."""
         whole = old is ABSENT or self.is_new_generation(obj, old)
         found = (self._whole if whole else self._properties_only).validate(obj, old=old)
         return [*found, *_scale_errors(self.scale, obj, old)] if self.scale and not found else found
@@ -298,7 +298,7 @@ def _with_names_only(obj: Obj) -> Obj:
 
 
 def _without_type_fields(schema: Schema) -> Schema:
-    """Leave to the registry what every object has; what a schema says of its name is heeded."""
+    """Omit the fields that the registry validates for every object. Constraints on the name are kept."""
     properties = {
         key: part for key, part in (schema.get("properties") or {}).items() if key not in ("apiVersion", "kind")
     }
@@ -327,7 +327,7 @@ def _column(declared: Obj) -> Column:
 
 
 def _cell(path: str, wanted: str) -> Callable[[Obj, datetime], Any]:
-    """Return what prints a column: a value of the declared type, or nothing."""
+    """Return a column's function, which yields a value of the declared type, or None."""
 
     def cell(obj: Obj, now: datetime) -> Any:
         try:

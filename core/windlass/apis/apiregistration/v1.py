@@ -110,7 +110,7 @@ class APIServiceStrategy(Strategy):
         ]
 
     def validate(self, obj: Obj) -> list[FieldError]:
-        """Check the name, which says what is served, the priorities, and that the server can be told from others."""
+        """Check the name, which must match the group and version, the priorities, and the server's TLS settings."""
         spec = obj.get("spec") or {}
         group, version, name = spec.get("group") or "", spec.get("version") or "", obj["metadata"].get("name")
         found = [

@@ -12,7 +12,7 @@ from windlass.apis.autoscaling.annotations import flattened, nested, recased
 from windlass.apis.autoscaling.v2 import HorizontalPodAutoscalerSpec, HorizontalPodAutoscalerStatus
 
 ANNOTATION = "autoscaling.alpha.kubernetes.io/"
-"""What the older form has no field for: `metrics` and `behavior` of the spec, `current-metrics` and `conditions` of the status."""
+"""The prefix of the annotations for fields that v1 lacks: `metrics`, `behavior`, `current-metrics` and `conditions`."""
 FIELDS = {**HorizontalPodAutoscalerSpec.wire_fields(), **HorizontalPodAutoscalerStatus.wire_fields()}
 SIDES = {"metrics": "target", "currentMetrics": "current"}
 KEPT = {"spec": (("metrics", "metrics"), ("behavior", "behavior")),
@@ -78,7 +78,7 @@ def _move_cpu(part: Obj | None, field: str, metrics: str, where: str) -> None:
 
 
 def _parsed(field: str, text: str) -> Any:
-    """Return what an annotation holds; one that somebody spoilt counts as absent."""
+    """Return an annotation's parsed value. A malformed annotation counts as absent."""
     try:
         value = orjson.loads(text) if text else None
     except orjson.JSONDecodeError:

@@ -11,7 +11,7 @@ SOURCES = {"ContainerResource": "containerResource", "External": "external", "Ob
 
 
 def targets(autoscaler: Mapping[str, Any]) -> str:
-    """Return the first figures, each as it is and as it is to be."""
+    """Return the current and the target values of the first few metrics."""
     specs = (autoscaler.get("spec") or {}).get("metrics") or []
     statuses = ((autoscaler.get("status") or {}).get("currentMetrics") or [])[: len(specs)]
     if not specs:

@@ -42,7 +42,7 @@ class Scale(ApiObject):
 
 
 class ScaleStrategy(Strategy):
-    """Only shown: what is written goes into the object that is scaled."""
+    """Only prints Scales. A write is applied to the scaled object."""
 
     columns = (
         Column(
@@ -122,7 +122,7 @@ class HorizontalPodAutoscalerStrategy(Strategy):
     columns = tuple(replace(column, value=partial(_newer_cell, column)) for column in v2.KIND.strategy.columns)
 
     def default(self, obj: Obj) -> None:
-        """Fill in what the newer form would."""
+        """Set the defaults of v2."""
         newer = to_storage(obj)
         v2.KIND.strategy.default(newer)
         obj.update(from_storage(newer))

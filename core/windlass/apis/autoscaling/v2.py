@@ -18,7 +18,7 @@ from windlass.apis.resources import HORIZONTALPODAUTOSCALERS
 from windlass.errors import FieldError
 
 CPU_UTILIZATION = 80
-"""What is wanted of an autoscaler that names no figure at all, in percent."""
+"""The target CPU utilization, in percent, of an autoscaler without metrics."""
 FASTEST: Mapping[str, Obj] = {
     "scaleUp": {"stabilizationWindowSeconds": 0, "selectPolicy": "Max", "policies": [
         {"type": "Pods", "value": 4, "periodSeconds": 15}, {"type": "Percent", "value": 100, "periodSeconds": 15}]},
@@ -122,7 +122,7 @@ class HorizontalPodAutoscalerStrategy(Strategy):
     )  # fmt: skip
 
     def default(self, obj: Obj) -> None:
-        """Go by the processors where nothing is named, and fill in the speeds that are left out."""
+        """Default the metrics to CPU utilization, and complete the scaling rules."""
         spec = obj.get("spec")
         if spec is None:
             return
@@ -137,7 +137,7 @@ class HorizontalPodAutoscalerStrategy(Strategy):
             }
 
     def validate(self, obj: Obj) -> list[FieldError]:
-        """Check the bounds, what is scaled, the figures and the speeds."""
+        """Check the replica range, the scale target, the metrics and the behavior."""
         return validate_spec(obj.get("spec") or {})
 
     def validate_status(self, obj: Obj) -> list[FieldError]:

@@ -94,7 +94,7 @@ def _target(target: Part, path: str) -> list[FieldError]:
 
 
 def _amount(kind: str, target: Part, path: str) -> list[FieldError]:
-    """Check that what the type goes by is there, and only that."""
+    """Check that the target has the values that the metric's type requires."""
     average, value = target.get("averageValue"), target.get("value")
     if kind == "Pods":
         return (

@@ -1,4 +1,4 @@
-"""The identity that a certificate signing request asks for."""
+"""The identity in a certificate signing request."""
 
 
 def subject_of(pem: bytes) -> tuple[str, list[str]]:

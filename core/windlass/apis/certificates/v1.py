@@ -77,7 +77,7 @@ def _state(obj: Obj, _now: datetime) -> str:
 
 
 class CertificateSigningRequestStrategy(Strategy):
-    """Behaviour of signing requests: what is asked never changes."""
+    """Behaviour of signing requests. The spec is immutable."""
 
     columns = (
         AGE,
@@ -93,11 +93,11 @@ class CertificateSigningRequestStrategy(Strategy):
         return validate_path_segment(name)
 
     def of_subresource(self, name: str) -> Strategy:
-        """Return who decides on `approval`."""
+        """Return the strategy of the subresource `approval`."""
         return APPROVAL if name == "approval" else self
 
     def prepare_for_update(self, new: Obj, old: Obj) -> None:
-        """Keep the request and what became of it: labels and the like may change."""
+        """Keep the spec and the status. Only metadata may change."""
         super().prepare_for_update(new, old)
         new["spec"] = old["spec"]
 
@@ -117,7 +117,7 @@ class CertificateSigningRequestStrategy(Strategy):
             conditions[index] = {"lastUpdateTime": now, "lastTransitionTime": since or now, **condition}
 
     def validate(self, obj: Obj) -> list[FieldError]:
-        """Check what is requested."""
+        """Check the spec."""
         return list(validate_spec(obj["spec"]))
 
     def validate_status(self, obj: Obj) -> list[FieldError]:

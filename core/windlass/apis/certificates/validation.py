@@ -24,7 +24,7 @@ PEM_TYPE = re.compile(rb"-----BEGIN (.*)-----")
 
 
 def validate_spec(spec: Mapping[str, Any]) -> Iterator[FieldError]:
-    """Check what is requested."""
+    """Check a signing request's spec."""
     if problem := _request_problem(base64.b64decode(spec.get("request") or "")):
         yield invalid("spec.request", "<certificate request>", problem)
     signer = spec.get("signerName") or ""

@@ -50,7 +50,7 @@ class LeaseStrategy(Strategy):
             (obj.get("spec") or {}).pop(name, None)
 
     def validate(self, obj: Obj) -> list[FieldError]:
-        """Require a positive duration and a count that is none below zero."""
+        """Require a positive duration and a non-negative count of transitions."""
         spec = obj.get("spec") or {}
         duration, transitions = spec.get("leaseDurationSeconds"), spec.get("leaseTransitions")
         found = []

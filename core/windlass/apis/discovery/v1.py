@@ -127,7 +127,7 @@ class EndpointSliceStrategy(Strategy):
         return is_changed or new["metadata"].get("labels") != old["metadata"].get("labels")
 
     def validate(self, obj: Obj) -> list[FieldError]:
-        """Bound the slice, and hold addresses to their family and port names to being different."""
+        """Check the slice's size, the family of its addresses, and that its port names are unique."""
         endpoints, ports = obj.get("endpoints") or [], obj.get("ports") or []
         found = []
         if len(endpoints) > MAX_ENDPOINTS:

@@ -83,13 +83,13 @@ def _renamed(error: FieldError) -> FieldError:
 
 
 class EventsStrategy(Strategy):
-    """Behaviour of events, in the newer form: stricter about what a new one must say."""
+    """Behaviour of events in events.k8s.io, which requires more fields in a new event."""
 
     allow_create_on_update = True
     columns = tuple(_as_core(column) for column in EventStrategy.columns)
 
     def validate(self, obj: Obj) -> list[FieldError]:
-        """Require who reports what, and when; what an existing event of the old form lacks is forgiven."""
+        """Require the reporter, the action and the time of a new event. An existing event may lack them."""
         stored = to_storage(obj)
         # Only an object that is being created has no version yet.
         is_new = not obj["metadata"].get("resourceVersion")

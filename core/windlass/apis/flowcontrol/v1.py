@@ -242,7 +242,7 @@ class FlowControlStrategy(Strategy, ABC):
         """Check across the fields of the spec."""
 
     def warnings(self, obj: Obj) -> list[str]:  # noqa: ARG002
-        """Tell that requests are bounded without regard to the object."""
+        """Warn that the object does not affect how requests are limited."""
         return ["spec: stored but not enforced: the API server applies the same limits to all users"]
 
 
@@ -260,7 +260,7 @@ class FlowSchemaStrategy(FlowControlStrategy):
     )  # fmt: skip
 
     def validate_spec(self, name: str | None, spec: Mapping[str, Any]) -> Iterator[FieldError]:
-        """Check who and what each rule is about."""
+        """Check each rule's subjects and resources."""
         if spec.get("matchingPrecedence") == 1 and name != EXEMPT:
             yield invalid("spec.matchingPrecedence", 1, "only the schema named 'exempt' may have matchingPrecedence 1")
         for index, rule in enumerate(spec.get("rules") or ()):
@@ -301,7 +301,7 @@ def _validate_values(name: str, values: list[str], path: str) -> Iterator[FieldE
 def _only(
     obj: Mapping[str, Any], chosen: str | None, fields: Mapping[str, str], path: str, what: str
 ) -> Iterator[FieldError]:
-    """Require the field that goes with a type, and no other. A missing type is the schema's to find."""
+    """Require the field for the type, and forbid the others. The schema reports a missing type."""
     for name, field in fields.items() if chosen else ():
         if name == chosen and obj.get(field) is None:
             yield required(f"{path}.{field}", f"{field} is required when {what} is '{name}'")
@@ -340,7 +340,7 @@ class PriorityLevelStrategy(FlowControlStrategy):
             spec["exempt"] = {"lendablePercent": 0, "nominalConcurrencyShares": 0}
 
     def validate_spec(self, name: str | None, spec: Mapping[str, Any]) -> Iterator[FieldError]:
-        """Check that the fields go with the type, and that only `exempt` has no bounds."""
+        """Check that the fields match the type, and that only `exempt` is unlimited."""
         kind = spec.get("type")
         yield from _only(spec, kind, {"Exempt": "exempt", "Limited": "limited"}, "spec", "type")
         if kind and (name == EXEMPT) != (kind == "Exempt"):

@@ -42,7 +42,7 @@ def named_ports(rule: ObjView) -> tuple[tuple[str, str], ...]:
 def pod_peers(rule: ObjView, direction: str) -> Sequence[PodPeer]:
     """Return the selections of one rule. `direction` is ingress or egress.
 
-    Where connections go out to ports by name, it takes the pods to know the numbers: also when everybody is meant.
+    An egress rule with named ports needs the pods to resolve the numbers, even if it allows all destinations.
     """
     names = named_ports(rule) if direction == "egress" else ()
     peers = rule.get("from" if direction == "ingress" else "to") or ()

@@ -122,11 +122,11 @@ class PodDisruptionBudgetStrategy(Strategy):
         return validate_path_segment(name)
 
     def prepare_for_create(self, obj: Obj) -> None:
-        """Begin by allowing nothing: nobody has counted yet."""
+        """Allow no disruptions until the controller has counted the pods."""
         obj["status"] = dict.fromkeys(COUNTS, 0)
 
     def validate(self, obj: Obj) -> list[FieldError]:
-        """Check the two bounds and the counts."""
+        """Check `minAvailable`, `maxUnavailable` and the counts."""
         spec, status = obj.get("spec") or {}, obj.get("status") or {}
         found = validate_status_conditions(obj)
         if spec.get("minAvailable") is not None and spec.get("maxUnavailable") is not None:

@@ -100,7 +100,7 @@ class ClusterRoleBinding(ApiObject):
 
 
 class RbacStrategy(Strategy):
-    """What roles and bindings have in common: names such as `system:discovery`, and that a PUT may create them."""
+    """The behaviour that roles and bindings share: names such as `system:discovery`, and creation by PUT."""
 
     allow_create_on_update = True
 
@@ -123,7 +123,7 @@ class RoleStrategy(RbacStrategy):
     )  # fmt: skip
 
     def validate(self, obj: Obj) -> list[FieldError]:
-        """Check each rule, and that a role made of others says of which."""
+        """Check each rule, and that an aggregation rule has selectors."""
         found = []
         for index, rule in enumerate(obj.get("rules") or ()):
             found += _validate_rule(rule, f"rules[{index}]", namespaced=self._namespaced)
@@ -174,7 +174,7 @@ class BindingStrategy(RbacStrategy):
     )  # fmt: skip
 
     def default(self, obj: Obj) -> None:
-        """Fill in the API groups that go without saying."""
+        """Default the API groups."""
         reference = obj["roleRef"]
         reference["apiGroup"] = reference.get("apiGroup") or GROUP
         for subject in obj.get("subjects") or ():
@@ -183,7 +183,7 @@ class BindingStrategy(RbacStrategy):
                 subject["apiGroup"] = group
 
     def validate(self, obj: Obj) -> list[FieldError]:
-        """Check what is given and to whom."""
+        """Check the role reference and the subjects."""
         reference, kinds = obj["roleRef"], ("ClusterRole", "Role") if self._namespaced else ("ClusterRole",)
         found = []
         if reference["apiGroup"] != GROUP:
@@ -199,7 +199,7 @@ class BindingStrategy(RbacStrategy):
         return found
 
     def validate_update(self, new: Obj, old: Obj) -> list[FieldError]:
-        """Keep the role: who may change a binding's subjects may not give them more."""
+        """Reject a change of the role, so that a user who may edit the subjects cannot grant them more."""
         if new["roleRef"] == old["roleRef"]:
             return []
         return [invalid("roleRef", new["roleRef"], "cannot change roleRef")]

@@ -145,7 +145,7 @@ def _one_of(source: Mapping[str, Any], first: str, second: str) -> list[FieldErr
 
 
 def _validate_driver(name: str, path: str) -> list[FieldError]:
-    """Check the name of whoever makes snapshots: as StorageClasses write it."""
+    """Check a driver's name, with the same rules as a StorageClass's provisioner."""
     return invalid_each(path, name, names.validate_qualified_name(name.lower())) if name else [required(path)]
 
 
@@ -204,7 +204,7 @@ class VolumeSnapshotContentStrategy(Strategy):
         ]
 
     def validate_update(self, new: Obj, old: Obj) -> list[FieldError]:
-        """Keep what is copied."""
+        """Reject a change of the source or the driver."""
         return [
             error
             for field in ("source", "driver")
@@ -231,7 +231,7 @@ class VolumeSnapshotClassStrategy(Strategy):
         return _validate_driver(obj.get("driver") or "", "driver")
 
     def validate_update(self, new: Obj, old: Obj) -> list[FieldError]:
-        """Keep what snapshots were made by."""
+        """Reject changes to the fields with which snapshots were created."""
         return [
             error for field in ("driver", "parameters") for error in immutable(field, new.get(field), old.get(field))
         ]

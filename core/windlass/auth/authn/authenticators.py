@@ -1,4 +1,4 @@
-"""Built-in ways to prove an identity: a client certificate of the cluster's CA, or a static bearer token."""
+"""The authenticators for client certificates of the cluster's CA, and for static bearer tokens."""
 
 import hashlib
 import hmac
@@ -58,7 +58,7 @@ class TokenFileAuthenticator:
         self._users = {_digest(token): user for token, user in read_token_file(path).items()}
 
     def authenticate(self, credentials: Credentials) -> UserInfo | None:
-        """Return the token's user; None when there is no token or another authenticator may know it."""
+        """Return the token's user, or None if there is no token or it is unknown here."""
         token = credentials.bearer_token
         if not token:
             return None

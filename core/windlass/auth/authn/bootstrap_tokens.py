@@ -1,7 +1,7 @@
-"""Bootstrap tokens: what a machine that nobody knows yet brings along to become a node. Kubernetes' own form.
+"""Bootstrap tokens, with which a new machine requests its node certificate. The format is Kubernetes'.
 
-A token is `ID.SECRET`, kept as the Secret `bootstrap-token-ID` of type `bootstrap.kubernetes.io/token` in kube-system, with
-an end. All that it is good for here is asking for a node's certificate.
+A token is `ID.SECRET`. It is stored with its expiry in the Secret `bootstrap-token-ID` in kube-system, whose type is
+`bootstrap.kubernetes.io/token`. It permits only joining the cluster.
 """
 
 import base64
@@ -40,7 +40,7 @@ def new_token() -> str:
 
 
 def token_secret(token: str, expires: datetime | None, description: str = "") -> dict[str, Any]:
-    """Return the Secret that makes a token good until then; None is for ever. Pure."""
+    """Return the Secret that stores a token. Without an expiry, the token never expires. Pure."""
     identifier, _, secret = token.partition(".")
     data = {"token-id": identifier, "token-secret": secret, "usage-bootstrap-authentication": "true"}
     if expires is not None:
@@ -69,7 +69,7 @@ def companion_secret(prefix: str, token: Mapping[str, Any], data: Mapping[str, b
 
 
 def token_data(secret: Mapping[str, Any]) -> dict[str, str]:
-    """Return what a token's Secret says, '' for what cannot be read. Pure."""
+    """Return the decoded data of a token's Secret, with '' for an invalid value. Pure."""
     found = {}
     for key, value in (secret.get("data") or {}).items():
         try:
@@ -80,14 +80,14 @@ def token_data(secret: Mapping[str, Any]) -> dict[str, str]:
 
 
 class BootstrapTokenAuthenticator:
-    """Looks the token's Secret up at every request: a deleted one is good for nothing at once."""
+    """Reads the token's Secret for every request, so that deleting it takes effect at once."""
 
     def __init__(self, reader: ObjectReader, clock: Clock) -> None:
         self._reader = reader
         self._clock = clock
 
     def authenticate(self, credentials: Credentials) -> UserInfo | None:
-        """Return the token's user; None for anything that does not look like such a token. Raises 401."""
+        """Return the token's user, or None if it is not a bootstrap token. Raises 401."""
         found = PATTERN.fullmatch(credentials.bearer_token)
         if found is None:
             return None
@@ -119,7 +119,7 @@ class BootstrapAuthorizer:
     """Lets the holder of a token request a node's certificate, and read the Secrets that were created with it."""
 
     def authorize(self, attributes: Attributes, reader: ObjectReader) -> Decision:  # noqa: ARG002 - Protocol
-        """Decide on a bootstrapper's request; no opinion on anybody else's."""
+        """Authorize a request with a bootstrap token. Has no opinion on other requests."""
         if GROUP not in attributes.user.groups:
             return Decision(None)
         asked = (attributes.group, attributes.resource) == JOINS and attributes.verb == "create"
@@ -131,7 +131,7 @@ class BootstrapAuthorizer:
         )
 
     def rules(self, user: UserInfo, namespace: str, reader: ObjectReader) -> Rules:  # noqa: ARG002 - Protocol
-        """Return the one thing that a bootstrapper may do."""
+        """Return the rule that lets a machine join."""
         group, resource = JOINS
         return Rules(
             [{"verbs": ["create"], "apiGroups": [group], "resources": [resource]}] if GROUP in user.groups else ()

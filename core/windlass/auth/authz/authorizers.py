@@ -1,4 +1,4 @@
-"""The authorisers that need no roles: administrators, and health for everybody."""
+"""The authorizers that need no roles: for administrators, and for health checks."""
 
 from windlass.plugin.interfaces.authn import Attributes, Decision, ObjectReader, Rules, UserInfo
 
@@ -10,7 +10,7 @@ EVERYTHING = Rules(
     [{"verbs": ["*"], "apiGroups": ["*"], "resources": ["*"]}], [{"verbs": ["*"], "nonResourceURLs": ["*"]}]
 )
 CLUSTER_INFO = ("kube-public", "cluster-info")
-"""Whom a machine that wants to join may trust: it holds that against the hash that it was given."""
+"""The ConfigMap with the cluster's CA. A joining machine verifies it against the hash that it was given."""
 
 
 class AdminAuthorizer:
@@ -21,15 +21,15 @@ class AdminAuthorizer:
         return ALLOWED if ADMIN_GROUP in attributes.user.groups else NO_OPINION
 
     def rules(self, user: UserInfo, namespace: str, reader: ObjectReader) -> Rules:  # noqa: ARG002 - Protocol
-        """Return everything, or nothing."""
+        """Return a wildcard rule for an administrator, and no rule for other users."""
         return EVERYTHING if ADMIN_GROUP in user.groups else Rules()
 
 
 class HealthAuthorizer:
-    """Everybody may ask after health, even while there is no store to know roles by, and whom to trust when joining."""
+    """Lets every user read the health endpoints and `cluster-info`, even while the store is unavailable."""
 
     def authorize(self, attributes: Attributes, reader: ObjectReader) -> Decision:  # noqa: ARG002 - Protocol
-        """Allow health paths and the cluster's card."""
+        """Allow the health paths and `cluster-info`."""
         if attributes.verb != "get":
             return NO_OPINION
         if attributes.resource:

@@ -1,4 +1,4 @@
-"""All authorisers as one: what somebody may do, by the first of them that has an opinion."""
+"""The authorizer chain: the first authorizer that has an opinion decides."""
 
 from collections.abc import Callable, Sequence
 
@@ -15,7 +15,7 @@ from windlass.plugin.interfaces.authn import (
 
 
 class AuthorizerChain:
-    """No opinion at all means no. `is_informed`: whether the reader has all that there is to know."""
+    """Denies a request on which no authorizer has an opinion. `is_informed` returns whether the caches are synced."""
 
     def __init__(
         self, authorizers: Sequence[Authorizer], reader: ObjectReader, is_informed: Callable[[], bool] = lambda: True
@@ -25,9 +25,9 @@ class AuthorizerChain:
         self._is_informed = is_informed
 
     def decide(self, attributes: Attributes) -> Decision:
-        """Return the first opinion of an authoriser; with none, `allowed` is None, for whatever reasons they gave.
+        """Return the first opinion. If there is none, `allowed` is None and the reasons are combined.
 
-        Raises 503 rather than say no while roles may be missing: a client comes back after that, and gives up after a 403.
+        While roles may be missing from the cache, raises 503 instead of denying: clients retry a 503, but not a 403.
         """
         reasons = []
         allowed: bool | None = None
@@ -45,7 +45,7 @@ class AuthorizerChain:
         return Decision(allowed, "; ".join(reasons))
 
     def rules(self, user: UserInfo, namespace: str) -> Rules:
-        """Return what all authorisers together say that a user may do."""
+        """Return the combined rules of all authorizers for a user."""
         found = [
             authorizer.rules(user, namespace, self._reader)
             if isinstance(authorizer, RulesResolver)

@@ -1,4 +1,4 @@
-"""What a host agent's certificate may do: its own Node and Lease, all Nodes to read, its own pods, and what those pods refer to."""
+"""The node authorizer: an agent may access its own Node, Lease and pods and the objects they refer to, and read all Nodes."""
 
 from collections.abc import Iterator, Mapping
 from typing import Any
@@ -34,7 +34,7 @@ class NodeAuthorizer:
     """Restricts `system:node:NAME` in group `system:nodes` to the access that its host agent needs."""
 
     def authorize(self, attributes: Attributes, reader: ObjectReader) -> Decision:
-        """Decide on a node's request; no opinion on anybody else's."""
+        """Authorize a node's request. Has no opinion on other users' requests."""
         user = attributes.user
         if not _is_node(user):
             return Decision(None)
@@ -74,7 +74,7 @@ class NodeAuthorizer:
         )
 
     def rules(self, user: UserInfo, namespace: str, reader: ObjectReader) -> Rules:  # noqa: ARG002 - Protocol
-        """Say that a node's rights depend on its pods and make no list."""
+        """Report that the rules are incomplete, because a node's permissions depend on its pods."""
         return Rules(incomplete="node authorizer does not support user rule resolution" if _is_node(user) else "")
 
 
@@ -84,7 +84,7 @@ def _is_node(user: UserInfo) -> bool:
 
 def _own_node(attributes: Attributes, node: str) -> Decision:
     if attributes.verb == "create" and not attributes.subresource:
-        # The registry's admission holds a new Node's name against the user's.
+        # NodeRestriction checks a new Node's name against the user's.
         return ALLOWED
     if (
         attributes.name == node
@@ -93,7 +93,7 @@ def _own_node(attributes: Attributes, node: str) -> Decision:
     ):
         return ALLOWED
     if attributes.verb in READ_VERBS and not attributes.subresource:
-        # Where the other nodes are, and which pods' addresses are theirs: without it there are no routes to them.
+        # A node needs the other nodes' addresses and pod ranges to create routes to them.
         return ALLOWED
     return _denied(f"node {node} may only update its own Node")
 
@@ -113,7 +113,7 @@ def _own_pods(attributes: Attributes, node: str, reader: ObjectReader) -> Decisi
             return ALLOWED
         return _denied(f"node {node} may only list pods with fieldSelector spec.nodeName={node}")
     if attributes.verb == "create" and not attributes.subresource:
-        # Mirrors of static pods; NodeRestriction looks at what the pod is.
+        # Mirror pods. NodeRestriction checks their content.
         return ALLOWED
     if (attributes.verb in ("get", "update", "patch") and attributes.subresource == "status") or (
         attributes.verb in ("get", "delete") and not attributes.subresource
@@ -128,7 +128,7 @@ def _own_pods(attributes: Attributes, node: str, reader: ObjectReader) -> Decisi
 
 
 def _own_tokens(attributes: Attributes, node: str, reader: ObjectReader) -> Decision:
-    """Tokens of the accounts that the node's pods run as; whether it is bound to such a pod is checked with the body."""
+    """Allow tokens for the service accounts of the node's pods. The binding to such a pod is checked with the body."""
     if attributes.verb == "create" and attributes.subresource == "token":
         for pod in pods_of(node, attributes.namespace, reader):
             if pod["spec"].get("serviceAccountName") == attributes.name:
@@ -139,7 +139,7 @@ def _own_tokens(attributes: Attributes, node: str, reader: ObjectReader) -> Deci
 def _referenced(attributes: Attributes, node: str, reader: ObjectReader) -> Decision:
     kind, name = attributes.resource, attributes.name
     if attributes.verb in ("list", "watch"):
-        # One object at a time: a path of a collection has no name, so the field selector has to say it.
+        # Only single objects are allowed, so a list or watch must name one in its field selector.
         field, _, name = attributes.field_selector.partition("metadata.name=")
         name = "" if field or "," in name else name
     if attributes.verb in READ_VERBS and name and attributes.namespace:

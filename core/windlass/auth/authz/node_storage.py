@@ -1,4 +1,4 @@
-"""What a node may do with claims, volumes, attachments and snapshots: read what its pods use, look after what it makes."""
+"""A node's access to claims, volumes, attachments and snapshots: it reads those of its pods and manages those it provisions."""
 
 from collections.abc import Iterator, Mapping
 from typing import Any
@@ -17,7 +17,7 @@ ALLOWED = Decision(True)
 
 
 def authorize_storage(attributes: Attributes, node: str, reader: ObjectReader) -> Decision:
-    """Decide on a node's request for one of `STORAGE`."""
+    """Authorize a node's request for one of the resources in `STORAGE`."""
     decide = {
         "persistentvolumeclaims": _may_use_claim,
         "persistentvolumes": _may_use_volume,
@@ -31,12 +31,12 @@ def authorize_storage(attributes: Attributes, node: str, reader: ObjectReader) -
 
 
 def _may_use_claim(attributes: Attributes, node: str, reader: ObjectReader) -> bool:
-    """Claims of the node's pods, to read, and those for which the scheduler has selected the node to make their volume."""
+    """Allow reading the claims of the node's pods, and provisioning the claims for which the node was selected."""
     verb, name, namespace = attributes.verb, attributes.name, attributes.namespace
     if verb in ("list", "watch"):
         if attributes.field_selector == f"{SELECTED_NODE}={node}":
             return True
-        # One object at a time: a path of a collection has no name, so the field selector has to say it.
+        # Only single objects are allowed, so a list or watch must name one in its field selector.
         field, _, name = attributes.field_selector.partition("metadata.name=")
         name = "" if field or "," in name else name
     if verb == "patch" and attributes.subresource in ("", "status"):
@@ -53,14 +53,14 @@ def _is_used(namespace: str, claim: str, node: str, reader: ObjectReader) -> boo
 def pods_of(node: str, namespace: str, reader: ObjectReader) -> Iterator[Mapping[str, Any]]:
     """Yield a node's pods in a namespace."""
     for pod in reader.list("pods", namespace, f"spec.nodeName={node}"):
-        if pod["spec"].get("nodeName") == node:  # whatever a selector makes of an odd name
+        if pod["spec"].get("nodeName") == node:  # a selector could misread an unusual name
             yield pod
 
 
 def _may_use_volume(attributes: Attributes, node: str, reader: ObjectReader) -> bool:
-    """Volumes that the node made, and, to read, those that claims of its pods are bound to."""
+    """Allow the volumes that the node provisioned, and reading those that are bound to its pods' claims."""
     if attributes.verb == "create" and not attributes.subresource:
-        return True  # whose and what the volume is, NodeRestriction looks at
+        return True  # NodeRestriction checks the volume's owner and source
     if _is_own(attributes, node, reader, "persistentvolumes"):
         return True
     if attributes.verb != "get" or not attributes.name:
@@ -71,12 +71,12 @@ def _may_use_volume(attributes: Attributes, node: str, reader: ObjectReader) -> 
 
 
 def _may_use_content(attributes: Attributes, node: str, reader: ObjectReader) -> bool:
-    """Snapshots of volumes that the node made; it neither creates nor deletes these objects."""
+    """Allow the snapshot contents of the node's volumes, except for creating and deleting them."""
     return attributes.verb != "delete" and _is_own(attributes, node, reader, f"{CONTENTS}.snapshot.storage.k8s.io")
 
 
 def _may_read_attachment(attributes: Attributes, node: str, reader: ObjectReader) -> bool:
-    """Attachments to the node itself."""
+    """Allow reading the node's own attachments."""
     if attributes.verb != "get" or not attributes.name:
         return False
     found = reader.get(f"{ATTACHMENTS}.storage.k8s.io", "", attributes.name)

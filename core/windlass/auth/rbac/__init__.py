@@ -1,1 +1,1 @@
-"""Role-based access control: who is bound to a role may do what its rules say. Rights only ever add up."""
+"""Role-based access control: a subject that is bound to a role has that role's permissions. Permissions are additive."""

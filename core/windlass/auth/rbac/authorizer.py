@@ -1,13 +1,13 @@
-"""Decides by Roles and ClusterRoles, and by who is bound to them."""
+"""Authorize requests by Roles, ClusterRoles and their bindings."""
 
 from windlass.apis.resources import CLUSTERROLES, ROLES
-from windlass.auth.rbac.bindings import Bindings, Name, news
+from windlass.auth.rbac.bindings import Bindings, Name, changes_since
 from windlass.auth.rbac.rules import RuleSet
 from windlass.plugin.interfaces.authn import Attributes, Decision, ObjectReader, Rules, UserInfo
 
 
 class RbacAuthorizer:
-    """Allows what a role allows; never says no, so that others may still say yes."""
+    """Allows what a bound role allows. It never denies, so a later authorizer may still allow a request."""
 
     def __init__(self) -> None:
         self._bindings = Bindings()
@@ -15,7 +15,7 @@ class RbacAuthorizer:
         self._seen = dict.fromkeys((CLUSTERROLES.qualified, ROLES.qualified), -1)
 
     def authorize(self, attributes: Attributes, reader: ObjectReader) -> Decision:
-        """Allow what a role that the user is bound to allows. The reason names the binding, or a role that is missing."""
+        """Allow a request that one of the user's roles allows. The reason names the binding, or a missing role."""
         self._follow(reader)
         name, missing = _name(attributes), ""
         for role, yes in self._bindings.of(attributes.user, _namespace(attributes), reader):
@@ -39,9 +39,9 @@ class RbacAuthorizer:
         )
 
     def _follow(self, reader: ObjectReader) -> None:
-        """Forget roles that have changed."""
+        """Drop the cached rules of roles that have changed."""
         self._bindings.follow(reader)
-        for _, changed in news(self._seen, reader):
+        for _, changed in changes_since(self._seen, reader):
             if changed is None:
                 self._roles.clear()
             for name in changed or ():
@@ -59,7 +59,7 @@ def _not_found(role: Name) -> str:
 
 
 def _namespace(attributes: Attributes) -> str:
-    """Return the namespace whose bindings count: a namespace itself is in its own."""
+    """Return the namespace whose bindings apply. For a Namespace object, that is the namespace itself."""
     is_namespace = attributes.resource == "namespaces" and not attributes.group
     return attributes.namespace or (attributes.name if is_namespace else "")
 

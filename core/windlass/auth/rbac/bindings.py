@@ -1,4 +1,4 @@
-"""Which roles somebody is bound to, found by user and group. Follows the API server's caches change by change."""
+"""An index of role bindings by user and group, updated incrementally from the watch cache."""
 
 from collections.abc import Iterable, Iterator, Mapping
 from typing import Any, NamedTuple
@@ -11,18 +11,18 @@ BINDINGS = (CLUSTERROLEBINDINGS.qualified, ROLEBINDINGS.qualified)
 ACCOUNT_PREFIX = "system:serviceaccount:"
 MAX_NAMESPACES = 10_000
 Name = tuple[str, str]
-"""Namespace and name; '' is the namespace of what belongs to the whole cluster."""
+"""A namespace and a name. The namespace of a cluster-scoped object is ''."""
 
 
 class Grant(NamedTuple):
-    """One subject's part of one binding: the role, and the yes that goes with it, which says where it comes from."""
+    """One subject's grant from one binding: the role, and the decision whose reason names the binding."""
 
     role: Name
     yes: Decision
 
 
-def news(seen: dict[str, int], reader: ObjectReader) -> Iterator[tuple[str, Iterable[Name] | None]]:
-    """Yield the collections that have changed since the last call, and the names of what did; None: anything may have."""
+def changes_since(seen: dict[str, int], reader: ObjectReader) -> Iterator[tuple[str, Iterable[Name] | None]]:
+    """Yield each collection that changed since the last call, with the changed names, or None if they are unknown."""
     for resource, before in seen.items():
         now, changed = reader.changed(resource, before)
         if now != before:
@@ -31,20 +31,20 @@ def news(seen: dict[str, int], reader: ObjectReader) -> Iterator[tuple[str, Iter
 
 
 class Bindings:
-    """Bindings, by the namespaces that somebody has asked about. Synchronous: nothing changes between two calls."""
+    """The bindings of the namespaces that have been queried. Synchronous, so the index cannot change during a lookup."""
 
     def __init__(self) -> None:
         self._seen = dict.fromkeys(BINDINGS, -1)
         self._known: dict[str, _Namespace] = {}
 
     def of(self, user: UserInfo, namespace: str, reader: ObjectReader) -> Iterator[Grant]:
-        """Yield what a user is bound to: in the whole cluster, then in a namespace."""
+        """Yield a user's grants: the cluster-wide ones, then those in a namespace."""
         for where in ("", namespace) if namespace else ("",):
             yield from (self._known.get(where) or self._load(where, reader)).of(user)
 
     def follow(self, reader: ObjectReader) -> None:
-        """Take in what has changed since the last call; most often that is nothing."""
-        for resource, changed in news(self._seen, reader):
+        """Apply the changes since the last call. Usually there are none."""
+        for resource, changed in changes_since(self._seen, reader):
             if changed is None:
                 self._known.clear()
             for namespace, name in changed or ():
@@ -69,13 +69,13 @@ class _Namespace:
         self._subjects: dict[str, set[tuple[str, str]]] = {}
 
     def of(self, user: UserInfo) -> Iterator[Grant]:
-        """Yield what a user is bound to here."""
+        """Yield a user's grants in this namespace."""
         for key in (("User", user.name), *(("Group", group) for group in user.groups)):
             if key in self._grants:
                 yield from self._grants[key].values()
 
     def put(self, name: str, binding: Mapping[str, Any] | None) -> None:
-        """Take a binding in the place of the one that was known; None: there is none any more."""
+        """Replace a binding in the index, or remove it if it is None."""
         for key in self._subjects.pop(name, ()):
             del self._grants[key][name]
             if not self._grants[key]:

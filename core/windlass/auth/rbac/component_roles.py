@@ -134,7 +134,7 @@ SUBJECTS: Mapping[str, Sequence[Obj]] = {
     "system:controller:cloud-provider": (account("cloud-provider"),),
     "system:controller:token-cleaner": (account("token-cleaner"),),
 }
-"""Who is bound to the role of that name."""
+"""The subjects that are bound to each role."""
 
 
 def component_policy() -> Iterator[Obj]:

@@ -101,9 +101,9 @@ PARTS: Mapping[str, tuple[Sequence[Obj], Sequence[str]]] = {
     "system:aggregate-to-view": (VIEW, ("view",)),
     "system:aggregated-metrics-reader": ((rule(READ, "metrics.k8s.io", "nodes pods"),), ("view", "edit", "admin")),
 }
-"""Roles that others are made of: their rules, and whose they are part of."""
+"""The roles that are aggregated into others: their rules, and the roles that aggregate them."""
 WHOLES = {"view": ("edit",), "edit": ("admin",), "admin": ()}
-"""Roles that are made of others, and whose they are part of themselves."""
+"""The aggregated roles, and the roles that aggregate them in turn."""
 SUBJECTS = {
     "cluster-admin": ("system:masters",),
     "system:basic-user": ("system:authenticated",),
@@ -148,7 +148,7 @@ def mended(found: Obj, default: Obj) -> Obj | None:
     kept = {part: {**wanted[part], **(metadata.get(part) or {})} for part in ("annotations", "labels")}
     new = {**found, "metadata": {**metadata, **kept}}
     if "aggregationRule" in default:
-        new.setdefault("aggregationRule", default["aggregationRule"])  # its rules are the controller's
+        new.setdefault("aggregationRule", default["aggregationRule"])  # the aggregation controller writes its rules
     elif "rules" in default:
         new["rules"] = [*(found.get("rules") or ()), *missing(RuleSet(found.get("rules") or ()), default["rules"])]
     else:

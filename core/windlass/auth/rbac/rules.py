@@ -1,7 +1,7 @@
-"""What rules allow, and which rights a role has beyond others. Pure.
+"""Evaluate RBAC rules, and find the permissions that one set of rules has beyond another. Pure.
 
-A rule is a `PolicyRule` as it travels. Each is found by the resources that it names, so that a role of many rules is
-asked as quickly as one of few.
+A rule is a `PolicyRule` in its wire format. Rules are indexed by resource, so a lookup does not get slower with their
+number.
 """
 
 import json
@@ -20,7 +20,7 @@ class TooManyCombinationsError(ValueError):
 
 
 class _Allowed(NamedTuple):
-    """What a rule allows on a resource. No `names`: on every object."""
+    """The verbs that a rule allows on a resource. Empty `names` means every object."""
 
     groups: frozenset[str]
     names: frozenset[str]
@@ -28,7 +28,7 @@ class _Allowed(NamedTuple):
 
 
 class RuleSet:
-    """Rules, ready to be asked."""
+    """An index of rules."""
 
     def __init__(self, rules: Sequence[Rule]) -> None:
         self.rules = rules
@@ -44,7 +44,7 @@ class RuleSet:
             self._paths += [(path, verbs) for path in rule.get("nonResourceURLs") or ()]
 
     def allows(self, asked: Attributes, name: str) -> bool:
-        """Say whether a request may proceed. `name`: the one object that it is about, '' for a collection."""
+        """Return whether the rules allow a request. `name` is its object, or '' for a collection."""
         if asked.resource:
             resource = f"{asked.resource}/{asked.subresource}" if asked.subresource else asked.resource
             found = self.verbs(asked.group, resource, name)
@@ -53,7 +53,7 @@ class RuleSet:
         return any(asked.verb in verbs or ALL in verbs for verbs in found)
 
     def verbs(self, group: str, resource: str, name: str | None) -> Iterator[frozenset[str]]:
-        """Yield what may be done with a resource, such as `pods/log`, of a name; None is every name."""
+        """Yield the verbs that are allowed on a named object of a resource such as `pods/log`. None means all objects."""
         _, slash, subresource = resource.partition("/")
         for key in (resource, ALL, f"{ALL}/{subresource}") if slash else (resource, ALL):
             for allowed in self._resources.get(key, ()):
@@ -61,14 +61,14 @@ class RuleSet:
                     yield allowed.verbs
 
     def path_verbs(self, path: str) -> Iterator[frozenset[str]]:
-        """Yield what may be done with a path that is no resource."""
+        """Yield the verbs that are allowed on a non-resource path."""
         for known, verbs in self._paths:
             if known == path or (known.endswith(ALL) and path.startswith(known.rstrip(ALL))):
                 yield verbs
 
 
 def missing(held: RuleSet, wanted: Iterable[Rule]) -> Iterator[Rule]:
-    """Yield what is wanted beyond what is held, by resource. Raises TooManyCombinationsError."""
+    """Yield the wanted permissions that these rules lack, by resource. Raises TooManyCombinationsError."""
     left = MAX_COMBINATIONS
     for rule in wanted:
         groups, resources = rule.get("apiGroups") or (), rule.get("resources") or ()
@@ -100,7 +100,7 @@ def _beyond(wanted: Sequence[str], held: Iterable[frozenset[str]]) -> list[str]:
 
 
 def compact(rule: Rule) -> str:
-    """Return a rule in one line, as Kubernetes' refusals have it: `{APIGroups:[""], Resources:["pods"], Verbs:["get"]}`."""
+    """Format a rule as Kubernetes' errors do: `{APIGroups:[""], Resources:["pods"], Verbs:["get"]}`."""
     shown = {"APIGroups": "apiGroups", "Resources": "resources", "NonResourceURLs": "nonResourceURLs",
              "ResourceNames": "resourceNames", "Verbs": "verbs"}  # fmt: skip
     return "{" + ", ".join(f"{name}:{quoted(rule[key])}" for name, key in shown.items() if rule.get(key)) + "}"

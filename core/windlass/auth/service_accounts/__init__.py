@@ -1,1 +1,1 @@
-"""Service accounts' tokens: signed by the API server, bound to pods, checked at every use."""
+"""Service account tokens. The API server signs them, binds them to pods and validates them on every request."""

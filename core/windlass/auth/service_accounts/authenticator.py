@@ -1,4 +1,4 @@
-"""A service account's token proves who a pod is, as long as pod, account and whatever else it is bound to are there."""
+"""Authenticate service account tokens. A token is valid while its account and its bound object exist."""
 
 import base64
 import hashlib
@@ -28,7 +28,7 @@ MAX_REMEMBERED = 4096
 
 
 class ServiceAccountAuthenticator:
-    """Signatures are checked once per token; expiry and what the token is bound to at every request."""
+    """Verifies a signature once per token, and the expiry and the bound objects on every request."""
 
     def __init__(self, tokens: ServiceAccountTokens, reader: ObjectReader) -> None:
         self._tokens = tokens
@@ -87,7 +87,7 @@ class ServiceAccountAuthenticator:
         self._check_live("serviceaccounts", namespace, account)
         for key, resource in BOUND.items():
             bound = private.get(key)
-            # A pod's token carries its node for information; it ends with the pod, not with the node.
+            # The node in a pod's token is only informative: the token's validity depends on the pod.
             if isinstance(bound, dict) and not (key == "node" and "pod" in private):
                 self._check_live(resource, "" if key == "node" else namespace, bound)
         groups = (ALL_ACCOUNTS, f"{ALL_ACCOUNTS}:{namespace}", AUTHENTICATED)
@@ -104,7 +104,7 @@ class ServiceAccountAuthenticator:
         return obj
 
     def _check_live(self, resource: str, namespace: str, wanted: Mapping[str, Any]) -> None:
-        """Raise 401 when an object is gone or is another one by now."""
+        """Raise 401 if an object has been deleted or replaced."""
         obj = self._find(resource, namespace, str(wanted.get("name") or ""))
         if obj["metadata"].get("uid") != wanted.get("uid"):
             raise UnauthorizedError(

@@ -1,7 +1,7 @@
-"""The key that signs service accounts' tokens, kept in DATA_DIR/pki beside the CA. ES256: short and quick to make.
+"""The ES256 key that signs service account tokens, stored in DATA_DIR/pki.
 
-A new key takes over by replacing `service-account.key` and keeping the old one as `service-account-*.key` (or its public
-half as `.pub`) until the last token that it signed has expired.
+To rotate it, replace `service-account.key`. Keep the old key as `service-account-*.key`, or its public key as `.pub`, until
+the last token that it signed has expired.
 """
 
 import base64
@@ -24,7 +24,7 @@ COORDINATE_BYTES = 32
 
 @dataclass(frozen=True, slots=True)
 class SigningKeys:
-    """`private` signs under the id `key_id`; `public` checks, by id."""
+    """`private` signs tokens, with the key ID `key_id`. `public` has the verification keys by ID."""
 
     key_id: str
     private: ec.EllipticCurvePrivateKey
@@ -36,7 +36,7 @@ class SigningKeys:
 
 
 def load_or_create(pki: Path) -> SigningKeys:
-    """Load the keys, making one where there is none. Safe in any number of processes at once. Raises ConfigError."""
+    """Load the keys, and create one if there is none. Safe for concurrent processes. Raises ConfigError."""
     path = pki / KEY_FILE
     if not path.exists():
         _create(path)
@@ -49,13 +49,13 @@ def load_or_create(pki: Path) -> SigningKeys:
 
 
 def key_id_of(key: ec.EllipticCurvePublicKey) -> str:
-    """Return a key's id: the hash of its public half, as Kubernetes makes it."""
+    """Return a key's ID: the hash of its public key, as in Kubernetes."""
     encoded = key.public_bytes(serialization.Encoding.DER, serialization.PublicFormat.SubjectPublicKeyInfo)
     return _base64url(hashlib.sha256(encoded).digest())
 
 
 def _create(path: Path) -> None:
-    """Make a key; of several processes that do so at once, the first wins for all."""
+    """Create a key. If several processes do so concurrently, all use the first one."""
     key = ec.generate_private_key(ec.SECP256R1())
     content = key.private_bytes(
         serialization.Encoding.PEM, serialization.PrivateFormat.PKCS8, serialization.NoEncryption()

@@ -1,6 +1,6 @@
-"""Making and checking JSON Web Tokens of service accounts. What they are bound to is checked by the authenticator.
+"""Issue and verify the JSON Web Tokens of service accounts. The authenticator checks their bound objects.
 
-The libraries of signatures and the key come with the first token: an API server without any does without them.
+The signature libraries and the key are loaded for the first token, so an API server without tokens does not need them.
 """
 
 import uuid
@@ -27,11 +27,11 @@ Claims = Mapping[str, Any]
 
 
 class NotOursError(Exception):
-    """A token of another issuer, or none at all: others may know it."""
+    """The value is not a token of this issuer. Another authenticator may accept it."""
 
 
 class ServiceAccountTokens:
-    """Signs with the newest key, checks with all. The API server's own audience is the issuer, as in Kubernetes."""
+    """Signs with the newest key and verifies with all. The API server's audience is the issuer, as in Kubernetes."""
 
     def __init__(self, pki: Path, clock: Clock, issuer: str = DEFAULT_ISSUER) -> None:
         self.issuer = issuer
@@ -48,7 +48,7 @@ class ServiceAccountTokens:
     def issue(
         self, namespace: str, name: str, private: Mapping[str, Any], *, audiences: Sequence[str], seconds: int
     ) -> tuple[str, int]:
-        """Return a token and its expiry in UNIX seconds. `private` are the claims that say what it is bound to."""
+        """Return a token and its expiry in UNIX seconds. `private` has the claims that name its bound objects."""
         import jwt  # noqa: PLC0415
 
         now = int(self._clock.now().timestamp())
@@ -80,9 +80,9 @@ class ServiceAccountTokens:
         return jwt.encode(claims, self.keys.private, algorithm=ALGORITHM, headers={"kid": self.keys.key_id})
 
     def verify(self, token: str, audiences: Sequence[str] = ()) -> Claims:
-        """Return a token's claims. Raises NotOursError, or UnauthorizedError for one that is ours but not good.
+        """Return a token's claims. Raises NotOursError, or UnauthorizedError for an invalid token of this issuer.
 
-        The key is the one of the header's `kid` among those in memory: nothing is looked up by what a token says.
+        The header's `kid` selects one of the keys in memory. No key is ever loaded from a location that a token names.
         """
         if len(token) > MAX_TOKEN_BYTES:
             raise UnauthorizedError(f"the bearer token is longer than {MAX_TOKEN_BYTES} bytes")
@@ -92,7 +92,7 @@ class ServiceAccountTokens:
         key = self.keys.public.get(str(header.get("kid")))
         if key is None or header.get("alg") != ALGORITHM:
             raise UnauthorizedError("the service account token is not signed by a key of this cluster")
-        # The times are held against the injected clock below.
+        # The times are checked against the injected clock below.
         options: Any = {"require": list(REQUIRED), "verify_exp": False, "verify_nbf": False, "verify_iat": False}
         try:
             if issuer == LEGACY_ISSUER:

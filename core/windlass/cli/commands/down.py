@@ -1,4 +1,4 @@
-"""`windlass down`: stop what `up` started and leave nothing behind, or only the pods."""
+"""`windlass down`: stop what `up` started and clean up the host, optionally keeping the pods."""
 
 import errno
 
@@ -100,7 +100,7 @@ def _stop_all_but_pods(cluster: Cluster | None, data_dir: DataDir, processes: Pr
 def _stop_all(
     cluster: Cluster | None, data_dir: DataDir, processes: ProcessTable, grace: float, *, force: bool
 ) -> None:
-    """Stop our processes, and remove pods, networks and hosts. Raises WindlassError, having done what it can."""
+    """Stop the cluster's processes, and remove pods, networks and hosts. Raises WindlassError after trying every step."""
     started = was_started(data_dir, processes)
     stop_ingress(processes)
     processes.stop("manager", GRACE_SECONDS)

@@ -43,7 +43,7 @@ def _connect(data_dir: DataDir) -> tuple[str, ssl.SSLContext]:
 
 
 def _chosen_nodes(server: str, context: ssl.SSLContext, nodes: Sequence[str]) -> list[str]:
-    """Return the nodes asked for, or all. Raises ImagesError for one that is not there, and when there is none."""
+    """Return the requested nodes, or all. Raises ImagesError for an unknown node, or if there are none."""
     code, body = fetch(server, "/api/v1/nodes", context, timeout=30)
     if code != 200:
         raise ImagesError(f"cannot list the nodes: {error_message(code, body)}")
@@ -87,7 +87,7 @@ def import_archive(archive: Path, nodes: Sequence[str], data_dir: DataDir) -> No
 def human_size(size: int) -> str:
     """Return a size as people read it, in powers of 1000 as Docker shows it."""
     value, unit = float(size), UNITS[0]
-    for unit in UNITS:  # noqa: B007 - the unit that the loop ends with is meant
+    for unit in UNITS:  # noqa: B007 - the last unit is used after the loop
         if value < 1000:
             break
         value /= 1000

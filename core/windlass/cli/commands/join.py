@@ -59,17 +59,17 @@ FIXES = {
     409: "; choose another name with --node-name, or delete that Node",
 }
 CHANGEABLE = frozenset({"joined", "config", "plugins_dirs", "max_pods"})
-"""What joining again may change."""
+"""The options that may change when a machine joins again."""
 JOIN_PATH = "/apis/windlass.dev/v1/nodejoins"
 
 
 class JoinError(WindlassError):
-    """The cluster refuses this machine, or is not the one that was meant."""
+    """The cluster rejected this machine, or is not the expected cluster."""
 
 
 @dataclass(frozen=True, slots=True)
 class Joining:
-    """What `windlass token create` said."""
+    """The arguments that `windlass token create` printed."""
 
     server: str
     token: str
@@ -130,22 +130,22 @@ def join(context: click.Context, /, data_dir: DataDir, *, foreground: bool, no_r
     The processes run in the background. Stop them with `windlass down` and start them again with `windlass up`. Joining
     again gives a node a new certificate, and keeps its pods and volumes.
     """
-    asked = Joining(_checked(given["server"]), given["token"], given["ca_cert_hash"])
+    joining = Joining(_checked(given["server"]), given["token"], given["ca_cert_hash"])
     if given["control_plane"] != bool(given["certificate_key"]):
         raise click.UsageError(
             "--control-plane and --certificate-key go together; see `windlass token create --control-plane`"
         )
     with supervised(data_dir, foreground=foreground, no_restart=no_restart) as processes:
         known = Cluster.load(data_dir)
-        if known is not None and not _has_authority(data_dir, asked):
+        if known is not None and not _has_authority(data_dir, joining):
             raise ConfigError(
                 f"{data_dir.root} belongs to another cluster or node; remove it with `windlass down --purge`"
             )
         options = with_file_choices(context)
-        network, sections = _take_network(asked, options, known, data_dir)
+        network, sections = _take_network(joining, options, known, data_dir)
         plugins = load_checked_plugins(given["config_path"], sections)
         inherited = str(data_dir.inherited.absolute()) if sections else ""
-        cluster = replace(_plan(options, asked), network=network, inherited=inherited)
+        cluster = replace(_plan(options, joining), network=network, inherited=inherited)
         check_drivers(plugins, {"runtime": cluster.runtime, "network": cluster.network})
         check_network_host(cluster, plugins)
         check_node_ip(cluster.node_ip)
@@ -153,31 +153,31 @@ def join(context: click.Context, /, data_dir: DataDir, *, foreground: bool, no_r
             check_docker()
         if given["control_plane"]:
             cluster = _join_control_plane(
-                asked, given["certificate_key"], cluster, data_dir, processes, sections=sections
+                joining, given["certificate_key"], cluster, data_dir, processes, sections=sections
             )
         else:
-            _join_as_node(asked, cluster, data_dir, processes, sections)
+            _join_as_node(joining, cluster, data_dir, processes, sections)
         role = " as a control plane" * given["control_plane"]
-        click.echo(f"{cluster.node_name} has joined {asked.server}{role} and is Ready, runtime {cluster.runtime}")
+        click.echo(f"{cluster.node_name} has joined {joining.server}{role} and is Ready, runtime {cluster.runtime}")
         report_degradations(cluster, data_dir)
 
 
 def _take_network(
-    asked: Joining, options: dict[str, Any], known: Cluster | None, data_dir: DataDir
+    joining: Joining, options: dict[str, Any], known: Cluster | None, data_dir: DataDir
 ) -> tuple[str, Sections]:
     """Return this machine's network driver, and the sections that it inherits. Changes nothing."""
     own = load_config(options["config_path"], {}).plugins
     if known is not None:
         network = options.get("network", known.network)
         with suppress(JoinError):  # a node can join again with an expired token, while its certificate is valid
-            return network, _fetch_sections(asked, _cluster_info(asked), network, own)
+            return network, _fetch_sections(joining, _cluster_info(joining), network, own)
         return network, json.loads(data_dir.inherited.read_bytes()) if data_dir.inherited.exists() else {}
-    info, plugins = _cluster_info(asked), PluginManager(own)
+    info, plugins = _cluster_info(joining), PluginManager(own)
     with silenced():
         plugins.load()  # without `check`: a required key may be among the inherited ones
     network = choose_network(info, options.get("network", ""), plugins)
     try:
-        return network, _fetch_sections(asked, info, network, own)
+        return network, _fetch_sections(joining, info, network, own)
     except JoinError as error:
         if info[SECTION] in own.config:
             return network, {}
@@ -187,18 +187,20 @@ def _take_network(
         ) from error
 
 
-def _cluster_info(asked: Joining) -> dict[str, str]:
-    return dict(_ask(asked, INFO_PATH, _verified(asked))["data"])
+def _cluster_info(joining: Joining) -> dict[str, str]:
+    return dict(_request(joining, INFO_PATH, _verified(joining))["data"])
 
 
-def _verified(asked: Joining) -> ssl.SSLContext:
-    return ssl.create_default_context(cadata=_authority(asked).decode("ascii"))
+def _verified(joining: Joining) -> ssl.SSLContext:
+    return ssl.create_default_context(cadata=_authority(joining).decode("ascii"))
 
 
-def _fetch_sections(asked: Joining, info: Mapping[str, str], network: str, own: PluginsConfig) -> Sections:
+def _fetch_sections(joining: Joining, info: Mapping[str, str], network: str, own: PluginsConfig) -> Sections:
     if not info.get(SECTION) or network != info.get(DRIVER):
         return {}
-    sections = read_settings(_ask(asked, asked.secret_path(NETWORK_PREFIX), _verified(asked), with_token=True))
+    sections = read_settings(
+        _request(joining, joining.secret_path(NETWORK_PREFIX), _verified(joining), with_token=True)
+    )
     for name, values in sections.items():
         if changed := [key for key, value in values.items() if own.config.get(name, {}).get(key, value) != value]:
             click.echo(f"warning: [plugins.config.{name}] overrides the cluster's {', '.join(changed)}", err=True)
@@ -212,15 +214,15 @@ def _keep_inherited(data_dir: DataDir, sections: Sections) -> None:
         data_dir.inherited.unlink(missing_ok=True)
 
 
-def _has_authority(data_dir: DataDir, asked: Joining) -> bool:
+def _has_authority(data_dir: DataDir, joining: Joining) -> bool:
     """Return whether the data directory trusts the CA of the cluster to join."""
     with suppress(OSError, ValueError):
-        return certificate_key_hash((data_dir.pki / "ca.crt").read_bytes()) == asked.ca_hash
+        return certificate_key_hash((data_dir.pki / "ca.crt").read_bytes()) == joining.ca_hash
     return False
 
 
 def _check_same_node(cluster: Cluster, data_dir: DataDir) -> Cluster | None:
-    """Return what the data directory had. Raises ConfigError if that is another node, or has other options."""
+    """Return the cluster recorded in the data directory. Raises ConfigError if its node or its options differ."""
     known = Cluster.load(data_dir)
     if known is not None and (changed := changed_options(known, cluster) - CHANGEABLE):
         raise ConfigError(
@@ -231,12 +233,12 @@ def _check_same_node(cluster: Cluster, data_dir: DataDir) -> Cluster | None:
 
 
 def _join_as_node(
-    asked: Joining, cluster: Cluster, data_dir: DataDir, processes: ProcessTable, sections: Sections
+    joining: Joining, cluster: Cluster, data_dir: DataDir, processes: ProcessTable, sections: Sections
 ) -> None:
     known = _check_same_node(cluster, data_dir)
     data_dir.prepare()
     try:
-        _become_node(asked, cluster, data_dir)
+        _become_node(joining, cluster, data_dir)
     except JoinError as error:
         if known != cluster or describe_expiry(cluster, data_dir).expired:
             raise
@@ -249,45 +251,45 @@ def _join_as_node(
 
 
 def _join_control_plane(
-    asked: Joining, key: str, node: Cluster, data_dir: DataDir, processes: ProcessTable, *, sections: Sections
+    joining: Joining, key: str, node: Cluster, data_dir: DataDir, processes: ProcessTable, *, sections: Sections
 ) -> Cluster:
     """Fetch the keys and start a control plane. From then on the machine is like the one that ran `windlass up`."""
     known = Cluster.load(data_dir)
     if known is not None and known.joined:
         raise ConfigError(f"{data_dir.root} is a node without a control plane; remove it from the cluster first")
-    secret = _ask(asked, asked.secret_path(KEYS_PREFIX), _verified(asked), with_token=True, fixes=FIXES)
+    secret = _request(joining, joining.secret_path(KEYS_PREFIX), _verified(joining), with_token=True, fixes=FIXES)
     shared, files = control_plane_keys.unseal(secret, key)
     cluster = replace(node, **shared, joined="")
     _check_same_node(cluster, data_dir)
     data_dir.prepare()
     control_plane_keys.install(data_dir, files)
     if known is None:
-        _become_node(asked, cluster, data_dir)  # reserves the name and the address
+        _become_node(joining, cluster, data_dir)  # reserves the name and the address
     _keep_inherited(data_dir, sections)
     start(known, cluster, data_dir, processes)
     return cluster
 
 
-def _plan(options: dict[str, Any], asked: Joining) -> Cluster:
+def _plan(options: dict[str, Any], joining: Joining) -> Cluster:
     config_path = options["config_path"]
     return Cluster(
         store="",
         port=0,
         runtime=choose_runtime(options["runtime"]),
         node_name=options["node_name"],
-        node_ip=_own_address(asked.server) if options["node_ip"] in ("", AUTO) else options["node_ip"],
+        node_ip=_own_address(joining.server) if options["node_ip"] in ("", AUTO) else options["node_ip"],
         pod_cidr=options.get("pod_cidr", ""),
         **{name: options[name] for name in ("max_pods",) if name in options},
         config=str(config_path.resolve()) if config_path else "",
         cluster_cidrs=options["cluster_cidr"],
         service_cidrs=options["service_cidr"],
-        joined=asked.server,
+        joined=joining.server,
         auto_runtime=options["runtime"] == AUTO,
     )
 
 
 def _checked(server: str) -> str:
-    with suppress(ValueError):  # of a port that is none
+    with suppress(ValueError):  # raised for an invalid port
         parts = urlsplit(server if "://" in server else f"https://{server}")
         if parts.scheme == "https" and parts.hostname and not parts.path.strip("/"):
             return f"https://{parts.netloc if parts.port else f'{parts.netloc}:6443'}"
@@ -304,9 +306,9 @@ def _own_address(server: str) -> str:
         raise JoinError(f"cannot connect to {server}: {error.strerror or error}") from error
 
 
-def _become_node(asked: Joining, cluster: Cluster, data_dir: DataDir) -> None:
-    """Get the cluster's CA and this node's certificate. Nothing of a failed attempt stays but the key. Raises JoinError."""
-    authority = _authority(asked)
+def _become_node(joining: Joining, cluster: Cluster, data_dir: DataDir) -> None:
+    """Fetch the cluster's CA and this node's certificate. A failed attempt leaves only the key. Raises JoinError."""
+    authority = _authority(joining)
     user = f"node-{cluster.node_name}"
     request = base64.b64encode(signing_request(data_dir.pki, user)).decode()
     body = {
@@ -316,39 +318,39 @@ def _become_node(asked: Joining, cluster: Cluster, data_dir: DataDir) -> None:
         "spec": {"request": request, "addresses": [cluster.node_ip]},
     }
     context = ssl.create_default_context(cadata=authority.decode("ascii"))
-    answer = _ask(asked, JOIN_PATH, context, body, with_token=True, fixes=FIXES)
+    answer = _request(joining, JOIN_PATH, context, body, with_token=True, fixes=FIXES)
     write_private(data_dir.pki / "ca.crt", authority)
     write_private(data_dir.pki / f"{user}.crt", base64.b64decode(answer["status"]["certificate"]))
     write_kubeconfig(
         data_dir.kubeconfig(user),
-        server=asked.server,
+        server=joining.server,
         ca=data_dir.pki / "ca.crt",
         certificate=data_dir.pki / f"{user}.crt",
         key=data_dir.pki / f"{user}.key",
     )
 
 
-def _authority(asked: Joining) -> bytes:
-    """Return the cluster's CA, which must be the one whose hash we were given: until then nobody is trusted."""
+def _authority(joining: Joining) -> bytes:
+    """Return the cluster's CA, after checking it against `--ca-cert-hash`. Until then the server is not trusted."""
     anybody = ssl.create_default_context()
     anybody.check_hostname = False
     anybody.verify_mode = ssl.CERT_NONE
-    info = _ask(asked, INFO_PATH, anybody)
+    info = _request(joining, INFO_PATH, anybody)
     try:
         (known,) = yaml.safe_load(info["data"]["kubeconfig"])["clusters"]
         authority = base64.b64decode(known["cluster"]["certificate-authority-data"])
         found = certificate_key_hash(authority)
     except (KeyError, TypeError, ValueError, yaml.YAMLError) as error:
         raise JoinError(
-            f"{asked.server} returned no valid CA certificate in its cluster-info ConfigMap: {error}"
+            f"{joining.server} returned no valid CA certificate in its cluster-info ConfigMap: {error}"
         ) from error
-    if found != asked.ca_hash:
-        raise JoinError(f"{asked.server} does not match --ca-cert-hash: its CA has the hash {found}")
+    if found != joining.ca_hash:
+        raise JoinError(f"{joining.server} does not match --ca-cert-hash: its CA has the hash {found}")
     return authority
 
 
-def _ask(
-    asked: Joining,
+def _request(
+    joining: Joining,
     path: str,
     context: ssl.SSLContext,
     body: dict[str, Any] | None = None,
@@ -356,10 +358,10 @@ def _ask(
     with_token: bool = False,
     fixes: Mapping[int, str] | None = None,
 ) -> dict[str, Any]:
-    """Send a request; pass `with_token` only once the server is verified. Raises JoinError with the server's own words."""
-    headers = {"Content-Type": "application/json", "Authorization": f"Bearer {asked.token}"} if with_token else {}
+    """Send a request. Pass `with_token` only once the server is verified. Raises JoinError with the server's message."""
+    headers = {"Content-Type": "application/json", "Authorization": f"Bearer {joining.token}"} if with_token else {}
     data = json.dumps(body).encode() if body else None
-    request = urllib.request.Request(asked.server + path, data, headers)  # noqa: S310 - https: see _checked
+    request = urllib.request.Request(joining.server + path, data, headers)  # noqa: S310 - https: see _checked
     try:
         with open_url(request, context, TIMEOUT_SECONDS) as answer:
             return dict(json.load(answer))
@@ -371,6 +373,6 @@ def _ask(
         except (ValueError, KeyError, TypeError):
             text = text[:500]
         fix = (fixes or {}).get(error.code, "")
-        raise JoinError(f"{asked.server} rejected the request: {text}{fix}") from error
+        raise JoinError(f"{joining.server} rejected the request: {text}{fix}") from error
     except (OSError, ValueError) as error:
-        raise JoinError(f"{asked.server}{path}: {getattr(error, 'reason', error)}") from error
+        raise JoinError(f"{joining.server}{path}: {getattr(error, 'reason', error)}") from error

@@ -285,6 +285,6 @@ def _pip(command: str, *arguments: str) -> None:
 
 def _run_module(*arguments: str) -> None:
     """Run a Python module, and exit with its code if it fails."""
-    done = subprocess.run([sys.executable, "-m", *arguments], check=False)  # noqa: S603 - asked for by the user
+    done = subprocess.run([sys.executable, "-m", *arguments], check=False)  # noqa: S603 - the user requested it
     if done.returncode:
         sys.exit(done.returncode)

@@ -55,7 +55,7 @@ token.add_command(env)
 
 
 def _with_client(data_dir: DataDir, work: Callable[[Any], Awaitable[T]]) -> T:
-    """Run with a client of the administrator. Raises ConfigError where there is no cluster."""
+    """Run with an administrator's client. Raises ConfigError if there is no cluster."""
     from windlass.client.client import Client  # noqa: PLC0415 - other commands start faster without
     from windlass.client.kubeconfig import load_kubeconfig  # noqa: PLC0415
 
@@ -123,7 +123,7 @@ def create(ttl: timedelta | None, description: str, data_dir: DataDir, *, contro
 
 
 def cluster_info(server: str, authority: bytes) -> dict[str, Any]:
-    """Return the ConfigMap that tells a joining machine whom to trust, as kubeadm has it. Pure."""
+    """Return the ConfigMap that publishes the CA to joining machines, in kubeadm's format. Pure."""
     known = {"server": server, "certificate-authority-data": base64.b64encode(authority).decode()}
     kubeconfig = {"apiVersion": "v1", "kind": "Config", "clusters": [{"name": "", "cluster": known}]}
     metadata = {"name": INFO_NAME, "namespace": INFO_NAMESPACE}
@@ -132,7 +132,7 @@ def cluster_info(server: str, authority: bytes) -> dict[str, Any]:
 
 
 def join_command(cluster: Cluster, made: str, authority: bytes) -> str:
-    """Return what is to be typed on the other machine."""
+    """Return the command to run on the joining machine."""
     from windlass.auth.pki import certificate_key_hash  # noqa: PLC0415
 
     is_default = cluster.cluster_cidrs == (CLUSTER_CIDR,)  # as on a control plane that has joined

@@ -34,7 +34,7 @@ FORMAT_VERSION = 1
 
 
 def plugins_dirs_now() -> str:
-    """Return the directories of one-file plugins that this process was told of."""
+    """Return the directories of one-file plugins that are configured for this process."""
     told = os.environ.get(PLUGINS_VARIABLE, "").split(os.pathsep)
     return os.pathsep.join(str(Path(directory).resolve()) for directory in told if directory)
 
@@ -92,7 +92,7 @@ class Cluster:
 
     @property
     def environment(self) -> dict[str, str]:
-        """What the cluster's processes have beside this one's variables, whichever command starts them."""
+        """The additional environment variables of the cluster's processes, whichever command starts them."""
         variables = {PLUGINS_VARIABLE: self.plugins_dirs, INHERITED_VARIABLE: self.inherited}
         return {name: value for name, value in variables.items() if value}
 
@@ -119,7 +119,7 @@ class Cluster:
 
     @property
     def user(self) -> str:
-        """Who commands on this machine are: the administrator, or on a joined one the node itself."""
+        """The user of this machine's commands: the administrator, or the node itself on a joined machine."""
         return f"node-{self.node_name}" if self.joined else "admin"
 
     def identities(self) -> list[tuple[str, str]]:
@@ -167,7 +167,7 @@ class Cluster:
 
 
 def recall_plugins(data_dir: DataDir, config_path: Path | None = None) -> Path | None:
-    """Have this process see the plugins of the cluster here, unless it was told others; return the configuration to use."""
+    """Use the local cluster's plugins in this process, unless others are configured. Return the configuration's path."""
     with suppress(PermissionError):
         if (cluster := Cluster.load(data_dir)) is not None:
             told = {PLUGINS_VARIABLE} if plugins_dirs_now() else set()
@@ -191,7 +191,7 @@ def renew_node_certificate(data_dir: DataDir, cluster: Cluster, node: str) -> No
 
 
 def issue_identities(data_dir: DataDir, cluster: Cluster) -> None:
-    """Make the CA, every certificate and every kubeconfig that the processes of this machine need."""
+    """Create the CA, and the certificates and kubeconfigs of this machine's processes."""
     seconds = certificate_seconds(cluster)
     authority = CertificateAuthority(data_dir.pki, lifetime_seconds=seconds)
     nodes = cluster.identities()

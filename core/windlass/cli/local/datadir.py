@@ -1,4 +1,4 @@
-"""Where one cluster keeps its files on this machine."""
+"""The layout of a cluster's data directory."""
 
 import json
 import os
@@ -7,7 +7,7 @@ from fnmatch import fnmatchcase
 from pathlib import Path
 
 FOREIGN = "foreign.json"
-"""Names what a directory held before it became a data directory."""
+"""Lists the entries that a directory had before it became a data directory."""
 CORE_ENTRIES = frozenset({"cluster.json", "pki", "logs", "agent"})
 """A directory with all of these is a data directory, even without `run`."""
 OWN_ENTRIES = (
@@ -17,7 +17,7 @@ OWN_ENTRIES = (
 
 
 def default_data_dir() -> Path:
-    """Return WINDLASS_DATA_DIR, or the system's place for root, or the user's own."""
+    """Return WINDLASS_DATA_DIR, else the system directory for root, else the user's directory."""
     chosen = os.environ.get("WINDLASS_DATA_DIR")
     if chosen:
         return Path(chosen)
@@ -44,7 +44,7 @@ class DataDir:
 
     @property
     def run(self) -> Path:
-        """Process records of what `windlass up` started."""
+        """The records of the processes that `windlass up` started."""
         return self.root / "run"
 
     @property

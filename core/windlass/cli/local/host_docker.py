@@ -1,4 +1,4 @@
-"""A Docker daemon for each host: data, sockets and containers of its own, in the host's network."""
+"""One Docker daemon per host, with its own data, sockets and containers, in the host's network namespace."""
 
 import shutil
 import socket
@@ -15,17 +15,17 @@ STOP_SECONDS = 30
 
 
 def process_name(host: Host) -> str:
-    """Name the daemon's process record."""
+    """Return the name of the daemon's process record."""
     return f"dockerd-{host.name}"
 
 
 def socket_path(data_dir: DataDir, host: Host) -> Path:
-    """Where the host's daemon listens."""
+    """Return the socket on which the host's daemon listens."""
     return runtime_dir(data_dir) / host.name / "docker.sock"
 
 
 def check_installed() -> None:
-    """Refuse when there is no daemon to start. Raises ConfigError."""
+    """Raise ConfigError if dockerd is not installed."""
     if shutil.which("dockerd") is None:
         raise ConfigError("--runtime docker with --nodes starts a dockerd for each host, but dockerd is not installed")
 
@@ -35,7 +35,7 @@ def start(data_dir: DataDir, host: Host, processes: ProcessTable) -> str:
     run_dir = runtime_dir(data_dir) / host.name
     run_dir.mkdir(mode=0o700, parents=True, exist_ok=True)
     config = run_dir / "daemon.json"
-    config.write_text("{}")  # and not the machine's own, which may say otherwise
+    config.write_text("{}")  # ignore the machine's own daemon configuration
     path = socket_path(data_dir, host)
     space = runtime_dir(data_dir).name + "-" + host.name
     command = [
@@ -70,7 +70,7 @@ def _listens(path: Path) -> bool:
 
 
 def stop(data_dir: DataDir, host: Host, processes: ProcessTable) -> None:
-    """Stop the daemon and undo its mounts; images stay in its data. Fine when it does not run."""
+    """Stop the daemon if it runs, and remove its mounts. Its images are kept."""
     processes.stop(process_name(host), STOP_SECONDS)
     run_dir = runtime_dir(data_dir) / host.name
     for directory in (data_dir.docker(host.name), run_dir):

@@ -1,7 +1,7 @@
-"""Hosts on one machine: each a network namespace on an underlay bridge of the cluster's own, with nothing else shared.
+"""Simulate several hosts on one machine: each is a network namespace on the cluster's underlay bridge.
 
-Names follow from the data directory, so that clusters beside each other do not meet. A namespace is entered with
-`nsenter --net=`: `ip netns exec` would also remount /sys, and container runtimes then find no cgroups.
+Names are derived from the data directory, so that clusters on one machine do not collide. A namespace is entered with
+`nsenter --net=`, because `ip netns exec` also remounts /sys, where container runtimes then find no cgroups.
 """
 
 import hashlib
@@ -29,12 +29,12 @@ COMMAND_SECONDS = 30
 
 
 class HostError(WindlassError):
-    """A host's namespace or link could not be made, changed or removed."""
+    """A host's namespace or link could not be created, changed or removed."""
 
 
 @dataclass(frozen=True, slots=True)
 class Host:
-    """One host. `link` is the bridge's end of its cable, the other end being its eth0."""
+    """One host. `link` is the bridge's end of its veth pair; the other end is the host's eth0."""
 
     name: str
     ip: str
@@ -43,17 +43,17 @@ class Host:
 
     @property
     def exists(self) -> bool:
-        """Whether its namespace is there."""
+        """Whether its network namespace exists."""
         return (NETNS_DIR / self.namespace).exists()
 
     def enter(self, command: Sequence[str]) -> list[str]:
-        """Return the command to run another one in the host's network."""
+        """Wrap a command so that it runs in the host's network namespace."""
         return ["nsenter", f"--net={NETNS_DIR / self.namespace}", *command]
 
 
 @dataclass(frozen=True, slots=True)
 class Underlay:
-    """The hosts' common link. `tag` tells clusters apart; the first address is this machine's own end."""
+    """The bridge that connects the hosts. `tag` identifies the cluster. This machine has the first address."""
 
     tag: str
     network: ipaddress.IPv4Network
@@ -65,7 +65,7 @@ class Underlay:
 
     @property
     def address(self) -> str:
-        """Where the hosts reach this machine, and with it the API server."""
+        """The address at which the hosts reach this machine and the API server."""
         return str(self.network.network_address + 1)
 
     def hosts(self, count: int) -> list[Host]:
@@ -82,17 +82,17 @@ class Underlay:
 
 
 def cluster_tag(data_dir: DataDir) -> str:
-    """Derive a short name from where the cluster keeps its files."""
+    """Derive a short name from the cluster's data directory."""
     return hashlib.sha256(str(data_dir.root).encode()).hexdigest()[:6]
 
 
 def runtime_dir(data_dir: DataDir) -> Path:
-    """Where the hosts' daemons have their sockets: a short path, for a socket's name has 107 bytes at most."""
+    """Return the directory of the daemons' sockets. It is short, because a socket's path is limited to 107 bytes."""
     return Path("/run") / f"windlass-{cluster_tag(data_dir)}"
 
 
 def choose_network(tag: str, used: Iterable[str]) -> ipaddress.IPv4Network:
-    """Choose a range for the underlay that nothing here uses. Pure. Raises ConfigError when all are used."""
+    """Choose an unused range for the underlay. Pure. Raises ConfigError if all are in use."""
     ranges = [ipaddress.ip_network(text, strict=False) for text in used]
     taken = [known for known in ranges if isinstance(known, ipaddress.IPv4Network) and known.prefixlen]
     candidates = list(POOL.subnets(new_prefix=24))
@@ -110,7 +110,7 @@ def used_ranges() -> list[str]:
 
 
 def check_possible(count: int) -> None:
-    """Refuse what cannot work before anything is made. Raises ConfigError."""
+    """Raise ConfigError if this machine cannot run hosts. Creates nothing."""
     if os.geteuid() != 0:
         raise ConfigError("--nodes creates network namespaces, which requires root")
     missing = [name for name in NEEDED if shutil.which(name) is None]
@@ -171,18 +171,18 @@ def remove_hosts(underlay: Underlay, hosts: Sequence[Host]) -> list[str]:
 
 
 def connect(host: Host, *, connected: bool) -> None:
-    """Plug the host's cable in, or pull it out. Raises HostError."""
+    """Connect the host to the bridge, or disconnect it. Raises HostError."""
     _ip("link", "set", host.link, "up" if connected else "down")
 
 
 def is_connected(host: Host) -> bool:
-    """Say whether the host's cable is plugged in."""
+    """Return whether the host is connected to the bridge."""
     links = json.loads(_ip("-json", "link", "show", host.link) or "[]") if _link_exists(host.link) else []
     return any("UP" in link.get("flags", ()) for link in links)
 
 
 def route_pods(underlay: Underlay, host: Host, pod_cidr: str) -> bool:
-    """Give this machine, and so the API server's proxy, a way to a host's pods; False when the range is taken here."""
+    """Add a route to a host's pods, for the API server's proxy. Return False if the range is in use on this machine."""
     try:
         _ip("route", "add", pod_cidr, "via", host.ip, "dev", underlay.bridge)
     except HostError as error:
@@ -194,7 +194,7 @@ def route_pods(underlay: Underlay, host: Host, pod_cidr: str) -> bool:
 
 
 def _link_exists(name: str) -> bool:
-    """Ask the kernel: /sys shows the links of whichever namespace it was mounted in."""
+    """Query the kernel, because /sys shows the links of the namespace in which it was mounted."""
     try:
         socket.if_nametoindex(name)
     except OSError:
@@ -209,7 +209,7 @@ def _remove_link(name: str) -> None:
 
 def _ip(*arguments: str) -> str:
     done = subprocess.run(  # noqa: S603 - our own command
-        ["ip", *arguments],  # noqa: S607 - wherever this system has it
+        ["ip", *arguments],  # noqa: S607 - its location differs between systems
         capture_output=True, text=True, check=False, timeout=COMMAND_SECONDS,
     )  # fmt: skip
     if done.returncode != 0:

@@ -45,7 +45,7 @@ def send_archive(server: str, context: ssl.SSLContext, node: str, archive: Path)
     headers = {"Content-Type": "application/x-tar", "Content-Length": str(archive.stat().st_size)}
     try:
         with archive.open("rb") as file:
-            request = urllib.request.Request(url, data=file, headers=headers, method="POST")  # noqa: S310 - https, ours
+            request = urllib.request.Request(url, data=file, headers=headers, method="POST")  # noqa: S310 - the cluster's own https URL
             with open_url(request, context, IDLE_SECONDS) as answer:
                 return read_import_result(answer.readline)
     except urllib.error.HTTPError as error:

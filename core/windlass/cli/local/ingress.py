@@ -1,4 +1,4 @@
-"""The ingress controller of a local cluster: one nginx, on the first Node, started when `windlass up --ingress` asks."""
+"""The ingress controller of `windlass up --ingress`: one nginx on the first Node."""
 
 import re
 import socket
@@ -18,7 +18,7 @@ GRACE_SECONDS = 15
 
 
 def check_ports(_ctx: click.Context, _param: click.Parameter, value: str) -> str:
-    """Refuse what is not two ports."""
+    """Reject a value that is not a pair of ports."""
     found = re.fullmatch(r"(\d{1,5}):(\d{1,5})", value)
     if value and not (found and all(0 < int(port) < 65536 for port in found.groups())):
         raise click.BadParameter(f"expected the HTTP and HTTPS ports, such as {DEFAULT_PORTS}")
@@ -26,7 +26,7 @@ def check_ports(_ctx: click.Context, _param: click.Parameter, value: str) -> str
 
 
 def start_ingress(cluster: Cluster, data_dir: DataDir, processes: ProcessTable) -> None:
-    """Start it where the first Node lives, and wait until it answers. Raises NotReadyError."""
+    """Start the controller on the first Node's host, and wait until it responds. Raises NotReadyError."""
     http, https = cluster.ingress.split(":")
     member = members(cluster, data_dir)[0]
     command = [
@@ -56,5 +56,5 @@ def _answers(address: str, port: int) -> bool:
 
 
 def stop_ingress(processes: ProcessTable) -> None:
-    """Stop it and its nginx; fine when it never ran."""
+    """Stop the controller and its nginx, if they run."""
     processes.stop(PROCESS, GRACE_SECONDS)

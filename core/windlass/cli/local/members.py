@@ -26,7 +26,7 @@ CLEANUP_SECONDS = 300
 
 @dataclass(frozen=True, slots=True)
 class Member:
-    """One agent. `pod_cidr` '' leaves the choice to the cluster; `host` None is this machine itself."""
+    """One agent. An empty `pod_cidr` is allocated by the cluster. `host` is None for this machine itself."""
 
     name: str
     ip: str
@@ -43,7 +43,7 @@ class Member:
         return node_options(cluster, data_dir, self.name, self.ip, self.pod_cidr)
 
     def inside(self, command: Sequence[str]) -> list[str]:
-        """Return how a command is run where this agent lives."""
+        """Wrap a command so that it runs in the agent's network namespace."""
         return self.host.enter(command) if self.host else list(command)
 
 
@@ -56,7 +56,7 @@ def members(cluster: Cluster, data_dir: DataDir) -> list[Member]:
 
 
 def start_agent(cluster: Cluster, data_dir: DataDir, member: Member, processes: ProcessTable) -> None:
-    """Start an agent, and what it needs beneath, unless it runs. Raises HostError and NotReadyError."""
+    """Start an agent and its Docker daemon, unless the agent runs. Raises HostError and NotReadyError."""
     known = processes.get(member.process)
     if known is not None and known.running:
         return
@@ -97,7 +97,7 @@ def run_joined(cluster: Cluster, data_dir: DataDir, processes: ProcessTable) -> 
 
 
 def stop_agent(member: Member, processes: ProcessTable) -> None:
-    """Stop an agent; its pods run on."""
+    """Stop an agent. Its pods keep running."""
     processes.stop(member.process, GRACE_SECONDS)
 
 
@@ -106,7 +106,7 @@ def clean_member(
 ) -> None:
     """Remove the pods and the network of a stopped agent, and its Docker daemon. Raises WindlassError.
 
-    Pods have their own grace periods to end, `grace_seconds` at most; whom that cuts short is told.
+    Each pod gets its own grace period, limited to `grace_seconds`. The pods that this limit affects are reported.
     """
     if member.host is not None and not member.host.exists:
         return
@@ -139,9 +139,9 @@ def clean_member(
 def remove_members(
     cluster: Cluster, data_dir: DataDir, processes: ProcessTable, *, grace_seconds: float = 0.0, force: bool = False
 ) -> list[str]:
-    """Clean the stopped members, all at once, and remove the hosts; return what went wrong, having done the rest.
+    """Clean up the stopped members concurrently and remove the hosts. Continues after errors, and returns them.
 
-    While a member is not clean the hosts stay, for another try, unless `force`.
+    If a member could not be cleaned up, the hosts are kept for another attempt, unless `force` is set.
     """
 
     def clean(member: Member) -> list[str]:

@@ -25,13 +25,13 @@ from windlass.errors import WindlassError
 
 POLL_SECONDS, SLOW_POLL_SECONDS = 0.05, 0.25
 START_SECONDS, PROBLEM_SECONDS, QUIET_SECONDS = 300, 55, 5
-ANSWER_SECONDS = 5.0
+RESPONSE_SECONDS = 5.0
 TAINT_SECONDS = 60
 READINESS_TAINTS = ("node.kubernetes.io/not-ready", "node.kubernetes.io/unreachable")
 
 
 class NotReadyError(WindlassError):
-    """A part of the cluster ended or did not become ready in time; the message ends with its log's last lines."""
+    """A process exited or did not become ready in time. The message includes the last lines of its log."""
 
 
 def admin_context(data_dir: DataDir, user: str = "admin") -> ssl.SSLContext:
@@ -47,11 +47,11 @@ def open_url(request: str | urllib.request.Request, context: ssl.SSLContext | No
     return urllib.request.build_opener(*handlers).open(request, timeout=timeout)
 
 
-def fetch(server: str, path: str, context: ssl.SSLContext, timeout: float = ANSWER_SECONDS) -> tuple[int, bytes]:
-    """GET a path of the API server; (0, reason) when it does not answer."""
+def fetch(server: str, path: str, context: ssl.SSLContext, timeout: float = RESPONSE_SECONDS) -> tuple[int, bytes]:
+    """GET a path of the API server. Return (0, reason) if it does not respond."""
     try:
-        with open_url(server + path, context, timeout) as answer:
-            return int(answer.status), answer.read()
+        with open_url(server + path, context, timeout) as response:
+            return int(response.status), response.read()
     except urllib.error.HTTPError as error:
         with error:
             return error.code, error.read()
@@ -66,7 +66,7 @@ def read_nodes(cluster: Cluster, data_dir: DataDir) -> list[Obj]:
 
 
 class ApiReader:
-    """Asks an API server again and again over one connection: a handshake would take more of a starting cluster's time."""
+    """Polls an API server over one connection, because repeated TLS handshakes would slow down a starting cluster."""
 
     def __init__(self, server: str, context: ssl.SSLContext, others: Sequence[str] = ()) -> None:
         """`others` are tried in turn when a server does not respond."""
@@ -86,7 +86,9 @@ class ApiReader:
         return self._servers[0]
 
     def _connect(self) -> http.client.HTTPSConnection:
-        return http.client.HTTPSConnection(urlsplit(self.server).netloc, timeout=ANSWER_SECONDS, context=self._context)
+        return http.client.HTTPSConnection(
+            urlsplit(self.server).netloc, timeout=RESPONSE_SECONDS, context=self._context
+        )
 
     def fetch(self, path: str) -> tuple[int, bytes]:
         """GET a path; (0, reason) when no server responds."""
@@ -94,8 +96,8 @@ class ApiReader:
         for _ in range(len(self._servers)):
             try:
                 self._connection.request("GET", path)
-                answer = self._connection.getresponse()
-                return answer.status, answer.read()
+                response = self._connection.getresponse()
+                return response.status, response.read()
             except (OSError, http.client.HTTPException) as error:
                 reason = reason or str(error)
                 self._connection.close()
@@ -121,7 +123,7 @@ class ApiReader:
 
 
 def node_is_alive(api: ApiReader, node: str, since: datetime) -> bool:
-    """Say whether a Node is Ready and its agent has renewed its Lease after a moment: an older word is not enough."""
+    """Return whether a Node is Ready and its agent has renewed its Lease after `since`."""
     if _readiness(api, node).get("status") != "True":
         return False
     lease = api.get(f"/apis/coordination.k8s.io/v1/namespaces/kube-node-lease/leases/{node}")
@@ -152,7 +154,7 @@ def why_api_not_ready(api: ApiReader) -> str:
 
 
 def why_not_ready(api: ApiReader, node: str) -> str:
-    """Return what a Node says is wrong, '' when it says nothing."""
+    """Return the message of a Node's condition Ready if that is False, else ''."""
     condition = _readiness(api, node)
     return str(condition.get("message", "")) if condition.get("status") == "False" else ""
 
@@ -194,11 +196,11 @@ def _tail(processes: ProcessTable, name: str) -> str:
     lines = path.read_text(errors="replace").splitlines()[-5:] if path.exists() else []
     while any(line.startswith("windlass: ") for line in lines[:-1]) and lines[-1].startswith("windlass: "):
         del lines[0]  # the error of an earlier start
-    return f"last lines of {path}:\n" + "\n".join(line for line in lines if not _is_told_by(line, lines[-1]))
+    return f"last lines of {path}:\n" + "\n".join(line for line in lines if not _is_repeated_in(line, lines[-1]))
 
 
-def _is_told_by(line: str, last: str) -> bool:
-    """Say whether a line is a log record whose reason stands in the error that the process ended with."""
+def _is_repeated_in(line: str, last: str) -> bool:
+    """Return whether a line is a log record whose reason is repeated in the process's final error."""
     try:
         reason = orjson.loads(line)["reason"]
         return bool(reason) and last.startswith("windlass: ") and reason in last

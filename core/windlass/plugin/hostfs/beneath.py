@@ -83,7 +83,7 @@ def make_directories(root: str, path: str) -> None:
 
 
 def _make_one(top: int, parent: str, name: str, mode: int) -> None:
-    """Make one directory unless it is there; its mode is set through the descriptor of what was made."""
+    """Create a directory if it is missing, and set its mode through its descriptor."""
     whole = f"{parent}/{name}" if parent else name
     try:
         os.close(open_beneath(top, whole, os.O_PATH | os.O_DIRECTORY))
@@ -93,7 +93,7 @@ def _make_one(top: int, parent: str, name: str, mode: int) -> None:
             os.mkdir(name, mode, dir_fd=above)
             made = os.open(name, os.O_RDONLY | os.O_DIRECTORY | os.O_NOFOLLOW | os.O_CLOEXEC, dir_fd=above)
         except FileExistsError:
-            # Somebody made it meanwhile, or a dangling symlink is there: the next step says which.
+            # Another process created it, or it is a dangling symlink. The next step detects which.
             os.close(open_beneath(top, whole, os.O_PATH | os.O_DIRECTORY))
             return
         finally:

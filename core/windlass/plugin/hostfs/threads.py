@@ -12,7 +12,7 @@ from typing import Any, TypeVar
 
 T = TypeVar("T")
 _running: dict[tuple[Any, ...], Future[Any]] = {}
-"""By function and arguments. The kernel's mounts are the whole process' too."""
+"""The running calls, by function and arguments. It is global, because mounts are shared by the whole process."""
 
 
 async def in_own_thread(work: Callable[..., T], *arguments: Any) -> T:
@@ -34,7 +34,7 @@ def _run(key: tuple[Any, ...], outcome: Future[Any]) -> None:
     work, *arguments = key
     try:
         found = work(*arguments)
-    except BaseException as error:  # noqa: BLE001 - raised where it is waited for
+    except BaseException as error:  # noqa: BLE001 - raised again in the waiting task
         del _running[key]
         outcome.set_exception(error)
     else:

@@ -26,7 +26,7 @@ class TreeUsage:
 
 @dataclass(frozen=True, slots=True)
 class _Level:
-    """A directory on the way down, and the names in it that are still to come."""
+    """A directory on the current path, and its entries that are not visited yet."""
 
     name: str
     found: os.stat_result
@@ -72,7 +72,7 @@ def _if_in_reach() -> Iterator[None]:
 
 
 def _step(here: int, name: str, expected: os.stat_result) -> bool:
-    """Move a descriptor on to a directory, if that is the expected one; say whether it is."""
+    """Move a descriptor to a directory if that is the expected one, and return whether it is."""
     with _if_in_reach():
         there = os.open(name, DIRECTORY | os.O_NOFOLLOW, dir_fd=here)
         try:
@@ -85,7 +85,7 @@ def _step(here: int, name: str, expected: os.stat_result) -> bool:
 
 
 def _climb(here: int, levels: list[_Level]) -> bool:
-    """Move a descriptor up to the last level. False when its directory was moved away: the way is found anew from the top."""
+    """Move a descriptor up to the last level. If that directory was moved, restart from the top and return False."""
     if _step(here, "..", levels[-1].found):
         return True
     for depth, level in enumerate(levels):
@@ -123,7 +123,7 @@ def _mask(mode: int, *, readonly: bool) -> int:
 
 def _give_one(descriptor: int, gid: int, *, readonly: bool) -> None:
     found = os.fstat(descriptor)
-    # Owner and mode go through /proc: an O_PATH descriptor is the very inode, whatever its name is by now.
+    # Use /proc: an O_PATH descriptor refers to the inode, even if it has been renamed.
     through = f"/proc/self/fd/{descriptor}"
     if stat.S_ISLNK(found.st_mode):
         return

@@ -1,1 +1,1 @@
-"""What network drivers need of the host, for ours and for other people's."""
+"""Host networking functions for built-in and third-party network drivers."""

@@ -1,1 +1,1 @@
-"""The driver Protocols that hooks hand out, one module per driver kind."""
+"""The Protocols of the drivers that hooks register, one module per kind of driver."""

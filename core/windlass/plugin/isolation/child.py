@@ -1,4 +1,4 @@
-"""The driver's own process: `python -m windlass.plugin.isolation.child FD`. It ends when its user does."""
+"""An isolated driver's process: `python -m windlass.plugin.isolation.child FD`. It exits with its parent."""
 
 import asyncio
 import ctypes
@@ -12,22 +12,22 @@ from windlass.plugin.files import load_module
 from windlass.plugin.introspection import implementations
 from windlass.plugin.isolation.contracts import KINDS, DriverKind, is_plain
 from windlass.plugin.isolation.peer import Peer
-from windlass.plugin.isolation.wire import LENGTH_BYTES, decode, encode, nothing_stays
+from windlass.plugin.isolation.wire import LENGTH_BYTES, decode, encode, reject_reference
 
 PR_SET_PDEATHSIG = 1
 
 
 def describe(kind: DriverKind, driver: Any) -> dict[str, Any]:
-    """Return which methods a driver has, its attributes, and what its plain methods answer now."""
+    """Return a driver's method names, its attributes, and the current results of its synchronous methods."""
     methods = {name: method for name, method in kind.methods().items() if callable(getattr(driver, name, None))}
     return {
         "methods": sorted(methods),
         "attributes": {name: getattr(driver, name) for name in kind.attributes() if hasattr(driver, name)},
-        "answers": {name: _answer(driver, name) for name, method in methods.items() if is_plain(method)},
+        "results": {name: _result(driver, name) for name, method in methods.items() if is_plain(method)},
     }
 
 
-def _answer(driver: Any, name: str) -> tuple[bool, Any]:
+def _result(driver: Any, name: str) -> tuple[bool, Any]:
     try:
         return True, getattr(driver, name)()
     except Exception as error:  # noqa: BLE001 - it is raised where the method is called
@@ -45,21 +45,21 @@ async def _serve(connection: socket.socket) -> None:
     size = int.from_bytes(await reader.readexactly(LENGTH_BYTES), "big")
     module, hook, name, config = decode(await reader.readexactly(size), lambda *_: None)
     kind = KINDS[hook]
-    said: tuple[str, Any]
+    outcome: tuple[str, Any]
     try:
         driver = build(module, hook, name, config)
-        said = ("built", describe(kind, driver)) if driver is not None else ("nothing", None)
-    except BaseException as error:  # noqa: BLE001 - whatever it is, the user is told
-        said = ("failed", f"{type(error).__name__}: {error}")
-    writer.write(encode(said, nothing_stays))
-    if said[0] == "built":
+        outcome = ("built", describe(kind, driver)) if driver is not None else ("nothing", None)
+    except BaseException as error:  # noqa: BLE001 - reported to the parent
+        outcome = ("failed", f"{type(error).__name__}: {error}")
+    writer.write(encode(outcome, reject_reference))
+    if outcome[0] == "built":
         await Peer(reader, writer, driver, facts=lambda: describe(kind, driver)).serve()
 
 
 def main() -> None:
-    """Serve the driver to whoever holds the other end of the socket."""
+    """Serve the driver to the parent process over the inherited socket."""
     ctypes.CDLL(None).prctl(PR_SET_PDEATHSIG, signal.SIGKILL)
-    signal.signal(signal.SIGINT, signal.SIG_IGN)  # a terminal's Ctrl-C is for the user, who then hangs up
+    signal.signal(signal.SIGINT, signal.SIG_IGN)  # the parent handles Ctrl-C, and then closes the socket
     configure_logging("info")
     asyncio.run(_serve(socket.socket(fileno=int(sys.argv[1]))))
 

@@ -1,4 +1,4 @@
-"""What the isolation knows of each kind of driver: nothing but its Protocols' own signatures."""
+"""The Protocols of each kind of driver. Isolation relies only on their signatures."""
 
 import inspect
 import types
@@ -32,7 +32,7 @@ from windlass.plugin.introspection import methods_of
 
 @dataclass(frozen=True, slots=True)
 class DriverKind:
-    """A driver's Protocols, the error that its callers expect, and what a new process is told first, as the last one was."""
+    """A driver's Protocols, the error that its callers expect, and the calls that are replayed after a restart."""
 
     protocols: Sequence[type]
     error: type[WindlassError]
@@ -68,7 +68,7 @@ KINDS: Mapping[str, DriverKind] = {
         VolumeDriverError,
     ),
 }
-"""Drivers that may run in a process of their own, by the hook that hands them out."""
+"""The drivers that can be isolated, by the hook that registers them."""
 
 
 def _returned(method: Any) -> Any:
@@ -76,7 +76,7 @@ def _returned(method: Any) -> Any:
 
 
 def is_plain(method: Any) -> bool:
-    """Say whether a method answers at once: neither a coroutine nor a stream."""
+    """Return whether a method is synchronous: neither a coroutine nor a stream."""
     return not inspect.iscoroutinefunction(method) and get_origin(_returned(method)) is not AsyncIterator
 
 
@@ -90,7 +90,7 @@ STREAMING = frozenset(
 
 
 def conforms(value: Any, hint: Any) -> bool:
-    """Say whether a value is what a signature promises."""
+    """Return whether a value matches a type annotation."""
     origin, arguments = get_origin(hint), get_args(hint)
     if hint is Any or getattr(hint, "_is_protocol", False):
         return True
@@ -107,7 +107,7 @@ def conforms(value: Any, hint: Any) -> bool:
     return isinstance(value, int | float if hint is float else hint)
 
 
-def what_is_wrong(method: Any, value: Any) -> str:
-    """Return why an answer breaks the signature of its method, '' when it does not."""
+def describe_mismatch(method: Any, value: Any) -> str:
+    """Return why a result does not match its method's signature, or '' if it does."""
     hint = _returned(method)
     return "" if conforms(value, hint) else f"returned {type(value).__name__}, not {inspect.formatannotation(hint)}"

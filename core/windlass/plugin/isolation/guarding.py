@@ -1,11 +1,11 @@
-"""Call a third party's code while the process runs: in a thread of its own, with a deadline, named and counted.
+"""Call third-party code in a separate thread, with a deadline, and attribute its failures to the plugin.
 
-Built-in plugins are called directly. What an installed distribution brings may sleep, spin, raise SystemExit or never
-return; then its caller gets an error that names it, and everybody else goes on. A plugin that hangs is asked nothing
-more until its thread comes back, so that hanging calls do not pile up.
+Built-in plugins are called directly. Third-party code may block, spin, raise SystemExit or never return. Its caller then
+gets an error that names the plugin, and other requests continue. A plugin that hangs is not called again until its thread
+returns, so that threads do not accumulate.
 
-Calls from a loop may come at once, so each has a new thread. Synchronous ones come one at a time, thousands a second from
-the scheduler: they share a thread, which costs a quarter.
+Calls from the event loop can be concurrent, so each gets a new thread. Synchronous calls are sequential, and the scheduler
+issues thousands per second. They share one thread, which reduces their cost to a quarter.
 """
 
 import asyncio
@@ -30,11 +30,11 @@ log = get_logger(__name__)
 
 
 class PluginHungError(InternalServerError):
-    """A plugin did not return within its deadline, or has not come back from an earlier call."""
+    """A plugin did not return within its deadline, or has not returned from an earlier call."""
 
 
 class PluginCalls:
-    """The calls of one plugin. `on_failure` is told why, and whether the plugin hangs."""
+    """Guards the calls of one plugin. `on_failure` gets the reason of each failure, and whether the plugin hangs."""
 
     def __init__(self, name: str, deadline_seconds: float, on_failure: Callable[[str, bool], None]) -> None:
         self.name = name
@@ -44,8 +44,8 @@ class PluginCalls:
         self._worker: _Worker | None = None
 
     async def call(self, hook: str, function: Callable[..., Any], *arguments: Any) -> Any:
-        """Call without holding up the event loop. Raises the plugin's own ApiError, else InternalServerError naming it."""
-        self._refuse_while_hanging(hook)
+        """Call without blocking the event loop. Raises the plugin's ApiError, or an InternalServerError that names it."""
+        self._reject_while_hanging(hook)
         loop = asyncio.get_running_loop()
         done: asyncio.Future[None] = loop.create_future()
         call = _Call(function, arguments, lambda: _wake(loop, done))
@@ -54,13 +54,13 @@ class PluginCalls:
         return self._outcome(hook, call)
 
     def call_blocking(self, hook: str, function: Callable[..., Any], *arguments: Any) -> Any:
-        """Call from synchronous code, which waits for as long as the deadline. Raises as `call`."""
-        self._refuse_while_hanging(hook)
+        """Call from synchronous code, and block until the result or the deadline. Raises the same errors as `call`."""
+        self._reject_while_hanging(hook)
         if self._worker is None:
             self._worker = _Worker()
         call = self._worker.run(function, arguments, self._deadline)
         if not call.outcome:
-            self._worker = None  # it may come back, but nobody waits for it
+            self._worker = None  # abandon the thread, which may still return
         return self._outcome(hook, call)
 
     def failure(self, hook: str, why: str, cause: BaseException | None = None) -> InternalServerError:
@@ -68,7 +68,7 @@ class PluginCalls:
         self._fail(hook, why, hangs=False, cause=cause)
         return InternalServerError(f"plugin {self.name}: {why}")
 
-    def _refuse_while_hanging(self, hook: str) -> None:
+    def _reject_while_hanging(self, hook: str) -> None:
         if self._hanging is None:
             return
         if self._hanging.outcome:
@@ -105,7 +105,7 @@ class _Call:
         self._function, self._arguments, self._done = function, arguments, done
 
     def run(self) -> None:
-        """Call, in whichever thread this is."""
+        """Run the call in the current thread."""
         try:
             self.outcome.append((self._function(*self._arguments), None))
         except BaseException as error:  # noqa: BLE001 - isolation: a plugin may raise anything, even SystemExit
@@ -114,7 +114,7 @@ class _Call:
 
 
 class _Worker:
-    """A thread for one call after the other. It ends with its owner; an abandoned one does not keep the process from ending."""
+    """A daemon thread that runs calls in sequence. It exits when its owner is garbage collected."""
 
     def __init__(self) -> None:
         self._calls: SimpleQueue[_Call | None] = SimpleQueue()
@@ -122,7 +122,7 @@ class _Worker:
         weakref.finalize(self, self._calls.put, None)
 
     def run(self, function: Callable[..., Any], arguments: tuple[Any, ...], deadline_seconds: float) -> _Call:
-        """Call, and return when that has ended or the deadline has passed."""
+        """Run a call, and wait until it finishes or the deadline passes."""
         returned = threading.Lock()
         returned.acquire()
         call = _Call(function, arguments, returned.release)
@@ -134,7 +134,7 @@ class _Worker:
 def _work(calls: "SimpleQueue[_Call | None]") -> None:
     while (call := calls.get()) is not None:
         call.run()
-        del call  # nothing of a plugin's is kept alive by a thread that waits
+        del call  # an idle thread must not keep the plugin's objects alive
 
 
 def _wake(loop: asyncio.AbstractEventLoop, done: "asyncio.Future[None]") -> None:
@@ -145,7 +145,7 @@ def _wake(loop: asyncio.AbstractEventLoop, done: "asyncio.Future[None]") -> None
 
 
 class GuardedAdmission:
-    """A third party's admission plugin. Writes are refused while it fails: what it guards stays guarded."""
+    """A third-party admission plugin. It fails closed: writes are rejected while it fails."""
 
     def __init__(self, plugin: Any, calls: PluginCalls) -> None:
         self.name = str(getattr(plugin, "name", calls.name))
@@ -166,7 +166,7 @@ class GuardedAdmission:
 
 
 class GuardedMethods:
-    """Stands for a plugin whose synchronous methods get the deadline; all else of it shows through."""
+    """A proxy that applies the deadline to a plugin's synchronous methods, and forwards its other attributes."""
 
     def __init__(self, plugin: Any, calls: PluginCalls) -> None:
         self._plugin = plugin

@@ -1,7 +1,7 @@
-"""One end of the connection: calls objects of the other end, and lets its own be called. Both ends are alike.
+"""One end of a symmetric RPC connection: it calls the other end's objects and serves its own.
 
-Messages, each with the call's number: `call` -> `return` | `raise`; `stream` -> `item` (-> `more`) ... `end` | `raise`;
-`cancel`. One item is under way at a time, so that whoever reads slowly slows the writer down.
+Each message carries its call's ID: `call` -> `return` | `raise`; `stream` -> `item` (-> `more`) ... `end` | `raise`;
+`cancel`. A stream has one item in flight at a time, so a slow reader applies backpressure.
 """
 
 import asyncio
@@ -18,19 +18,19 @@ from windlass.plugin.isolation.wire import LENGTH_BYTES, decode, encode
 
 log = get_logger(__name__)
 DRIVER = 0
-"""The number of the driver itself."""
+"""The object number of the driver."""
 
 
 class RemoteError(RuntimeDriverError):
-    """The other side raised something that is not Windlass' own; the message names it."""
+    """The other process raised an exception that is not a Windlass error. The message has its type and text."""
 
 
 class LostError(RuntimeDriverError):
-    """The other side has gone. It is a runtime's error because the streams of one are used without anything between."""
+    """The connection was lost. It is a RuntimeDriverError, because callers use a runtime's remote streams directly."""
 
 
 class Remote:
-    """An object of the other side."""
+    """A proxy for an object in the other process."""
 
     def __init__(self, peer: "Peer", number: int) -> None:
         self._peer, self._number = peer, number
@@ -43,7 +43,7 @@ class Remote:
 
 
 class Peer:
-    """Exports objects under numbers, the driver (if it is here) under 0. `facts` is told what the other side says of it."""
+    """Exports objects by number; the driver is 0. Changes of `facts()` are sent to the other end's `on_facts`."""
 
     def __init__(
         self,
@@ -66,7 +66,7 @@ class Peer:
     # -- calling the other side
 
     def method(self, number: int, name: str) -> Callable[..., Any]:
-        """Return a method of an object of the other side; '' is the object itself, a function."""
+        """Return a method of a remote object. The name '' calls the object itself."""
 
         async def call(*args: Any, **kwargs: Any) -> Any:
             return await self.call(number, name, args, kwargs)
@@ -80,10 +80,10 @@ class Peer:
         """Call and wait. Raises what the method raised, RemoteError, LostError."""
         return await self._awaited(*self._begin("call", number, name, args, kwargs))
 
-    async def _awaited(self, identifier: int, answers: "asyncio.Queue[tuple[str, Any]]") -> Any:
+    async def _awaited(self, identifier: int, replies: "asyncio.Queue[tuple[str, Any]]") -> Any:
         try:
             await self._writer.drain()
-            kind, value = await answers.get()
+            kind, value = await replies.get()
         except ConnectionError as error:
             raise LostError(str(error)) from error
         except asyncio.CancelledError:
@@ -96,16 +96,16 @@ class Peer:
         return value
 
     async def ping(self) -> None:
-        """Return when the other side's event loop turns. Raises LostError."""
+        """Wait until the other process's event loop responds. Raises LostError."""
         await self._awaited(*self._begin("ping"))
 
     async def stream(self, number: int, name: str, args: tuple[Any, ...], kwargs: dict[str, Any]) -> AsyncIterator[Any]:
         """Yield what the method yields."""
-        identifier, answers = self._begin("stream", number, name, args, kwargs)
+        identifier, replies = self._begin("stream", number, name, args, kwargs)
         kind = ""
         try:
             while True:
-                kind, value = await answers.get()
+                kind, value = await replies.get()
                 if kind == "raise":
                     raise value
                 if kind == "end":
@@ -121,36 +121,36 @@ class Peer:
         if self._writer.is_closing():
             raise LostError("the connection is closed")
         identifier = next(self._calls)
-        answers = self._waiting[identifier] = asyncio.Queue()
+        replies = self._waiting[identifier] = asyncio.Queue()
         try:
             self._send(kind, identifier, call)
         except BaseException:
             del self._waiting[identifier]
             raise
-        return identifier, answers
+        return identifier, replies
 
     # -- being called
 
     async def serve(self) -> None:
-        """Read until the other side has gone; then everybody who waits is told."""
+        """Handle messages until the connection closes, and then fail the pending calls."""
         try:
             while True:
                 size = int.from_bytes(await self._reader.readexactly(LENGTH_BYTES), "big")
-                self._take(*decode(await self._reader.readexactly(size), self._import))
+                self._dispatch(*decode(await self._reader.readexactly(size), self._import))
         except (asyncio.IncompleteReadError, ConnectionError):
             return
-        except Exception as error:  # whatever came, it was no message
+        except Exception as error:  # the data was not a valid message
             log.exception("plugin_connection_broken", error=repr(error))
         finally:
             self._writer.close()
-            for answers in self._waiting.values():
-                answers.put_nowait(("raise", LostError("the other process closed the connection")))
+            for replies in self._waiting.values():
+                replies.put_nowait(("raise", LostError("the other process closed the connection")))
             for task in self._served.values():
                 task.cancel()
 
-    def _take(self, kind: str, identifier: int, value: Any = None) -> None:
+    def _dispatch(self, kind: str, identifier: int, value: Any = None) -> None:
         if kind in ("call", "stream"):
-            work = self._answer(identifier, *value) if kind == "call" else self._yield(identifier, *value)
+            work = self._serve_call(identifier, *value) if kind == "call" else self._serve_stream(identifier, *value)
             task = self._served[identifier] = self._loop.create_task(work)
             task.add_done_callback(lambda _task: self._served.pop(identifier, None))
         elif kind == "ping":
@@ -170,17 +170,17 @@ class Peer:
         found: Callable[..., Any] = getattr(self._objects[number], name) if name else self._objects[number]
         return found
 
-    async def _answer(
+    async def _serve_call(
         self, identifier: int, number: int, name: str, args: tuple[Any, ...], kwargs: dict[str, Any]
     ) -> None:
         try:
             value = await self._method(number, name)(*args, **kwargs)
-            self._tell_facts()
+            self._send_facts()
             self._send("return", identifier, value)
-        except BaseException as error:  # noqa: BLE001 - whatever it is, the caller is told
-            self._refuse(identifier, error)
+        except BaseException as error:  # noqa: BLE001 - sent to the caller
+            self._send_error(identifier, error)
 
-    async def _yield(
+    async def _serve_stream(
         self, identifier: int, number: int, name: str, args: tuple[Any, ...], kwargs: dict[str, Any]
     ) -> None:
         credit = self._credit[identifier] = asyncio.Event()
@@ -193,15 +193,15 @@ class Peer:
                     credit.clear()
             self._send("end", identifier)
         except BaseException as error:  # noqa: BLE001 - as above
-            self._refuse(identifier, error)
+            self._send_error(identifier, error)
         finally:
             del self._credit[identifier]
 
-    def _refuse(self, identifier: int, error: BaseException) -> None:
-        ours = isinstance(error, WindlassError) and type(error).__module__.startswith("windlass.")
-        self._send("raise", identifier, error if ours else RemoteError(f"{type(error).__name__}: {error}"))
+    def _send_error(self, identifier: int, error: BaseException) -> None:
+        is_windlass_error = isinstance(error, WindlassError) and type(error).__module__.startswith("windlass.")
+        self._send("raise", identifier, error if is_windlass_error else RemoteError(f"{type(error).__name__}: {error}"))
 
-    def _tell_facts(self) -> None:
+    def _send_facts(self) -> None:
         facts = self._facts()
         if facts != self._last_facts:
             self._last_facts = facts
@@ -211,7 +211,7 @@ class Peer:
 
     @property
     def is_closed(self) -> bool:
-        """Whether the other side has gone."""
+        """Whether the connection is closed."""
         return self._writer.is_closing()
 
     def _send(self, kind: str, identifier: int, value: Any = None) -> None:
@@ -223,12 +223,12 @@ class Peer:
         self._objects[number] = obj
         return number
 
-    def _import(self, number: int, is_function: bool) -> Any:  # noqa: FBT001 - as it stands on the wire
+    def _import(self, number: int, is_function: bool) -> Any:  # noqa: FBT001 - positional in the wire format
         remote: Any = self.method(number, "") if is_function else Remote(self, number)
         weakref.finalize(remote, self._drop, number)
         return remote
 
     def _drop(self, number: int) -> None:
-        """Tell that an object is no longer called. The garbage collector may run in any thread."""
+        """Notify the other end that a proxy was released. The garbage collector may call this in any thread."""
         if not self._loop.is_closed():
             self._loop.call_soon_threadsafe(self._send, "drop", number)

@@ -1,7 +1,7 @@
-"""Notices that the event loop does not turn, and names whose code holds it.
+"""Detect a blocked event loop, and name the plugin that blocks it.
 
-Code that runs in the loop cannot be interrupted; but a thread can see where it stands. The finding is logged and
-counted, and leadership passes on because the Lease is not renewed meanwhile.
+Code in the loop cannot be interrupted, but another thread can read its stack. The stall is logged and counted. A blocked
+manager stops renewing its Lease, so another one becomes the leader.
 """
 
 import asyncio
@@ -28,7 +28,7 @@ log = get_logger(__name__)
 
 
 class LoopWatchdog:
-    """Watches the loop of the thread that makes it. `owner_of` names the plugin of a module, '' when it has none."""
+    """Watches the loop of the thread that creates it. `owner_of` returns a module's plugin, or '' if it has none."""
 
     def __init__(
         self,
@@ -50,7 +50,7 @@ class LoopWatchdog:
         self._thread.start()
 
     def stop(self) -> None:
-        """End. Does not wait for the thread, which is a daemon."""
+        """Stop watching. Does not wait for the daemon thread."""
         self._stopped.set()
         self._turned.set()
 
@@ -86,7 +86,7 @@ def _place(frame: FrameType) -> str:
 
 @contextmanager
 def watched_loop(owner_of: Callable[[str], str], on_stall: Callable[[str, str], None]) -> "Iterator[None]":
-    """Watch the running loop for the length of a block."""
+    """Watch the running loop for the duration of the context."""
     watchdog = LoopWatchdog(owner_of, on_stall)
     watchdog.start()
     try:

@@ -1,8 +1,8 @@
-"""What travels between a driver's process and the one that uses it.
+"""The wire format between an isolated driver's process and its parent.
 
-Data goes by value: what the interfaces declare, and what it is made of. Everything else (a stream, a function to call back)
-stays where it is and goes as a number under which the other side calls it. Only classes of data are ever looked up for the
-other side, so that confused bytes build objects and run nothing.
+The data types that the interfaces declare are passed by value. Other objects, such as streams and callbacks, are passed by
+reference, as a number that the other side can call. Unpickling resolves only data classes, so a corrupt message cannot call
+a function.
 """
 
 import io
@@ -29,9 +29,9 @@ class _Pickler(pickle.Pickler):
         self._export = export
 
     def persistent_id(self, obj: Any) -> tuple[int, bool] | None:
-        """Return what stands for an object that stays here: its number, and whether it is a function."""
+        """Return the reference to an object that is not copied: its number, and whether it is a function."""
         if isinstance(obj, type):
-            return None  # by its name, if the other side takes it
+            return None  # a class is pickled by name, and `find_class` checks it
         if callable(obj):
             return self._export(obj), True
         kind: Any = type(obj)
@@ -48,11 +48,11 @@ class _Unpickler(pickle.Unpickler):
         self._load = load
 
     def persistent_load(self, pid: tuple[int, bool]) -> Any:
-        """Return what calls the object on the other side."""
+        """Return a proxy for an object in the other process."""
         return self._load(*pid)
 
     def find_class(self, module: str, name: str) -> Any:
-        """Find a class of data, and nothing else."""
+        """Resolve a data class, and reject every other name."""
         known = name in DATA_BUILTINS if module == "builtins" else module.partition(".")[0] in DATA_MODULES
         found = super().find_class(module, name) if known else None
         if not isinstance(found, type):
@@ -61,7 +61,7 @@ class _Unpickler(pickle.Unpickler):
 
 
 def encode(message: Any, export: Callable[[Any], int]) -> bytes:
-    """Return a frame. `export` gives numbers to what stays."""
+    """Return a frame. `export` assigns a number to each object that is passed by reference."""
     file = io.BytesIO(b"\0" * LENGTH_BYTES)
     file.seek(LENGTH_BYTES)
     _Pickler(file, export).dump(message)
@@ -74,10 +74,10 @@ def encode(message: Any, export: Callable[[Any], int]) -> bytes:
 
 
 def decode(body: bytes, load: Callable[[int, bool], Any]) -> Any:
-    """Return a frame's message. `load` makes what calls the other side."""
+    """Return a frame's message. `load` creates the proxies for references."""
     return _Unpickler(io.BytesIO(body), load).load()
 
 
-def nothing_stays(obj: Any) -> int:
-    """Refuse what is no data, where there is nobody yet who could be called back."""
+def reject_reference(obj: Any) -> int:
+    """Reject an object that would be passed by reference. During the handshake, no peer exists to serve it."""
     raise TypeError(f"{type(obj).__name__} cannot be passed to or from an isolated plugin process")

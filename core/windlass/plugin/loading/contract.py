@@ -56,7 +56,7 @@ def validate_hooks(
 
 
 def unknown_hook_error(found: Iterable[Implementation], declared: Collection[str]) -> str:
-    """Describe the first implementation of a hook that nobody declares; '' if there is none."""
+    """Describe the first implementation of an undeclared hook, or return '' if there is none."""
     unknown = next((one.hook for one in found if one.hook not in declared and not one.options["optionalhook"]), None)
     if unknown is None:
         return ""

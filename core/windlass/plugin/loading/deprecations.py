@@ -1,11 +1,11 @@
-"""Hooks and arguments on their way out, in three steps that a plugin's author sees coming.
+"""Deprecated hooks and arguments. Each is removed in three steps.
 
-1. From `warns` on they work, and `windlass plugins list` warns.
-2. From `refused` on, at least two minor releases later, a plugin that uses them is refused at start, unless
-   `[plugins] allow_deprecated` names it.
-3. From `removed` on they are unknown, and the error names what to use instead.
+1. From the release `warns`, it works, and `windlass plugins list` warns.
+2. From `refused`, at least two minor releases later, a plugin that uses it is rejected at start-up, unless `[plugins]
+   allow_deprecated` names it.
+3. From `removed`, it is unknown, and the error names its replacement.
 
-This table is all there is to edit; docs/plugin_hooks.md shows the same one.
+Only this table needs editing; docs/plugin_hooks.md shows the same one.
 """
 
 from collections.abc import Sequence
@@ -14,7 +14,7 @@ from enum import IntEnum
 
 
 class Step(IntEnum):
-    """How far a deprecation is."""
+    """The stage of a deprecation."""
 
     NONE = 0
     WARNS = 1
@@ -35,11 +35,11 @@ class Deprecation:
 
     @property
     def what(self) -> str:
-        """How messages and the table name it."""
+        """Its name in messages and in the table."""
         return f"{self.hook}({self.argument})"
 
     def step(self, release: str) -> Step:
-        """Return how far it is in a release."""
+        """Return its stage in a release."""
         reached = [_number(release) >= _number(since) for since in (self.warns, self.refused, self.removed)]
         return Step(sum(reached))
 

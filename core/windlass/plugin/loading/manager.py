@@ -384,10 +384,10 @@ class PluginManager:
         return [replace(one, build=partial(build, one.name)) for one in registrations if conforming]
 
     def _build_isolated(self, record: PluginRecord, hook: str, name: str, config: Mapping[str, Any]) -> Any:
-        from windlass.plugin.isolation.driver import Isolated, Patience, build_isolated  # noqa: PLC0415 - rarely needed
+        from windlass.plugin.isolation.driver import Isolated, Timeouts, build_isolated  # noqa: PLC0415 - rarely needed
 
         driver = Isolated(record.name, record.module, hook, name)
-        timeouts = Patience(start_seconds=self.config.deadline_seconds)
+        timeouts = Timeouts(start_seconds=self.config.deadline_seconds)
         return build_isolated(driver, config, timeouts, partial(self.note_failure, record.name, hangs=False))
 
     # -- `windlass plugins` and the Plugin resource

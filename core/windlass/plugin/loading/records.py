@@ -1,4 +1,4 @@
-"""What is known of each plugin, and of each call of a hook."""
+"""The records of plugins and of hook calls."""
 
 from dataclasses import dataclass, field
 from enum import StrEnum
@@ -14,7 +14,7 @@ log = get_logger(__name__)
 
 
 class PluginState(StrEnum):
-    """How loading ended."""
+    """The outcome of loading a plugin."""
 
     LOADED = "loaded"
     SKIPPED = "skipped"

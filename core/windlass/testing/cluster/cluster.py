@@ -91,7 +91,7 @@ class InProcessCluster:
             tuning = nullcontext() if self.options.out_of_process else seldom_collecting()
             with tuning, asyncio.Runner(loop_factory=uvloop.new_event_loop) as runner:
                 runner.run(self._serve())
-        except BaseException as error:  # noqa: BLE001 - handed to whoever starts the cluster, or asks it next
+        except BaseException as error:  # noqa: BLE001 - raised again by `start`
             if not self._ready.done():
                 self._ready.set_exception(error)
 
@@ -179,10 +179,10 @@ class InProcessCluster:
         object's last state.
         """
         clock = self._running().clock
-        sought = objects.Sought(plural, name, namespace, condition)
+        expected = objects.Expectation(plural, name, namespace, condition)
         if isinstance(clock, FakeClock):
-            return self.run(lambda client: objects.wait_virtually(client, sought, clock, seconds))
-        return self.run(lambda client: objects.wait_watching(client, sought, seconds))
+            return self.run(lambda client: objects.wait_virtually(client, expected, clock, seconds))
+        return self.run(lambda client: objects.wait_watching(client, expected, seconds))
 
     # -- time and trouble
 

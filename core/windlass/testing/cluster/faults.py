@@ -1,6 +1,6 @@
-"""What the API does wrong on demand: an ASGI layer in front of the server that outside clients reach.
+"""Inject API faults, in an ASGI layer that only external clients pass.
 
-The cluster's own parts do not pass it, so that a test breaks the client that it is about and nothing else.
+The cluster's own components bypass it, so that a fault affects only the client under test.
 """
 
 import asyncio

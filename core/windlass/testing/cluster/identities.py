@@ -27,11 +27,11 @@ class Identities:
 
     @property
     def agent_tls(self) -> tuple[Path, Path, Path]:
-        """What all agents serve with: certificate, key, and the CA of their clients."""
+        """The agents' serving certificate and key, and the CA of their clients."""
         return self.pki / "agent.crt", self.pki / "agent.key", self.pki / "ca.crt"
 
     def issue(self, port: int) -> None:
-        """Make everything for an API server on that port."""
+        """Issue all credentials for an API server on a port."""
         authority = CertificateAuthority(self.pki)
         authority.issue("apiserver", CertificateRequest("kube-apiserver", hosts=(HOST, "localhost")))
         authority.issue("apiserver-kubelet-client", CertificateRequest("system:apiserver", ("system:masters",)))

@@ -1,4 +1,4 @@
-"""What a test does with objects, by the names that kubectl uses. Runs in the cluster's loop."""
+"""The test cluster's operations on objects, by kubectl's resource names. They run in the cluster's event loop."""
 
 import asyncio
 import json
@@ -25,36 +25,36 @@ from windlass.testing.clock import FakeClock
 SHARED_MAPS = ("labels", "annotations")
 ESTABLISHED_SECONDS = 60.0
 STEP_SECONDS = 0.5
-"""How far a virtual clock moves between two looks."""
+"""How far a virtual clock advances between two polls."""
 
 
 @dataclass(frozen=True, slots=True)
-class Sought:
-    """An object and what must be true of it."""
+class Expectation:
+    """An object and the condition to wait for."""
 
     plural: str
     name: str
     namespace: str
     condition: Callable[[Obj], Any]
 
-    def holds(self, obj: Obj) -> bool:
-        """Say whether it is true; a field that is not there yet makes it false."""
+    def is_met(self, obj: Obj) -> bool:
+        """Return whether the condition is true. A missing field counts as false."""
         try:
             return bool(self.condition(obj))
         except (KeyError, IndexError):
             return False
 
-    def missed(self, last: Obj, seconds: float) -> TimeoutError:
-        """Return the error that tells what the object was when time ran out."""
+    def timeout_error(self, last: Obj, seconds: float) -> TimeoutError:
+        """Return the timeout error, which includes the object's last state."""
         return TimeoutError(
             f"{self.plural} {self.namespace}/{self.name} did not meet the condition within {seconds:g} s: {last}"
         )
 
 
-async def _find(client: Client, fits: Callable[[DiscoveredResource], bool], sought: str) -> Resource:
+async def _find(client: Client, fits: Callable[[DiscoveredResource], bool], expected: str) -> Resource:
     found = next((one.resource for one in (await discover(client)).resources if fits(one)), None)
     if found is None:
-        raise NotFoundError(f"the cluster does not serve {sought}")
+        raise NotFoundError(f"the cluster does not serve {expected}")
     return found
 
 
@@ -88,8 +88,8 @@ async def apply_all(client: Client, manifests: Sequence[Mapping[str, Any]], last
         applied.append(await _apply(client, dict(manifest), last_applied))
         last_applied[applied[-1]["metadata"]["uid"]] = deepcopy(dict(manifest))
         if manifest["kind"] == "CustomResourceDefinition":
-            sought = Sought(CUSTOMRESOURCEDEFINITIONS.plural, manifest["metadata"]["name"], "", is_established)
-            applied[-1] = await wait_watching(client, sought, ESTABLISHED_SECONDS)
+            expected = Expectation(CUSTOMRESOURCEDEFINITIONS.plural, manifest["metadata"]["name"], "", is_established)
+            applied[-1] = await wait_watching(client, expected, ESTABLISHED_SECONDS)
     return applied
 
 
@@ -147,16 +147,16 @@ async def delete(client: Client, plural: str, name: str, namespace: str) -> None
     await client.delete(resource, name, _place(resource, namespace), propagation_policy="Background")
 
 
-async def wait_watching(client: Client, sought: Sought, seconds: float) -> Obj:
+async def wait_watching(client: Client, expected: Expectation, seconds: float) -> Obj:
     """Follow a watch until the condition holds. Raises TimeoutError."""
     last: Obj = {}
     try:
         async with asyncio.timeout(seconds):
-            resource = await resource_of(client, sought.plural)
-            namespace, selector = _place(resource, sought.namespace), f"metadata.name={sought.name}"
+            resource = await resource_of(client, expected.plural)
+            namespace, selector = _place(resource, expected.namespace), f"metadata.name={expected.name}"
             found = await client.list(resource, namespace, field_selector=selector)
             last = next(iter(found["items"]), {})
-            if sought.holds(last):
+            if expected.is_met(last):
                 return last
             watch = client.watch(
                 resource, namespace, field_selector=selector, resource_version=found["metadata"]["resourceVersion"]
@@ -166,24 +166,24 @@ async def wait_watching(client: Client, sought: Sought, seconds: float) -> Obj:
                     if event.type == "BOOKMARK":
                         continue
                     last = {} if event.type == "DELETED" else event.object
-                    if sought.holds(last):
+                    if expected.is_met(last):
                         return last
     except TimeoutError:
-        raise sought.missed(last, seconds) from None
-    raise sought.missed(last, seconds)
+        raise expected.timeout_error(last, seconds) from None
+    raise expected.timeout_error(last, seconds)
 
 
-async def wait_virtually(client: Client, sought: Sought, clock: FakeClock, seconds: float) -> Obj:
-    """Look, let everything have its turn, look again; move time when nothing comes of it. Raises TimeoutError."""
-    resource = await resource_of(client, sought.plural)
+async def wait_virtually(client: Client, expected: Expectation, clock: FakeClock, seconds: float) -> Obj:
+    """Poll until the condition is true, and advance the virtual clock between polls. Raises TimeoutError."""
+    resource = await resource_of(client, expected.plural)
     end = clock.monotonic() + seconds
     last: Obj = {}
     while clock.monotonic() < end:
         try:
-            last = await client.get(resource, sought.name, _place(resource, sought.namespace))
+            last = await client.get(resource, expected.name, _place(resource, expected.namespace))
         except NotFoundError:
             last = {}
-        if sought.holds(last):
+        if expected.is_met(last):
             return last
         await clock.advance(STEP_SECONDS)
-    raise sought.missed(last, seconds)
+    raise expected.timeout_error(last, seconds)

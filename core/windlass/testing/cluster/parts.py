@@ -1,4 +1,4 @@
-"""The cluster's parts in one event loop: API server, manager, host agents. All from plugins, as in real life."""
+"""Run the API server, the manager and the host agents in one event loop. All are built from plugins, as in production."""
 
 import asyncio
 from collections.abc import Callable, Coroutine, Sequence
@@ -30,12 +30,12 @@ from windlass.testing.cluster.options import ClusterOptions
 from windlass.testing.cluster.serving import served
 
 NODE_GROUP = "windlass.testing"
-"""Entry points of what the kit cannot import: `hollow-node` builds an agent. The core never imports the agent."""
+"""The entry point group for what the test kit must not import: `hollow-node` builds an agent."""
 Part = Callable[[], Coroutine[Any, Any, None]]
 DEADLINE_SECONDS = 10.0
 POLL_SECONDS = 0.002
-BOUNDS = ApiConfig(max_write_requests=100_000)
-"""Here all pods may report in one turn of the loop, and on a virtual clock who is told to come back later never does."""
+LIMITS = ApiConfig(max_write_requests=100_000)
+"""High limits: all pods may report in one loop iteration, and on a virtual clock a rejected client would never retry."""
 
 
 @cache
@@ -68,7 +68,7 @@ def chosen_plugins(wanted: Sequence[str | ModuleType]) -> list[metadata.EntryPoi
 
 
 def import_parts() -> None:
-    """Import what a cluster would import while it starts: Windlass' own plugins, what they hand out, and the agent."""
+    """Import what a cluster would import at start-up: the built-in plugins, their registrations and the agent."""
     plugins = PluginManager(probes_imports=False)
     plugins.load(chosen_plugins(()))
     plugins.inventory()
@@ -89,7 +89,7 @@ class _Timeless:
 
 
 class ClusterParts:
-    """Everything that runs. Made and used in the cluster's own thread only."""
+    """The cluster's running components. Create and use it only in the cluster's thread."""
 
     def __init__(self, directory: Path, options: ClusterOptions, faults: ApiFaults, listener: socket) -> None:
         self._options = options
@@ -105,7 +105,7 @@ class ClusterParts:
         self.plugins = PluginManager(config, probes_imports=False)
         self.plugins.load(entry_points)
         self.plugins.check()
-        server = ServerOptions(directory, "memory://", (f"{HOST}:{self.port}",), limits=BOUNDS)
+        server = ServerOptions(directory, "memory://", (f"{HOST}:{self.port}",), limits=LIMITS)
         self._app = compose(server, self.plugins, self.clock)
         self.client = self._client_of("admin", "system:masters")
         self.runtimes: dict[str, Any] = {}
@@ -146,7 +146,7 @@ class ClusterParts:
         return [agent.run, self.plugins.start("hostagent", lambda: client).run]
 
     async def run(self, ready: Callable[[], None], stop: asyncio.Event) -> None:
-        """Run from the first request to the last, until told to stop. Raises what a part raises."""
+        """Run until `stop` is set. Raises the error of any component that fails."""
         app = FaultyApp(self._app, self._faults)
         async with served(app, self._listener, self._identities.pki):
             # Built outside the task group, so that a plugin's error is not wrapped in an ExceptionGroup.
@@ -162,7 +162,7 @@ class ClusterParts:
                     task.cancel()
 
     async def _wait_nodes(self) -> None:
-        """Wait until every node is Ready and free of the taint that keeps pods away meanwhile."""
+        """Wait until every node is Ready and has no `not-ready` taint."""
         missing = set(self._options.node_names)
         while missing:
             nodes = (await self.client.list(NODES))["items"]

@@ -1,4 +1,4 @@
-"""The API server's socket in an event loop that is not its own."""
+"""Serve the API server's application in the test cluster's event loop."""
 
 import socket
 import ssl
@@ -14,7 +14,7 @@ from windlass.serving.websocket import SETTINGS, PeerWebSocketProtocol
 
 
 def listening_socket(host: str) -> socket.socket:
-    """Return a socket bound to a port of the system's choice."""
+    """Return a socket that is bound to an ephemeral port."""
     listener = socket.socket(socket.AF_INET, socket.SOCK_STREAM)
     listener.bind((host, 0))
     return listener
@@ -22,7 +22,7 @@ def listening_socket(host: str) -> socket.socket:
 
 @asynccontextmanager
 async def served(app: Any, listener: socket.socket, pki: Path) -> AsyncIterator[None]:
-    """Serve over TLS for the length of a block, the application's lifespan included; then cut off whoever is left."""
+    """Serve over TLS for the duration of the context, including the lifespan. Then abort the remaining connections."""
     config = uvicorn.Config(
         app,
         http=PeerCertificateProtocol,
@@ -40,13 +40,13 @@ async def served(app: Any, listener: socket.socket, pki: Path) -> AsyncIterator[
     server = uvicorn.Server(config)
     config.load()
     if config.ssl is not None:
-        config.ssl.num_tickets = 0  # a third of the server's part in a handshake, for sessions that no test resumes
+        config.ssl.num_tickets = 0  # tickets are a third of the server's handshake cost, and no test resumes a session
     server.lifespan = config.lifespan_class(config)
     await server.startup(sockets=[listener])
     try:
         yield
     finally:
-        # Not uvicorn's shutdown, which waits for clients: watches have no end.
+        # uvicorn's shutdown would wait for the watches, which never finish.
         for acceptor in server.servers:
             acceptor.close()
         listener.close()

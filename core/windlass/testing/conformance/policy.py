@@ -12,7 +12,7 @@ from windlass.plugin.interfaces.policy import Place, PolicyDriver, PolicyRule, P
 ONE, TWO, AWAY = "10.201.7.2", "10.201.7.3", "10.201.8.2"
 KEY, OTHER = ("default", "first"), ("default", "second")
 SOON, LATE = 0.25, 30.0
-"""How long to wait for an answer that must not come, and for one that must."""
+"""The timeouts for a response that must not arrive, and for one that must."""
 
 
 class Reach(Protocol):
@@ -43,7 +43,7 @@ class PolicyConformance:
         assert not await reach(source, target, port, protocol, SOON), f"{source} must not reach {target}:{port}"
 
     async def test_pods_are_open_until_a_policy_closes_them(self, policies: PolicyDriver, reach: Reach) -> None:
-        """Closed is the pod that is selected, in the direction that is named; answers to its own requests arrive."""
+        """A policy isolates only the selected pod, in the named direction. Responses to its own requests still arrive."""
         await policies.sync({})
         await self._answers(reach, TWO, ONE)
         await policies.apply({KEY: closed(ONE)})
@@ -56,7 +56,7 @@ class PolicyConformance:
         await self._answers(reach, TWO, ONE)
 
     async def test_egress_is_closed_apart(self, policies: PolicyDriver, reach: Reach) -> None:
-        """Somebody who may not speak may still answer; rules open the way to some."""
+        """A pod whose egress is isolated can still respond, and rules allow specific destinations."""
         await policies.sync({KEY: closed(ONE, ingress=False, egress=True)})
         await self._silent(reach, ONE, TWO)
         await self._silent(reach, ONE, AWAY)
@@ -67,7 +67,7 @@ class PolicyConformance:
         await self._silent(reach, ONE, AWAY)
 
     async def test_both_ends_have_to_agree(self, policies: PolicyDriver, reach: Reach) -> None:
-        """What the sender's policy lets out the receiver's may still refuse."""
+        """The receiver's policy can reject traffic that the sender's policy allows."""
         leaving = PolicyState(frozenset({TWO}), None, (PolicyRule(),))
         await policies.sync({KEY: closed(ONE), OTHER: leaving})
         await self._silent(reach, TWO, ONE)
@@ -75,7 +75,7 @@ class PolicyConformance:
         await self._answers(reach, TWO, ONE)
 
     async def test_peers_change_in_place(self, policies: PolicyDriver, reach: Reach) -> None:
-        """Pods come into a selection and leave it."""
+        """Pods can join and leave a selection."""
         await policies.sync({KEY: taking(PolicyRule(peers=frozenset()))})
         await self._silent(reach, TWO, ONE)
         await policies.apply({KEY: taking(PolicyRule(peers=frozenset({TWO})))})
@@ -86,7 +86,7 @@ class PolicyConformance:
         await self._silent(reach, TWO, ONE)
 
     async def test_blocks(self, policies: PolicyDriver, reach: Reach) -> None:
-        """Ranges say who; none at all is nobody."""
+        """IP blocks select the peers. An empty list selects none."""
         await policies.sync({KEY: taking(PolicyRule(blocks=("10.201.8.0/24",)))})
         await self._answers(reach, AWAY, ONE)
         await self._silent(reach, TWO, ONE)
@@ -108,7 +108,7 @@ class PolicyConformance:
         await self._answers(reach, AWAY, TWO, 8081)
 
     async def test_policies_add_up(self, policies: PolicyDriver, reach: Reach) -> None:
-        """What any of them lets through comes through."""
+        """Traffic that any policy allows is allowed."""
         first, second = (taking(PolicyRule(peers=frozenset({one}))) for one in (TWO, AWAY))
         await policies.sync({KEY: first, OTHER: second})
         await self._answers(reach, TWO, ONE)

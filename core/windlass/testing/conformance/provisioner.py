@@ -51,7 +51,7 @@ class ProvisionerConformance:
         assert driver.provisioner
 
     async def test_the_api_takes_its_volumes(self, driver: VolumeProvisioner) -> None:
-        """`source` goes into a PersistentVolume as it is."""
+        """`source` is valid in a PersistentVolume without changes."""
         volume = await self._make(driver)
         term = {"matchExpressions": [{"key": "kubernetes.io/hostname", "operator": "In", "values": ["n"]}]}
         spec = {
@@ -81,7 +81,7 @@ class ProvisionerConformance:
     async def test_delete_may_be_repeated_and_removes_the_content(
         self, driver: Any, access: VolumeAccess, pod: Obj, tmp_path: Path
     ) -> None:
-        """A volume of the same name made afterwards is empty."""
+        """A new volume of the same name is empty."""
         volume = await self._make(driver)
         await self._write(driver, volume, pod, access, tmp_path)
         await driver.delete_volume(volume)
@@ -90,7 +90,7 @@ class ProvisionerConformance:
         assert CANARY not in await self._listed(driver, again, pod, access, tmp_path)
 
     async def test_a_staged_volume_is_not_deleted(self, driver: Any, tmp_path: Path) -> None:
-        """Its pods would lose what they write."""
+        """Otherwise its pods would lose their data."""
         if not driver.stages:
             pytest.skip("the driver does not support staging")
         volume, staging = await self._make(driver), str(tmp_path / "staging")
@@ -102,14 +102,14 @@ class ProvisionerConformance:
 
     @pytest.mark.parametrize("name", ["", ".", "..", "../x", "a/b", ".hidden"])
     async def test_a_name_that_leads_elsewhere_is_refused(self, driver: VolumeProvisioner, name: str) -> None:
-        """Names come from the API."""
+        """Names are user input from the API."""
         with pytest.raises(VolumeDriverError):
             await driver.create_volume(CreateVolumeRequest(name, self.provisioner_size))
 
     async def test_growing_keeps_the_content_and_never_shrinks(
         self, driver: Any, access: VolumeAccess, pod: Obj, tmp_path: Path
     ) -> None:
-        """Also when it is told twice."""
+        """Expansion is idempotent."""
         grows = isinstance(driver, VolumeExpander)
         if not grows:
             pytest.skip("the driver does not support volume expansion")
@@ -122,7 +122,7 @@ class ProvisionerConformance:
             await driver.expand_volume(volume, TOO_MUCH)
 
     async def test_what_was_not_grown_in_use_is_larger_when_staged_again(self, driver: Any, tmp_path: Path) -> None:
-        """Offline expansion: nobody need call `node_expand_volume`."""
+        """Offline expansion works without a call of `node_expand_volume`."""
         grows = isinstance(driver, NodeVolumeExpander)
         if not grows:
             pytest.skip("the driver's volumes have no file system of their own")
@@ -148,7 +148,7 @@ class ProvisionerConformance:
     async def test_a_snapshot_stays_as_it_was(
         self, driver: Any, access: VolumeAccess, pod: Obj, tmp_path: Path
     ) -> None:
-        """Taken while a pod uses the volume, asked for twice; it outlives the volume and is nobody's to change."""
+        """A snapshot of a volume in use is idempotent, immutable, and outlives the volume."""
         takes = isinstance(driver, VolumeSnapshotter)
         if not takes:
             pytest.skip("the driver does not support snapshots")

@@ -80,7 +80,7 @@ class ProxyConformance:
         await proxy.check()
 
     async def test_a_service_without_endpoints_refuses(self, proxy: ProxyDriver, reach: Reach) -> None:
-        """Nobody waits for a Service that nobody serves, nor for an address that is no Service's."""
+        """A connection to a Service without endpoints, or to an unused Service address, is refused at once."""
         await proxy.sync(keyed(state()))
         assert await reach("10.96.0.20", 80) is None
         assert await reach("10.96.0.21", 80) is None
@@ -98,7 +98,7 @@ class ProxyConformance:
         assert await reach("10.96.0.20", 80) is None
 
     async def test_unready_endpoints_get_nothing(self, proxy: ProxyDriver, reach: Reach) -> None:
-        """Ready ones alone are used; where none is, those that still serve while they end."""
+        """Only ready endpoints get traffic. If there are none, terminating endpoints that still serve do."""
         await proxy.sync(keyed(state(endpoint(ONE, ready=False), endpoint(TWO))))
         assert await _all(reach) == {f"{TWO}:8080"}
         ending = endpoint(ONE, ready=False, terminating=True)
@@ -133,7 +133,7 @@ class ProxyConformance:
         assert await _all(reach) == {f"{ONE}:8080"}
 
     async def test_a_place_belongs_to_one_service(self, proxy: ProxyDriver, reach: Reach) -> None:
-        """The later claim is named, and served when the earlier one has gone."""
+        """The later Service is reported as a conflict, and is served once the earlier one is deleted."""
         external: dict[str, Any] = {"externalIPs": ["10.99.0.1"]}
         first = ServiceState(service(**external), [endpoint_slice(endpoint(ONE))])
         second = ServiceState(service("zweb", "10.96.0.30", **external), [endpoint_slice(endpoint(TWO))])

@@ -33,7 +33,7 @@ class RuntimeConformance(RuntimeStreamsConformance, RuntimeSecurityConformance):
     """The tests that every runtime must pass. Each test creates and removes its own pods."""
 
     async def test_status_names_the_runtime(self, driver: RuntimeDriver) -> None:
-        """`status` says ready, with a name and a version."""
+        """`status` reports ready, with a name and a version."""
         status = await driver.status()
         assert status.ready
         assert status.name
@@ -64,7 +64,7 @@ class RuntimeConformance(RuntimeStreamsConformance, RuntimeSecurityConformance):
             await driver.remove_pod_sandbox(other)
 
     async def test_a_container_goes_from_created_to_running_to_exited(self, driver: RuntimeDriver) -> None:
-        """States come in CRI's order, with their times."""
+        """The states follow CRI's order, and have timestamps."""
         sandbox_id = await driver.run_pod_sandbox(self.sandbox())
         try:
             container_id = await driver.create_container(sandbox_id, self.container())
@@ -117,7 +117,7 @@ class RuntimeConformance(RuntimeStreamsConformance, RuntimeSecurityConformance):
             await driver.remove_pod_sandbox(two)
 
     async def test_stopping_a_sandbox_stops_what_runs_in_it(self, driver: RuntimeDriver) -> None:
-        """`stop_pod_sandbox` ends the containers and keeps their records."""
+        """`stop_pod_sandbox` terminates the containers and keeps their records."""
         sandbox_id = await driver.run_pod_sandbox(self.sandbox())
         try:
             container_id = await self.run(driver, sandbox_id, self.container())
@@ -140,7 +140,7 @@ class RuntimeConformance(RuntimeStreamsConformance, RuntimeSecurityConformance):
         assert await driver.container_status(container_id) is None
 
     async def test_unknown_ids_are_fine_where_nothing_is_to_be_done(self, driver: RuntimeDriver) -> None:
-        """Stops, removals and status of what never was do nothing."""
+        """Stop, remove and status calls for an unknown ID do nothing."""
         unknown = "f" * 64
         await driver.stop_container(unknown, 1)
         await driver.remove_container(unknown)
@@ -165,7 +165,7 @@ class RuntimeConformance(RuntimeStreamsConformance, RuntimeSecurityConformance):
         assert caught.value.reason == "ErrImagePull"
 
     async def test_events_tell_of_start_and_end(self, driver: RuntimeDriver) -> None:
-        """A started and a stopped event come for a container that ran and ended."""
+        """A container that runs and exits causes a started and a stopped event."""
         sandbox_id = await driver.run_pod_sandbox(self.sandbox())
         ran: list[str] = []
 
@@ -178,7 +178,7 @@ class RuntimeConformance(RuntimeStreamsConformance, RuntimeSecurityConformance):
         follower = asyncio.ensure_future(follow())
         try:
             async with asyncio.timeout(WAIT_SECONDS):
-                while not follower.done():  # a driver need not say from when on it listens
+                while not follower.done():  # a driver need not report when its subscription starts
                     ran.append(await self.run(driver, sandbox_id, self.container(attempt=len(ran))))
                     await driver.stop_container(ran[-1], 0)
                     await asyncio.wait({follower}, timeout=0.1)
@@ -202,7 +202,7 @@ class RuntimeConformance(RuntimeStreamsConformance, RuntimeSecurityConformance):
             await driver.remove_pod_sandbox(sandbox_id)
 
     async def test_a_command_that_does_not_exist(self, driver: RuntimeDriver) -> None:
-        """A start that fails says why, and the container counts as ended (StartError)."""
+        """A failed start reports its reason, and the container counts as exited (StartError)."""
         self.needs_processes()
         sandbox_id = await driver.run_pod_sandbox(self.sandbox())
         try:
@@ -238,7 +238,7 @@ class RuntimeConformance(RuntimeStreamsConformance, RuntimeSecurityConformance):
             await driver.remove_pod_sandbox(sandbox_id)
 
     async def test_a_program_that_heeds_term_ends_in_time(self, driver: RuntimeDriver) -> None:
-        """`stop_container` asks first: the program's own exit code is kept."""
+        """`stop_container` sends SIGTERM first, and keeps the program's own exit code."""
         self.needs_processes()
         sandbox_id = await driver.run_pod_sandbox(self.sandbox())
         try:

@@ -23,7 +23,7 @@ def _read(path: str) -> str:
 
 
 def _may_everything() -> bool:
-    """Say whether a privileged container can be: in nested machines even root lacks some capabilities."""
+    """Return whether a privileged container is possible. In a nested environment, even root lacks some capabilities."""
     rows = dict(line.split(":", 1) for line in _read("/proc/self/status").splitlines())
     last = int(_read("/proc/sys/kernel/cap_last_cap"))
     return int(rows["CapBnd"], 16) == (1 << (last + 1)) - 1
@@ -71,7 +71,7 @@ class RuntimeSecurityConformance(RuntimeSubject):
         assert await self.printed(driver, "id -u", user="nobody") == "65534\n"
 
     async def test_a_user_that_the_image_has_not(self, driver: RuntimeDriver) -> None:
-        """A name without an entry is an error that says so, before anything runs."""
+        """An unknown user name causes a clear error before anything runs."""
         with pytest.raises(RuntimeDriverError, match="no-such-user"):
             await self.printed(driver, "true", user="no-such-user")
 
@@ -122,12 +122,12 @@ class RuntimeSecurityConformance(RuntimeSubject):
         assert await self.printed(driver, "echo $$") == "1\n"
         shared = int(await self.printed(driver, "echo $$", sandbox={"share_process_namespace": True}))
         assert shared > 1
-        # Not `ls`: it complains of each process of the node that ends while it looks.
+        # Not `ls`, which reports an error for each process of the node that exits meanwhile.
         visible = await self.printed(driver, "cd /proc; echo [0-9]*", sandbox={"host_pid": True})
         assert str(os.getpid()) in visible.split()
 
     async def test_kernel_files_are_masked(self, driver: RuntimeDriver) -> None:
-        """/proc/timer_list and the like show nothing and /proc/sys is read-only, unless the pod asks for them."""
+        """/proc/timer_list and similar files are masked and /proc/sys is read-only, unless the pod opts out."""
         script = (
             "busybox head -c 4 /proc/timer_list | busybox wc -c; busybox grep -c ' /proc/sys ro' /proc/self/mountinfo"
         )
@@ -135,14 +135,14 @@ class RuntimeSecurityConformance(RuntimeSubject):
         assert (await self.printed(driver, script, unmasked_proc=True)).split()[-1] == "0"
 
     async def test_devices(self, driver: RuntimeDriver) -> None:
-        """A device of the node is there under its new name; what is not asked for is not."""
+        """A requested device exists under its new name, and other devices do not."""
         device = Device("/dev/zero", "/dev/nothing", "r")
         text = await self.printed(driver, "busybox head -c 3 /dev/nothing | busybox wc -c; ls /dev", devices=(device,))
         assert text.split()[0] == "3"
         assert "mem" not in text.split()
 
     async def test_mounts_that_cannot_be_written(self, driver: RuntimeDriver, tmp_path: Path) -> None:
-        """A read-only mount refuses writes, another takes them to the node."""
+        """A read-only mount rejects writes. A writable one passes them to the node."""
         folder = tmp_path / "mounted"
         folder.mkdir()
         mounts = (Mount(str(folder), "/write"), Mount(str(folder), "/read", readonly=True))
@@ -158,7 +158,7 @@ class RuntimeSecurityConformance(RuntimeSubject):
         assert await self.printed(driver, "busybox hostname") == "web\n"
 
     async def test_a_pod_has_a_cgroup_of_its_own(self, driver: RuntimeDriver) -> None:
-        """The container's group lies in the pod's, which has the pod's limits and goes with it."""
+        """The container's cgroup is inside the pod's, which has the pod's limits and is removed with it."""
         self.needs_isolation()
         parent = f"/windlass-test/pod{uuid.uuid4().hex}"
         limits = ContainerResources(cpu_request_millis=100, memory_limit_bytes=64 << 20, pids_limit=50)

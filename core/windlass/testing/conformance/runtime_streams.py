@@ -29,7 +29,7 @@ class RuntimeStreamsConformance(RuntimeSubject):
         return True
 
     async def test_exec_sync_returns_code_and_output(self, driver: RuntimeDriver) -> None:
-        """Both streams are in the output, which is cut at its bound; the command ends by itself."""
+        """The output has both streams and is truncated at its limit. The command still finishes."""
         self.needs_processes()
         sandbox_id = await driver.run_pod_sandbox(self.sandbox())
         try:
@@ -78,7 +78,7 @@ class RuntimeStreamsConformance(RuntimeSubject):
             await driver.remove_pod_sandbox(sandbox_id)
 
     async def test_exec_carries_stdin_both_outputs_and_the_code(self, driver: RuntimeDriver) -> None:
-        """What is written comes back whole, after stdin has ended; stderr stays apart."""
+        """All input is echoed after stdin is closed, and stderr stays separate."""
         self.needs_processes()
         sandbox_id = await driver.run_pod_sandbox(self.sandbox())
         try:
@@ -117,7 +117,7 @@ class RuntimeStreamsConformance(RuntimeSubject):
             await driver.remove_pod_sandbox(sandbox_id)
 
     async def test_closing_an_exec_ends_its_process(self, driver: RuntimeDriver) -> None:
-        """A client that goes away leaves no process, even one that ignores the hang-up."""
+        """A client that disconnects leaves no process, not even one that ignores SIGHUP."""
         self.needs_processes()
         sandbox_id = await driver.run_pod_sandbox(self.sandbox())
         pid_file = f"/tmp/exec-{uuid.uuid4().hex}"  # noqa: S108 - in the container
@@ -135,7 +135,7 @@ class RuntimeStreamsConformance(RuntimeSubject):
             await driver.remove_pod_sandbox(sandbox_id)
 
     async def test_attach_speaks_with_the_first_process(self, driver: RuntimeDriver) -> None:
-        """`stdin_once`: stdin ends with the client's, the container's own code is returned."""
+        """With `stdin_once`, stdin closes with the client's, and the container's exit code is returned."""
         self.needs("attaches")
         sandbox_id = await driver.run_pod_sandbox(self.sandbox())
         try:
@@ -189,7 +189,7 @@ class RuntimeStreamsConformance(RuntimeSubject):
             await driver.remove_pod_sandbox(sandbox_id)
 
     async def test_idle_streams_hold_no_threads(self, driver: RuntimeDriver) -> None:
-        """Many shells that nobody types into cost next to nothing."""
+        """Idle exec streams do not need a thread each."""
         self.needs_processes()
         sandbox_id = await driver.run_pod_sandbox(self.sandbox())
         try:
@@ -206,7 +206,7 @@ class RuntimeStreamsConformance(RuntimeSubject):
             await driver.remove_pod_sandbox(sandbox_id)
 
     async def test_stats_measure_what_runs(self, driver: RuntimeDriver) -> None:
-        """Running containers are measured under their labels, ended ones are not."""
+        """Running containers have stats with their labels, and exited ones have none."""
         sandbox_id = await driver.run_pod_sandbox(self.sandbox())
         try:
             container_id = await self.run(driver, sandbox_id, self.container())

@@ -61,7 +61,7 @@ class VolumeConformance:
     async def test_publish_gives_a_path_that_is_there(
         self, driver: NodeVolumeDriver, request_: PublishRequest, access: VolumeAccess
     ) -> None:
-        """What is published can be bind-mounted."""
+        """The published path can be bind-mounted."""
         published = await driver.node_publish_volume(request_, access)
         assert _there(published.path)
         if self.target_holds:
@@ -95,7 +95,7 @@ class VolumeConformance:
     async def test_unpublish_follows_no_symlink(
         self, driver: NodeVolumeDriver, request_: PublishRequest, access: VolumeAccess, tmp_path: Path
     ) -> None:
-        """What a container linked to from its volume stays."""
+        """The target of a symlink in the volume is not removed."""
         outside = tmp_path / "outside"
         outside.mkdir()
         (outside / CANARY).write_text(CANARY)
@@ -140,7 +140,7 @@ class VolumeConformance:
     async def test_stats_never_fail(
         self, driver: NodeVolumeDriver, request_: PublishRequest, access: VolumeAccess
     ) -> None:
-        """Numbers are -1 or more, also for a path that is gone."""
+        """Every value is at least -1, even for a deleted path."""
         published = await driver.node_publish_volume(request_, access)
         found = await driver.node_get_volume_stats(published.path)
         assert min(found.used_bytes, found.capacity_bytes, found.used_inodes, found.capacity_inodes) >= -1
@@ -185,7 +185,7 @@ def _link(path: str, goal: Path) -> None:
 
 
 def _snapshot(path: str) -> Mapping[str, tuple[int, int, bytes]]:
-    """Return mode, inode and content of every file: what a needless rewrite would change."""
+    """Return the mode, inode and content of every file, which an unnecessary rewrite would change."""
     found = {}
     for parent, _, names in os.walk(path):
         for name in names:

@@ -1,4 +1,4 @@
-"""The world of a simulation: an API server over an unreliable store, control planes that may die, nodes that pretend."""
+"""The simulated cluster: an API server over an unreliable store, control planes that crash, and simulated nodes."""
 
 import asyncio
 from collections.abc import Sequence
@@ -24,9 +24,9 @@ from windlass.plugin.loading.manager import PluginManager
 from windlass.store.cache.watchcache import WatchCache
 from windlass.testing.clock import FakeClock
 from windlass.testing.cluster.parts import chosen_plugins
-from windlass.testing.simulation.invariants import Watchman
+from windlass.testing.simulation.invariants import InvariantChecker
 from windlass.testing.simulation.nodes import SimulatedNodes
-from windlass.testing.simulation.processes import Before, MortalTransport
+from windlass.testing.simulation.processes import Before, CrashingTransport
 from windlass.testing.simulation.store import UnreliableStore
 
 RESTART_SECONDS = 2.0
@@ -34,11 +34,11 @@ CONTROLLERS = (
     "daemonset", "deployment", "disruption", "garbagecollector", "job", "namespace", "nodelifecycle", "podgc", "replicaset",
     "replicationcontroller", "statefulset", "tainteviction",
 )  # fmt: skip
-"""What has to do with pods and nodes; those of plugins come to them."""
+"""The built-in controllers for pods and nodes. Plugins' controllers run in addition."""
 
 
 class _AllowAll:
-    """Nobody is refused here: this is about what controllers do, not about who may."""
+    """Allows every request, because a simulation tests controllers and not authorization."""
 
     def authorize(self, *_: Any) -> Decision:
         """Allow."""
@@ -55,7 +55,7 @@ def load_plugins(wanted: tuple[str | ModuleType, ...]) -> PluginManager:
 
 
 class SimulatedCluster:
-    """Lives from `async with` to its end. `client` is an administrator's, and meets the store's failures as all do."""
+    """An async context manager. `client` is an administrator's, and is subject to the store's failures too."""
 
     def __init__(self, plugins: Sequence[str | ModuleType], random: Random) -> None:
         self._plugins, self._random = load_plugins(tuple(plugins)), random
@@ -65,11 +65,11 @@ class SimulatedCluster:
             if owned.owner != "windlass-controllers"
         ]
         self._tasks: list[asyncio.Task[None]] = []
-        self._planes: list[MortalTransport] = []
+        self._planes: list[CrashingTransport] = []
         self._ousted = asyncio.Event()
         self.clock = FakeClock()
         self.store = UnreliableStore(random)
-        self.watchman = Watchman(self.store)
+        self.checker = InvariantChecker(self.store)
         scheme = Scheme(owned.value for owned in self._plugins.registrations(hookspecs.register_kinds))
         self._cache = WatchCache(self.store, scheme, self.clock)
         admission = [
@@ -92,7 +92,7 @@ class SimulatedCluster:
         self._start(self._cache.run())
         await self._cache.wait_synced()
         await create_system_objects(self.store, self.clock)
-        self._start(self.watchman.run())
+        self._start(self.checker.run())
         self._start(self.nodes.run())
         return self
 
@@ -107,21 +107,21 @@ class SimulatedCluster:
 
     def begin(self, before: Before) -> None:
         """Start the first control plane. `before` is awaited before each of their writes."""
-        self._start(self._govern(before))
+        self._start(self._run_leaders(before))
 
     def _start(self, work: Any) -> None:
         self._tasks.append(asyncio.get_running_loop().create_task(work))
 
-    async def _govern(self, before: Before) -> None:
-        """Let one control plane after the other lead: the next takes over when one dies, or sooner.
+    async def _run_leaders(self, before: Before) -> None:
+        """Run control planes in sequence. The next one takes over when the leader crashes or is ousted.
 
-        One that was ousted goes on as if nothing had happened: its fence keeps its writes from counting.
+        An ousted control plane keeps running. Fencing rejects its writes.
         """
         term = 0
         while True:
             term += 1
             self._ousted.clear()
-            plane = MortalTransport(self._transport(), self._random, before)
+            plane = CrashingTransport(self._transport(), self._random, before)
             client = Client(plane).fenced(await self._take_lease(term))
             self._planes.append(plane)
             self._start(self._live(plane, client))
@@ -132,8 +132,8 @@ class SimulatedCluster:
             if plane.dead.is_set():
                 await self.clock.sleep(RESTART_SECONDS)
 
-    async def _live(self, plane: MortalTransport, client: Client) -> None:
-        """Run a control plane until it dies."""
+    async def _live(self, plane: CrashingTransport, client: Client) -> None:
+        """Run a control plane until it crashes."""
         running = asyncio.ensure_future(self._manager().lead(client))
         try:
             await plane.dead.wait()
@@ -161,16 +161,16 @@ class SimulatedCluster:
         return Fence(LEASE_NAMESPACE, LEASE_NAME, f"plane{term}", term)
 
     def oust(self) -> None:
-        """Let another control plane take over now, while the present one goes on."""
+        """Let another control plane take over now, while the current one keeps running."""
         self._ousted.set()
 
     def kill(self, writes: int) -> None:
-        """Let the latest control plane die after so many more writes."""
+        """Crash the latest control plane after this number of further writes."""
         if self._planes:
             self._planes[-1].light(writes)
 
     def calm(self) -> None:
-        """From now on nobody dies; those that were ousted long ago do."""
+        """Stop injecting crashes, and terminate the ousted control planes."""
         for plane in self._planes[:-1]:
             plane.dead.set()
         if self._planes:

@@ -1,4 +1,4 @@
-"""What must hold at every commit, whatever fails: followed in the store itself, where nothing is missed."""
+"""The invariants that every commit must satisfy. They are checked on the store's watch, which misses no commit."""
 
 import asyncio
 from collections.abc import Mapping, Sequence
@@ -16,8 +16,8 @@ PODS, NODES, HOST = "core/pods/", "core/nodes/", "kubernetes.io/hostname"
 REQUIRED = "requiredDuringSchedulingIgnoredDuringExecution"
 
 
-class Watchman:
-    """Reads every commit and keeps a list of what should never have been."""
+class InvariantChecker:
+    """Checks every commit, and records the violations."""
 
     def __init__(self, store: Store) -> None:
         self._store = store
@@ -33,7 +33,7 @@ class Watchman:
             await asyncio.sleep(0)
 
     def note(self, change: Change) -> None:
-        """Look at one commit."""
+        """Check one commit."""
         if change.key.startswith(NODES):
             self._note_node(change)
         if not change.key.startswith(PODS):
@@ -60,12 +60,12 @@ class Watchman:
 
 
 def broken_rules(pod: Obj, node: Obj, there: Sequence[Obj]) -> list[str]:
-    """Return what forbids a pod a node with these others on it: room, node affinity, anti-affinity on one node."""
+    """Return the rules that a pod violates on a node with these other pods: capacity, node affinity and anti-affinity."""
     found = []
-    room = resource_amount(CPU, ((node.get("status") or {}).get("allocatable") or {}).get(CPU, "0"))
+    allocatable = resource_amount(CPU, ((node.get("status") or {}).get("allocatable") or {}).get(CPU, "0"))
     used = sum(cpu_of(one) for one in (pod, *there))
-    if used > room:
-        found.append(f"pods request {used}m of cpu, but the node has {room}m")
+    if used > allocatable:
+        found.append(f"pods request {used}m of cpu, but the node has {allocatable}m")
     if not matches_node(pod["spec"], node):
         found.append("the pod's node affinity excludes the node")
     found += [
@@ -77,7 +77,7 @@ def broken_rules(pod: Obj, node: Obj, there: Sequence[Obj]) -> list[str]:
 
 
 def _avoids(pod: Obj, other: Obj) -> bool:
-    """Say whether a pod will not be on a node with another one of its namespace."""
+    """Return whether a pod has anti-affinity to another pod of its namespace."""
     terms = ((pod["spec"].get("affinity") or {}).get("podAntiAffinity") or {}).get(REQUIRED) or ()
     return pod["metadata"]["namespace"] == other["metadata"]["namespace"] and any(
         term["topologyKey"] == HOST
@@ -87,10 +87,10 @@ def _avoids(pod: Obj, other: Obj) -> bool:
 
 
 def has_ended(pod: Mapping[str, Any]) -> bool:
-    """Say whether all of a pod is over."""
+    """Return whether a pod has terminated."""
     return (pod.get("status") or {}).get("phase") in ("Succeeded", "Failed")
 
 
 def cpu_of(pod: Mapping[str, Any]) -> int:
-    """Return what a pod takes of its node now; nothing when it has ended."""
+    """Return the CPU that a pod requests, or 0 if it has terminated."""
     return 0 if has_ended(pod) else pod_requests(pod["spec"]).get(CPU, 0)

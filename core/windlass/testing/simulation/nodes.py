@@ -1,8 +1,8 @@
-"""Nodes that only pretend, any number of them in one event loop: one watch, one loop for all heartbeats.
+"""Any number of simulated nodes in one event loop, with one watch and one heartbeat loop.
 
-A pod that is bound to one of them runs at once and is ready; with the annotation `hollow.windlass.dev/run-seconds` it ends
-after that time, with `hollow.windlass.dev/exit-code` as its code. The host agent's own behaviour is not pretended: for that
-there is `InProcessCluster`, whose nodes run the real one.
+A pod that is bound to one of them is running and ready at once. With the annotation `hollow.windlass.dev/run-seconds`, it
+exits after that time, with the code in `hollow.windlass.dev/exit-code`. The host agent is not simulated; use
+`InProcessCluster` to run the real one.
 """
 
 import asyncio
@@ -49,7 +49,7 @@ class SimulatedNodes:
     async def join(self, names: Iterable[str]) -> None:
         """Add nodes, or bring them back without their pods. Raises ApiError."""
         for name in names:
-            await self._beat(name)  # first: a node with a heartbeat of long ago is taken for lost
+            await self._beat(name)  # first, because a node with an old heartbeat is marked as lost
             try:
                 node = await self._client.create(NODES, self._node(name))
             except AlreadyExistsError:
@@ -78,7 +78,7 @@ class SimulatedNodes:
             group.create_task(self._pods.run())
             group.create_task(self._heartbeats())
             group.create_task(
-                reconcile_loop(self._queue, self._tend, controller="simulated-nodes", workers=self._workers)
+                reconcile_loop(self._queue, self._sync_pod, controller="simulated-nodes", workers=self._workers)
             )
 
     async def _heartbeats(self) -> None:
@@ -86,19 +86,19 @@ class SimulatedNodes:
             names = iter(list(self._alive))
             async with asyncio.TaskGroup() as group:
                 for _ in range(self._workers):
-                    group.create_task(self._beat_for(names))
+                    group.create_task(self._send_heartbeats(names))
             with suppress(ApiError):
-                await self._contradict()
+                await self._report_ready()
             await self._clock.sleep(HEARTBEAT_SECONDS)
 
-    async def _beat_for(self, names: Iterator[str]) -> None:
-        """Beat for one node after the other. Several take names from one iterator, so that a busy server loses no node."""
+    async def _send_heartbeats(self, names: Iterator[str]) -> None:
+        """Send heartbeats in sequence. Several tasks share one iterator, so that a slow server does not cause lost nodes."""
         for name in names:
-            with suppress(ApiError):  # the next beat is soon enough
+            with suppress(ApiError):  # the next heartbeat is early enough
                 await self._beat(name)
 
-    async def _contradict(self) -> None:
-        """Tell that nodes which were taken for lost are well."""
+    async def _report_ready(self) -> None:
+        """Report the nodes that were marked as lost as Ready again."""
         for node in (await self._client.list(NODES))["items"]:
             name, conditions = node["metadata"]["name"], (node.get("status") or {}).get("conditions")
             if name in self._alive and not is_condition_true(conditions, "Ready"):
@@ -125,8 +125,8 @@ class SimulatedNodes:
             "status": {"capacity": capacity, "allocatable": capacity, "conditions": [ready]},
         }
 
-    async def _tend(self, key: str) -> float | None:
-        """Take one pod a step further, if it is on one of our nodes. Raises ApiError, to be called again."""
+    async def _sync_pod(self, key: str) -> float | None:
+        """Advance a pod on a simulated node by one step. Raises ApiError, and is then retried."""
         pod = self._pods.get(*key.split("/"))
         if pod is None or pod["spec"].get("nodeName") not in self._alive:
             return None
@@ -134,21 +134,21 @@ class SimulatedNodes:
         try:
             if is_being_deleted(pod):
                 if metadata.get("finalizers") and phase in (None, "Pending", "Running"):
-                    # Somebody waits to see how it ended: a Job does.
+                    # A Job waits for the pod's final status.
                     await self._report(pod, ended_status(pod, rfc3339(self._clock.now()), code=KILLED))
                     return None
                 uid, namespace = metadata["uid"], metadata["namespace"]
                 await self._client.delete(PODS, metadata["name"], namespace, grace_period_seconds=0, uid=uid)
             elif phase == "Running" and is_condition_true(pod["status"].get("conditions"), "Ready"):
                 return await self._end_in_time(pod)
-            elif phase in (None, "Pending", "Running"):  # one that runs and is not ready: its node was taken for lost
+            elif phase in (None, "Pending", "Running"):  # running but not ready, because its node was marked as lost
                 await self._report(pod, running_status(pod, rfc3339(self._clock.now())))
         except (ConflictError, NotFoundError):
-            return None  # what changed comes as an event
+            return None  # the change arrives as a watch event
         return None
 
     async def _end_in_time(self, pod: Obj) -> float | None:
-        """End a pod when its time has come; return how long that is."""
+        """Terminate a pod whose run time has elapsed, or return the remaining time."""
         seconds = (pod["metadata"].get("annotations") or {}).get(f"{PREFIX}run-seconds")
         if seconds is None:
             return None
@@ -160,7 +160,7 @@ class SimulatedNodes:
         return None
 
     async def _report(self, pod: Obj, status: Obj) -> None:
-        """Write what has changed, as an agent does."""
+        """Write the status if it has changed, as an agent does."""
         metadata, before = pod["metadata"], pod.get("status") or {}
         changed = {name: value for name, value in status.items() if before.get(name) != value}
         known = {"uid": metadata["uid"], "resourceVersion": metadata["resourceVersion"]}
@@ -169,7 +169,7 @@ class SimulatedNodes:
 
 
 def running_status(pod: Mapping[str, Any], now: str) -> Obj:
-    """Return the status of a pod all of whose containers run, since now if it does not say since when."""
+    """Return the status of a pod whose containers all run. The start time defaults to now."""
     started = (pod.get("status") or {}).get("startTime") or now
     state = {"running": {"startedAt": started}}
     told = [_container(one, is_ready=True, state=state) for one in pod["spec"]["containers"]]
@@ -177,7 +177,7 @@ def running_status(pod: Mapping[str, Any], now: str) -> Obj:
 
 
 def ended_status(pod: Mapping[str, Any], now: str, code: int | None = None) -> Obj:
-    """Return the status of a pod whose containers have ended, with the code that its annotation says unless one is given."""
+    """Return the status of a pod whose containers have exited. The exit code defaults to the pod's annotation."""
     if code is None:
         code = int((pod["metadata"].get("annotations") or {}).get(f"{PREFIX}exit-code", "0"))
     started = (pod.get("status") or {}).get("startTime") or now

@@ -1,4 +1,4 @@
-"""Control planes that die: a process that stops at any of its writes, before or after the server has served it."""
+"""Simulate the crash of a control plane at any of its writes, before or after the server has handled it."""
 
 import asyncio
 from collections.abc import AsyncIterator, Awaitable, Callable
@@ -10,8 +10,8 @@ from windlass.client.transport import HttpRequest, HttpResponse, HttpStream, Tra
 Before = Callable[[HttpRequest], Awaitable[None]]
 
 
-class MortalTransport:
-    """The road of one process to the API. `before` is awaited before each write: what happens in the world just then."""
+class CrashingTransport:
+    """The transport of a process that can crash. `before` is awaited before each write, to inject concurrent events."""
 
     def __init__(self, inner: Transport, random: Random, before: Before) -> None:
         self._inner, self._random, self._before = inner, random, before
@@ -19,11 +19,11 @@ class MortalTransport:
         self.dead = asyncio.Event()
 
     def light(self, writes: int | None) -> None:
-        """Let the process die at the write after so many; None: not at all."""
+        """Crash the process after this number of further writes. None disables the crash."""
         self._fuse = writes
 
     async def request(self, request: HttpRequest) -> HttpResponse:
-        """Send a request, unless the process dies of it."""
+        """Send a request, or crash the process."""
         if self.dead.is_set():
             await asyncio.Event().wait()
         if request.method == "GET":
@@ -40,10 +40,10 @@ class MortalTransport:
 
     @asynccontextmanager
     async def stream(self, request: HttpRequest) -> AsyncIterator[HttpStream]:
-        """Send a request and read the answer as it comes."""
+        """Send a request and stream the response."""
         async with self._inner.stream(request) as stream:
             yield stream
 
     async def close(self) -> None:
-        """Let go of connections."""
+        """Close the connections."""
         await self._inner.close()

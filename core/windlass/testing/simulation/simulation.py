@@ -1,8 +1,8 @@
-"""Seeded trouble for a whole control plane under a virtual clock, and what must be true in spite of it.
+"""Inject seeded faults into a whole control plane under a virtual clock, and check that it converges.
 
-Each seed makes its own story: workloads that are made, scaled, rolled out and deleted, while the store fails one commit in
-ten, control planes die in the middle of a write, two of them act at once, and nodes vanish just when a pod is bound to them.
-Then the trouble ends, and everything must come to what the specs say, with nothing too many and nothing left over, and to rest.
+Each seed generates a scenario in which workloads are created, scaled, rolled out and deleted. Meanwhile one commit in ten
+fails, control planes crash during writes or overlap, and nodes vanish while a pod is bound to them. After the faults stop,
+the cluster must match the specs, have no extra objects, and become idle.
 """
 
 import asyncio
@@ -51,7 +51,7 @@ class SimulationOptions:
 def simulate(seeds: Iterable[int], options: SimulationOptions | None = None) -> None:
     """Run one simulation per seed. Raises SimulationError for the first one that fails."""
     for seed in seeds:
-        asyncio.run(Story(seed, options or SimulationOptions()).run())
+        asyncio.run(Scenario(seed, options or SimulationOptions()).run())
 
 
 def seeds(count: int) -> range:
@@ -60,36 +60,36 @@ def seeds(count: int) -> range:
     return range(first, first + int(os.environ.get("WINDLASS_SEEDS", str(count))))
 
 
-class Story:
-    """What happens in one seed's world."""
+class Scenario:
+    """The scenario of one seed."""
 
     def __init__(self, seed: int, options: SimulationOptions) -> None:
-        self._seed, self._options, self._random = seed, options, Random(seed)  # noqa: S311 - the same again is the point
+        self._seed, self._options, self._random = seed, options, Random(seed)  # noqa: S311 - it must be reproducible
         self._workloads: dict[str, Obj] = {}
         self._nodes = [f"node{number}" for number in range(1, self._options.nodes + 1)]
         self._number = 0
         self._told: list[str] = []
 
     async def run(self) -> None:
-        """Live it from beginning to end. Raises SimulationError."""
+        """Run the scenario. Raises SimulationError."""
         async with SimulatedCluster(self._options.plugins, self._random) as cluster:
             await cluster.nodes.join(self._nodes)
             cluster.begin(self._before_write(cluster))
             await cluster.clock.advance(1)
             cluster.store.failure_rate = self._options.store_failure_rate
             for _ in range(self._options.steps):
-                await self._happen(cluster)
+                await self._act(cluster)
                 await cluster.clock.advance(self._random.choice((0.0, 0.5, 3.0, 20.0)))
             cluster.store.failure_rate = 0.0
             cluster.calm()
             await cluster.nodes.join(self._nodes)
             await self._settle(cluster)
-            await self._rest(cluster)
-            self._check(cluster.watchman.problems)
+            await self._check_idle(cluster)
+            self._check(cluster.checker.problems)
 
     def _before_write(self, cluster: SimulatedCluster) -> Callable[[HttpRequest], Awaitable[None]]:
         async def before(request: HttpRequest) -> None:
-            """Now and then take the very node away that a pod is being bound to."""
+            """Occasionally remove the node to which a pod is being bound."""
             if cluster.store.failure_rate and request.path.endswith("/binding") and self._random.random() < 0.03:
                 await self._lose(cluster, orjson.loads(request.body or b"{}")["target"]["name"])
 
@@ -98,27 +98,27 @@ class Story:
     async def _lose(self, cluster: SimulatedCluster, node: str) -> None:
         if len(cluster.nodes.names()) > 1:
             self._told.append(f"{node} becomes unreachable")
-            await self._insist(lambda: cluster.nodes.vanish(node))
+            await self._retry(lambda: cluster.nodes.vanish(node))
 
-    async def _happen(self, cluster: SimulatedCluster) -> None:
-        """Let one thing happen."""
+    async def _act(self, cluster: SimulatedCluster) -> None:
+        """Perform one random action."""
         lot = self._random.random()
         if lot < 0.4 or not self._workloads:
             self._number += 1
             body = new_workload(self._random, self._number, self._nodes)
             self._told.append(f"{body['kind']} {body['metadata']['name']} is created")
             self._workloads[body["metadata"]["name"]] = body
-            await self._insist(lambda: self._create(cluster.client, body))
+            await self._retry(lambda: self._create(cluster.client, body))
         elif lot < 0.65:
             name, kind = self._choose()
             change = new_change(self._random, self._workloads[name])
             self._told.append(f"{kind} {name} is changed: {change}")
-            await self._insist(lambda: cluster.client.patch(COLLECTIONS[kind], name, change, "default"))
+            await self._retry(lambda: cluster.client.patch(COLLECTIONS[kind], name, change, "default"))
         elif lot < 0.75:
             name, kind = self._choose()
             del self._workloads[name]
             self._told.append(f"{kind} {name} is deleted")
-            await self._insist(lambda: self._delete(cluster.client, name, kind))
+            await self._retry(lambda: self._delete(cluster.client, name, kind))
         elif lot < 0.8:
             self._told.append("another control plane takes over, while the previous one keeps running")
             cluster.oust()
@@ -132,8 +132,8 @@ class Story:
         name = self._random.choice(sorted(self._workloads))
         return name, str(self._workloads[name]["kind"])
 
-    async def _insist(self, act: Callable[[], Awaitable[object]]) -> None:
-        """Do what a user does whose command failed: the same again."""
+    async def _retry(self, act: Callable[[], Awaitable[object]]) -> None:
+        """Retry a request after server errors, as a user would."""
         while True:
             try:
                 await act()
@@ -155,7 +155,7 @@ class Story:
             await client.delete(COLLECTIONS[kind], name, "default", propagation_policy="Background")
 
     async def _settle(self, cluster: SimulatedCluster) -> None:
-        """Wait until everything is as the specs say. Raises SimulationError with what is not."""
+        """Wait until the cluster matches the specs. Raises SimulationError with the differences."""
         end = cluster.clock.monotonic() + self._options.settle_seconds
         while problems := await self._unfinished(cluster.client):
             if cluster.clock.monotonic() > end:
@@ -177,8 +177,8 @@ class Story:
             *unfinished(workloads, replica_sets, pods),
         ]
 
-    async def _rest(self, cluster: SimulatedCluster) -> None:
-        """Let some time pass: where nothing happens nothing is written, but for heartbeats."""
+    async def _check_idle(self, cluster: SimulatedCluster) -> None:
+        """Advance the clock, and check that an idle cluster writes only heartbeats."""
         await cluster.clock.advance(STEP_SECONDS)
         since = await cluster.store.barrier()
         await cluster.clock.advance(self._options.quiet_seconds)
@@ -190,7 +190,7 @@ class Story:
 
     def _check(self, problems: Sequence[str]) -> None:
         if problems:
-            story = "\n  ".join([*problems, "what happened:", *self._told])
+            scenario = "\n  ".join([*problems, "what happened:", *self._told])
             raise SimulationError(
-                f"seed {self._seed} (to reproduce: WINDLASS_SEED={self._seed} WINDLASS_SEEDS=1):\n  {story}"
+                f"seed {self._seed} (to reproduce: WINDLASS_SEED={self._seed} WINDLASS_SEEDS=1):\n  {scenario}"
             )

@@ -1,4 +1,4 @@
-"""A store in memory of which a share of commits fails, before it is made or after."""
+"""A memory store in which a fraction of the commits fails, before or after it is applied."""
 
 from collections.abc import Coroutine
 from random import Random
@@ -10,7 +10,7 @@ from windlass.store.memory import MemoryStore
 
 
 class UnreliableStore(MemoryStore):
-    """`failure_rate` may be changed at any time; half of the failures have committed and lose their answer."""
+    """`failure_rate` may change at any time. Half of the failed commits are applied, and only their response is lost."""
 
     def __init__(self, random: Random) -> None:
         super().__init__()
@@ -40,7 +40,7 @@ class UnreliableStore(MemoryStore):
             return await commit
         self.failures += 1
         if lot < self.failure_rate / 2:
-            commit.close()  # it has not begun
+            commit.close()  # the commit was not applied
             raise StoreUnavailableError("simulated commit failure")
         await commit
         raise UnknownOutcomeError("simulated loss of the commit's response")

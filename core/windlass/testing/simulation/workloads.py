@@ -1,4 +1,4 @@
-"""What a simulation asks of the cluster, and what there must be of it in the end. Pure."""
+"""The workloads of a simulation, and their expected final state. Pure."""
 
 from collections.abc import Iterable, Mapping, Sequence
 from random import Random
@@ -10,14 +10,14 @@ from windlass.apimachinery.types import Obj
 KINDS = ("Deployment", "StatefulSet", "Job", "ReplicationController")
 MOST_REPLICAS = 6
 MOST_APART = 2
-"""How many pods that keep away from each other are asked for: as many find a node in the end, if there are two."""
+"""The most replicas of a workload with anti-affinity. They can always be scheduled if two nodes remain."""
 REQUIRED = "requiredDuringSchedulingIgnoredDuringExecution"
 HOST = "kubernetes.io/hostname"
 IGNORED = {"action": "Ignore", "onPodConditions": [{"type": "DisruptionTarget", "status": "True"}]}
 
 
 def new_workload(random: Random, number: int, nodes: Sequence[str]) -> Obj:
-    """Return a workload of a random kind. Jobs must not notice lost nodes: one failure would end them."""
+    """Return a workload of a random kind. Jobs ignore lost nodes, because one failure would fail them."""
     kind, name = random.choice(KINDS), f"w{number}"
     template = _template(random, name)
     rules = _rules(random, kind, name, nodes)
@@ -47,9 +47,9 @@ def _template(random: Random, name: str) -> Obj:
 
 
 def _rules(random: Random, kind: str, name: str, nodes: Sequence[str]) -> Obj:
-    """Return what rules a workload's pods have for their nodes: none for half of them, and always such as can be kept.
+    """Return satisfiable placement rules for a workload's pods. Half of the workloads get none.
 
-    Pods keep away from each other only where no rollout has one more of them than are asked for.
+    Anti-affinity is used only if a rollout creates no surge pod.
     """
     lot = random.random()
     if lot < 0.25:
@@ -66,7 +66,7 @@ def _most_replicas(template: Obj) -> int:
 
 
 def new_change(random: Random, workload: Obj) -> Obj:
-    """Return a merge patch: another number of replicas, or (not for a Job, whose pods stay as they are) another template."""
+    """Return a merge patch that changes the replicas or, except for a Job, the template."""
     if workload["kind"] == "Job":
         return {"spec": {"parallelism": random.randint(1, 4)}}
     if random.random() < 0.5:
@@ -75,7 +75,7 @@ def new_change(random: Random, workload: Obj) -> Obj:
 
 
 def unfinished(workloads: Iterable[Obj], replica_sets: Sequence[Obj], pods: Sequence[Obj]) -> list[str]:
-    """Return what is not yet as the specs say, one line each; [] once everything is, and nothing is left over."""
+    """Return one line for each difference from the specs, including leftover objects."""
     found = []
     owners = {one["metadata"]["uid"]: one for one in (*workloads, *replica_sets)}
     for pod in pods:
@@ -109,7 +109,7 @@ def _round(template: Mapping[str, Any]) -> str | None:
 
 
 def _problem(workload: Obj, pods: Sequence[Obj]) -> str:
-    """Return what is wrong with a workload's pods, or with what its status says of them."""
+    """Return the problem with a workload's pods or its status."""
     spec, status = workload["spec"], workload.get("status") or {}
     phases = sorted((pod.get("status") or {}).get("phase") or "" for pod in pods)
     if workload["kind"] == "Job":

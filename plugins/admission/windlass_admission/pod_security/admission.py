@@ -24,7 +24,7 @@ TEMPLATES = {
     ("apps", "statefulsets"), ("apps", "daemonsets"), ("batch", "jobs"), ("batch", "cronjobs"),
 }  # fmt: skip
 NAMED_PODS = 10
-"""How many of the pods that break a namespace's new level its warning names."""
+"""How many violating pods are named in the warning about a namespace's new level."""
 log = get_logger(__name__)
 
 
@@ -39,7 +39,7 @@ class Policy:
         return f"{self.level}:{self.version}"
 
     def violations_of(self, pod: Mapping[str, Any]) -> str:
-        """Return what a pod (or a template) does against it, '' when nothing."""
+        """Return the violations of a pod or a template, or '' if there are none."""
         if self.level == "privileged":
             return ""
         annotations = (pod.get("metadata") or {}).get("annotations") or {}
@@ -51,7 +51,7 @@ ANYTHING = Policy()
 
 @dataclass(frozen=True, slots=True)
 class Exemptions:
-    """Who is not asked: these namespaces, these users, pods of these runtime classes."""
+    """The namespaces, users and runtime classes that are exempt."""
 
     namespaces: frozenset[str] = frozenset()
     usernames: frozenset[str] = frozenset()
@@ -116,7 +116,7 @@ class PodSecurity:
             self._warn_and_audit(request, _namespace_labels(request), template)
 
     def _warn_and_audit(self, request: AdmissionRequest, labels: Mapping[str, str], pod: Mapping[str, Any]) -> None:
-        """Warn the user and log what the laxer modes find."""
+        """Warn the user and log the violations of the modes `warn` and `audit`."""
         warned, audited = self.policy(labels, "warn"), self.policy(labels, "audit")
         if violated := warned.violations_of(pod):
             request.warnings.append(f'would violate PodSecurity "{warned}": {violated}')

@@ -33,7 +33,7 @@ APPARMOR_ANNOTATION = "container.apparmor.security.beta.kubernetes.io/"
 
 @dataclass(frozen=True, slots=True)
 class Rule:
-    """One control. `check` returns what a pod does against it, '' when nothing; a rule may stand in for a laxer one."""
+    """One control. `check` returns a pod's violation, or '' if there is none. A rule may replace a weaker one."""
 
     name: str
     level: str
@@ -42,7 +42,7 @@ class Rule:
 
 
 def violations(spec: Spec, annotations: Mapping[str, str], level: str) -> list[str]:
-    """Return what a pod does against a level, `baseline` before `restricted`, each in the order of the rules' names."""
+    """Return a pod's violations of a level: `baseline` before `restricted`, each ordered by rule name."""
     return [found for rule in _rules_of(level) if (found := rule.check(spec, annotations))]
 
 
@@ -55,7 +55,7 @@ def _rules_of(level: str) -> Sequence[Rule]:
 
 
 def containers(spec: Spec) -> Iterator[Mapping[str, Any]]:
-    """Yield every container of a pod, of all three sorts."""
+    """Yield a pod's init, regular and ephemeral containers."""
     for field in ("initContainers", "containers", "ephemeralContainers"):
         yield from spec.get(field) or ()
 
@@ -75,7 +75,7 @@ def _offenders(spec: Spec, offends: Callable[[Mapping[str, Any]], bool]) -> list
 
 
 def _pod_and(spec: Spec, offends: Callable[[Mapping[str, Any]], bool]) -> str:
-    """Name who offends among the pod and its containers; '' for nobody."""
+    """Name the pod and the containers that violate a rule, or return '' if none does."""
     who = ["pod"] if offends(spec) else []
     names = _offenders(spec, offends)
     return " and ".join([*who, *([_named("container", names)] if names else [])])
@@ -92,7 +92,7 @@ def _host_namespaces(spec: Spec, _: Mapping[str, str]) -> str:
 
 
 def _host_image(spec: Spec, _: Mapping[str, str]) -> str:
-    """Our own control: that image shows as much of the node as a hostPath of `/`."""
+    """Check for the host image, which exposes as much of the node as a hostPath of `/`."""
     names = _offenders(spec, lambda c: is_host_image(c.get("image") or ""))
     return f"host image ({_named('container', names)} must not use the node's file system as an image)" if names else ""
 
@@ -103,7 +103,7 @@ def _privileged(spec: Spec, _: Mapping[str, str]) -> str:
 
 
 def _added(spec: Spec, allowed: frozenset[str]) -> str:
-    """Say which containers add capabilities that are not allowed, '' for none."""
+    """Describe the containers that add forbidden capabilities, or return '' if none does."""
     names, extra = [], set()
     for container in containers(spec):
         beyond = set((_context(container).get("capabilities") or {}).get("add") or ()) - allowed

@@ -130,7 +130,7 @@ def validate_expression(text: str, path: str, names: Iterable[str], *, result: s
 
     `result` is one or more CEL types, or `dyn` for any.
     """
-    from windlass.apimachinery.cel import CompileError, compile_expression  # noqa: PLC0415 - only who has policies pays
+    from windlass.apimachinery.cel import CompileError, compile_expression  # noqa: PLC0415 - imported only if there are policies
     from windlass.apimachinery.cel.types import DYN, Type  # noqa: PLC0415
 
     if not text.strip():

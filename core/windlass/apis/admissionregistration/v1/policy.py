@@ -254,7 +254,7 @@ class BindingStrategy(Strategy):
     )
 
     def validate(self, obj: Obj) -> list[FieldError]:
-        """Check what is bound, and how."""
+        """Check the policy reference, the parameters and the actions."""
         return list(_validate_binding(obj.get("spec") or {}))
 
 

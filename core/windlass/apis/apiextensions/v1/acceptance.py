@@ -23,7 +23,7 @@ def names_of_kinds(kinds: Iterable[KindDefinition]) -> Callable[[str], tuple[set
 
 
 def plan_status(definition: Obj, others: Iterable[Obj], builtin: tuple[set[str], set[str]], now: str) -> Obj:
-    """Return the status that a definition should have beside the others of its group. Who came first keeps a name."""
+    """Return a definition's status, given the others of its group. The first definition to claim a name keeps it."""
     spec, status = definition["spec"], definition.get("status") or {}
     resources, kinds = set(builtin[0]), set(builtin[1])
     ours = _accepted(definition)
@@ -68,7 +68,7 @@ def _age(definition: Obj) -> tuple[str, str]:
 def _accept(
     wanted: Mapping[str, Any], before: Mapping[str, Any], resources: set[str], kinds: set[str]
 ) -> tuple[Obj, str, str]:
-    """Return the names that are free, with reason and message for the first that is not; those keep what was."""
+    """Return the accepted names, with the reason and message of the first conflict. A conflicting name keeps its old value."""
     accepted: Obj = {**wanted}
     reason = message = ""
     for key, conflict in _CONFLICT_REASONS:

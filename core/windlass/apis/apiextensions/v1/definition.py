@@ -16,7 +16,7 @@ from windlass.apis.snapshot import v1 as snapshot
 from windlass.errors import FieldError
 
 CLEANUP = "customresourcecleanup.apiextensions.k8s.io"
-"""Finalizer of a definition that is being deleted: its objects go first."""
+"""The finalizer that keeps a definition until its objects are deleted."""
 ESTABLISHED, NAMES_ACCEPTED, TERMINATING = "Established", "NamesAccepted", "Terminating"
 HTTPS = 443
 
@@ -84,7 +84,7 @@ class DefinitionStrategy(Strategy):
         _note_storage_version(new)
 
     def prepare_for_delete(self, obj: Obj) -> None:
-        """Keep the definition until its objects are gone."""
+        """Keep the definition until its objects are deleted."""
         metadata, status = obj["metadata"], obj.get("status") or {}
         finalizers = metadata.get("finalizers") or []
         if CLEANUP not in finalizers:
@@ -105,7 +105,7 @@ class DefinitionStrategy(Strategy):
         return validate_accepted_names(obj)
 
     def validate_update(self, new: Obj, old: Obj) -> list[FieldError]:
-        """Keep what objects that are stored rest on."""
+        """Reject changes to the fields that stored objects depend on."""
         after, before = new["spec"], old["spec"]
         found = [
             *immutable("spec.group", after["group"], before["group"]),

@@ -32,7 +32,7 @@ ROOT, FIELD, ITEM = "at the root", "for specified object fields", "for specified
 
 
 def validate_schema(schema: Schema, path: str, *, has_status: bool = False) -> Iterator[FieldError]:
-    """Find what keeps the schema of a version's objects from being structural."""
+    """Return the reasons why a version's schema is not structural."""
     kind, properties = schema.get("type"), schema.get("properties") or {}
     if kind and kind != "object":
         yield invalid(f"{path}.type", kind, "must be object at the root")
@@ -56,7 +56,7 @@ def validate_schema(schema: Schema, path: str, *, has_status: bool = False) -> I
 
 
 def _validate_node(schema: Schema, path: str, level: str, *, comparable: bool) -> Iterator[FieldError]:
-    """Check a node and all below; `comparable`: an old value can be told for each of its values."""
+    """Check a node and its children. `comparable`: each of its values can be correlated with an old value."""
     before = [
         *_validate_type(schema, path, level),
         *_validate_keywords(schema, path),
@@ -120,7 +120,7 @@ def _validate_resource(schema: Schema, path: str) -> Iterator[FieldError]:
 
 
 def _validate_keywords(schema: Schema, path: str) -> Iterator[FieldError]:
-    """Check what holds for every node, in combinations too."""
+    """Check the rules that apply to every node, including those in `allOf`, `anyOf`, `oneOf` and `not`."""
     for key in UNSUPPORTED:
         if key in schema:
             yield forbidden(f"{path}.{key}", f"{key} is not supported")

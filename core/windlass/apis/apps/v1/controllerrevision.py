@@ -39,7 +39,7 @@ class ControllerRevisionStrategy(Strategy):
     )
 
     def validate(self, obj: Obj) -> list[FieldError]:
-        """Require data and a number that is none below zero."""
+        """Require data and a non-negative revision."""
         found = [] if isinstance(obj.get("data"), dict) else [required("data", "must be a JSON object")]
         if obj.get("revision", 0) < 0:
             found.append(invalid("revision", obj["revision"], "must be greater than or equal to 0"))

@@ -114,7 +114,7 @@ class DaemonSetBehaviour(WorkloadStrategy):
     )  # fmt: skip
 
     def default(self, obj: Obj) -> None:
-        """Fill a rolling update's bounds, and the template."""
+        """Default the rolling update's limits and the template."""
         strategy = (obj.get("spec") or {}).get("updateStrategy")
         if strategy is not None and strategy.get("type", "RollingUpdate") == "RollingUpdate":
             bounds = strategy.setdefault("rollingUpdate", {})

@@ -107,7 +107,7 @@ class DeploymentBehaviour(WorkloadStrategy):
     )
 
     def default(self, obj: Obj) -> None:
-        """Fill a rolling update's bounds, and the template."""
+        """Default the rolling update's limits and the template."""
         strategy = (obj.get("spec") or {}).get("strategy")
         if strategy is not None and strategy.get("type", "RollingUpdate") == "RollingUpdate":
             bounds = strategy.setdefault("rollingUpdate", {})
@@ -164,7 +164,7 @@ def validate_at_most_all(value: Any, path: str) -> list[FieldError]:
 
 
 def is_zero(value: Any) -> bool:
-    """Return whether a number of pods, or a percentage, is none."""
+    """Return whether a number or a percentage of pods is zero."""
     return value == 0 or (isinstance(value, str) and not value.strip("0%"))
 
 

@@ -160,7 +160,7 @@ class JobStrategy(WorkloadStrategy):
         return validate_job_spec(spec, "spec") + validate_selector(spec, "spec")
 
     def validate_create(self, obj: Obj) -> list[FieldError]:
-        """Check the generated labels and selector, and that the name leaves room for the index in host names."""
+        """Check the generated labels and selector, and that the name is short enough for indexed host names."""
         spec, name = value_at(obj, "spec"), obj["metadata"].get("name", "")
         found = [] if spec.get("manualSelector") else _validate_generated(obj)
         hostname = f"{name}-{spec.get('completions', 0) - 1}"
@@ -173,7 +173,7 @@ class JobStrategy(WorkloadStrategy):
         return list(validate_job_status(obj))
 
     def validate_update(self, new: Obj, old: Obj) -> list[FieldError]:
-        """Keep what may not change."""
+        """Reject changes to immutable fields."""
         return [*validate_job_update(new, old), *validate_job_status_update(new, old)]
 
     def selectable_fields(self, obj: Obj) -> dict[str, str]:

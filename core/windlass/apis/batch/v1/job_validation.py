@@ -121,7 +121,7 @@ def validate_selector(spec: Mapping[str, Any], path: str) -> list[FieldError]:
 
 
 def validate_job_update(new: Mapping[str, Any], old: Mapping[str, Any]) -> list[FieldError]:
-    """Keep what may not change: completions (but for an elastic indexed Job), selector, template, policies."""
+    """Reject changes to the selector, the template, the policies and, except in an elastic indexed Job, the completions."""
     after, before = new.get("spec") or {}, old.get("spec") or {}
     found: list[FieldError] = []
     if after.get("completions") != before.get("completions"):
@@ -139,7 +139,7 @@ def validate_job_update(new: Mapping[str, Any], old: Mapping[str, Any]) -> list[
 
 
 def _template(spec: Mapping[str, Any], *, loose: bool) -> Obj:
-    """Return the template; of a suspended Job that never ran, without what steers its scheduling."""
+    """Return the template. For a suspended Job that never ran, omit the mutable scheduling directives."""
     template = dict(spec.get("template") or {})
     if loose:
         pod_spec = template.get("spec") or {}

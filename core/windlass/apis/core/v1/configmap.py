@@ -39,12 +39,12 @@ def decoded_bytes(values: Mapping[str, str]) -> int:
 
 
 def validate_keys(values: Iterable[str], path: str) -> list[FieldError]:
-    """Check the keys, which become file names; the empty one is none."""
+    """Check the keys, which become file names. An empty key is invalid."""
     return [error for key in values for error in invalid_each(f"{path}[{key}]", key, names.validate_config_key(key))]
 
 
 def validate_frozen(new: Mapping[str, Any], old: Mapping[str, Any], fields: tuple[str, ...]) -> list[FieldError]:
-    """Hold an immutable ConfigMap or Secret to what it was."""
+    """Reject changes to an immutable ConfigMap or Secret."""
     if not old.get("immutable"):
         return []
     detail = "field is immutable when `immutable` is set"

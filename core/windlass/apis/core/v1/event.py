@@ -104,7 +104,7 @@ class EventStrategy(Strategy):
         return validate_path_segment(name) or ([] if name.isprintable() else ["may not contain unprintable characters"])
 
     def validate(self, obj: Obj) -> list[FieldError]:
-        """Hold the event to what it is about and, in the newer form, to saying who reports it."""
+        """Check the involved object and, for an event in the newer form, its reporter."""
         return validate_event(obj)
 
     def selectable_fields(self, obj: Obj) -> dict[str, str]:

@@ -30,7 +30,7 @@ FROZEN_FIELDS = (
 
 
 def validate_event(event: Mapping[str, Any]) -> list[FieldError]:
-    """Check an event of either form. Where it lives must fit what it is about."""
+    """Check an event of either API group. Its namespace must match its involved object's."""
     namespace = (event.get("metadata") or {}).get("namespace") or ""
     about = (event.get("involvedObject") or {}).get("namespace") or ""
     is_new = bool(event.get("eventTime"))
@@ -57,7 +57,7 @@ def _validate_reporter(event: Mapping[str, Any]) -> list[FieldError]:
 
 
 def validate_new_event(event: Mapping[str, Any]) -> list[FieldError]:
-    """Check what events.k8s.io demands of an event that is being created."""
+    """Check the fields that events.k8s.io requires of a new event."""
     found = [] if event.get("eventTime") else [required("eventTime")]
     if event.get("type") not in TYPES:
         found.append(invalid("type", "", f"has invalid value: {event.get('type') or ''}"))
@@ -74,9 +74,9 @@ def validate_series(event: Mapping[str, Any]) -> list[FieldError]:
 
 
 def validate_event_update(new: Mapping[str, Any], old: Mapping[str, Any]) -> list[FieldError]:
-    """Let only the series, the message and metadata of an event change.
+    """Allow changes only to an event's series, message and metadata.
 
-    Kubernetes 1.32 freezes the message, too, while its conformance list asks that it can be patched: leniency serves both.
+    In Kubernetes 1.32 the message is immutable too, but its conformance list requires that it can be patched.
     """
     found = [error for name in FROZEN_FIELDS for error in immutable(name, new.get(name), old.get(name))]
     return found + (validate_series(new) if new.get("series") != old.get("series") else [])

@@ -43,7 +43,7 @@ class Namespace(ApiObject):
 
 
 class NamespaceStrategy(Strategy):
-    """Behaviour of namespaces: they end by being emptied and finalized."""
+    """Behaviour of namespaces. A deletion completes once the namespace is empty and finalized."""
 
     columns = (
         Column("Status", lambda obj, _now: (obj.get("status") or {}).get("phase", ""), description="Phase."),
@@ -64,7 +64,7 @@ class NamespaceStrategy(Strategy):
         obj.setdefault("status", {}).setdefault("phase", "Active")
 
     def prepare_for_create(self, obj: Obj) -> None:
-        """Start active, held by the namespace controller's finalizer."""
+        """Start in the phase Active, with the namespace controller's finalizer."""
         obj["status"] = {"phase": "Active"}
         finalizers = obj.setdefault("spec", {}).setdefault("finalizers", [])
         if KUBERNETES_FINALIZER not in finalizers:

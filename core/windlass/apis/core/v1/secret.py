@@ -58,7 +58,7 @@ class SecretStrategy(Strategy):
             data.update({key: base64.b64encode(value.encode()).decode() for key, value in text.items()})
 
     def validate(self, obj: Obj) -> list[FieldError]:
-        """Hold each type to its keys, and the whole to 1 MiB."""
+        """Check the keys that the type requires, and the size limit of 1 MiB."""
         data, sort = obj.get("data") or {}, obj.get("type", OPAQUE)
         found = validate_keys(data, "data")
         found += [required(f"data[{key}]") for key in REQUIRED_KEYS.get(sort, ()) if key not in data]

@@ -107,7 +107,7 @@ class NetworkPolicyStrategy(Strategy):
     )
 
     def default(self, obj: Obj) -> None:
-        """Close ingress, and egress where there are rules for it, unless told which."""
+        """Default `policyTypes` to Ingress, plus Egress if there are egress rules."""
         spec = obj["spec"]
         if not spec.get("policyTypes"):
             spec["policyTypes"] = [INGRESS, *([EGRESS] if spec.get("egress") else [])]

@@ -78,7 +78,7 @@ class CSINodeStrategy(Strategy):
         return found
 
     def validate_update(self, new: Obj, old: Obj) -> list[FieldError]:
-        """Keep what was said of a driver; drivers may come and go."""
+        """Reject changes to a driver's entry. Drivers may be added and removed."""
         before = {driver.get("name"): driver for driver in _drivers(old)}
         return [
             error

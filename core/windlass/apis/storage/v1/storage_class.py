@@ -88,7 +88,7 @@ class StorageClassStrategy(Strategy):
         return found + _validate_topologies(obj.get("allowedTopologies") or [])
 
     def validate_update(self, new: Obj, old: Obj) -> list[FieldError]:
-        """Keep what volumes were made by."""
+        """Reject changes to the fields with which volumes were provisioned."""
         found = [
             forbidden(field, f"updates to {field} are forbidden.")
             for field in ("parameters", "provisioner", "reclaimPolicy")

@@ -101,7 +101,7 @@ class ProcessRecord:
         return self.start_ticks != 0 and self.boot_id in ("", _boot_id()) and _start_ticks(self.pid) == self.start_ticks
 
     def stop(self, grace_seconds: float) -> bool:
-        """TERM, wait for the end, KILL after the grace; return whether it ended by itself. Fine when it has gone."""
+        """Send SIGTERM, then SIGKILL after the grace period. Return whether the process exited without SIGKILL."""
         if not self.running:
             return True
         try:

@@ -61,7 +61,7 @@ def _log(event: str, **fields: Any) -> None:
 
 
 def _reap(handle: int) -> str:
-    """Describe how a process ended. The kernel reports that only to its parent."""
+    """Describe how a process exited. The kernel reports that only to its parent."""
     with suppress(OSError):
         if result := os.waitid(os.P_PIDFD, handle, os.WEXITED):
             if result.si_code == os.CLD_EXITED:

@@ -55,7 +55,7 @@ class ProcessTable(Records):
         (self.run_dir / f"{name}.json").unlink(missing_ok=True)
 
     def exit_reason(self, name: str) -> str:
-        """Describe how a process that no longer runs has ended."""
+        """Describe how a stopped process exited."""
         if control := self._connected():
             control.request("ping")  # the supervisor handles exits before requests
         record = self.get(name)

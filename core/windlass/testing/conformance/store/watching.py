@@ -103,7 +103,7 @@ class WatchTests(StoreSubject):
         assert len(first) == 40
 
     async def test_barrier_covers_other_processes(self, store: Store, another: Store) -> None:
-        """What another process committed before a barrier is visible after it."""
+        """Another process's commit before a barrier is visible after it."""
         for n in range(5):
             committed = await another.create(f"a/b/c/{n}", b"{}")
             barrier = await store.barrier()

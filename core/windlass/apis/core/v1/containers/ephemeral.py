@@ -11,7 +11,7 @@ MIRROR = "kubernetes.io/config.mirror"
 
 
 def keep_all_but_ephemeral(new: Obj, old: Obj) -> None:
-    """Make `new` the old pod with the new one's ephemeral containers. In place."""
+    """Replace `new` in place with the old pod, except for its ephemeral containers."""
     requested = (new.get("spec") or {}).get(FIELD)
     version = new["metadata"].get("resourceVersion")
     new.clear()
@@ -25,7 +25,7 @@ def keep_all_but_ephemeral(new: Obj, old: Obj) -> None:
 
 
 def validate_ephemeral_update(new: Obj, old: Obj) -> list[FieldError]:
-    """Reject to change or remove what is there, and to add anything to a static pod."""
+    """Reject changing or removing an ephemeral container, and adding one to a static pod."""
     if MIRROR in (old["metadata"].get("annotations") or {}):
         return [forbidden("", "static pods do not support ephemeral containers")]
     after = {container.get("name"): (index, container) for index, container in enumerate(new["spec"].get(FIELD) or ())}

@@ -54,7 +54,7 @@ def _validate_probe_grace(field: str, seconds: int | None, path: str) -> list[Fi
 
 
 def validate_lifecycle(lifecycle: Mapping[str, Any] | None, grace_seconds: int, path: str) -> list[FieldError]:
-    """Check a container's hooks; `grace_seconds` bounds how long preStop may sleep."""
+    """Check a container's hooks. `grace_seconds` limits how long preStop may sleep."""
     found = []
     for field in ("postStart", "preStop"):
         handler = (lifecycle or {}).get(field)

@@ -14,18 +14,18 @@ NATIVE_DOMAIN = "kubernetes.io/"
 
 
 def is_extended(name: str) -> bool:
-    """Tell whether a resource comes from a device plugin or an operator: its domain is not Kubernetes'."""
+    """Return whether a resource is an extended resource: its domain is not Kubernetes'."""
     domain, slash, _ = name.rpartition("/")
     return bool(slash) and not f"{domain}/".endswith(NATIVE_DOMAIN) and not name.startswith("requests.")
 
 
 def may_be_overcommitted(name: str) -> bool:
-    """Tell whether requests may be below limits."""
+    """Return whether a resource's request may be below its limit."""
     return not is_extended(name) and not name.startswith(HUGE_PAGES)
 
 
 def validate_resource_name(name: str, path: str) -> list[FieldError]:
-    """Check the name of a resource that a container asks for."""
+    """Check the name of a container's resource."""
     problems = list(names.validate_qualified_name(name))
     if not problems and "/" not in name and name not in CONTAINER_RESOURCES and not name.startswith(HUGE_PAGES):
         problems = ["must be a standard resource for containers", "must be a standard resource type or fully qualified"]

@@ -19,7 +19,7 @@ EPHEMERAL_FORBIDDEN = ("ports", *INIT_ONLY_SIDECARS, "resizePolicy")
 
 @dataclass(frozen=True, slots=True)
 class PodFacts:
-    """What containers need to know of their pod."""
+    """The properties of a pod that its containers' validation needs."""
 
     volumes: Mapping[str, Mapping[str, Any]]
     claims: frozenset[str]
@@ -71,7 +71,7 @@ def _validate_container(container: Mapping[str, Any], facts: PodFacts, path: str
 
 
 def _validate_role(field: str, container: Mapping[str, Any], spec: Mapping[str, Any], path: str) -> list[FieldError]:
-    """Check what only some kinds of containers may have."""
+    """Check the fields that only some types of containers may have."""
     restart = container.get("restartPolicy")
     if field == "initContainers":
         if restart not in (None, "", "Always"):

@@ -38,10 +38,10 @@ class NodeStrategy(Strategy):
         return ["spec.configSource: deprecated in v1.22, no longer used"] if is_dropped else []
 
     def prepare_for_create(self, obj: Obj) -> None:
-        """Keep the status: an agent registers its node together with what it has."""
+        """Keep the status, because an agent registers its Node with its capacity."""
 
     def default(self, obj: Obj) -> None:
-        """Let the single podCIDR and the list agree, and offer all of the capacity when nothing else is said."""
+        """Keep `podCIDR` and `podCIDRs` consistent, and default `allocatable` to the capacity."""
         spec = obj.setdefault("spec", {})
         ranges = spec.get("podCIDRs") or []
         if spec.get("podCIDR") and ranges[:1] != [spec["podCIDR"]]:
@@ -77,7 +77,7 @@ class NodeStrategy(Strategy):
         return self.validate(obj) + [duplicate(f"status.addresses[{index}]", addresses[index]) for index in repeated]
 
     def validate_update(self, new: Obj, old: Obj) -> list[FieldError]:
-        """Keep what ties a node to its network and its machine, once set."""
+        """Reject changes to the pod ranges and the provider ID once they are set."""
         after, before = new.get("spec") or {}, old.get("spec") or {}
         return immutable("spec.externalID", after.get("externalID"), before.get("externalID")) + [
             forbidden(f"spec.{field}", f'node updates may not change {word} except from "" to valid')

@@ -15,7 +15,7 @@ NODE_FIELDS = ("metadata.name",)
 
 
 def validate_placement(spec: Mapping[str, Any], path: str) -> list[FieldError]:
-    """Check everything in a pod spec that says where the pod may run; `path` is the spec's."""
+    """Check the scheduling constraints of the pod spec at `path`."""
     return [
         *validate_labels(spec.get("nodeSelector") or {}, f"{path}.nodeSelector"),
         *validate_affinity(spec.get("affinity") or {}, f"{path}.affinity"),
@@ -181,7 +181,7 @@ def validate_tolerations(tolerations: Sequence[Mapping[str, Any]], path: str) ->
 
 
 def validate_taints(taints: Sequence[Mapping[str, Any]], path: str) -> list[FieldError]:
-    """Check taints; a key may stand once per effect."""
+    """Check taints. Each pair of key and effect must be unique."""
     found = []
     seen = set()
     for index, taint in enumerate(taints):
@@ -198,7 +198,7 @@ def validate_taints(taints: Sequence[Mapping[str, Any]], path: str) -> list[Fiel
 
 
 def validate_spread(constraints: Sequence[Mapping[str, Any]], path: str) -> list[FieldError]:
-    """Check topology spread constraints; each pair of key and consequence may stand once."""
+    """Check topology spread constraints. Each pair of `topologyKey` and `whenUnsatisfiable` must be unique."""
     found = []
     seen = set()
     for index, constraint in enumerate(constraints):

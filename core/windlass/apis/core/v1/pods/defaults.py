@@ -1,4 +1,4 @@
-"""Defaults of a pod that depend on other fields; constant ones stand in the schemas."""
+"""The defaults of a pod that depend on other fields. Constant defaults are in the schemas."""
 
 import re
 from collections.abc import Iterator, Mapping
@@ -19,7 +19,7 @@ VOLUME_SOURCE_KEYS_IGNORED = frozenset({"name"})
 
 
 def default_pod_spec(spec: Obj) -> None:
-    """Fill in what Kubernetes fills into every PodSpec, also into those of templates. Safe to repeat."""
+    """Set the defaults of every PodSpec, including those of templates. Idempotent."""
     for container in all_containers(spec):
         _default_container(container)
     for volume in spec.get("volumes") or []:
@@ -28,7 +28,7 @@ def default_pod_spec(spec: Obj) -> None:
 
 
 def default_running_pod_spec(spec: Obj) -> None:
-    """Fill in what Kubernetes fills into the specs of pods only, not into templates. Safe to repeat."""
+    """Set the defaults that apply to pods but not to templates. Idempotent."""
     if spec.get("enableServiceLinks") is None:
         spec["enableServiceLinks"] = True
     if (spec.get("terminationGracePeriodSeconds") or 0) < 0:

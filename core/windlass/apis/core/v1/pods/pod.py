@@ -78,7 +78,7 @@ class PodStrategy(Strategy):
             ]
 
     def default(self, obj: Obj) -> None:
-        """Fill the spec and what of the status follows from it."""
+        """Default the spec, and the status fields that are derived from it."""
         spec = obj["spec"]
         default_pod_spec(spec)
         default_running_pod_spec(spec)
@@ -119,7 +119,7 @@ class PodStrategy(Strategy):
         return [*found, *validate_annotations_update(new, old), *validate_state_transitions(new, old)]
 
     def warnings(self, obj: Obj) -> list[str]:
-        """Name what nothing obeys yet, what is deprecated, and what is likely a mistake."""
+        """Warn about unsupported and deprecated fields, and about likely mistakes."""
         return [*pod_spec_warnings(obj.get("spec") or {}, "spec")]
 
     def warnings_on_update(self, new: Obj, old: Obj) -> list[str]:
@@ -127,7 +127,7 @@ class PodStrategy(Strategy):
         return [] if new.get("spec") == old.get("spec") else self.warnings(new)
 
     def of_subresource(self, name: str) -> Strategy:
-        """Return who decides on `pods/ephemeralcontainers`; everything else is the pod's own."""
+        """Return the strategy of `pods/ephemeralcontainers`, or this one for any other subresource."""
         return EPHEMERAL_CONTAINERS if name == "ephemeralcontainers" else self
 
     def selectable_fields(self, obj: Obj) -> Mapping[str, str]:
@@ -145,7 +145,7 @@ class PodStrategy(Strategy):
         }
 
     def grace_period_seconds(self, obj: Obj, requested: int | None) -> int:
-        """Give no grace to a pod that no node has, or that has already ended."""
+        """Return 0 for a pod that is not scheduled or has terminated."""
         spec, status = obj.get("spec") or {}, obj.get("status") or {}
         if not spec.get("nodeName") or status.get("phase") in TERMINAL_PHASES:
             return 0

@@ -23,7 +23,7 @@ class PodSummary(NamedTuple):
 
 
 class _Count:
-    """Restarts of some containers and when the last of them ended before."""
+    """The restart count of some containers, and the time of their latest termination."""
 
     restarts = 0
     last = ""
@@ -56,7 +56,7 @@ def summarize(pod: Obj) -> PodSummary:
 def _sum_init(
     spec: Mapping[str, Any], status: Mapping[str, Any], sidecars: set[Any]
 ) -> tuple[str, int, _Count, _Count]:
-    """Return why an init container holds the pod up (or ''), ready sidecars, restarts of all and of sidecars."""
+    """Return why an init container blocks the pod (or ''), the ready sidecars, and the restarts of all and of sidecars."""
     everyone, sidecar_count = _Count(), _Count()
     ready = 0
     for index, container in enumerate(status.get("initContainerStatuses") or []):

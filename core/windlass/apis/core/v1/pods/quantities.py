@@ -16,7 +16,7 @@ def is_zero(text: str) -> bool:
 
 
 def plus(first: Mapping[str, str], second: Mapping[str, str]) -> Amounts:
-    """Add amounts. Nothing added to nothing is nothing; a zero does not say how the sum is written."""
+    """Add amounts. A zero does not affect the format of the sum."""
     found = dict(first)
     for name, text in second.items():
         known = found.get(name)
@@ -28,7 +28,7 @@ def plus(first: Mapping[str, str], second: Mapping[str, str]) -> Amounts:
 
 
 def minus(first: Mapping[str, str], second: Mapping[str, str]) -> Amounts:
-    """Subtract amounts, also from what is not there."""
+    """Subtract amounts. A missing amount counts as zero."""
     return plus(first, {name: _negative(text) for name, text in second.items()})
 
 
@@ -45,7 +45,7 @@ def total(parts: Iterable[Mapping[str, str]]) -> Amounts:
 
 
 def nonzero(amounts: Mapping[str, str]) -> Amounts:
-    """Leave out what is nothing."""
+    """Omit the amounts that are zero."""
     return {name: text for name, text in amounts.items() if not is_zero(text)}
 
 

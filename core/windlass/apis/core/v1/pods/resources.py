@@ -7,7 +7,7 @@ from windlass.apimachinery import quantity
 
 CPU = "cpu"
 MOST = 2**52
-"""What counts as more than any node has: those who add up a whole node's pods in 64 bits are far from their end."""
+"""A cap above any node's capacity, low enough that the sum over a node's pods cannot overflow 64 bits."""
 
 
 def resource_amount(name: str, text: Any) -> int:

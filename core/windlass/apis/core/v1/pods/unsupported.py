@@ -13,7 +13,7 @@ SERVED_VOLUMES = frozenset({
     "name", "configMap", "csi", "downwardAPI", "emptyDir", "ephemeral", "hostPath", "nfs", "persistentVolumeClaim",
     "projected", "secret",
 })  # fmt: skip
-"""Sources that a built-in driver serves; `csi` is served by whoever brings the driver that it names."""
+"""The volume sources that have a built-in driver. A `csi` volume needs the third-party driver that it names."""
 
 
 class Unobeyed(NamedTuple):

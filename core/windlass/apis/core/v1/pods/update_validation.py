@@ -1,4 +1,4 @@
-"""What may change in the spec of an existing pod."""
+"""The fields of an existing pod's spec that may change."""
 
 from collections.abc import Mapping, Sequence
 from typing import Any

@@ -1,4 +1,4 @@
-"""Checks of pod specs and pod templates, for pods and for every kind that makes pods."""
+"""Validation of pod specs and pod templates, for pods and for every kind that creates pods."""
 
 from collections.abc import Mapping, Sequence
 from typing import Any

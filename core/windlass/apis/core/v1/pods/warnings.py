@@ -15,7 +15,7 @@ STEP = re.compile(r"(?P<name>\w+)(?P<each>\[\*\])?")
 
 @dataclass(slots=True)
 class _Branch:
-    """What the table says below one field: the places of its lines that end here, and the fields that go on."""
+    """The table's entries below one field: the indexes of those that end here, and the child fields of the others."""
 
     lines: list[int] = field(default_factory=list)
     fields: dict[str, "_Branch"] = field(default_factory=dict)

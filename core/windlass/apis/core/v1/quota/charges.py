@@ -17,7 +17,7 @@ from windlass.apis.core.v1.quota.resource_quota import PENDING
 from windlass.apis.core.v1.quota.usage import Sort, concerned, counts, missing, usage_of
 
 EXPIRES_SECONDS = 60.0
-"""Longer than any request: an object that has not come by then was never stored."""
+"""Longer than any request, so an object that has not appeared by then was never stored."""
 MAX_PENDING = 1000
 
 
@@ -27,7 +27,7 @@ class QuotaExceededError(Exception):
 
 @dataclass(frozen=True, slots=True)
 class ChargeRequest:
-    """A write that wants to be charged. `old` is None on create; `now` is when; `write` tells it from others of that state."""
+    """A write to charge. `old` is None on create. `write` distinguishes it from other writes to the same object."""
 
     sort: Sort
     new: Mapping[str, Any]
@@ -124,7 +124,7 @@ def charge(quota: Obj, request: ChargeRequest) -> Obj | None:
 
 
 def _delta(quota: Obj, request: ChargeRequest, names: set[str]) -> Amounts:
-    """Return by how much the write raises the use: what it lowers is the controller's to find."""
+    """Return how much the write increases the usage. The controller accounts for decreases."""
     usage = usage_of(request.sort, request.new, request.now)
     if request.old is not None and counts(quota.get("spec") or {}, request.sort, request.old):
         usage = minus(usage, usage_of(request.sort, request.old, request.now))
@@ -162,7 +162,7 @@ class Sum:
                 self._first[name] = text
 
     def amounts(self) -> Amounts:
-        """Return the sums, a zero for what nothing uses."""
+        """Return the sums, with zero for an unused resource."""
         return {
             name: add(self._first[name], from_decimal(rest)) if name in self._first else "0"
             for name, rest in sorted(self._rest.items())

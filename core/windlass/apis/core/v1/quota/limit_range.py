@@ -139,13 +139,13 @@ class LimitRangeStrategy(Strategy):
         obj["metadata"].setdefault("name", new_uid())
 
     def default(self, obj: Obj) -> None:
-        """Derive a container's defaults from the bounds."""
+        """Derive a container's defaults from the minimum and the maximum."""
         for item in (obj.get("spec") or {}).get("limits") or ():
             _default(item)
             round_amounts(*(item.get(field) for field in MAPS))
 
     def validate(self, obj: Obj) -> list[FieldError]:
-        """Check every entry, and that no type stands twice."""
+        """Check every entry, and that the types are unique."""
         found: list[FieldError] = []
         seen: set[Any] = set()
         for index, item in enumerate((obj.get("spec") or {}).get("limits") or ()):

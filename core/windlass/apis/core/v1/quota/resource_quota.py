@@ -26,7 +26,7 @@ from windlass.apis.resources import RESOURCEQUOTAS
 from windlass.errors import FieldError
 
 PENDING = "quota.windlass.dev/pending-charges"
-"""Annotation of what admission has charged and the controller has not seen stored yet. The system's own."""
+"""The system's annotation with the charges whose objects the controller has not observed yet."""
 ONLY_EXISTS = (
     "must be 'Exist' when scope is any of ResourceQuotaScopeTerminating, ResourceQuotaScopeNotTerminating, "
     "ResourceQuotaScopeBestEffort, ResourceQuotaScopeNotBestEffort or ResourceQuotaScopeCrossNamespacePodAffinity"
@@ -154,7 +154,7 @@ class ResourceQuotaStrategy(Strategy):
         round_amounts((obj.get("spec") or {}).get("hard"), status.get("hard"), status.get("used"))
 
     def prepare_for_create(self, obj: Obj) -> None:
-        """Drop the status and what only the system writes."""
+        """Drop the status and the annotation that only the system writes."""
         super().prepare_for_create(obj)
         (obj["metadata"].get("annotations") or {}).pop(PENDING, None)
 
@@ -179,7 +179,7 @@ class ResourceQuotaStrategy(Strategy):
         return found
 
     def validate_update(self, new: Obj, old: Obj) -> list[FieldError]:
-        """Keep the scopes: what was charged under them would be lost."""
+        """Reject changes to the scopes, which would invalidate the recorded usage."""
         after, before = (new.get("spec") or {}), (old.get("spec") or {})
         return immutable("spec.scopes", sorted(set(after.get("scopes") or ())), sorted(set(before.get("scopes") or ())))
 

@@ -31,7 +31,7 @@ def is_standard(name: str) -> bool:
 
 
 def scope_allows(scope: str, name: str) -> bool:
-    """Return whether a standard resource makes sense among pods of a scope."""
+    """Return whether a standard resource is valid for a scope."""
     return name == "pods" or (name in COMPUTE and scope != BEST_EFFORT)
 
 
@@ -41,7 +41,7 @@ def count_name(group: str, plural: str) -> str:
 
 
 def validate_quota_name(name: str, path: str) -> list[FieldError]:
-    """Check the name of a resource that a quota bounds."""
+    """Check the name of a resource that a quota limits."""
     problems = list(names.validate_qualified_name(name))
     if not problems and "/" not in name and not is_standard(name):
         problems = ["must be a standard resource type or fully qualified", "must be a standard resource for quota"]
@@ -49,7 +49,7 @@ def validate_quota_name(name: str, path: str) -> list[FieldError]:
 
 
 def validate_amounts(amounts: Mapping[str, Any] | None, path: str) -> list[FieldError]:
-    """Check names and amounts of a map of bounds."""
+    """Check the names and amounts of a map of limits."""
     found = []
     for name, value in (amounts or {}).items():
         item = f"{path}[{name}]"

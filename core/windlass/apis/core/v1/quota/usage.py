@@ -1,4 +1,4 @@
-"""What an object uses of a quota, and which quotas count it. Pure; admission and the quota controller count alike."""
+"""An object's quota usage, and the quotas that match it. Pure. Admission and the quota controller share it."""
 
 from collections.abc import Iterable
 from datetime import datetime, timedelta
@@ -70,12 +70,12 @@ def usage_of(sort: Sort, obj: ObjView, now: datetime) -> Amounts:
 
 
 def has_ended(pod: ObjView, now: datetime) -> bool:
-    """Return whether a pod holds its resources no more: it has ended, or its grace is over."""
+    """Return whether a pod no longer uses resources: it has terminated, or its grace period has expired."""
     metadata = pod["metadata"]
     if (pod.get("status") or {}).get("phase") in ENDED:
         return True
     deleted, grace = metadata.get("deletionTimestamp"), metadata.get("deletionGracePeriodSeconds")
-    # Kubernetes, too, waits the grace once more beyond the moment by which the pod should be gone.
+    # Like Kubernetes, wait for another grace period after the deletion timestamp.
     return bool(deleted) and grace is not None and now > parse_rfc3339(deleted) + timedelta(seconds=int(grace))
 
 
@@ -155,7 +155,7 @@ def _crosses_namespaces(affinity: ObjView) -> bool:
 
 
 def missing(names: Iterable[str], sort: Sort, obj: ObjView) -> str:
-    """Say which compute resources, bounded by a quota, some containers do not name; '' when all is there."""
+    """Describe the compute resources that a quota limits and some containers omit, or return '' if there are none."""
     if sort != PODS:
         return ""
     wanted, spec = sorted(set(names) & COMPUTE), obj.get("spec") or {}

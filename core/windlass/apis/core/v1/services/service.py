@@ -209,7 +209,7 @@ class ServiceStrategy(Strategy):
         return names.validate_dns1035_label(name)
 
     def default(self, obj: Obj) -> None:
-        """Fill target ports and what depends on the type."""
+        """Default the target ports and the fields that depend on the type."""
         spec = obj.setdefault("spec", {})
         for name, value in (("type", "ClusterIP"), ("sessionAffinity", "None")):
             spec.setdefault(name, value)
@@ -226,7 +226,7 @@ class ServiceStrategy(Strategy):
         obj["status"] = {"loadBalancer": {}}
 
     def prepare_for_update(self, new: Obj, old: Obj) -> None:
-        """Keep the status and what the server allocated. Drop what only the former type or policy had."""
+        """Keep the status and the allocated values. Drop the fields of the former type or policy."""
         super().prepare_for_update(new, old)
         before, after = _spec(old), new.setdefault("spec", {})
         keep_allocated(after, before)

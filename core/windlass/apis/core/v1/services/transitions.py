@@ -1,4 +1,4 @@
-"""Updates of Services: keep what the server allocated, and drop what the new type or policy has no use for."""
+"""Updates of Services: keep the allocated values, and drop the fields that the new type or policy does not use."""
 
 from collections.abc import Mapping
 from typing import Any

@@ -176,7 +176,7 @@ def _validate_affinity(spec: Spec) -> list[FieldError]:
 
 
 def _validate_traffic(spec: Spec) -> list[FieldError]:
-    """Reject what only makes sense for Services that are reached from outside."""
+    """Reject the fields that are valid only for externally accessible Services."""
     found: list[FieldError] = []
     if spec.get("externalTrafficPolicy") and not is_external(spec):
         found.append(invalid("spec.externalTrafficPolicy", spec["externalTrafficPolicy"],

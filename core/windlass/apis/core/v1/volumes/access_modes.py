@@ -40,7 +40,7 @@ def shown_phase(obj: Mapping[str, Any]) -> str:
 
 
 def validate_modes(modes: Sequence[str], path: str, missing: str) -> list[FieldError]:
-    """Check access modes; ReadWriteOncePod stands alone. `missing` is said when there is none."""
+    """Check access modes. ReadWriteOncePod excludes the others. `missing` is the error's detail if there is no mode."""
     if not modes:
         return [required(path, missing)]
     found = [not_supported(path, mode, SHORT_MODES) for mode in modes if mode not in SHORT_MODES]

@@ -78,7 +78,7 @@ def fits_node(volume: ObjView, node: ObjView) -> bool:
 
 
 def source_of(volume: ObjView) -> str:
-    """Return what serves a PersistentVolume: the key of its source (`local`, `nfs`), or its CSI driver's name."""
+    """Return a PersistentVolume's driver: the key of its source (`local`, `nfs`), or its CSI driver's name."""
     spec = volume.get("spec") or {}
     csi = spec.get("csi")
     if csi:
@@ -97,4 +97,4 @@ SOURCES = frozenset({
     "gcePersistentDisk", "glusterfs", "hostPath", "iscsi", "local", "nfs", "photonPersistentDisk", "portworxVolume",
     "quobyte", "rbd", "scaleIO", "storageos", "vsphereVolume",
 })  # fmt: skip
-"""Keys of a PersistentVolume's spec that say where its content is, beside `csi`."""
+"""The keys of the volume sources in a PersistentVolume's spec, except `csi`."""

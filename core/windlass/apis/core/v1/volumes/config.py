@@ -1,4 +1,4 @@
-"""Volumes made of data that the API holds."""
+"""Volumes whose content comes from API objects."""
 
 from windlass.apimachinery.schema import Bool, Int, ListOf, Nested, ObjectSchema, Str
 from windlass.apis.core.v1.references import ObjectFieldSelector, ResourceFieldSelector

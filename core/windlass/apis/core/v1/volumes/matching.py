@@ -104,7 +104,7 @@ def is_free(volume: Mapping[str, Any]) -> bool:
 
 
 def _is_too_small_or_other(claim: Mapping[str, Any], volume: Mapping[str, Any]) -> bool:
-    """Check what even a volume that was kept for a claim must have."""
+    """Check the requirements that even a volume reserved for the claim must meet."""
     modes = [(obj["spec"].get("volumeMode") or FILE_SYSTEM) for obj in (claim, volume)]
     return capacity(volume) < requested(claim) or modes[0] != modes[1]
 

@@ -1,4 +1,4 @@
-"""Volumes that come over the network."""
+"""Network volumes."""
 
 from windlass.apimachinery.schema import Bool, Int, ListOf, MapOf, Nested, ObjectSchema, Str
 from windlass.apis.core.v1.references import LocalObjectReference

@@ -171,12 +171,12 @@ class PersistentVolumeStrategy(Strategy):
         return validate_volume_update(new.get("spec") or {}, old.get("spec") or {}, "spec")
 
     def warnings(self, obj: Obj) -> list[str]:
-        """Tell of the policy that nothing obeys."""
+        """Warn about a reclaim policy that is not implemented."""
         recycles = _spec(obj).get("persistentVolumeReclaimPolicy") == "Recycle"
         return [RECYCLE_WARNING] if recycles else []
 
     def selectable_fields(self, obj: Obj) -> dict[str, str]:
-        """Select by name under its old key, and by the node that made the volume: that node watches no others."""
+        """Select by the legacy key `name`, and by the provisioning node, which may watch only its own volumes."""
         return {"name": obj["metadata"].get("name") or "", MADE_BY_NODE: annotations(obj).get(MADE_BY_NODE, "")}
 
 

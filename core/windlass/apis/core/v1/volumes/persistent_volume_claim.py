@@ -129,7 +129,7 @@ class PersistentVolumeClaimStrategy(Strategy):
         return validate_claim_update(new, old)
 
     def selectable_fields(self, obj: Obj) -> dict[str, str]:
-        """Select by name under its old key, and by the node that is to make the volume: that node watches no others."""
+        """Select by the legacy key `name`, and by the selected node, which may watch only its own claims."""
         return {"name": obj["metadata"].get("name") or "", SELECTED_NODE: annotations(obj).get(SELECTED_NODE, "")}
 
 

@@ -1,4 +1,4 @@
-"""Checks of claims, of their templates in pods and StatefulSets, and of what may change. Pure."""
+"""Validation of claims, their updates, and their templates in pods and StatefulSets. Pure."""
 
 from collections.abc import Iterator, Mapping
 from typing import Any
@@ -77,7 +77,7 @@ def is_claim_or_snapshot(source: Spec) -> bool:
 
 
 def validate_claim_update(new: Mapping[str, Any], old: Mapping[str, Any]) -> list[FieldError]:
-    """Say what an update of a claim changes that it may not."""
+    """Return the errors for the immutable fields that an update of a claim changes."""
     after, before = dict(new.get("spec") or {}), dict(old.get("spec") or {})
     bound = (old.get("status") or {}).get("phase") == "Bound"
     found = _validate_resize(after, before, old) if bound else []
@@ -115,7 +115,7 @@ def validate_claim_status(status: Spec) -> Iterator[FieldError]:
 
 
 def _validate_resize(after: Spec, before: Spec, old: Mapping[str, Any]) -> list[FieldError]:
-    """Allow growth; a size that could not be reached may be taken back to something above what there is."""
+    """Allow growth. After a failed expansion, the request may shrink to a size above the current capacity."""
     wanted, former = requested_storage(after), requested_storage(before)
     if wanted is None or former is None or compare(wanted, former) >= 0:
         return []

@@ -31,7 +31,7 @@ Spec = Mapping[str, Any]
 
 
 def validate_volume_spec(spec: Spec, path: str, *, inline: bool = False) -> list[FieldError]:
-    """Check a PersistentVolumeSpec; one that stands inline in an attachment has a CSI source and no claim."""
+    """Check a PersistentVolumeSpec. An inline one in a VolumeAttachment must have a CSI source and no claim."""
     found = validate_modes(spec.get("accessModes") or [], f"{path}.accessModes", "")
     if not inline:
         found += _validate_capacity(spec.get("capacity") or {}, f"{path}.capacity")

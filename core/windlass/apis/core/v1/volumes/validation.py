@@ -43,7 +43,7 @@ def validate_volumes(volumes: Sequence[Mapping[str, Any]], path: str) -> list[Fi
 
 
 def without_name(volume: Mapping[str, Any]) -> dict[str, Any]:
-    """Return what volumes of different pods have in common: the token volume gets a random name in each."""
+    """Return a volume without its name, which is random for the token volume of each pod."""
     return {key: value for key, value in volume.items() if key != "name"}
 
 
@@ -96,7 +96,7 @@ def _validate_mode(mode: int | None, path: str) -> list[FieldError]:
 
 
 def _config_files(name_field: str) -> SourceCheck:
-    """Make the check of a ConfigMap or Secret shown as files."""
+    """Return the check for a ConfigMap or Secret volume."""
 
     def check(source: Mapping[str, Any], path: str) -> list[FieldError]:
         found = [] if source.get(name_field) else [required(f"{path}.{name_field}")]

@@ -26,11 +26,11 @@ from falcon.testing import ASGIConductor
 from windlass.apis.scheme import builtin_scheme
 from windlass.apiserver.composition import compose
 from windlass.apiserver.options import ServerOptions
+from windlass.apiserver.worker import tune_collector
 from windlass.auth.pki import CertificateAuthority
 from windlass.client.asgi import asgi_scope
 from windlass.clock import SystemClock
 from windlass.config import load_config
-from windlass.gc_tuning import calm_collector
 from windlass.logs import configure_logging
 from windlass.plugin.loading.manager import PluginManager
 from windlass.serving.websocket import PEER_CERTIFICATE
@@ -211,7 +211,7 @@ async def run(size, rounds, words, data_dir):
     plugins.load()
     pauses = [0.0]
     options = ServerOptions(data_dir, "sqlite", ("127.0.0.1:6443",))
-    app = compose(options, plugins, SystemClock(), on_startup=calm_collector)
+    app = compose(options, plugins, SystemClock(), on_startup=tune_collector)
 
     async def take(rows):
         for title, start in rows.items():

@@ -18,9 +18,10 @@ YOUNG_IN_BLOCKS = 500_000
 """The first threshold inside `seldom_collecting`."""
 OLDER = (50, 100)
 """The second and third thresholds that go with both."""
-DAEMON_THRESHOLDS = (3000, 0, 2**31 - 1)
+DAEMON_THRESHOLDS = (8000, 0, 2**31 - 1)
 """Survivors move to the oldest generation quickly, and Python never starts a full collection by itself."""
 YOUNG_INTERVAL_SECONDS = 0.03
+"""For informers, which keep dozens of containers for each object."""
 FULL_INTERVAL_SECONDS = 3600.0
 FULL_GROWTH = 1.25
 """A full collection runs only if the heap has grown by this factor since the last one."""
@@ -29,7 +30,7 @@ _thresholds: list[tuple[int, int, int]] = []
 """The thresholds that each open `seldom_collecting` block found."""
 
 
-def calm_collector() -> None:
+def calm_collector(young_interval_seconds: float = YOUNG_INTERVAL_SECONDS) -> None:
     """Keep collection pauses short for the life of the running event loop. Call it once everything is imported."""
     gc.collect()
     gc.freeze()
@@ -38,7 +39,7 @@ def calm_collector() -> None:
 
     def collect_young() -> None:
         gc.collect(1)
-        loop.call_later(YOUNG_INTERVAL_SECONDS, collect_young)
+        loop.call_later(young_interval_seconds, collect_young)
 
     def collect_all_if_grown(blocks: int) -> None:
         if sys.getallocatedblocks() > blocks * FULL_GROWTH:

@@ -65,9 +65,14 @@ def build_server(options: ServerOptions) -> Any:
     plugins = PluginManager(load_config(options.config).plugins)
     plugins.load()
     plugins.check()
-    app = compose(options, plugins, SystemClock(), on_startup=calm_collector, on_unusable=_exit_with)
+    app = compose(options, plugins, SystemClock(), on_startup=tune_collector, on_unusable=_exit_with)
     plugins.check_required()
     return app
+
+
+def tune_collector() -> None:
+    """Collect less often than the manager: the cache keeps bytes, and every collection examines the requests in flight."""
+    calm_collector(young_interval_seconds=0.5)
 
 
 def _exit_with(error: Exception) -> None:

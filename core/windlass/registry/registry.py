@@ -8,6 +8,7 @@ from windlass.apimachinery.patches.patch import APPLY_PATCH
 from windlass.apimachinery.scheme import KindDefinition
 from windlass.errors import NotFoundError
 from windlass.registry.backend import Backend
+from windlass.registry.errors import not_found
 from windlass.registry.generic import applying, create, delete, reading, scale, update
 from windlass.registry.generic.continuation import Snapshots
 from windlass.registry.generic.patching import patch_transform, sees_managers
@@ -35,7 +36,11 @@ class Registry:
 
     async def get(self, namespace: str, name: str, *, resource_version: str = "") -> "CachedObject":
         """Return one object as cached: encoded bytes, parsed on demand. Never mutate it."""
-        found = await reading.get(self.backend, self.kind, namespace, name, resource_version=resource_version)
+        if resource_version or not self.backend.cache.is_current:
+            await reading.wait_for_version(self.backend, resource_version)
+        found = self.backend.cache.kind_cache(self.kind).get(namespace, name)
+        if found is None:
+            raise not_found(self.kind, name)
         if self.kind.conversion is not None:
             await self.kind.conversion.prepare((found.bare,))
         return found

@@ -38,21 +38,41 @@ BODILESS = frozenset({204, 304})
 class Exchange(RequestResponseCycle):
     """One request and its response. The headers are held back and written together with the first part of the body."""
 
+    task: asyncio.Task[None]
+
     def __init__(self, connection: "PeerCertificateProtocol", *, keep_alive: bool) -> None:
+        # Positional, because twelve keywords cost a percent of a GET.
         super().__init__(
-            scope=connection.scope,
-            transport=connection.transport,
-            flow=connection.flow,
-            logger=connection.logger,
-            access_logger=connection.access_logger,
-            access_log=False,
-            default_headers=connection.server_state.default_headers,
-            message_event=asyncio.Event(),
-            expect_100_continue=connection.expect_100_continue,
-            keep_alive=keep_alive,
-            on_response=connection.on_response_complete,
+            connection.scope,
+            connection.transport,
+            connection.flow,
+            connection.logger,
+            connection.access_logger,
+            False,
+            connection.server_state.default_headers,
+            asyncio.Event(),
+            connection.expect_100_continue,
+            keep_alive,
+            connection.on_response_complete,
         )
         self._head = b""
+
+    async def serve(self, app: Any, tasks: set[asyncio.Task[None]]) -> None:
+        """Run the application, and leave `tasks` afterwards. A response that it did not complete is a failure."""
+        try:
+            try:
+                await app(self.scope, self.receive, self.send)
+            except BaseException:
+                self.logger.exception("Exception in ASGI application")
+            if self.response_complete or self.disconnected:
+                return
+            if self.response_started:
+                self.transport.close()
+            else:
+                await self.send_500_response()
+        finally:
+            tasks.discard(self.task)
+            del self.task, self.on_response  # both would form reference cycles
 
     async def send(self, message: Any) -> None:
         """Send an ASGI message. Raises RuntimeError if the body does not match Content-Length."""
@@ -187,6 +207,11 @@ class PeerCertificateProtocol(HttpToolsProtocol):
         else:
             self.flow.pause_reading()
             self.pipeline.appendleft((self.cycle, self.app))
+
+    def _start_asgi_task(self, cycle: Any, app: Any) -> None:
+        """Run a request in a task that unregisters itself. A done callback would cost an iteration of the loop."""
+        cycle.task = self.loop.create_task(cycle.serve(app, self.tasks))
+        self.tasks.add(cycle.task)
 
     def _should_upgrade(self) -> bool:
         return super()._should_upgrade() or (

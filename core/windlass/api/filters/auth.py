@@ -51,8 +51,7 @@ class Authentication:
             except UnauthorizedError:
                 if not _may_be_anonymous(req):
                     raise
-        wanted = impersonation.requested(req.scope["headers"])
-        if wanted is not None:
+        if req.has_header_with(impersonation.PREFIX) and (wanted := impersonation.requested(req.scope["headers"])):
             for attributes in impersonation.permissions(context.user, wanted):
                 self._authorization.check(attributes)
             context.user, context.impersonator = impersonation.complete(wanted), context.impersonator or context.user

@@ -18,6 +18,7 @@ from windlass.api.config import ApiConfig
 from windlass.api.http.connection import Connection
 from windlass.api.http.context import APP
 from windlass.api.http.errors import handle_error
+from windlass.api.http.paths import parse_path
 from windlass.api.http.request import ApiRequest
 from windlass.api.http.response import JSON
 from windlass.api.http.streams import NO_WEBSOCKET, Handshake
@@ -71,6 +72,20 @@ class _Router(falcon.routing.CompiledRouter):
     def __init__(self, timeout_seconds: float) -> None:
         super().__init__()
         self._timeout_seconds = timeout_seconds
+        self._resources = {("", "")}
+
+    def add_route(self, uri_template: str, resource: object, **kwargs: Any) -> None:
+        """Add a route. If it is a resource path, its group and resource must not be fields."""
+        super().add_route(uri_template, resource, **kwargs)
+        if uri_template.startswith(("/api/", "/apis/")):
+            path = parse_path(uri_template.encode())
+            self._resources.add((path.group, path.plural))
+
+    def find(self, uri: str, req: Any = None) -> Any:
+        """Return the route of a path. Most resources have none, and go to the sink without a search."""
+        if req is not None and (req.parsed_path.group, req.parsed_path.plural) not in self._resources:
+            return None
+        return super().find(uri, req)
 
     def map_http_methods(self, resource: object, **kwargs: Any) -> Any:
         """Return the resource's responders by HTTP method."""

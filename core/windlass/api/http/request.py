@@ -59,6 +59,10 @@ class ApiRequest(falcon.asgi.Request):
         """Return a header by its lower-case name, '' when absent; the last one wins."""
         return self._last_headers.get(name, b"").decode("latin-1")
 
+    def has_header_with(self, text: bytes) -> bool:
+        """Return whether the lower-case name of any header contains `text`."""
+        return text in b" ".join(self._last_headers)
+
     def values(self, name: str) -> list[str]:
         """Return all values of a query parameter. Raises 400 for a malformed query."""
         if self._query is None:

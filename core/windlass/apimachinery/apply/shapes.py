@@ -100,13 +100,14 @@ class FieldsShape:
             return LEAF
         node: FieldSet = {SELF: LEAF} if added else {}
         for key, item in value.items():
-            step = self.typed(key)
+            step = self._steps.get(key) or self.typed(key)
             if step is None:
                 continue
             below = LEAF if step[1] is None else step[1].extract(item, added=added)
             if key not in self._steps:  # the key of a map is a field itself
-                below = {SELF: LEAF, **below} if below else LEAF
-            _note(node, step[0], below)
+                node[step[0]] = {SELF: LEAF, **below} if below else LEAF
+            elif below is not None:
+                node[step[0]] = below
         return LEAF if added and len(node) == 1 else node or None
 
     def compare(self, old: Any, new: Any) -> Comparison:
@@ -122,7 +123,7 @@ class FieldsShape:
                 common += 1
                 if before == item:
                     continue
-            step = self.typed(key)
+            step = self._steps.get(key) or self.typed(key)
             if step is None:
                 continue
             if before is _ABSENT:

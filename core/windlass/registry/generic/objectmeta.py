@@ -13,6 +13,8 @@ from windlass.registry import errors
 MAX_NAME = 253
 MAX_GENERATED_BASE = 63 - SUFFIX_LENGTH
 SERVER_OWNED = ("uid", "creationTimestamp", "deletionTimestamp", "deletionGracePeriodSeconds", "generation", "selfLink")
+DROPPED_ON_CREATE = frozenset(SERVER_OWNED) - {"generation"}
+"""A kind without generations keeps the client's."""
 
 
 def generate_name(base: str) -> str:
@@ -52,8 +54,8 @@ def fill_for_create(kind: KindDefinition, obj: Obj, clock: Clock, *, dry_run: bo
     version = metadata.pop("resourceVersion", "")
     if version.isdecimal() and version.strip("0") and not dry_run:  # Kubernetes ignores any other
         raise BadRequestError("resourceVersion should not be set on objects to be created")
-    for key in {*SERVER_OWNED} - {"generation"}:  # a kind without generations keeps the client's
-        metadata.pop(key, None)
+    for key in metadata.keys() & DROPPED_ON_CREATE:
+        del metadata[key]
     _normalize(kind, metadata)
     if not metadata.get("name") and metadata.get("generateName"):
         metadata["name"] = generate_name(metadata["generateName"])

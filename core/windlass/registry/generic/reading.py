@@ -13,7 +13,7 @@ from windlass.apimachinery.scheme import KindDefinition
 from windlass.apimachinery.selectors import FieldSelector, LabelSelector, parse_field_selector, parse_label_selector
 from windlass.errors import BadRequestError, FieldError, StoreUnavailableError
 from windlass.registry.backend import Backend
-from windlass.registry.errors import expired, invalid_option, not_found, too_large_resource_version
+from windlass.registry.errors import expired, invalid_option, too_large_resource_version
 from windlass.registry.generic.continuation import INCONSISTENT, Snapshots, Token, decode_token
 from windlass.registry.options import ListOptions
 from windlass.store.cache.ordered import position_of
@@ -94,17 +94,6 @@ async def wait_for_version(backend: Backend, resource_version: str) -> None:
             raise too_large_resource_version(revision, backend.cache.revision) from None
     elif not backend.cache.is_synced:  # any version will do, but half a listing is none
         await backend.cache.read_barrier(backend.barrier_timeout_seconds)
-
-
-async def get(
-    backend: Backend, kind: KindDefinition, namespace: str, name: str, *, resource_version: str = ""
-) -> "CachedObject":
-    """Return one cached object. Raises NotFoundError."""
-    await wait_for_version(backend, resource_version)
-    cached = backend.cache.kind_cache(kind).get(namespace, name)
-    if cached is None:
-        raise not_found(kind, name)
-    return cached
 
 
 class Lister:

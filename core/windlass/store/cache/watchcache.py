@@ -157,13 +157,18 @@ class WatchCache:
         async with asyncio.timeout(timeout_seconds):
             await waiter
 
+    @property
+    def is_current(self) -> bool:
+        """Whether the cache is known to have every commit, so that a read needs no barrier."""
+        known = self._store.known_revision
+        return known is not None and known <= self.revision and self.is_synced
+
     async def read_barrier(self, timeout_seconds: float) -> None:
         """Wait until all that was committed before this call is here. Raises StoreUnavailableError.
 
         Callers that arrive while a barrier is under way share the next one.
         """
-        known = self._store.known_revision
-        if known is not None and known <= self.revision and self.is_synced:
+        if self.is_current:
             return
         barrier = self._next_barrier = self._next_barrier or _Barrier(self._run_barrier(self._barrier))
         try:

@@ -19,10 +19,10 @@ async def within(clock: Clock, seconds: float, work: Awaitable[T]) -> T:
     return task.result()
 
 
-async def wait_event(event: asyncio.Event, clock: Clock, seconds: float) -> None:
-    """Wait until the event is set, but at most `seconds`."""
+async def wait_event(event: asyncio.Event, clock: Clock, seconds: float | None) -> None:
+    """Wait until the event is set, but at most `seconds`. None means no limit."""
     with suppress(TimeoutError):
-        await within(clock, seconds, event.wait())
+        await (event.wait() if seconds is None else within(clock, seconds, event.wait()))
 
 
 class Deadline:

@@ -11,6 +11,7 @@ import io
 import json
 import lzma
 import platform
+import posixpath
 import re
 import tarfile
 import zlib
@@ -350,14 +351,8 @@ def _unpack_whole(packed: IO[bytes], plain: IO[bytes], limit: int) -> None:
 
 
 def _normal(name: str) -> str:
-    """Return a member's name without `.`, and `..` resolved within the archive."""
-    parts: list[str] = []
-    for part in PurePosixPath(name).parts:
-        if part == "..":
-            parts = parts[:-1]
-        elif part not in ("/", "."):
-            parts.append(part)
-    return "/".join(parts)
+    """Return a member's name without `.`, and with `..` resolved within the archive."""
+    return posixpath.normpath(f"/{name}").lstrip("/")
 
 
 def _is_attachment(entry: Mapping[str, Any]) -> bool:

@@ -8,6 +8,7 @@ from windlass.plugin.hostfs import trees
 from windlass.plugin.interfaces.volume import Published, PublishRequest, VolumeAccess
 from windlass_storage import atomic_writer
 from windlass_storage.atomic_writer import FileContent
+from windlass_storage.binding import driver_errors
 from windlass_storage.ephemeral import EphemeralDriver, make_directory
 from windlass_storage.payload import default_mode_of, keyed_files, pod_files
 
@@ -28,10 +29,8 @@ class ApiDataDriver(EphemeralDriver, ABC):
     async def node_publish_volume(self, request: PublishRequest, access: VolumeAccess) -> Published:
         """Fetch, then write if anything has changed."""
         files, refresh = await self.payload(request.volume[self.source] or {}, request, access)
-        try:
+        with driver_errors():
             await asyncio.to_thread(self._write, request, files)
-        except OSError as error:
-            raise VolumeDriverError(str(error)) from error
         return Published(request.target, refresh_seconds=refresh, readonly=True)
 
     def _write(self, request: PublishRequest, files: atomic_writer.Payload) -> None:

@@ -2,9 +2,9 @@
 
 import asyncio
 import os
-from collections.abc import Coroutine
+from collections.abc import Iterator
+from contextlib import contextmanager
 from pathlib import Path
-from typing import Any, TypeVar
 
 from windlass import Obj, VolumeDriverError
 from windlass.objects import int_value
@@ -12,7 +12,6 @@ from windlass.plugin.hostfs import mounts, trees
 from windlass.plugin.hostfs.threads import in_own_thread
 from windlass.plugin.interfaces.volume import CreateVolumeRequest, Published, PublishRequest, VolumeUsage
 
-T = TypeVar("T")
 MODE = 0o777
 """Of a new volume's top: whoever the containers run as may write, as with emptyDir."""
 
@@ -30,20 +29,31 @@ def check_request(request: CreateVolumeRequest, provisioner: str, *, makes_devic
         raise VolumeDriverError(f"{provisioner} does not support volumeMode Block", reason="InvalidArgument")
 
 
-async def uninterrupted(work: Coroutine[Any, Any, T]) -> T:
-    """Await work that goes on when its caller waits no more: a copy may take hours.
+@contextmanager
+def driver_errors(**options: str) -> Iterator[None]:
+    """Turn an OSError into a VolumeDriverError with these options."""
+    try:
+        yield
+    except OSError as error:
+        raise VolumeDriverError(str(error), **options) from error
 
-    Whoever asks again waits for the lock that the work holds, and finds it done.
-    """
-    return await asyncio.shield(asyncio.ensure_future(work))
+
+class UnstagedDriver:
+    """The base of drivers whose volumes need no staging."""
+
+    stages = False
+
+    async def node_stage_volume(self, persistent_volume: Obj, staging: str) -> None:
+        """Do nothing."""
+
+    async def node_unstage_volume(self, persistent_volume: Obj, staging: str) -> None:
+        """Do nothing."""
 
 
 async def publish(request: PublishRequest, directory: str, *, readonly: bool = False) -> Published:
     """Show `directory` at the request's target and give it to the pod's group. Raises VolumeDriverError."""
-    try:
+    with driver_errors():
         await asyncio.to_thread(_publish, request, directory)
-    except OSError as error:
-        raise VolumeDriverError(str(error)) from error
     return Published(request.target, readonly=readonly or request.readonly)
 
 
@@ -71,10 +81,8 @@ async def unpublish(target: str) -> None:
 
     A file server that has gone may hold an unmount up for as long: then one thread waits for it, however often this is tried.
     """
-    try:
+    with driver_errors(reason="FailedUnMount"):
         await in_own_thread(_unpublish, target)
-    except OSError as error:
-        raise VolumeDriverError(str(error), reason="FailedUnMount") from error
 
 
 def _unpublish(target: str) -> None:

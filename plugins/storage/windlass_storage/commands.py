@@ -1,6 +1,7 @@
 """Programs of the host that volume drivers run."""
 
 import asyncio
+import subprocess
 from collections.abc import Awaitable, Callable, Sequence
 
 from windlass import VolumeDriverError
@@ -29,3 +30,10 @@ async def run(*command: str, accepts: Sequence[int] = (0,)) -> str:
     if process.returncode not in accepts:
         raise VolumeDriverError(f"{' '.join(command)} failed ({process.returncode}): {text}")
     return text
+
+
+def run_blocking(action: str, *command: str, timeout_seconds: float | None = None) -> None:
+    """Run a program in this thread. Raises OSError that names the `action`, and subprocess.TimeoutExpired."""
+    done = subprocess.run(command, check=False, capture_output=True, timeout=timeout_seconds)  # noqa: S603 - no shell
+    if done.returncode:
+        raise OSError(f"{action} failed: {done.stderr.decode(errors='replace').strip()[:500]}")

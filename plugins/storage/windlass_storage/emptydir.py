@@ -1,7 +1,6 @@
 """emptyDir: a folder on the node's disk, or in its memory."""
 
 import asyncio
-import os
 from collections.abc import Mapping
 from pathlib import Path
 from typing import Any
@@ -10,6 +9,7 @@ from windlass import Obj, VolumeDriverError
 from windlass.objects import int_value
 from windlass.plugin.hostfs import mounts, trees
 from windlass.plugin.interfaces.volume import Published, PublishRequest, VolumeAccess, VolumeUsage
+from windlass_storage.binding import driver_errors, file_system_usage
 from windlass_storage.ephemeral import EphemeralDriver, make_directory
 
 MODE = 0o777
@@ -31,10 +31,8 @@ class EmptyDirDriver(EphemeralDriver):
         if in_memory and not mounts.can_mount():
             raise VolumeDriverError("emptyDir: cannot mount medium Memory: run the host agent as root")
         size = memory_size(request.pod, limit, access.memory_bytes) if in_memory else 0
-        try:
+        with driver_errors():
             await asyncio.to_thread(self._make, request, in_memory=in_memory, size_bytes=size)
-        except OSError as error:
-            raise VolumeDriverError(str(error)) from error
         return Published(request.target, size_limit_bytes=limit)
 
     def _make(self, request: PublishRequest, *, in_memory: bool, size_bytes: int) -> None:
@@ -46,13 +44,7 @@ class EmptyDirDriver(EphemeralDriver):
         """Count the folder's files; in memory the file system itself knows."""
         if not await asyncio.to_thread(Path(path).is_mount):
             return await super().node_get_volume_stats(path)
-        found = os.statvfs(path)
-        return VolumeUsage(
-            used_bytes=(found.f_blocks - found.f_bfree) * found.f_frsize,
-            capacity_bytes=found.f_blocks * found.f_frsize,
-            used_inodes=found.f_files - found.f_ffree,
-            capacity_inodes=found.f_files,
-        )
+        return file_system_usage(path)
 
 
 def memory_size(pod: Obj, limit: int, node_bytes: int) -> int:
@@ -68,7 +60,7 @@ def pod_memory_limit(pod: Obj) -> int:
     first = [_memory_limit(container) for container in spec.get("initContainers") or ()]
     if not all(limits) or not all(first):
         return 0
-    return max(sum(limits), *first) if first else sum(limits)
+    return max([sum(limits), *first])
 
 
 def _memory_limit(container: Mapping[str, Any]) -> int:

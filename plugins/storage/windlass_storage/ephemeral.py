@@ -4,37 +4,24 @@ import asyncio
 from collections.abc import Sequence
 from pathlib import Path
 
-from windlass import Obj, VolumeDriverError
 from windlass.plugin.hostfs import mounts, trees
 from windlass.plugin.interfaces.volume import VolumeUsage
+from windlass_storage.binding import UnstagedDriver, directory_usage, driver_errors
 
 
-class EphemeralDriver:
+class EphemeralDriver(UnstagedDriver):
     """The verbs that are the same for all volumes which live and end with their pod."""
 
     sources: Sequence[str] = ()
-    stages = False
-
-    async def node_stage_volume(self, persistent_volume: Obj, staging: str) -> None:
-        """Do nothing: there is no volume before its pod."""
-
-    async def node_unstage_volume(self, persistent_volume: Obj, staging: str) -> None:
-        """Do nothing."""
 
     async def node_unpublish_volume(self, target: str) -> None:
         """Unmount and remove the directory."""
-        try:
+        with driver_errors(reason="FailedUnMount"):
             await asyncio.to_thread(trees.remove, target)
-        except OSError as error:
-            raise VolumeDriverError(str(error), reason="FailedUnMount") from error
 
     async def node_get_volume_stats(self, path: str) -> VolumeUsage:
         """Count what the directory holds."""
-        try:
-            used = await asyncio.to_thread(trees.measure, path)
-        except FileNotFoundError:
-            return VolumeUsage()
-        return VolumeUsage(used_bytes=used.bytes, used_inodes=used.inodes)
+        return await directory_usage(path)
 
 
 def make_directory(target: str, mode: int, *, in_memory: bool = False, size_bytes: int = 0) -> bool:

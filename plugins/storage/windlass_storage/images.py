@@ -4,6 +4,7 @@ import contextlib
 import errno
 import fcntl
 import os
+import shutil
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -34,8 +35,7 @@ def whole(size: int) -> int:
 def room(folder: Path) -> int:
     """Return how many bytes a disk has left; the folder is made if it is absent."""
     folder.mkdir(parents=True, exist_ok=True, mode=0o700)
-    found = os.statvfs(folder)
-    return found.f_bavail * found.f_frsize
+    return shutil.disk_usage(folder).free
 
 
 def allocate(image: Path, size: int) -> int:

@@ -7,8 +7,7 @@ has left, so that what was promised is there.
 
 import asyncio
 import json
-import os
-import subprocess
+import shutil
 from collections.abc import AsyncIterator, Callable, Mapping
 from contextlib import AsyncExitStack, asynccontextmanager
 from pathlib import Path
@@ -16,6 +15,7 @@ from weakref import WeakValueDictionary
 
 from windlass import Obj, VolumeDriverError
 from windlass.plugin.hostfs import trees
+from windlass.plugin.hostfs.files import write_atomically
 from windlass.plugin.hostfs.threads import in_own_thread
 from windlass.plugin.interfaces.volume import (
     CreatedSnapshot,
@@ -28,13 +28,15 @@ from windlass.plugin.interfaces.volume import (
 )
 from windlass_storage.binding import (
     MODE,
+    UnstagedDriver,
     capacity_of,
     check_request,
     directory_usage,
+    driver_errors,
     publish,
-    uninterrupted,
     unpublish,
 )
+from windlass_storage.commands import run_blocking
 from windlass_storage.durable import move_into_place
 
 HOSTPATH_PROVISIONER = "windlass.dev/hostpath"
@@ -42,16 +44,15 @@ EXHAUSTED = "ResourceExhausted"
 PROMISES, SNAPSHOTS = ".promises", ".snapshots"
 
 
-class LocalDriver:
+class LocalDriver(UnstagedDriver):
     """Serves `local` persistent volumes: whatever directory they name, made by somebody or by `create_volume`."""
 
     sources = ("local",)
-    stages = False
     provisioner = HOSTPATH_PROVISIONER
 
     def __init__(self, state_dir: str, free_bytes: Callable[[str], int] | None = None) -> None:
         self._root = Path(state_dir)
-        self._free_bytes = free_bytes or _free_bytes
+        self._free_bytes = free_bytes or (lambda path: shutil.disk_usage(path).free)
         self._disk = asyncio.Lock()
         """Held while room is counted and promised, never while files are copied or removed."""
         self._filling: dict[Path, int] = {}
@@ -59,12 +60,6 @@ class LocalDriver:
         self._places: WeakValueDictionary[str, asyncio.Lock] = WeakValueDictionary()
 
     # -- node
-
-    async def node_stage_volume(self, persistent_volume: Obj, staging: str) -> None:
-        """Do nothing: it is where it is."""
-
-    async def node_unstage_volume(self, persistent_volume: Obj, staging: str) -> None:
-        """Do nothing."""
 
     async def node_publish_volume(self, request: PublishRequest, access: VolumeAccess) -> Published:  # noqa: ARG002
         """Show the directory in the pod; one that is absent is an error, as somebody's disk may not be mounted."""
@@ -90,7 +85,7 @@ class LocalDriver:
     async def create_volume(self, request: CreateVolumeRequest) -> CreatedVolume:
         """Make the directory, unless the disk has not that much left to promise."""
         check_request(request, self.provisioner)
-        return await uninterrupted(self._create(request))
+        return await asyncio.shield(self._create(request))  # a copy may take hours; a retry waits for its lock
 
     async def _create(self, request: CreateVolumeRequest) -> CreatedVolume:
         where, promise = self._place(request.name)
@@ -143,7 +138,7 @@ class LocalDriver:
 
     async def create_snapshot(self, name: str, persistent_volume: Obj) -> CreatedSnapshot:
         """Copy the directory, file by file: whoever writes meanwhile may see some files older than others."""
-        await uninterrupted(self._copy(_source_path(persistent_volume), self._snapshot(name)))
+        await asyncio.shield(self._copy(_source_path(persistent_volume), self._snapshot(name)))
         return CreatedSnapshot(name, capacity_of(persistent_volume))
 
     async def _copy(self, source: str, copy: Path) -> None:
@@ -168,10 +163,8 @@ class LocalDriver:
         async with AsyncExitStack() as held:
             for lock in locks:
                 await held.enter_async_context(lock)
-            try:
+            with driver_errors(reason="Internal"):
                 yield
-            except OSError as error:
-                raise VolumeDriverError(str(error), reason="Internal") from error
 
     @asynccontextmanager
     async def _room_for(self, where: Path, wanted: int) -> AsyncIterator[None]:
@@ -216,11 +209,6 @@ class LocalDriver:
         promises = folder.iterdir() if folder.is_dir() else ()
         wanted = {**{self._root / promise.name: self._promised(promise) for promise in promises}, **self._filling}
         return max(0, left - sum(max(0, size - _used(where)) for where, size in wanted.items()))
-
-
-def _free_bytes(path: str) -> int:
-    found = os.statvfs(path)
-    return found.f_bavail * found.f_frsize
 
 
 def _used(where: Path) -> int:
@@ -272,14 +260,8 @@ def copy_tree(source: str, target: str) -> None:
 
     Raises OSError with what `cp` said.
     """
-    command = ["/usr/bin/cp", "-a", "--reflink=auto", "--sparse=always", "--", source, target]
-    done = subprocess.run(command, check=False, capture_output=True, text=True, errors="replace")  # noqa: S603 - no shell
-    if done.returncode != 0:
-        raise OSError(f"copy of {source} failed: {done.stderr.strip()[:500]}")
+    run_blocking(f"copy of {source}", "/usr/bin/cp", "-a", "--reflink=auto", "--sparse=always", "--", source, target)
 
 
 def _write(promise: Path, size: int) -> None:
-    promise.parent.mkdir(parents=True, exist_ok=True, mode=0o700)
-    unfinished = _unfinished(promise)
-    unfinished.write_text(json.dumps({"bytes": size}))
-    unfinished.rename(promise)
+    write_atomically(promise, json.dumps({"bytes": size}))

@@ -29,9 +29,9 @@ from windlass_storage.binding import (
     MODE,
     capacity_of,
     check_request,
+    driver_errors,
     file_system_usage,
     publish,
-    uninterrupted,
     unpublish,
 )
 from windlass_storage.durable import move_into_place
@@ -129,7 +129,7 @@ class LoopDriver:
     async def create_volume(self, request: CreateVolumeRequest) -> CreatedVolume:
         """Set the room aside and make the file system, or copy the source's image."""
         check_request(request, PROVISIONER, makes_devices=True)
-        return await uninterrupted(self._create(request))
+        return await asyncio.shield(self._create(request))  # a copy may take hours; a retry waits for its lock
 
     async def _create(self, request: CreateVolumeRequest) -> CreatedVolume:
         image = self._named(request.name)
@@ -164,7 +164,7 @@ class LoopDriver:
 
     async def create_snapshot(self, name: str, persistent_volume: Obj) -> CreatedSnapshot:
         """Copy the image; only what is written in it takes room."""
-        return await uninterrupted(self._create_snapshot(name, persistent_volume))
+        return await asyncio.shield(self._create_snapshot(name, persistent_volume))
 
     async def _create_snapshot(self, name: str, persistent_volume: Obj) -> CreatedSnapshot:
         image, copy = self._image(persistent_volume), self._copied(name)
@@ -209,12 +209,10 @@ class LoopDriver:
         async with self._lock(image):
             if not image.exists():
                 raise VolumeDriverError(f"volume {image.stem} is not on this node", reason="NotFound")
-            try:
+            with driver_errors(reason="Internal"):
                 return await asyncio.to_thread(
                     images.allocate, image, images.whole(max(capacity_bytes, capacity_of(persistent_volume)))
                 )
-            except OSError as error:
-                raise VolumeDriverError(str(error), reason="Internal") from error
 
     # -- inside
 
@@ -262,14 +260,10 @@ def _copy_still(image: str, target: str, place: str) -> None:
     command = ["/usr/bin/cp", "--reflink=auto", "--sparse=always", "--", image, target]
     with images.held_still(place):
         try:
-            done = subprocess.run(  # noqa: S603 - no shell
-                command, check=False, capture_output=True, text=True, timeout=FROZEN_SECONDS if place else None
-            )
+            commands.run_blocking(f"copy of {image}", *command, timeout_seconds=FROZEN_SECONDS if place else None)
         except subprocess.TimeoutExpired as error:
             text = f"copying the mounted volume timed out after {FROZEN_SECONDS} s: stop the pods that use it"
             raise VolumeDriverError(text, reason="Aborted") from error
-    if done.returncode != 0:
-        raise OSError(f"copy of {image} failed: {done.stderr.strip()[:500]}")
 
 
 def build(state_dir: str) -> LoopDriver:

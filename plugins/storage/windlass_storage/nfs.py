@@ -8,25 +8,18 @@ from windlass.plugin.hostfs import mounts
 from windlass.plugin.hostfs.threads import in_own_thread
 from windlass.plugin.interfaces.volume import Published, PublishRequest, VolumeAccess, VolumeUsage
 from windlass_storage import commands
-from windlass_storage.binding import file_system_usage, unpublish
+from windlass_storage.binding import UnstagedDriver, file_system_usage, unpublish
 
 MOUNT = "/usr/bin/mount"
 
 
-class NfsDriver:
+class NfsDriver(UnstagedDriver):
     """Mounts the export for each pod, as kubelets do; `mount -t nfs` of the host speaks to the server."""
 
     sources = ("nfs",)
-    stages = False
 
     def __init__(self, run: commands.Run = commands.run) -> None:
         self._run = run
-
-    async def node_stage_volume(self, persistent_volume: Obj, staging: str) -> None:
-        """Do nothing: the kernel shares one connection between mounts of one export."""
-
-    async def node_unstage_volume(self, persistent_volume: Obj, staging: str) -> None:
-        """Do nothing."""
 
     async def node_publish_volume(self, request: PublishRequest, access: VolumeAccess) -> Published:  # noqa: ARG002
         """Mount the export at the pod's directory, unless it is mounted there."""

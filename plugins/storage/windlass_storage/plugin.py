@@ -1,6 +1,7 @@
 """Registers the built-in volume drivers, by the same road as a third party's."""
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
+from pkgutil import resolve_name
 from typing import Any
 
 from windlass import DriverRegistration, hookimpl
@@ -9,71 +10,35 @@ windlass_hookspec_versions = (1,)
 DEFAULT_STATE = "/var/lib/windlass/volumes"
 
 
-def _empty_dir(_config: Mapping[str, Any]) -> Any:
-    from windlass_storage.emptydir import EmptyDirDriver  # noqa: PLC0415 - every process loads this module
-
-    return EmptyDirDriver()
-
-
-def _host_path(_config: Mapping[str, Any]) -> Any:
-    from windlass_storage.hostpath import HostPathDriver  # noqa: PLC0415
-
-    return HostPathDriver()
+def _stateless(name: str) -> Callable[[Mapping[str, Any]], Any]:
+    """Return a builder that imports the driver's class when it is called: every process loads this module."""
+    return lambda _config: resolve_name(f"windlass_storage.{name}")()
 
 
-def _config_map(_config: Mapping[str, Any]) -> Any:
-    from windlass_storage.api_data import ConfigMapDriver  # noqa: PLC0415
-
-    return ConfigMapDriver()
-
-
-def _secret(_config: Mapping[str, Any]) -> Any:
-    from windlass_storage.api_data import SecretDriver  # noqa: PLC0415
-
-    return SecretDriver()
-
-
-def _downward_api(_config: Mapping[str, Any]) -> Any:
-    from windlass_storage.api_data import DownwardApiDriver  # noqa: PLC0415
-
-    return DownwardApiDriver()
-
-
-def _projected(_config: Mapping[str, Any]) -> Any:
-    from windlass_storage.api_data import ProjectedDriver  # noqa: PLC0415
-
-    return ProjectedDriver()
-
-
-def _local(config: Mapping[str, Any]) -> Any:
-    from windlass_storage.local import LocalDriver  # noqa: PLC0415
-
-    return LocalDriver(config.get("state_dir") or DEFAULT_STATE)
-
-
-def _nfs(_config: Mapping[str, Any]) -> Any:
-    from windlass_storage.nfs import NfsDriver  # noqa: PLC0415
-
-    return NfsDriver()
-
-
-def _loop(config: Mapping[str, Any]) -> Any:
-    from windlass_storage.loop import build  # noqa: PLC0415
-
-    return build(config.get("state_dir") or DEFAULT_STATE)
+def _with_state(name: str) -> Callable[[Mapping[str, Any]], Any]:
+    return lambda config: resolve_name(f"windlass_storage.{name}")(config.get("state_dir") or DEFAULT_STATE)
 
 
 @hookimpl
 def register_volume_drivers() -> Sequence[DriverRegistration]:
     """Hand out the drivers of volumes that live as long as their pod, of the node's own paths, and of persistent volumes."""
-    return (
-        DriverRegistration("empty-dir", _empty_dir, "emptyDir: a temporary directory on disk or in memory"),
-        DriverRegistration("host-path", _host_path, "hostPath: a file or directory on the node"),
-        DriverRegistration("configmap", _config_map, "configMap: a ConfigMap's keys as files"),
-        DriverRegistration("secret", _secret, "secret: a Secret's keys as files in memory"),
-        DriverRegistration("downward-api", _downward_api, "downwardAPI: pod fields as files"),
-        DriverRegistration("projected", _projected, "projected: several sources, including tokens, in one directory"),
-        DriverRegistration("local", _local, "local: directories on the node, provisioned by windlass.dev/hostpath"),
-        DriverRegistration("loop", _loop, "windlass.dev/loop: fixed-size ext4 images on the node's disk"),
-        DriverRegistration("nfs", _nfs, "nfs: an NFS export"),
+    drivers = (
+        ("empty-dir", _stateless("emptydir:EmptyDirDriver"), "emptyDir: a temporary directory on disk or in memory"),
+        ("host-path", _stateless("hostpath:HostPathDriver"), "hostPath: a file or directory on the node"),
+        ("configmap", _stateless("api_data:ConfigMapDriver"), "configMap: a ConfigMap's keys as files"),
+        ("secret", _stateless("api_data:SecretDriver"), "secret: a Secret's keys as files in memory"),
+        ("downward-api", _stateless("api_data:DownwardApiDriver"), "downwardAPI: pod fields as files"),
+        (
+            "projected",
+            _stateless("api_data:ProjectedDriver"),
+            "projected: several sources, including tokens, in one directory",
+        ),
+        (
+            "local",
+            _with_state("local:LocalDriver"),
+            "local: directories on the node, provisioned by windlass.dev/hostpath",
+        ),
+        ("loop", _with_state("loop:build"), "windlass.dev/loop: fixed-size ext4 images on the node's disk"),
+        ("nfs", _stateless("nfs:NfsDriver"), "nfs: an NFS export"),
     )
+    return [DriverRegistration(*one) for one in drivers]

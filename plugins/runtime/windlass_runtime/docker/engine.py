@@ -17,13 +17,14 @@ from windlass import ConfigError, RuntimeDriverError
 DEFAULT_ENDPOINT = "unix:///var/run/docker.sock"
 CALL_SECONDS = 30.0
 UNAVAILABLE = "RuntimeUnavailable"
+REASONS = {404: "NotFound", 409: "ContainerNotRunning"}
 
 
 class DockerApiError(RuntimeDriverError):
     """The daemon responded with an error status."""
 
     def __init__(self, status_code: int, explanation: str) -> None:
-        super().__init__(explanation, reason="NotFound" if status_code == 404 else "RuntimeError")
+        super().__init__(explanation, reason=REASONS.get(status_code, "RuntimeError"))
         self.status_code = status_code
         self.explanation = explanation
 

@@ -8,6 +8,7 @@ import asyncio
 import json
 from collections import defaultdict
 from collections.abc import Iterable, Mapping
+from contextlib import suppress
 from typing import Any
 
 from windlass import RuntimeDriverError
@@ -155,17 +156,12 @@ class Inventory:
                     return True
                 if seconds <= 0:
                     return False
-                await self._event_or_sleep(event, min(step, seconds))
+                with suppress(TimeoutError):
+                    async with asyncio.timeout(min(step, seconds)):
+                        await event.wait()
                 seconds -= step
                 if not event.is_set():
                     self.touch(container_id)
                 event.clear()
         finally:
             self._exits.pop(container_id, None)
-
-    async def _event_or_sleep(self, event: asyncio.Event, seconds: float) -> None:
-        try:
-            async with asyncio.timeout(seconds):
-                await event.wait()
-        except TimeoutError:
-            return

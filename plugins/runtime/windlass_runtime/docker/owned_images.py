@@ -9,6 +9,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from pathlib import Path
 
 from windlass.logs import get_logger
+from windlass.plugin.hostfs.files import write_atomically
 
 Tags = Mapping[str, Sequence[str]]
 """The tags of images, by image id."""
@@ -60,9 +61,6 @@ class OwnedImages:
         if not changed or self._path is None:
             return
         try:
-            self._path.parent.mkdir(parents=True, exist_ok=True, mode=0o700)
-            draft = self._path.with_suffix(".new")
-            draft.write_text(json.dumps({image_id: sorted(names) for image_id, names in tags.items()}))
-            draft.replace(self._path)
+            write_atomically(self._path, json.dumps({image_id: sorted(names) for image_id, names in tags.items()}))
         except OSError as error:
             log.warning("image_record_not_written", path=str(self._path), error=str(error))

@@ -105,29 +105,12 @@ class Processes:
     def __init__(self, engine: DockerEngine) -> None:
         self._engine = engine
 
-    async def _create(self, container_id: str, command: Sequence[str], *, stdin: bool, tty: bool) -> str:
-        body = {
-            "Cmd": list(command),
-            "AttachStdin": stdin,
-            "AttachStdout": True,
-            "AttachStderr": True,
-            "Tty": tty,
-        }
-        try:
-            made = await self._engine.request("POST", f"/containers/{container_id}/exec", body=body)
-        except DockerApiError as error:
-            raise RuntimeDriverError(str(error.explanation), reason=_reason(error)) from error
-        return str(made["Id"])
-
     async def _begin(
         self, container_id: str, command: Sequence[str], *, stdin: bool, tty: bool
     ) -> tuple[str, Connection]:
-        exec_id = await self._create(container_id, command, stdin=stdin, tty=tty)
-        try:
-            connection = await open_stream(self._engine, f"/exec/{exec_id}/start", {"Detach": False, "Tty": tty})
-        except DockerApiError as error:
-            raise RuntimeDriverError(str(error.explanation), reason=_reason(error)) from error
-        return exec_id, connection
+        body = {"Cmd": list(command), "AttachStdin": stdin, "AttachStdout": True, "AttachStderr": True, "Tty": tty}
+        exec_id = (await self._engine.request("POST", f"/containers/{container_id}/exec", body=body))["Id"]
+        return exec_id, await open_stream(self._engine, f"/exec/{exec_id}/start", {"Detach": False, "Tty": tty})
 
     async def exec(self, container_id: str, command: Sequence[str], *, stdin: bool, tty: bool) -> DockerStream:
         """Begin a command and connect to it."""
@@ -145,10 +128,7 @@ class Processes:
     ) -> DockerStream:
         """Connect to a container's own streams. `config`: how Docker says that it was made."""
         query = f"stream=1&stdout=1&stderr=1&stdin={int(stdin)}"
-        try:
-            connection = await open_stream(self._engine, f"/containers/{container_id}/attach?{query}")
-        except DockerApiError as error:
-            raise RuntimeDriverError(str(error.explanation), reason=_reason(error)) from error
+        connection = await open_stream(self._engine, f"/containers/{container_id}/attach?{query}")
         kind = DockerStream if config.get("StdinOnce") else LastingInputStream
         return kind(
             connection,
@@ -256,8 +236,3 @@ class Processes:
                 pause *= 2
             else:
                 return
-
-
-def _reason(error: DockerApiError) -> str:
-    """Name what Docker refused. Pure."""
-    return {404: "NotFound", 409: "ContainerNotRunning"}.get(error.status_code, "RuntimeError")

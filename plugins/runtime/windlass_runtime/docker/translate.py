@@ -2,7 +2,7 @@
 
 from collections.abc import Mapping
 from dataclasses import dataclass, field, replace
-from datetime import UTC, datetime
+from datetime import datetime
 from typing import Any
 
 from windlass.plugin.interfaces.runtime import (
@@ -245,13 +245,8 @@ def container_body(config: ContainerConfig, place: Place) -> dict[str, Any]:
 
 
 def parse_time(text: str) -> float:
-    """Parse Docker's time (nanoseconds, zero year for never) into UNIX seconds, 0 for never."""
-    if not text or text.startswith("0001-"):
-        return 0.0
-    whole, _, rest = text.partition(".")
-    digits = rest.rstrip("Z").partition("+")[0].partition("-")[0]
-    stamp = datetime.fromisoformat(whole.rstrip("Z")).replace(tzinfo=UTC).timestamp()
-    return stamp + (float("0." + digits) if digits else 0.0)
+    """Parse a Docker timestamp into Unix seconds. Docker writes the year 1 for never, which becomes 0."""
+    return 0.0 if not text or text.startswith("0001-") else datetime.fromisoformat(text).timestamp()
 
 
 def user_labels(labels: Mapping[str, str]) -> dict[str, str]:

@@ -6,17 +6,15 @@ thousand pods cost ten thousand records and no task each.
 """
 
 import asyncio
-import hashlib
 import heapq
 from collections import defaultdict
 from collections.abc import AsyncIterator, Mapping, Sequence
-from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Any
 
 from windlass import Clock, RuntimeDriverError
-from windlass.aio import within
+from windlass.aio import wait_event
 from windlass.clock import SystemClock, rfc3339_micro
 from windlass.plugin.interfaces.runtime import (
     ContainerConfig,
@@ -47,6 +45,7 @@ from windlass_runtime.hollow.faults import (
     parse_config,
 )
 from windlass_runtime.hollow.streams import HollowStream, after
+from windlass_runtime.ids import digest
 
 
 @dataclass(slots=True)
@@ -56,10 +55,6 @@ class _Container:
     annotations: Mapping[str, str]
     due: float = 0.0
     lines: list[LogLine] = field(default_factory=list)
-
-
-def _digest(*parts: object) -> str:
-    return hashlib.sha256("\0".join(map(str, parts)).encode()).hexdigest()
 
 
 class HollowDriver:
@@ -118,7 +113,7 @@ class HollowDriver:
 
     async def run_pod_sandbox(self, config: SandboxConfig) -> str:
         """Record a sandbox with an address of its own."""
-        sandbox_id = _digest(self._node_name, config.namespace, config.name, config.uid, config.attempt)
+        sandbox_id = digest(self._node_name, config.namespace, config.name, config.uid, config.attempt)
         found = self._sandboxes.get(sandbox_id)
         if found is not None and found.ready:
             return sandbox_id
@@ -172,7 +167,7 @@ class HollowDriver:
         """Record a container that has not started."""
         if sandbox_id not in self._sandboxes:
             raise RuntimeDriverError(f"sandbox {sandbox_id} not found", reason="CreateContainerError")
-        container_id = _digest(sandbox_id, config.name, config.attempt)
+        container_id = digest(sandbox_id, config.name, config.attempt)
         if container_id in self._containers:
             return container_id
         of_pod = {**self._sandbox_annotations.get(sandbox_id, {}), **config.annotations}
@@ -185,7 +180,7 @@ class HollowDriver:
             attempt=config.attempt,
             state=ContainerState.CREATED,
             image=config.image,
-            image_id="sha256:" + _digest(config.image),
+            image_id="sha256:" + digest(config.image),
             created_at=self._now(),
             started_at=0.0,
             finished_at=0.0,
@@ -373,18 +368,18 @@ class HollowDriver:
         if image in self._config.missing_images:
             raise RuntimeDriverError(f'failed to resolve reference "{image}": not found', reason="ErrImagePull")
         self._images.add(image)
-        return "sha256:" + _digest(image)
+        return "sha256:" + digest(image)
 
     async def image_status(self, image: str) -> Image | None:
         """Return the image when it was pulled before."""
         await self._act("image_status")
         if not {image, normal_name(image)} & self._images:
             return None
-        return Image("sha256:" + _digest(image), (image,), 1, user=self._config.image_user)
+        return Image("sha256:" + digest(image), (image,), 1, user=self._config.image_user)
 
     async def list_images(self) -> Sequence[Image]:
         """Return what was pulled."""
-        return [Image("sha256:" + _digest(name), (name,), 1) for name in sorted(self._images)]
+        return [Image("sha256:" + digest(name), (name,), 1) for name in sorted(self._images)]
 
     async def remove_image(self, image: str) -> None:
         """Forget an image."""
@@ -398,20 +393,12 @@ class HollowDriver:
             while True:
                 wait = self._settle()
                 if queue.empty():
-                    await self._wait(wait)
+                    self._changed.clear()
+                    await wait_event(self._changed, self._clock, wait)
                     continue
                 yield queue.get_nowait()
         finally:
             self._subscribers.discard(queue)
-
-    async def _wait(self, seconds: float | None) -> None:
-        """Wait for an event, for another due time, or for the nearest one to come."""
-        self._changed.clear()
-        if seconds is None:
-            await self._changed.wait()
-            return
-        with suppress(TimeoutError):
-            await within(self._clock, seconds, self._changed.wait())
 
 
 def build(config: Mapping[str, Any]) -> HollowDriver:

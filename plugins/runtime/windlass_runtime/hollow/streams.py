@@ -4,6 +4,7 @@ import asyncio
 from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
 
 from windlass import Clock
+from windlass.aio import first
 
 
 class HollowStream:
@@ -19,7 +20,7 @@ class HollowStream:
         self._output = output
         self._ended = ended
         self._input: asyncio.Queue[bytes] = asyncio.Queue(64)
-        self._closed = asyncio.Event()
+        self._written, self._closed = asyncio.Event(), asyncio.Event()
         if not stdin:
             self._closed.set()
         self.sizes: list[tuple[int, int]] = []
@@ -29,25 +30,17 @@ class HollowStream:
         for piece in self._output:
             yield piece
         while not (self._closed.is_set() and self._input.empty()):
-            data = await self._next()
-            if data:
+            if self._input.empty():
+                await first(self._written.wait(), self._closed.wait())
+                self._written.clear()
+            elif data := self._input.get_nowait():
                 yield "stdout", data
-
-    async def _next(self) -> bytes:
-        getter = asyncio.ensure_future(self._input.get())
-        closed = asyncio.ensure_future(self._closed.wait())
-        try:
-            await asyncio.wait({getter, closed}, return_when=asyncio.FIRST_COMPLETED)
-            return getter.result() if getter.done() else b""
-        finally:
-            getter.cancel()
-            closed.cancel()
-            await asyncio.gather(getter, closed, return_exceptions=True)
 
     async def write(self, data: bytes) -> None:
         """Take input; waits while nobody reads the output."""
         if not self._closed.is_set():
             await self._input.put(data)
+            self._written.set()
 
     async def close_stdin(self) -> None:
         """End the input."""

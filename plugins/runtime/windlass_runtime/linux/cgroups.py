@@ -287,7 +287,7 @@ def oom_watch(group: str, root: Path = ROOT) -> int:
         sys_.inotify_watch(descriptor, str(directory / "memory.events"), sys_.IN_MODIFY)
         return descriptor
     with (directory / "memory.oom_control").open() as control:
-        descriptor = sys_.eventfd()
+        descriptor = os.eventfd(0, os.EFD_NONBLOCK | os.EFD_CLOEXEC)
         (directory / "cgroup.event_control").write_text(f"{descriptor} {control.fileno()}")
     return descriptor
 

@@ -8,7 +8,7 @@ rules out. Calls that are newer than the table are refused with ENOSYS, so that 
 import functools
 import json
 import platform
-from collections.abc import Iterable, Mapping
+from collections.abc import Mapping, Sequence
 from importlib import resources
 from pathlib import Path
 from typing import Any
@@ -77,7 +77,7 @@ def default_program(capabilities: frozenset[str]) -> bytes:
     """Compile the default profile for a container's capabilities."""
     table = numbers()
     plain = dict.fromkeys(table.values(), ALLOW)
-    conditional: dict[int, list[tuple[Iterable[Condition], int]]] = {}
+    conditional: dict[int, list[tuple[Sequence[Condition], int]]] = {}
     for needed, names in REFUSED.items():
         if not capabilities.intersection(needed.split("|")):
             answer = ERRNO | (ENOSYS if needed == "!" else EPERM)
@@ -90,8 +90,7 @@ def default_program(capabilities: frozenset[str]) -> bytes:
     allowed = [([Condition(0, "eq", value)], ALLOW) for value in PERSONALITIES]
     conditional[table["personality"]] = [*allowed, ((), ERRNO | EPERM)]
     architecture = ARCHITECTURES[platform.machine()][0]
-    return compile_filter(architecture, ERRNO | ENOSYS, plain, {n: [(tuple(c), a) for c, a in alternatives]
-                                                               for n, alternatives in conditional.items()})  # fmt: skip
+    return compile_filter(architecture, ERRNO | ENOSYS, plain, conditional)
 
 
 def _action(name: str, errno: int) -> int:

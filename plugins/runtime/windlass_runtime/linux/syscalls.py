@@ -166,8 +166,3 @@ def inotify_watch(descriptor: int, path: str, mask: int) -> int:
 def inotify_unwatch(descriptor: int, watch: int) -> None:
     """Stop watching; one that has gone with its directory is fine."""
     _libc.inotify_rm_watch(descriptor, watch)
-
-
-def eventfd() -> int:
-    """Return a non-blocking eventfd. Raises OSError."""
-    return os.eventfd(0, os.EFD_NONBLOCK | os.EFD_CLOEXEC)

@@ -10,9 +10,10 @@ import contextlib
 import os
 import platform
 import signal
-from collections.abc import AsyncIterator, Callable, Mapping, Sequence
+from collections.abc import AsyncIterator, Mapping, Sequence
+from functools import partial
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 
 from windlass import Clock, RuntimeDriverError
 from windlass.aio import within
@@ -32,6 +33,7 @@ from windlass.plugin.interfaces.runtime import (
     SandboxStatus,
 )
 from windlass_runtime import pause, pod_cgroups
+from windlass_runtime.ids import digest
 from windlass_runtime.linux import capabilities, cgroups, pausing
 from windlass_runtime.process.commands import Commands
 from windlass_runtime.process.events import DirectoryWatch, EventHub, ProcessWatch
@@ -39,12 +41,11 @@ from windlass_runtime.process.files import read_json
 from windlass_runtime.process.images.store import MAX_IMAGE_BYTES, ImageStore
 from windlass_runtime.process.launching import Launcher, launch_lock
 from windlass_runtime.process.logfile import Wanted, read_log
-from windlass_runtime.process.records import Records, alive, digest
+from windlass_runtime.process.records import Records, alive
 from windlass_runtime.process.stats import StatsReader
 from windlass_runtime.process.streams import AttachStream, ExecStream
 from windlass_runtime.process.translate import Settings, container_record, sandbox_record, stop_signal
 
-T = TypeVar("T")
 KILL_WAIT_SECONDS = 10.0
 
 
@@ -73,7 +74,7 @@ class ProcessDriver:
                 "the process runtime needs CAP_SYS_PTRACE to enter its sandboxes: run the agent as root with that "
                 "capability (systemd: add it to CapabilityBoundingSet; in a container: --cap-add SYS_PTRACE)"
             )
-        await self._files(self._prepare)
+        await asyncio.to_thread(self._prepare)
         for sandbox in await self.list_pod_sandboxes():
             if sandbox.ready:
                 self._watch_sandbox(sandbox.id)
@@ -122,9 +123,6 @@ class ProcessDriver:
         place = str(self._records.root)
         return RuntimeStatus(ready=True, name="process", version="1", message=message, image_filesystem=place)
 
-    async def _files(self, work: Callable[[], T]) -> T:
-        return await asyncio.to_thread(work)
-
     async def run_pod_sandbox(self, config: SandboxConfig) -> str:
         """Make the sandbox's namespaces, held by one tiny process."""
         sandbox_id = digest(config.namespace, config.name, config.uid, config.attempt)
@@ -147,7 +145,7 @@ class ProcessDriver:
         if not (self._settings.isolated and config.cgroup_parent):
             return
         try:
-            await self._files(lambda: pod_cgroups.apply(config.cgroup_parent, config.resources))
+            await asyncio.to_thread(pod_cgroups.apply, config.cgroup_parent, config.resources)
         except OSError as error:
             message = f"cannot set the limits of cgroup {config.cgroup_parent}: {error}"
             raise RuntimeDriverError(message, reason="CreatePodSandboxError") from error
@@ -178,10 +176,10 @@ class ProcessDriver:
         directory = self._records.sandbox_dir(sandbox_id)
         existed = directory.exists()
         parent = str((read_json(directory / "config.json") or {}).get("cgroup_parent") or "")
-        await self._files(lambda: self._records.remove(directory))
+        await asyncio.to_thread(self._records.remove, directory)
         if parent and self._settings.isolated:
-            await self._files(lambda: pod_cgroups.remove(parent))
-            await self._files(lambda: cgroups.prune(pod_cgroups.group_of(parent)))
+            await asyncio.to_thread(pod_cgroups.remove, parent)
+            await asyncio.to_thread(cgroups.prune, pod_cgroups.group_of(parent))
         self._watch.forget(sandbox_id)
         if existed:
             self._hub.emit("removed", sandbox_id)
@@ -192,7 +190,7 @@ class ProcessDriver:
 
     async def list_pod_sandboxes(self) -> Sequence[SandboxStatus]:
         """List all sandboxes."""
-        return await self._files(lambda: list(self._records.sandboxes()))
+        return await asyncio.to_thread(lambda: list(self._records.sandboxes()))
 
     async def create_container(self, sandbox_id: str, config: ContainerConfig) -> str:
         """Record what shall run."""
@@ -203,7 +201,7 @@ class ProcessDriver:
         directory = self._records.container_dir(container_id)
         if read_json(directory / "config.json") is not None:
             return container_id
-        image = await self._files(lambda: self._images.find(config.image))
+        image = await asyncio.to_thread(self._images.find, config.image)
         if image is None:
             raise RuntimeDriverError(f'image "{config.image}" is not on this node', reason="ErrImageNeverPull")
         record = read_json(self._records.sandbox_dir(sandbox_id) / "config.json") or {}
@@ -234,7 +232,7 @@ class ProcessDriver:
 
     async def start_container(self, container_id: str) -> None:
         """Start it with its shim, to the end even when the caller gives up: what runs has to be watched."""
-        await asyncio.shield(asyncio.ensure_future(self._start(container_id)))
+        await asyncio.shield(self._start(container_id))
 
     async def _start(self, container_id: str) -> None:
         directory = self._records.container_dir(container_id)
@@ -255,8 +253,9 @@ class ProcessDriver:
         if run is None or config is None:
             raise RuntimeDriverError("the container's shim exited unexpectedly", reason="RunContainerError")
         if config["cgroups"]:
-            tell = lambda: self._hub.emit("oom", sandbox_id, container_id)  # noqa: E731 - one line says it
-            self._watch.watch_memory(container_id, config["cgroup"], tell)
+            self._watch.watch_memory(
+                container_id, config["cgroup"], partial(self._hub.emit, "oom", sandbox_id, container_id)
+            )
         self._watch.watch(container_id, int(run["shim"]), lambda: self._hub.emit("stopped", sandbox_id, container_id))
 
     async def stop_container(self, container_id: str, timeout_seconds: float) -> None:
@@ -287,7 +286,7 @@ class ProcessDriver:
         """Kill it if needed and remove its record, log and written files."""
         found = self._records.container(container_id)
         await self.stop_container(container_id, 0)
-        await self._files(lambda: self._records.remove(self._records.container_dir(container_id)))
+        await asyncio.to_thread(self._records.remove, self._records.container_dir(container_id))
         self._watch.forget(container_id)
         self._stats.forget(container_id)
         if found is not None:
@@ -299,7 +298,7 @@ class ProcessDriver:
 
     async def list_containers(self, sandbox_id: str = "") -> Sequence[ContainerStatus]:
         """List containers."""
-        return await self._files(lambda: list(self._records.containers(sandbox_id)))
+        return await asyncio.to_thread(lambda: list(self._records.containers(sandbox_id)))
 
     async def container_logs(
         self, container_id: str, *, follow: bool, since: float = 0.0, tail: int = -1
@@ -344,7 +343,7 @@ class ProcessDriver:
                     out.append(self._stats.read(found, config, directory, self._clock.now().timestamp()))
             return out
 
-        return await self._files(measure)
+        return await asyncio.to_thread(measure)
 
     async def import_images(self, archive: str) -> Sequence[str]:
         """Unpack the images of an archive."""
@@ -353,11 +352,11 @@ class ProcessDriver:
                 "importing images requires root: without it, the process runtime runs only the image `host`",
                 reason="ImageImportFailed",
             )
-        return await self._files(lambda: self._images.load(Path(archive)))
+        return await asyncio.to_thread(self._images.load, Path(archive))
 
     async def pull_image(self, image: str, auth: RegistryAuth | None = None) -> str:  # noqa: ARG002 - no registry here
         """Find a local image: there is no registry client here."""
-        found = await self._files(lambda: self._images.find(image))
+        found = await asyncio.to_thread(self._images.find, image)
         if found is None:
             how = "import it with `windlass images import FILE.tar`"
             raise RuntimeDriverError(
@@ -368,16 +367,16 @@ class ProcessDriver:
 
     async def image_status(self, image: str) -> Image | None:
         """Look for a local image."""
-        found = await self._files(lambda: self._images.find(image))
+        found = await asyncio.to_thread(self._images.find, image)
         return Image(found.id, (found.name,), found.size) if found else None
 
     async def list_images(self) -> Sequence[Image]:
         """List local images."""
-        return await self._files(self._images.describe)
+        return await asyncio.to_thread(self._images.describe)
 
     async def remove_image(self, image: str) -> None:
         """Remove an image; never the host's own file system, nor layers that containers stand on."""
-        await self._files(lambda: self._images.remove(image, self._records.layers_in_use()))
+        await asyncio.to_thread(lambda: self._images.remove(image, self._records.layers_in_use()))
 
     def events(self) -> AsyncIterator[RuntimeEvent]:
         """Yield events as they happen."""

@@ -43,47 +43,28 @@ async def launch_lock(directory: Path) -> AsyncIterator[int]:
         os.close(lock)
 
 
-async def readable(descriptor: int) -> None:
-    """Wait until a descriptor has something to read, or its end."""
-    loop = asyncio.get_running_loop()
-    future: asyncio.Future[None] = loop.create_future()
-
-    def ready() -> None:
-        if not future.done():
-            future.set_result(None)
-
-    loop.add_reader(descriptor, ready)
-    try:
-        await future
-    finally:
-        loop.remove_reader(descriptor)
-
-
 async def writable(descriptor: int) -> None:
-    """Wait until a descriptor can be written to."""
-    loop = asyncio.get_running_loop()
-    future: asyncio.Future[None] = loop.create_future()
-
-    def ready() -> None:
-        if not future.done():
-            future.set_result(None)
-
-    loop.add_writer(descriptor, ready)
+    """Wait until a descriptor can be written to. It may be read or closed meanwhile, because a copy is watched."""
+    loop, ready, copy = asyncio.get_running_loop(), asyncio.Event(), os.dup(descriptor)
+    loop.add_writer(copy, ready.set)
     try:
-        await future
+        await ready.wait()
     finally:
-        loop.remove_writer(descriptor)
+        loop.remove_writer(copy)
+        os.close(copy)
 
 
 async def receive(connection: socket.socket) -> tuple[bytes, list[int]]:
-    """Return the next message with its descriptors, empty at the end."""
-    while True:
-        try:
-            return files.receive(connection, 4096, 1)
-        except BlockingIOError:
-            await readable(connection.fileno())
-        except OSError:
-            return b"", []
+    """Return the next message with its descriptors. The message is empty if the connection is closed."""
+    loop, ready = asyncio.get_running_loop(), asyncio.Event()
+    loop.add_reader(connection.fileno(), ready.set)
+    try:
+        await ready.wait()
+        return files.receive(connection, 4096, 1)
+    except OSError:
+        return b"", []
+    finally:
+        loop.remove_reader(connection.fileno())
 
 
 class Launcher:

@@ -6,7 +6,7 @@ import os
 from collections import deque
 from collections.abc import AsyncIterator, Awaitable, Callable, Iterator
 from dataclasses import dataclass
-from itertools import chain
+from itertools import chain, islice
 from pathlib import Path
 
 from windlass.clock import parse_rfc3339
@@ -26,7 +26,7 @@ TAIL_BYTES = 64 << 20
 def _seconds(stamp: str) -> float:
     """Parse a stamp with nanoseconds into UNIX seconds; 0 for what is none."""
     try:
-        return parse_rfc3339(stamp[:26].rstrip("Z") + "+00:00").timestamp()
+        return parse_rfc3339(stamp).timestamp()
     except ValueError:
         return 0.0
 
@@ -110,10 +110,6 @@ def _history(path: Path, reader: LogReader, most: int) -> Iterator[LogLine]:
     yield from reader.read()
 
 
-def _batch(lines: Iterator[LogLine]) -> list[LogLine]:
-    return [line for _, line in zip(range(BATCH), lines, strict=False)]
-
-
 async def read_log(
     path: Path, wanted: Wanted, *, watch: DirectoryWatch | None, ended: Callable[[], Awaitable[bool]]
 ) -> AsyncIterator[LogLine]:
@@ -123,14 +119,14 @@ async def read_log(
     try:
         with watch.changes(str(path.parent)) if watch else contextlib.nullcontext() as changed:
             lines = wanted.of(_history(path, reader, most))
-            while batch := await asyncio.to_thread(_batch, lines):
+            while batch := await asyncio.to_thread(list, islice(lines, BATCH)):
                 for line in batch:
                     yield line
             while changed is not None:
                 changed.clear()
                 over = await ended()
                 lines = reader.read()
-                while batch := await asyncio.to_thread(_batch, lines):
+                while batch := await asyncio.to_thread(list, islice(lines, BATCH)):
                     for line in batch:
                         yield line
                 if over:

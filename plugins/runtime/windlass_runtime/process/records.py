@@ -1,7 +1,6 @@
 """The process runtime's records: one directory per sandbox and per container, files written whole. Blocking, quick."""
 
 import contextlib
-import hashlib
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field
 from pathlib import Path
@@ -9,16 +8,12 @@ from typing import Any
 
 from windlass.plugin.hostfs import trees
 from windlass.plugin.interfaces.runtime import ContainerState, ContainerStatus, SandboxStatus
+from windlass_runtime.ids import digest
 from windlass_runtime.linux import cgroups
 from windlass_runtime.linux import syscalls as sys_
 from windlass_runtime.process.files import boot_id, read_json, start_time, write_json
 
 LOST_EXIT_CODE = 137
-
-
-def digest(*parts: object) -> str:
-    """Make an id."""
-    return hashlib.sha256("\0".join(str(p) for p in parts).encode()).hexdigest()
 
 
 def alive(run: Mapping[str, Any] | None, pid: str, start: str) -> bool:

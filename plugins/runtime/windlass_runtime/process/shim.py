@@ -22,7 +22,8 @@ from windlass_runtime.linux import syscalls as sys_
 from windlass_runtime.process import frames
 from windlass_runtime.process.console import Console
 from windlass_runtime.process.crilog import LogWriter
-from windlass_runtime.process.files import boot_id, receive, start_time, write_json
+from windlass_runtime.process.files import boot_id, open_pipes, start_time, write_json
+from windlass_runtime.process.spawning import Child, spawn
 
 START_ERROR = 128
 READ_BYTES = 64 * 1024
@@ -69,26 +70,6 @@ def run_sandbox(directory: Path, config: Config) -> None:
     os.close(go)
 
 
-def _child(directory: Path, config: Config, theirs: Streams, go: int, report: socket.socket) -> None:
-    """Become the container's program. Never returns; a failure is reported."""
-    try:
-        os.read(go, 1)
-        os.setsid()
-        if config["namespaces"]:
-            rootfs.enter(directory, config)
-        terminal = -1
-        if config.get("tty"):
-            ours, terminal = become.open_terminal()
-            socket.send_fds(report, [b"T"], [ours])
-            os.close(ours)
-        else:
-            become.use_streams(theirs.stdin, theirs.stdout, theirs.stderr)
-        become.become(config, config["argv"], terminal=terminal, new_directory=True)
-    except BaseException as error:  # noqa: BLE001 - whatever it is, the shim has to hear of it
-        report.send(b"E" + become.failure(error)[:4000])
-    os._exit(127)
-
-
 def _join_namespaces(config: Config) -> None:
     """Enter the sandbox's namespaces, and the pid namespace that the container's processes shall be in."""
     sandbox = os.pidfd_open(config["sandbox_pid"])
@@ -105,73 +86,35 @@ def _join_namespaces(config: Config) -> None:
         sys_.unshare(sys_.CLONE_NEWPID)
 
 
-def _pipes(config: Config) -> tuple[Streams, Streams]:
-    """Return (ours, the container's) ends. Standard input is empty unless it was asked for."""
-    ours, theirs = Streams(), Streams()
-    if config.get("tty"):
-        return Streams(terminal=True), theirs
-    ours.stdout, theirs.stdout = os.pipe()
-    ours.stderr, theirs.stderr = os.pipe()
-    if config.get("stdin"):
-        theirs.stdin, ours.stdin = os.pipe()
-    else:
-        theirs.stdin = os.open("/dev/null", os.O_RDONLY | os.O_CLOEXEC)
-    return ours, theirs
+def _spawn(directory: Path, config: Config, lock: int) -> tuple[Child, Streams]:
+    """Fork the container, and return it with the shim's ends of its streams. Raises OSError."""
 
+    def place(pid: int) -> None:
+        if config["cgroups"]:
+            cgroups.join(config["cgroup"], pid)
+        Path(f"/proc/{pid}/oom_score_adj").write_text(str(config["oom_score_adj"]))
 
-def _spawn(directory: Path, config: Config, lock: int) -> tuple[int, Streams, bytes]:
-    """Fork the container; return its pid, its streams, and why it did not start (empty when it did)."""
+    def enter() -> None:
+        os.close(lock)
+        if config["namespaces"]:
+            rootfs.enter(directory, config)
+
     if config["cgroups"]:
         rules = None if config.get("privileged") else config["device_rules"]
         cgroups.create(config["cgroup"], config["resources"], rules)
     if config["namespaces"]:
         _join_namespaces(config)
-    ours, theirs = _pipes(config)
-    go_read, go_write = os.pipe()
-    reports, report = socket.socketpair(socket.AF_UNIX, socket.SOCK_SEQPACKET)
-    pid = os.fork()
-    if pid == 0:
-        os.close(lock)
-        os.close(go_write)
-        reports.close()
-        _child(directory, config, theirs, go_read, report)
-    report.close()
-    for descriptor in (theirs.stdin, theirs.stdout, theirs.stderr, go_read):
-        if descriptor >= 0:
-            os.close(descriptor)
-    problem = b""
-    try:
-        if config["cgroups"]:
-            cgroups.join(config["cgroup"], pid)
-        Path(f"/proc/{pid}/oom_score_adj").write_text(str(config["oom_score_adj"]))
-        os.write(go_write, b"x")
-    except OSError as error:
-        problem = become.failure(error)
-        os.kill(pid, signal.SIGKILL)
-    os.close(go_write)
-    return pid, ours, _hear(reports, ours) or problem
-
-
-def _hear(reports: socket.socket, ours: Streams) -> bytes:
-    """Take the container's terminal, if it has one, and wait until its program runs; return why it does not."""
-    problem = b""
-    with reports:
-        while True:
-            message, descriptors = receive(reports, 4096, 1)
-            if descriptors:
-                ours.stdin = ours.stdout = descriptors[0]
-            if message[:1] == b"E":
-                problem = message[1:]
-            if not message:
-                return problem
+    ours, theirs = ((-1, -1, -1), ()) if config.get("tty") else open_pipes(stdin=bool(config.get("stdin")))
+    child = spawn(config, config["argv"], theirs, place=place, enter=enter, new_directory=True)
+    return child, Streams(*ours) if theirs else Streams(child.terminal, child.terminal, terminal=True)
 
 
 class Pump:
     """Moves a container's output to its log and to who is attached, until it has ended."""
 
-    def __init__(self, directory: Path, config: Config, pid: int, streams: Streams) -> None:
+    def __init__(self, directory: Path, config: Config, child: Child, streams: Streams) -> None:
         self._selector = selectors.DefaultSelector()
-        self._pid = pid
+        self._child = child
         self._sources = {streams.stdout: "stdout"}
         if not streams.terminal:
             self._sources[streams.stderr] = "stderr"
@@ -189,7 +132,7 @@ class Pump:
     def run(self) -> int:
         """Return the exit code (128+N for signal N)."""
         over: list[int] = []
-        ended = os.pidfd_open(self._pid)
+        ended = os.pidfd_open(self._child.pid)
         self._selector.register(ended, selectors.EVENT_READ, over.append)
         reading = False
         while not over:
@@ -206,9 +149,8 @@ class Pump:
         self._log.flush()
         if not self._isolated:
             with contextlib.suppress(ProcessLookupError):
-                os.killpg(self._pid, signal.SIGKILL)
-        _, status = os.waitpid(self._pid, 0)
-        return os.waitstatus_to_exitcode(status) if os.WIFEXITED(status) else 128 + os.WTERMSIG(status)
+                os.killpg(self._child.pid, signal.SIGKILL)
+        return self._child.wait()
 
     def finish(self, code: int) -> None:
         """Tell who is attached. A process of its own waits for them: the end of this one is the driver's news."""
@@ -255,20 +197,20 @@ class Pump:
 def run_container(directory: Path, config: Config, report: socket.socket, lock: int) -> None:
     """Start the container, release the launch lock, report, and wait until the container exits."""
     try:
-        pid, streams, problem = _spawn(directory, config, lock)
+        child, streams = _spawn(directory, config, lock)
     except OSError as error:
-        pid, streams, problem = 0, Streams(), become.failure(error)
+        child, streams = Child(0, -1, become.failure(error)), Streams()
     mine = os.getpid()
-    run = {"pid": pid, "start": start_time(pid), "shim": mine, "shim_start": start_time(mine)}
-    if problem:
-        if pid:
-            os.waitpid(pid, 0)
+    run = {"pid": child.pid, "start": start_time(child.pid), "shim": mine, "shim_start": start_time(mine)}
+    if problem := child.problem:
+        if child.pid:
+            child.wait()
         message = problem.decode(errors="replace")
         ended = {"exit_code": START_ERROR, "finished_at": time.time(), "reason": "StartError", "message": message}
         write_json(directory / "exit.json", ended)
         report.send(problem)
         return
-    pump = Pump(directory, config, pid, streams)
+    pump = Pump(directory, config, child, streams)
     write_json(directory / "run.json", {**run, "boot": boot_id(), "started_at": time.time()})
     os.close(lock)
     report.close()

@@ -11,9 +11,11 @@ from collections.abc import AsyncIterator, Callable, Mapping, Sequence
 from pathlib import Path
 
 from windlass import RuntimeDriverError
+from windlass.aio import first
 from windlass_runtime.process import frames
 from windlass_runtime.process.console import socket_path
 from windlass_runtime.process.execs import HANGUP, KILL
+from windlass_runtime.process.files import open_pipes
 from windlass_runtime.process.launching import Launcher, receive, writable
 
 READ_BYTES = 64 * 1024
@@ -96,22 +98,11 @@ class ExecStream:
             try:
                 rest = rest[os.write(self._stdin, rest) :]
             except BlockingIOError:
-                await self._until_writable()
+                await first(writable(self._stdin), self._ended.wait())
+                if self._ended.is_set():
+                    await self.close_stdin()
             except OSError:
                 await self.close_stdin()
-
-    async def _until_writable(self) -> None:
-        """Wait for room, or for the command's end."""
-        room = asyncio.ensure_future(_writable_copy(self._stdin))
-        ended = asyncio.ensure_future(self._ended.wait())
-        try:
-            await asyncio.wait({room, ended}, return_when=asyncio.FIRST_COMPLETED)
-            if ended.done():
-                await self.close_stdin()
-        finally:
-            for waiter in (room, ended):
-                waiter.cancel()
-            await asyncio.gather(room, ended, return_exceptions=True)
 
     async def close_stdin(self) -> None:
         """End stdin; a terminal gets its end-of-file character."""
@@ -159,39 +150,23 @@ class ExecStream:
         self._stdin = -1
 
 
-async def _writable_copy(descriptor: int) -> None:
-    """Wait for room in a descriptor that may be read at the same time (a terminal): a loop knows each only once."""
-    copy = os.dup(descriptor)
-    try:
-        await writable(copy)
-    finally:
-        os.close(copy)
-
-
 async def start_exec(
     launcher: Launcher, directory: Path, command: Sequence[str], *, stdin: bool, tty: bool
 ) -> ExecStream:
     """Begin a command in a container. Raises RuntimeDriverError with why it does not run."""
     ours: dict[int, str] = {}
-    theirs: list[int] = []
+    theirs: Sequence[int] = ()
     our_stdin = -1
     if not tty:
-        if stdin:
-            read, our_stdin = os.pipe()
-        else:
-            read = os.open(os.devnull, os.O_RDONLY | os.O_CLOEXEC)
-        theirs.append(read)
-        for stream in ("stdout", "stderr"):
-            read, write = os.pipe()
-            ours[read] = stream
-            theirs.append(write)
-    request = {"kind": "exec", "directory": str(directory), "command": list(command), "tty": tty}
+        (our_stdin, stdout, stderr), theirs = open_pipes(stdin=stdin)
+        ours = {stdout: "stdout", stderr: "stderr"}
+    request = {"kind": "exec", "directory": str(directory), "command": list(command)}
     try:
         answers = await launcher.send(request, theirs)
     finally:
         for descriptor in theirs:
             os.close(descriptor)
-    problem = b"the command's helper has died"
+    problem = b"the command's helper process exited unexpectedly"
     while (answer := await receive(answers))[0]:
         message, descriptors = answer
         if descriptors:
@@ -253,7 +228,7 @@ class AttachStream:
             try:
                 rest = rest[self._socket.send(rest) :]
             except BlockingIOError:
-                await _writable_copy(self._socket.fileno())
+                await writable(self._socket.fileno())
             except OSError:
                 return
 

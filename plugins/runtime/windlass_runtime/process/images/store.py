@@ -8,7 +8,6 @@ somebody unpacked by hand. The image `host` is this machine's own file system.
 
 import contextlib
 import errno
-import hashlib
 import os
 import shutil
 import threading
@@ -21,6 +20,7 @@ from urllib.parse import quote, unquote
 from windlass import RuntimeDriverError
 from windlass.plugin.interfaces.runtime import HOST_IMAGE, Image, is_host_image
 from windlass_runtime.archive import ArchivedImage, ArchiveError, ImageArchive, LayerBlob, normal_name
+from windlass_runtime.ids import digest
 from windlass_runtime.linux import rootfs
 from windlass_runtime.linux import syscalls as sys_
 from windlass_runtime.process.files import read_json, write_json
@@ -41,10 +41,6 @@ class LocalImage:
     layers: Sequence[str]
     config: Mapping[str, Any]
     size: int
-
-
-def _digest(*parts: str) -> str:
-    return hashlib.sha256("\0".join(parts).encode()).hexdigest()
 
 
 @dataclass(slots=True)
@@ -69,12 +65,12 @@ class ImageStore:
 
     def _image_dir(self, name: str) -> Path:
         quoted = quote(name, safe="")
-        return self.root / "images" / (quoted if len(quoted) <= MAX_FILE_NAME else f"long-{_digest(name)}")
+        return self.root / "images" / (quoted if len(quoted) <= MAX_FILE_NAME else f"long-{digest(name)}")
 
     def find(self, image: str) -> LocalImage | None:
         """Return an image by a name of it or its id; None when it is not here."""
         if is_host_image(image):
-            return LocalImage(f"sha256:{_digest(HOST_IMAGE)}", HOST_IMAGE, "/", (), {}, 0)
+            return LocalImage(f"sha256:{digest(HOST_IMAGE)}", HOST_IMAGE, "/", (), {}, 0)
         for name in dict.fromkeys((image, normal_name(image))):
             found = self._read(self._image_dir(name))
             if found is not None:
@@ -94,7 +90,7 @@ class ImageStore:
         if by_hand.is_dir():
             name = unquote(directory.name)
             config = read_json(directory / "config.json") or {}
-            return LocalImage(f"sha256:{_digest(name)}", name, str(by_hand), (), config, _size(by_hand))
+            return LocalImage(f"sha256:{digest(name)}", name, str(by_hand), (), config, _size(by_hand))
         return None
 
     def _all(self) -> Iterator[LocalImage]:
@@ -142,7 +138,7 @@ class ImageStore:
         layers: list[str] = []
         chain, size = "", 0
         for blob in image.layers:
-            chain = _digest(chain, blob.diff_id) if chain else _digest(blob.diff_id)
+            chain = digest(chain, blob.diff_id) if chain else digest(blob.diff_id)
             identifier = chain[:ID_LENGTH]
             known = read_json(self.layers_dir / f"{identifier}.json")
             if known is None:
@@ -173,9 +169,7 @@ class ImageStore:
         try:
             if below:
                 target = work / "merged"
-                lower = ":".join(str(self.layers_dir / layer) for layer in reversed(below))
-                options = f"lowerdir={lower},upperdir={work}/upper,workdir={work}/work"
-                _mount_overlay(self.layers_dir, below, target, options)
+                _mount_overlay([self.layers_dir / layer for layer in below], work)
             stream = archive.open_layer(blob)
             size = unpack_layer(stream, target, limit=limit)
             found = f"sha256:{stream.hash.hexdigest()}"
@@ -190,20 +184,15 @@ class ImageStore:
         return size
 
 
-def _mount_overlay(layers_dir: Path, below: Sequence[str], target: Path, options: str) -> None:
-    """Mount, with short names for many layers: the kernel takes one page of options."""
-    if len(options) < os.sysconf("SC_PAGE_SIZE") - 1:
-        sys_.mount("overlay", str(target), "overlay", data=options)
-        return
-    links = target.parent / "l"
-    links.mkdir()
-    descriptor = os.open(links, os.O_PATH | os.O_CLOEXEC)
+def _mount_overlay(layers: Sequence[Path], work: Path) -> None:
+    """Mount layers at `work/merged`. They get short names, because the kernel accepts only one page of options."""
+    descriptor = os.open(work, os.O_PATH | os.O_CLOEXEC)
     try:
-        for at, layer in enumerate(reversed(below)):
-            (links / f"{at:x}").symlink_to(layers_dir / layer)
-        lower = ":".join(f"/proc/self/fd/{descriptor}/{at:x}" for at in range(len(below)))
-        rest = options[options.index(",upperdir=") :]
-        sys_.mount("overlay", str(target), "overlay", data=f"lowerdir={lower}{rest}")
+        for index, layer in enumerate(layers):
+            (work / str(index)).symlink_to(layer.absolute())
+        lower = rootfs.lower_of([f"/proc/self/fd/{descriptor}/{index}" for index in range(len(layers))])
+        options = f"lowerdir={lower},upperdir={work}/upper,workdir={work}/work"
+        sys_.mount("overlay", str(work / "merged"), "overlay", data=options)
     finally:
         os.close(descriptor)
 

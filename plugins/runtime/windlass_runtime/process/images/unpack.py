@@ -28,7 +28,7 @@ KEPT_XATTRS = ("security.capability", "user.")
 
 @dataclass(slots=True)
 class LayerUnpacker:
-    """Unpacks one layer. `size` is the total size of its files, and `left_out` counts devices.
+    """Unpacks one layer. `size` is the total size of its files.
 
     A whiteout hides only what lower layers contain, wherever it is in the tar. `_written` therefore has the real path
     of each entry of this layer and of each directory above one.
@@ -37,7 +37,6 @@ class LayerUnpacker:
     root: int
     limit: int
     size: int = 0
-    left_out: int = 0
     _parent: tuple[str, int] = field(default=("", -1))
     _written: set[str] = field(default_factory=set)
 
@@ -141,9 +140,7 @@ class LayerUnpacker:
             makers[member.type]()
             if member.type != tarfile.LNKTYPE:
                 os.chown(name, member.uid, member.gid, dir_fd=parent, follow_symlinks=False)
-        elif member.ischr() or member.isblk():
-            self.left_out += 1
-        else:
+        elif not (member.ischr() or member.isblk()):
             raise ArchiveError(f"a layer has an entry of an unsupported type: {member.name[:200]!r}")
 
     def _directory(self, member: tarfile.TarInfo, parent: int, name: str) -> None:

@@ -1,0 +1,83 @@
+"""Fork a container's program or an exec command, and wait until it runs. Standard library only."""
+
+import os
+import signal
+import socket
+from collections.abc import Callable, Mapping, Sequence
+from typing import Any, NamedTuple
+
+from windlass_runtime.linux import become
+from windlass_runtime.process.files import receive
+
+
+class Child(NamedTuple):
+    """A forked process. `terminal` is the master side of its terminal, or -1. `problem` is why it did not start."""
+
+    pid: int
+    terminal: int
+    problem: bytes
+
+    def wait(self) -> int:
+        """Reap the process and return its exit code, which is 128+N for signal N."""
+        code = os.waitstatus_to_exitcode(os.waitpid(self.pid, 0)[1])
+        return code if code >= 0 else 128 - code
+
+
+def spawn(
+    config: Mapping[str, Any],
+    command: Sequence[str],
+    streams: Sequence[int],
+    *,
+    place: Callable[[int], None],
+    enter: Callable[[], None],
+    new_directory: bool = False,
+) -> Child:
+    """Run a command with three standard streams, which this call closes. Without `streams` it gets a terminal.
+
+    The child waits until the parent has called `place` with its pid, to put it into its cgroups. It then calls `enter`.
+    """
+    go_read, go_write = os.pipe()
+    reports, report = socket.socketpair(socket.AF_UNIX, socket.SOCK_SEQPACKET)
+    pid = os.fork()
+    if pid == 0:
+        try:
+            os.close(go_write)
+            reports.close()
+            os.read(go_read, 1)
+            os.setsid()
+            enter()
+            become.become(config, command, terminal=_connect(streams, report), new_directory=new_directory)
+        except BaseException as error:  # noqa: BLE001 - the parent reports any failure
+            report.send(b"E" + become.failure(error)[:4000])
+        finally:
+            os._exit(127)
+    report.close()
+    for descriptor in (go_read, *streams):
+        os.close(descriptor)
+    terminal, problem = -1, b""
+    try:
+        place(pid)
+        os.write(go_write, b"x")
+    except OSError as error:
+        problem = become.failure(error)
+        os.kill(pid, signal.SIGKILL)
+    os.close(go_write)
+    with reports:  # exec closes the other end
+        while (received := receive(reports, 4096, 1))[0]:
+            message, descriptors = received
+            if descriptors:
+                terminal = descriptors[0]
+            else:
+                problem = message[1:]
+    return Child(pid, terminal, problem)
+
+
+def _connect(streams: Sequence[int], report: socket.socket) -> int:
+    """Set up the child's standard streams and return -1, or open a terminal and return the child's side."""
+    if streams:
+        become.use_streams(*streams)
+        return -1
+    master, terminal = become.open_terminal()
+    socket.send_fds(report, [b"T"], [master])
+    os.close(master)
+    return terminal

@@ -15,6 +15,7 @@ from typing import Any, TypeVar
 from windlass import Clock, Obj, RuntimeDriverError, WindlassError
 from windlass.apis.core.v1.containers.resource_validation import is_extended
 from windlass.logs import get_logger
+from windlass.plugin.hostfs.files import write_atomically
 from windlass.plugin.interfaces.degradation import Degradation, DegradedCondition
 from windlass.plugin.interfaces.devices import DeviceAllocation, DeviceDriver, DeviceInfo
 from windlass_hostagent.devices.plan import assign, container_slots, requested
@@ -59,9 +60,7 @@ class DeviceManager:
         }
         state = {"resources": sorted(resources), "pods": dict(pods)}
         if self._path is not None and state != self._saved:
-            temporary = self._path.with_suffix(".tmp")
-            temporary.write_text(json.dumps(state))
-            temporary.replace(self._path)
+            write_atomically(self._path, json.dumps(state))
             self._saved = state
 
     def _try_save(self) -> None:

@@ -12,7 +12,6 @@ from typing import Any
 from dnslib import QTYPE, DNSError, DNSLabelError, DNSRecord
 from prometheus_client import Counter
 
-from windlass.logs import get_logger
 from windlass_hostagent.dns_server.answers import CACHED, RememberedAnswers
 from windlass_hostagent.dns_server.records import (
     NOERROR,
@@ -46,7 +45,6 @@ QUERIES = Counter(
     ["source"],
 )
 DROPPED = Counter("windlass_dns_dropped", "DNS messages dropped without a response, by reason", ["reason"])
-log = get_logger(__name__)
 
 
 class DnsServer:

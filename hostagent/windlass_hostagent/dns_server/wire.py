@@ -6,7 +6,7 @@ from dataclasses import dataclass
 from itertools import islice
 from typing import Any
 
-from dnslib import AAAA, CNAME, EDNS0, NS, PTR, QTYPE, RR, SOA, SRV, TXT, A, DNSHeader, DNSLabelError, DNSRecord
+from dnslib import CNAME, EDNS0, QTYPE, RDMAP, RR, SOA, DNSHeader, DNSLabelError, DNSRecord
 
 from windlass_hostagent.dns_server.records import FORMERR, NOERROR, NOTIMP, REFUSED, SERVFAIL, Labels, Record
 
@@ -99,23 +99,11 @@ def new_reply(request: Any, code: int, *, authoritative: bool) -> Any:
 
 def _data(record: Record) -> Any:
     values: Sequence[Any] = record.values
-    match record.type:
-        case "A":
-            return A(values[0])
-        case "AAAA":
-            return AAAA(values[0])
-        case "CNAME":
-            return CNAME(values[0].encode().split(b"."))
-        case "PTR":
-            return PTR(values[0])
-        case "NS":
-            return NS(values[0])
-        case "TXT":
-            return TXT(values[0])
-        case "SRV":
-            return SRV(priority=values[0], weight=values[1], port=values[2], target=values[3])
-        case _:
-            return SOA(mname=values[0], rname=values[1], times=tuple(values[2:]))
+    if record.type == "SOA":
+        return SOA(values[0], values[1], tuple(values[2:]))
+    if record.type == "CNAME":
+        return CNAME(values[0].encode().split(b"."))  # as labels, so that `pack` finds one that is too long
+    return RDMAP[record.type](*values)
 
 
 def resource_record(record: Record, ttl: int, asked: Any, labels: Labels) -> Any:

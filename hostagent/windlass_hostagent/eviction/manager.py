@@ -9,6 +9,7 @@ from windlass_hostagent.eviction.ranking import PodUsage, eviction_message, limi
 from windlass_hostagent.eviction.reclaim import DiskReclaimer
 from windlass_hostagent.eviction.thresholds import CONDITIONS, Shortage, Threshold, shortages
 from windlass_hostagent.eviction.usage import pod_usage
+from windlass_hostagent.pod_fields import is_terminal
 from windlass_hostagent.pods.steps.termination import pod_grace
 from windlass_hostagent.pods.termination_reason import TerminationReason
 from windlass_hostagent.stats.collector import StatsCollector
@@ -97,7 +98,7 @@ class EvictionManager:
         self.pressure.note(found, self._clock.monotonic())
         summary = await self._collector.summary()
         usage = pod_usage(summary, sample)
-        running = [p for p in self._pods() if (p.get("status") or {}).get("phase") not in ("Succeeded", "Failed")]
+        running = [p for p in self._pods() if not is_terminal(p)]
         for pod in running:
             used = usage.get(pod["metadata"]["uid"])
             breach = limit_breach(pod, used) if used else ""

@@ -6,9 +6,9 @@ from windlass import Obj, RuntimeDriverError
 from windlass.logs import get_logger
 from windlass.plugin.interfaces.runtime import ContainerState, ContainerStatus, RuntimeDriver
 from windlass_hostagent.eviction.image_gc import ImageGarbageCollector
+from windlass_hostagent.pod_fields import is_terminal
 from windlass_hostagent.pods.observation import LABEL_UID
 
-ENDED = ("Succeeded", "Failed")
 log = get_logger(__name__)
 
 
@@ -17,7 +17,7 @@ def choose_containers(containers: Sequence[ContainerStatus], pods: Sequence[Obj]
 
     They are all of a pod that has ended, and of the others every attempt but the newest, from which its status is made.
     """
-    ended = {p["metadata"]["uid"]: (p.get("status") or {}).get("phase") in ENDED for p in pods}
+    ended = {p["metadata"]["uid"]: is_terminal(p) for p in pods}
     newest: dict[tuple[str, str], int] = {}
     for container in containers:
         key = container.labels.get(LABEL_UID, ""), container.name

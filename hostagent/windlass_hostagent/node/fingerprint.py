@@ -26,12 +26,11 @@ def read_capacity(data_dir: Path, max_pods: int = MAX_PODS) -> NodeCapacity:
     )
 
 
-def parse_os_release(text: str) -> str:
-    """Return PRETTY_NAME of an os-release file. Pure."""
-    for line in text.splitlines():
-        if line.startswith("PRETTY_NAME="):
-            return line.partition("=")[2].strip().strip('"')
-    return "Linux"
+def _os_name() -> str:
+    try:
+        return platform.freedesktop_os_release()["PRETTY_NAME"]
+    except OSError:
+        return "Linux"
 
 
 def _read(path: str) -> str:
@@ -53,6 +52,6 @@ def read_node_info(runtime: str) -> Mapping[str, Any]:
         "kubeletVersion": KUBELET_VERSION,
         "machineID": machine_id,
         "operatingSystem": "linux",
-        "osImage": parse_os_release(_read("/etc/os-release")),
+        "osImage": _os_name(),
         "systemUUID": _read("/sys/class/dmi/id/product_uuid") or machine_id,
     }

@@ -12,6 +12,7 @@ from windlass.clock import rfc3339
 from windlass.logs import get_logger
 from windlass.plugin.interfaces.degradation import Degradation, DegradedCondition
 from windlass.plugin.interfaces.runtime import Image
+from windlass_hostagent.pods.conditions import condition, merge
 from windlass_hostagent.pods.context import AgentContext
 
 CHECK_SECONDS = 10.0
@@ -46,36 +47,21 @@ class NodeHealth:
 
 def build_conditions(health: NodeHealth, existing: Sequence[Obj], now: str) -> list[Obj]:
     """Build the conditions, keeping transition times and everybody else's conditions."""
-    before = {c["type"]: c for c in existing}
     made = []
     for kind, pressed in health.pressure.items():
         reason, message = (_PRESSED if pressed else _CALM)[kind]
         made.append((kind, pressed, reason, message))
-    for condition in DegradedCondition:
-        if states := [one for one in health.degraded if one.condition == condition]:
+    for degraded in DegradedCondition:
+        if states := [one for one in health.degraded if one.condition == degraded]:
             reasons = ",".join(dict.fromkeys(one.reason for one in states))
-            made.append((condition.value, True, reasons, " ".join(one.message for one in states)))
+            made.append((degraded.value, True, reasons, " ".join(one.message for one in states)))
     if health.problems:
         made.append(("Ready", False, "KubeletNotReady", ", ".join(health.problems)))
     else:
         made.append(("Ready", True, "KubeletReady", "kubelet is posting ready status"))
-    built = []
-    for kind, true, reason, message in made:
-        status = "True" if true else "False"
-        old = before.get(kind, {})
-        changed = old.get("lastTransitionTime") if old.get("status") == status else None
-        built.append(
-            {
-                "type": kind,
-                "status": status,
-                "reason": reason,
-                "message": message,
-                "lastHeartbeatTime": now,
-                "lastTransitionTime": changed or now,
-            }
-        )
-    ours = {*(c["type"] for c in built), *DegradedCondition}
-    return built + [c for c in existing if c["type"] not in ours]
+    built = [{**condition(*one), "lastHeartbeatTime": now} for one in made]
+    resolved = set(DegradedCondition) - {one["type"] for one in built}
+    return merge(built, [one for one in existing if one["type"] not in resolved], now)
 
 
 def without_heartbeat(conditions: Sequence[Obj]) -> list[Obj]:

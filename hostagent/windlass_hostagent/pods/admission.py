@@ -4,26 +4,19 @@ A refused pod ends as Failed with the reason that kubelet gives (OutOfcpu, NodeA
 """
 
 from collections.abc import Collection, Mapping
-from dataclasses import dataclass
 from typing import Protocol
 
 from windlass import Obj
 from windlass.apis.core.v1.containers.resource_validation import is_extended
 from windlass.apis.core.v1.placement.node_selection import matches_node
 from windlass.apis.core.v1.pods.resources import pod_requests, resource_amount
+from windlass_hostagent.pod_fields import declared_containers, is_terminal
 from windlass_hostagent.pods.config.security import UNCONFINED, apparmor_of, effective
 from windlass_hostagent.pods.config.sysctls import forbidden
 from windlass_hostagent.pods.options import PodOptions
+from windlass_hostagent.pods.termination_reason import TerminationReason
 
 NODE_AFFINITY = "NodeAffinity"
-
-
-@dataclass(frozen=True, slots=True)
-class Refusal:
-    """Why a pod is not taken, as `status.reason` and `status.message` say it."""
-
-    reason: str
-    message: str
 
 
 class Taken(Protocol):
@@ -37,13 +30,15 @@ class Taken(Protocol):
         ...
 
 
-def refusal(pod: Obj, others: Collection[Taken], allocatable: Mapping[str, str], node: Obj | None) -> Refusal | None:
+def refusal(
+    pod: Obj, others: Collection[Taken], allocatable: Mapping[str, str], node: Obj | None
+) -> TerminationReason | None:
     """Return why the node cannot take a pod beside the `others` that it has taken; None when it can.
 
     `node` is the Node object, None while unknown (nothing is then said about labels).
     """
     if node is not None and not matches_node(pod["spec"], node):
-        return Refusal(
+        return TerminationReason(
             NODE_AFFINITY,
             "Pod was rejected: Predicate NodeAffinity failed: node(s) didn't match Pod's node affinity/selector",
         )
@@ -51,11 +46,7 @@ def refusal(pod: Obj, others: Collection[Taken], allocatable: Mapping[str, str],
     room = int(allocatable.get("pods", "110"))
     if len(others) < room and not any(wanted.values()):
         return None
-    live = [
-        other.requests
-        for other in others
-        if (other.pod.get("status") or {}).get("phase") not in ("Succeeded", "Failed")
-    ]
+    live = [other.requests for other in others if not is_terminal(other.pod)]
     if len(live) + 1 > room:
         return _out_of("pods", 1, len(live), room)
     for name, amount in sorted(wanted.items()):
@@ -68,24 +59,24 @@ def refusal(pod: Obj, others: Collection[Taken], allocatable: Mapping[str, str],
     return None
 
 
-def unsupported(pod: Obj, options: PodOptions) -> Refusal | None:
+def unsupported(pod: Obj, options: PodOptions) -> TerminationReason | None:
     """Return why this node can never run a pod: a sysctl, another operating system, AppArmor that is not there."""
     spec = pod["spec"]
     system = (spec.get("os") or {}).get("name") or "linux"
     if system != "linux":
-        return Refusal("PodOSNotSupported", "Failed to admit pod as the OS field doesn't match node OS")
+        return TerminationReason("PodOSNotSupported", "Failed to admit pod as the OS field doesn't match node OS")
     problem = forbidden(pod, options.allowed_unsafe_sysctls)
     if problem:
-        return Refusal("SysctlForbidden", problem)
+        return TerminationReason("SysctlForbidden", problem)
     if not options.apparmor:
-        for container in [*(spec.get("initContainers") or ()), *spec["containers"]]:
+        for container in declared_containers(spec):
             if apparmor_of(effective(pod, container)) not in ("", UNCONFINED):
-                return Refusal("AppArmor", "Cannot enforce AppArmor: AppArmor is not enabled on the host")
+                return TerminationReason("AppArmor", "Cannot enforce AppArmor: AppArmor is not enabled on the host")
     return None
 
 
-def _out_of(resource: str, requested: int, used: int, capacity: int) -> Refusal:
-    return Refusal(
+def _out_of(resource: str, requested: int, used: int, capacity: int) -> TerminationReason:
+    return TerminationReason(
         f"OutOf{resource}",
         f"Pod was rejected: Node didn't have enough resource: {resource}, "
         f"requested: {requested}, used: {used}, capacity: {capacity}",

@@ -3,8 +3,7 @@
 from collections.abc import Mapping, Sequence
 
 from windlass import Obj
-
-OWNED = ("PodReadyToStartContainers", "Initialized", "Ready", "ContainersReady", "PodScheduled")
+from windlass_hostagent.pod_fields import TERMINAL_PHASES
 
 
 def condition(
@@ -41,7 +40,7 @@ def initialized_condition(phase: str, init_statuses: Sequence[Obj], *, done: boo
 
 def containers_ready_condition(phase: str, statuses: Sequence[Obj]) -> Obj:
     """Build `ContainersReady`."""
-    if phase in ("Succeeded", "Failed"):
+    if phase in TERMINAL_PHASES:
         return condition("ContainersReady", False, "PodCompleted" if phase == "Succeeded" else "PodFailed")
     unready = [s for s in statuses if not s.get("ready")]
     if not unready:

@@ -16,7 +16,7 @@ from windlass_hostagent.pods.options import PodOptions
 from windlass_hostagent.pods.status import NodeFacts
 
 if TYPE_CHECKING:
-    from windlass.client import Client, Informer
+    from windlass.client import Client, EventRecorder, Informer
     from windlass_hostagent.pods.volumes.manager import VolumeManager
     from windlass_hostagent.policies.enforcer import PolicyEnforcer
 
@@ -26,6 +26,12 @@ def is_newer(new: Obj, old: Obj) -> bool:
     return int(new["metadata"].get("resourceVersion") or 0) >= int(old["metadata"].get("resourceVersion") or 0)
 
 
+def object_reference(kind: str, obj: Mapping[str, Any]) -> Obj:
+    """Return the involvedObject of an Event about a namespaced object of the core group."""
+    fields = {key: obj["metadata"].get(key, "") for key in ("namespace", "name", "uid", "resourceVersion")}
+    return {"apiVersion": "v1", "kind": kind, **fields}
+
+
 def _list_of(spec: Obj, container: str) -> str:
     """Return the field of a pod's spec that has the container."""
     for name in ("initContainers", "ephemeralContainers"):
@@ -33,14 +39,6 @@ def _list_of(spec: Obj, container: str) -> str:
             if other["name"] == container:
                 return name
     return "containers"
-
-
-class Recorder(Protocol):
-    """What the agent needs of `windlass.client.recorder.EventRecorder`."""
-
-    def event(self, obj: Mapping[str, Any], event_type: str, reason: str, message: str) -> None:
-        """Note an event; never blocks."""
-        ...
 
 
 class ImageSource(Protocol):
@@ -98,7 +96,7 @@ class AgentContext:
     runtime: RuntimeDriver
     runtime_name: str
     network: NetworkDriver | None
-    recorder: Recorder
+    recorder: "EventRecorder"
     clock: Clock
     capacity: NodeCapacity
     images: ImageSource
@@ -140,15 +138,7 @@ class AgentContext:
 
     def event(self, pod: Obj, kind: str, reason: str, message: str, container: str = "") -> None:
         """Record an event about a pod, or about one container of it."""
-        meta = pod["metadata"]
-        reference = {
-            "apiVersion": "v1",
-            "kind": "Pod",
-            "name": meta["name"],
-            "namespace": meta["namespace"],
-            "uid": meta["uid"],
-            "resourceVersion": meta.get("resourceVersion", ""),
-        }
+        reference = object_reference("Pod", pod)
         if container:
             reference["fieldPath"] = f"spec.{_list_of(pod['spec'], container)}{{{container}}}"
         self.recorder.event(reference, kind, reason, message)

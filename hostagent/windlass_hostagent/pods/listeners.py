@@ -12,6 +12,7 @@ from windlass.plugin.interfaces.degradation import Degradation, DegradedConditio
 from windlass.plugin.interfaces.lifecycle import ContainerEvent, ContainerEventType, ContainerListener
 from windlass.plugin.interfaces.runtime import ContainerState, ContainerStatus
 from windlass_hostagent.extensions import Extension
+from windlass_hostagent.pod_fields import pod_ips
 
 METHOD = "on_container_event"
 MAX_QUEUED = 10_000
@@ -108,7 +109,7 @@ class ContainerListeners:
             sent = events_so_far(before.get(container.id))
             events += [(kind, container) for kind in events_so_far(container) if kind not in sent]
         for kind, container in events:
-            addresses = tuple(ips or (one["ip"] for one in (pod.get("status") or {}).get("podIPs") or ()))
+            addresses = tuple(ips or pod_ips(pod))
             for delivery in self._deliveries:
                 delivery.put(ContainerEvent(kind, pod, container, addresses))
 

@@ -4,14 +4,14 @@ import asyncio
 import itertools
 from collections import defaultdict
 from collections.abc import Callable, Mapping
-from typing import Any, Protocol
+from typing import Any
 
 from windlass import NetworkDriverError, Obj, RuntimeDriverError
 from windlass.apis.resources import NODES
 from windlass.clock import rfc3339
 from windlass.logs import get_logger
 from windlass.plugin.interfaces.runtime import SandboxStatus
-from windlass_hostagent.pods.admission import NODE_AFFINITY, Refusal, refusal, unsupported
+from windlass_hostagent.pods.admission import NODE_AFFINITY, refusal, unsupported
 from windlass_hostagent.pods.context import AgentContext
 from windlass_hostagent.pods.observation import LABEL_NAME, LABEL_NAMESPACE, LABEL_UID
 from windlass_hostagent.pods.probes.table import ProbeTable
@@ -19,6 +19,7 @@ from windlass_hostagent.pods.steps.teardown import remove_sandbox
 from windlass_hostagent.pods.termination_reason import TerminationReason
 from windlass_hostagent.pods.worker import PodWorker
 from windlass_hostagent.static.manifest import is_mirror, is_static
+from windlass_hostagent.static.mirror import MirrorKeeper
 
 RELIST_SECONDS = 30.0
 RELISTS_PER_ROUND = 10
@@ -29,22 +30,6 @@ ANNOUNCE_SECONDS = 1.0
 Snapshot = set[tuple[str, str, str]]
 """(sandbox, container or empty, state) of all there is."""
 log = get_logger(__name__)
-
-
-class Mirrors(Protocol):
-    """What the manager needs of `windlass_hostagent.static.mirror.MirrorKeeper`."""
-
-    def note(self, pod: Obj) -> None:
-        """Take a static pod, or a newer status of it."""
-        ...
-
-    def forget(self, pod: Obj) -> None:
-        """Take the end of a static pod."""
-        ...
-
-    def seen(self, mirror: Obj) -> None:
-        """Take what the API has."""
-        ...
 
 
 class PodManager:
@@ -63,7 +48,7 @@ class PodManager:
         """Pods that the cached Node does not match. They have no worker until the Node has been read again."""
         self._begun: asyncio.Queue[tuple[float, PodWorker]] = asyncio.Queue()
         self._static: dict[str, asyncio.Task[None]] = {}
-        self.mirrors: Mirrors | None = None
+        self.mirrors: MirrorKeeper | None = None
         self.closed: Callable[[], bool] = lambda: False
         """Whether the node takes no new pods, as it is shutting down."""
         context.on_sandbox = self._note_sandbox
@@ -150,7 +135,7 @@ class PodManager:
             self._by_sandbox[sandbox.id] = uid
         worker = PodWorker(self._context, pod, self.probes, sandboxes=sandboxes, on_begin=self._note_begin)
         if refused is not None:
-            worker.fail(TerminationReason(refused.reason, refused.message))
+            worker.fail(refused)
         self._workers[uid] = worker
         name = f"{pod['metadata']['namespace']}/{pod['metadata']['name']}"
         earlier = self._static.get(name)
@@ -172,12 +157,12 @@ class PodManager:
                 if uid in self._awaiting_node:
                     self._adopt(self._awaiting_node[uid], node_is_fresh=True)
 
-    def _refusal(self, pod: Obj) -> Refusal | None:
+    def _refusal(self, pod: Obj) -> TerminationReason | None:
         """Return why this node cannot take a pod that has not begun; None when it can, or when the pod has begun."""
         if (pod.get("status") or {}).get("phase", "Pending") != "Pending" or pod["metadata"].get("deletionTimestamp"):
             return None
         if self.closed():
-            return Refusal("NodeShutdown", "Pod was rejected as the node is shutting down.")
+            return TerminationReason("NodeShutdown", "Pod was rejected as the node is shutting down.")
         never = unsupported(pod, self._context.options)
         return never or refusal(pod, self._workers.values(), self._context.allocatable, self._context.node)
 

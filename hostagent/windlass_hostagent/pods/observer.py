@@ -5,6 +5,7 @@ from dataclasses import replace
 
 from windlass import Obj
 from windlass.plugin.interfaces.runtime import ContainerState, ContainerStatus, SandboxStatus
+from windlass_hostagent.pod_fields import pod_ips
 from windlass_hostagent.pods.context import AgentContext
 from windlass_hostagent.pods.observation import PodObservation, Waiting, newest_ready
 from windlass_hostagent.pods.plan import spec_of, status_entries
@@ -95,7 +96,7 @@ class Observer:
         current = newest_ready(sandboxes)
         if current is not None:
             return self.ips.get(current.id, ())
-        return [p["ip"] for p in (pod.get("status") or {}).get("podIPs") or ()] if sandboxes else []
+        return pod_ips(pod) if sandboxes else []
 
     def _forget_others(self, containers: Sequence[ContainerStatus]) -> None:
         """Forget the ends of containers that are no longer there."""

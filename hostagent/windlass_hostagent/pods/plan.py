@@ -14,6 +14,7 @@ from typing import NamedTuple
 
 from windlass import Obj
 from windlass.plugin.interfaces.runtime import ContainerState, ContainerStatus
+from windlass_hostagent.pod_fields import declared_containers, log_name
 from windlass_hostagent.pods.observation import LABEL_HASH, NOTHING, PodObservation, Waiting
 from windlass_hostagent.pods.restart import BackOff, remaining_seconds, should_restart
 
@@ -66,12 +67,7 @@ def is_sidecar(container: Obj) -> bool:
 
 def spec_containers(pod: Obj) -> list[Obj]:
     """Return all containers of the spec: init, regular, ephemeral."""
-    spec = pod["spec"]
-    return [
-        *(spec.get("initContainers") or ()),
-        *(spec.get("containers") or ()),
-        *(spec.get("ephemeralContainers") or ()),
-    ]
+    return [*declared_containers(pod["spec"]), *(pod["spec"].get("ephemeralContainers") or ())]
 
 
 def spec_of(pod: Obj, name: str) -> Obj:
@@ -163,8 +159,7 @@ class _Planner:
         if wait <= 0 or entry is None:
             self.start.append(ContainerStart(container, last.attempt + 1, restart=True))
             return
-        meta = self.pod["metadata"]
-        where = f"container={name} pod={meta['name']}_{meta['namespace']}({meta['uid']})"
+        where = f"container={name} pod={log_name(self.pod)}"
         self.waiting[name] = Waiting(
             "CrashLoopBackOff", f"back-off {format_delay(entry.delay_seconds)} restarting failed {where}"
         )

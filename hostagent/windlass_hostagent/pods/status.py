@@ -132,17 +132,3 @@ def _conditions(pod: Obj, observed: PodObservation, built: Obj) -> list[Obj]:
         ready,
         conditions.condition("PodScheduled", True),
     ]
-
-
-def failed_status(pod: Obj, reason: str, message: str, node: NodeFacts, now: str) -> Obj:
-    """Build the status of a pod that this node refuses to run."""
-    status = dict(pod.get("status") or {})
-    status.update(
-        phase="Failed",
-        reason=reason,
-        message=message,
-        startTime=status.get("startTime") or now,
-        hostIP=node.host_ips[0],
-        hostIPs=[{"ip": ip} for ip in node.host_ips],
-    )
-    return status

@@ -11,12 +11,13 @@ from functools import cached_property
 from typing import Any
 
 from windlass import ApiError, NetworkDriverError, Obj, RuntimeDriverError, VolumeDriverError
-from windlass.aio import Deadline, Interrupt, every, first, yield_to_loop
+from windlass.aio import Deadline, Interrupt, every, first, wait_event, yield_to_loop
 from windlass.apis.core.v1.pods.resources import pod_requests
 from windlass.clock import parse_rfc3339, rfc3339
 from windlass.logs import get_logger
 from windlass.plugin.interfaces.runtime import ContainerState, SandboxStatus
 from windlass_hostagent.failpoints import fail_point
+from windlass_hostagent.pod_fields import is_terminal, log_name
 from windlass_hostagent.pods.context import AgentContext, is_newer
 from windlass_hostagent.pods.failures import Failures
 from windlass_hostagent.pods.observation import PodObservation, Waiting
@@ -41,7 +42,6 @@ from windlass_hostagent.pods.steps.termination import GONE_GRACE_SECONDS, Termin
 from windlass_hostagent.pods.steps.termination_message import remove_attempt, remove_pod_files
 from windlass_hostagent.pods.termination_reason import TerminationReason
 
-TERMINAL = ("Succeeded", "Failed")
 RETRY_SECONDS = 1.0
 MAX_RETRY_SECONDS = 30.0
 DEADLINE_EXCEEDED = TerminationReason(
@@ -166,8 +166,8 @@ class PodWorker:
                 self._retry = RETRY_SECONDS
             except Exception as error:  # noqa: BLE001 - one pod's trouble must not end the agent
                 wait = self._back_off(error)
-            if not self.done:
-                await self._sleep(wait)
+            if not (self.done or self._wake.is_set()):
+                await wait_event(self._wake, self._context.clock, wait)
 
     def _back_off(self, error: Exception) -> float:
         meta = self.pod["metadata"]
@@ -181,13 +181,6 @@ class PodWorker:
         )
         wait, self._retry = self._retry, min(self._retry * 2, MAX_RETRY_SECONDS)
         return wait
-
-    async def _sleep(self, seconds: float | None) -> None:
-        """Wait for a wake-up, at most that long."""
-        if seconds is None:
-            await self._wake.wait()
-        elif not self._wake.is_set():
-            await first(self._wake.wait(), self._context.clock.sleep(seconds))
 
     async def _unless_interrupted(self, work: Coroutine[Any, Any, Any]) -> bool:
         """Work until done, or until the pod has to end; return whether it was done."""
@@ -212,7 +205,7 @@ class PodWorker:
             await self._end()
             return None
         await self._observe()
-        if (self.pod.get("status") or {}).get("phase") in TERMINAL:
+        if is_terminal(self.pod):
             await self._retire()
             return None
         self._note_deadline()
@@ -271,10 +264,8 @@ class PodWorker:
         return plan
 
     def _tell_waiting(self, name: str, waiting: Waiting) -> None:
-        meta = self.pod["metadata"]
-        pod_name = f"{meta['name']}_{meta['namespace']}({meta['uid']})"
         if waiting.reason == "CrashLoopBackOff":
-            message = f"Back-off restarting failed container {name} in pod {pod_name}"
+            message = f"Back-off restarting failed container {name} in pod {log_name(self.pod)}"
             self._context.event(self.pod, "Warning", "BackOff", message, name)
         else:
             self._context.event(self.pod, "Warning", "Failed", f"Error: {waiting.message}", name)

@@ -11,11 +11,13 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 from windlass import Clock, NetworkDriverError, Obj
 from windlass.aio import wait_event
 from windlass.apis.networking.policy_peers import PEER_LABEL, POLICY_LABEL
+from windlass.client.indexer import key_of
 from windlass.logs import get_logger
 from windlass.objects import Selection, from_label_selector
 from windlass.plugin.interfaces.degradation import Degradation, DegradedCondition
 from windlass.plugin.interfaces.policy import PolicyDriver, PolicyKey, PolicyState
 from windlass_hostagent.degraded import Degradations
+from windlass_hostagent.pod_fields import is_terminal, pod_ips
 from windlass_hostagent.policies.plan import LocalPod, plan_policy
 
 if TYPE_CHECKING:
@@ -49,10 +51,6 @@ def _pod_selection(policy: Mapping[str, Any]) -> list[Selection]:
     return [Selection(from_label_selector(policy["spec"].get("podSelector") or {}), (policy["metadata"]["namespace"],))]
 
 
-def _key(obj: Mapping[str, Any]) -> PolicyKey:
-    return obj["metadata"]["namespace"], obj["metadata"]["name"]
-
-
 class PolicyEnforcer:
     """The loop, and the gate that new pods pass."""
 
@@ -74,7 +72,7 @@ class PolicyEnforcer:
         self._failures = 0
         sources.slices.add_index(PEER_INDEX, peer_of)
         sources.policies.add_selector_index(POD_INDEX, _pod_selection)
-        sources.policies.on_event(lambda _, old, new: self._mark(_key(one) for one in (old, new) if one))
+        sources.policies.on_event(lambda _, old, new: self._mark(key_of(one) for one in (old, new) if one))
         sources.slices.on_event(self._on_slice)
         sources.pods.on_event(self._on_pod)
 
@@ -95,11 +93,11 @@ class PolicyEnforcer:
 
     def _policies_of(self, pod: Mapping[str, Any]) -> set[PolicyKey]:
         """Return the policies that select any known version of a pod: the cached and attached ones may have other labels."""
-        namespace, name = _key(pod)
+        namespace, name = key_of(pod)
         attached = self._attached.get(pod["metadata"]["uid"])
         versions = (pod, self._sources.pods.get(namespace, name), attached.pod if attached else None)
         return {
-            _key(policy)
+            key_of(policy)
             for one in filter(None, versions)
             for policy in self._sources.policies.selecting(POD_INDEX, namespace, one["metadata"].get("labels"))
         }
@@ -148,7 +146,7 @@ class PolicyEnforcer:
         async with self._lock:
             self._dirty.clear()
             self._applied, self._has_begun = None, True
-            states = {_key(one): self._state(_key(one)) for one in self._sources.policies.list()}
+            states = {key_of(one): self._state(key_of(one)) for one in self._sources.policies.list()}
             wanted = {key: state for key, state in states.items() if state is not None}
             await self._driver.sync(wanted)
             self._applied = wanted
@@ -215,6 +213,4 @@ class PolicyEnforcer:
 
 def _facts(pod: Mapping[str, Any]) -> tuple[Any, tuple[str, ...], bool]:
     """Return what of a pod policies depend on: its labels, its addresses, whether it has ended."""
-    status = pod.get("status") or {}
-    addresses = tuple(entry["ip"] for entry in status.get("podIPs") or ())
-    return pod["metadata"].get("labels"), addresses, status.get("phase") in {"Succeeded", "Failed"}
+    return pod["metadata"].get("labels"), tuple(pod_ips(pod)), is_terminal(pod)

@@ -9,6 +9,7 @@ from windlass.apimachinery.names import canonical_ip
 from windlass.apimachinery.selectors import from_label_selector
 from windlass.apis.networking.policy_peers import named_ports, pod_peers
 from windlass.plugin.interfaces.policy import LAST_PORT, Place, PolicyRule, PolicyState, PortRange
+from windlass_hostagent.pod_fields import declared_containers
 
 Network = ipaddress.IPv4Network | ipaddress.IPv6Network
 Slices = Callable[[str], Sequence[ObjView]]
@@ -78,8 +79,7 @@ def _places_of(slices: Iterable[ObjView]) -> Iterable[Place]:
 def _own_places(names: Sequence[tuple[str, str]], pods: Iterable[LocalPod]) -> Iterable[Place]:
     """Return where this node's own pods have them."""
     for one in pods:
-        spec = one.pod["spec"]
-        for container in (*(spec.get("containers") or ()), *(spec.get("initContainers") or ())):
+        for container in declared_containers(one.pod["spec"]):
             for port in container.get("ports") or ():
                 protocol = port.get("protocol") or "TCP"
                 if (port.get("name"), protocol) in names:

@@ -7,6 +7,7 @@ import json
 from pathlib import Path
 
 from windlass import Obj
+from windlass.plugin.hostfs.files import write_atomically
 
 
 class Intents:
@@ -17,10 +18,7 @@ class Intents:
 
     def begin(self, name: str, claim: Obj, storage_class: Obj) -> None:
         """Write down what is made next."""
-        self._folder.mkdir(parents=True, exist_ok=True, mode=0o700)
-        unfinished = self._folder / f".{name}"
-        unfinished.write_text(json.dumps([claim, storage_class]), "utf-8")
-        unfinished.rename(self._folder / name)
+        write_atomically(self._folder / name, json.dumps([claim, storage_class]))
 
     def end(self, name: str) -> None:
         """Forget it: the API knows the volume, or there is none."""

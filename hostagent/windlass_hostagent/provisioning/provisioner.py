@@ -21,7 +21,7 @@ from windlass.apis.core.v1.volumes.claimed_volumes import (
 )
 from windlass.apis.core.v1.volumes.matching import claim_ref
 from windlass.apis.resources import PERSISTENTVOLUMECLAIMS, PERSISTENTVOLUMES, STORAGECLASSES, VOLUMESNAPSHOTCONTENTS
-from windlass.client import Informer, WorkQueue, reconcile_loop
+from windlass.client import Informer, WorkQueue, own_key, reconcile_loop
 from windlass.logs import get_logger
 from windlass.plugin.interfaces.volume import CreatedVolume, CreateVolumeRequest, VolumeProvisioner
 from windlass_hostagent.driver_calls import PROVISION_SECONDS, UnknownOutcomeError, call_driver
@@ -261,5 +261,4 @@ class Provisioner:
 
 
 def _key(obj: Mapping[str, Any]) -> str:
-    metadata = obj["metadata"]
-    return f"{metadata['namespace']}/{metadata['name']}" if metadata.get("namespace") else str(metadata["name"])
+    return own_key(obj)[0]

@@ -17,7 +17,7 @@ from windlass_hostagent.server.disconnect import until_disconnect
 from windlass_hostagent.server.images import ImageImport, Images
 from windlass_hostagent.server.logs import parse_options, stream
 from windlass_hostagent.server.lookup import is_of_pod, newest
-from windlass_hostagent.server.stats import Stats
+from windlass_hostagent.server.stats import PROMETHEUS_TEXT, Stats
 from windlass_hostagent.server.streams import StreamRoutes
 from windlass_hostagent.stats.collector import StatsCollector
 
@@ -30,35 +30,23 @@ class PodLister(Protocol):
         ...
 
 
-class Healthz:
-    """`/healthz`: the event loop turns."""
+class AgentInfo:
+    """The routes that describe the agent itself."""
 
-    async def on_get(self, _req: falcon.asgi.Request, resp: falcon.asgi.Response) -> None:
-        """Answer ok."""
-        resp.content_type = "text/plain; charset=utf-8"
-        resp.text = "ok"
-
-
-class Metrics:
-    """`/metrics` in Prometheus' text format."""
-
-    def __init__(self, registry: CollectorRegistry) -> None:
+    def __init__(self, pods: PodLister, registry: CollectorRegistry) -> None:
+        self._pods = pods
         self._registry = registry
 
-    async def on_get(self, _req: falcon.asgi.Request, resp: falcon.asgi.Response) -> None:
-        """Answer with every metric."""
-        resp.content_type = "text/plain; version=0.0.4; charset=utf-8"
-        resp.data = generate_latest(self._registry)
+    async def on_get_healthz(self, _req: falcon.asgi.Request, resp: falcon.asgi.Response) -> None:
+        """Respond with ok, which shows that the event loop runs."""
+        resp.content_type, resp.text = "text/plain; charset=utf-8", "ok"
 
+    async def on_get_metrics(self, _req: falcon.asgi.Request, resp: falcon.asgi.Response) -> None:
+        """Respond with the agent's Prometheus metrics."""
+        resp.content_type, resp.data = PROMETHEUS_TEXT, generate_latest(self._registry)
 
-class Pods:
-    """`/pods`: the pods of this node as a PodList."""
-
-    def __init__(self, pods: PodLister) -> None:
-        self._pods = pods
-
-    async def on_get(self, _req: falcon.asgi.Request, resp: falcon.asgi.Response) -> None:
-        """Answer with the list."""
+    async def on_get_pods(self, _req: falcon.asgi.Request, resp: falcon.asgi.Response) -> None:
+        """Respond with the pods of this node as a PodList."""
         resp.content_type = "application/json"
         resp.data = orjson.dumps({"apiVersion": "v1", "kind": "PodList", "metadata": {}, "items": self._pods.pods()})
 
@@ -157,9 +145,8 @@ def build_app(  # noqa: PLR0913 - the parts of the agent that the routes use
     """Build the ASGI application. `data_dir` is where uploads are kept while they come."""
     app: Any = falcon.asgi.App(middleware=[access or Access()])
     app.add_error_handler(falcon.HTTPError, _on_error)
-    app.add_route("/healthz", Healthz())
-    app.add_route("/metrics", Metrics(registry))
-    app.add_route("/pods", Pods(pods))
+    for name in ("healthz", "metrics", "pods"):
+        app.add_route(f"/{name}", AgentInfo(pods, registry), suffix=name)
     app.add_route("/stats/summary", Stats(stats))
     app.add_route("/metrics/resource", Stats(stats), suffix="resource")
     app.add_route("/metrics/cadvisor", Stats(stats), suffix="cadvisor")

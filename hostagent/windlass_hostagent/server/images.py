@@ -65,10 +65,10 @@ class ImageImport:
             with path.open("wb") as file:
                 received = await self._receive(req, file)
         except BaseException:
-            _remove(path)
+            path.unlink(missing_ok=True)
             raise
         if req.content_length not in (None, received):
-            _remove(path)
+            path.unlink(missing_ok=True)
             message = f"the archive has {received} bytes, but Content-Length is {req.content_length}"
             raise falcon.HTTPBadRequest(description=message)
         resp.content_type = "application/x-ndjson"
@@ -130,8 +130,4 @@ class ImageImport:
                     work.cancel()
                     await asyncio.gather(work, return_exceptions=True)
         finally:
-            _remove(path)
-
-
-def _remove(path: Path) -> None:
-    path.unlink(missing_ok=True)
+            path.unlink(missing_ok=True)  # noqa: ASYNC240 - must not suspend while cancelled

@@ -63,11 +63,6 @@ def parse_options(params: Mapping[str, str], clock: Clock) -> LogOptions:
     )
 
 
-def format_line(line: LogLine, *, timestamps: bool) -> bytes:
-    """Format one line; a piece of a very long line carries no end of line, and none is added."""
-    return line.timestamp.encode() + b" " + line.content if timestamps else line.content
-
-
 async def stream(lines: AsyncIterator[LogLine], options: LogOptions) -> AsyncIterator[bytes]:
     """Yield chunks: whole lines when following, larger pieces otherwise; stop at the byte limit.
 
@@ -77,7 +72,8 @@ async def stream(lines: AsyncIterator[LogLine], options: LogOptions) -> AsyncIte
     buffer = bytearray()
     continues: dict[str, bool] = {}
     async for line in lines:
-        data = format_line(line, timestamps=options.timestamps and not continues.get(line.stream))
+        is_stamped = options.timestamps and not continues.get(line.stream)
+        data = line.timestamp.encode() + b" " + line.content if is_stamped else line.content
         continues[line.stream] = not line.content.endswith(b"\n")
         if left >= 0:
             data = data[:left]

@@ -4,6 +4,7 @@ Nothing is kept in between: a chunk is read from one side only when the other ha
 """
 
 import asyncio
+from contextlib import suppress
 from dataclasses import dataclass
 
 from windlass import RuntimeDriverError
@@ -119,11 +120,13 @@ class RemoteCommand:
             elif channel == RESIZE:
                 size = parse_resize(data)
                 if size is not None:
-                    await self._resize(*size)
+                    with suppress(RuntimeDriverError, OSError):
+                        await self._stream.resize(*size)
             elif channel == CLOSE and self._codec.ends_streams:
                 if data[:1] == bytes((STDIN,)) and stdin:
                     stdin = False
-                    await self._close_stdin()
+                    with suppress(RuntimeDriverError, OSError):  # the process has closed it
+                        await self._stream.close_stdin()
             elif channel not in (STDIN, STDOUT, STDERR, ERROR):
                 raise ChannelError(f"received a message on unknown channel {channel}")
 
@@ -136,15 +139,3 @@ class RemoteCommand:
             log.debug("stdin_closed_by_process", error=str(error))
             return False
         return True
-
-    async def _close_stdin(self) -> None:
-        try:
-            await self._stream.close_stdin()
-        except (RuntimeDriverError, OSError) as error:
-            log.debug("stdin_closed_by_process", error=str(error))
-
-    async def _resize(self, width: int, height: int) -> None:
-        try:
-            await self._stream.resize(width, height)
-        except (RuntimeDriverError, OSError) as error:
-            log.debug("terminal_not_resized", error=str(error))

@@ -6,10 +6,10 @@ from typing import Any
 
 from windlass.plugin.interfaces.proxy import AddressAnnouncing, ProxyDriver
 from windlass_hostagent.node.lease import NodeLease
-from windlass_hostagent.pods.context import AgentContext
+from windlass_hostagent.pods.context import AgentContext, object_reference
 from windlass_hostagent.services.announcer import AddressAnnouncer
 from windlass_hostagent.services.health_checks import HealthChecks
-from windlass_hostagent.services.proxier import ServiceProxier, reference
+from windlass_hostagent.services.proxier import ServiceProxier
 
 
 def start_balancing(
@@ -20,7 +20,9 @@ def start_balancing(
     assert context.endpoint_slices is not None
 
     def report(service: Mapping[str, Any], message: str) -> None:
-        context.recorder.event(reference("Service", service), "Warning", "FailedToStartServiceHealthcheck", message)
+        context.recorder.event(
+            object_reference("Service", service), "Warning", "FailedToStartServiceHealthcheck", message
+        )
 
     checks = HealthChecks(
         (context.services, context.endpoint_slices),

@@ -2,8 +2,7 @@
 
 from windlass import ObjView
 from windlass.plugin.interfaces.proxy import POD_PREFIX, ServiceKey
-
-ENDED = ("Succeeded", "Failed")
+from windlass_hostagent.pod_fields import declared_containers, is_terminal, pod_ips
 
 
 def pod_key(pod: ObjView) -> ServiceKey:
@@ -14,13 +13,10 @@ def pod_key(pod: ObjView) -> ServiceKey:
 def has_host_ports(pod: ObjView) -> bool:
     """Whether a pod asks for ports of the node that it does not have by itself."""
     spec = pod["spec"]
-    if spec.get("hostNetwork"):
-        return False
-    containers = (*(spec.get("initContainers") or ()), *(spec.get("containers") or ()))
-    return any(port.get("hostPort") for one in containers for port in one.get("ports") or ())
+    ports = (port for one in declared_containers(spec) for port in one.get("ports") or ())
+    return not spec.get("hostNetwork") and any(port.get("hostPort") for port in ports)
 
 
 def holds_host_ports(pod: ObjView) -> bool:
     """Whether connections can go there: from the pod's first address until it has ended."""
-    status = pod.get("status") or {}
-    return bool(status.get("podIPs")) and status.get("phase") not in ENDED and has_host_ports(pod)
+    return bool(pod_ips(pod)) and not is_terminal(pod) and has_host_ports(pod)

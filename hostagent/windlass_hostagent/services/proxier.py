@@ -5,12 +5,13 @@ Changes that come close together go in one step. A step that fails is followed b
 """
 
 import asyncio
-from collections.abc import Callable, Mapping, Sequence
-from typing import TYPE_CHECKING, Any, Protocol
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from typing import TYPE_CHECKING, Any
 
 from windlass import Clock, NetworkDriverError, Obj
 from windlass.aio import wait_event
 from windlass.apis.core.v1.services.node_dns import local_slices
+from windlass.client.indexer import key_of
 from windlass.logs import get_logger
 from windlass.plugin.interfaces.degradation import Degradation, DegradedCondition
 from windlass.plugin.interfaces.proxy import (
@@ -24,10 +25,11 @@ from windlass.plugin.interfaces.proxy import (
     ServiceState,
 )
 from windlass_hostagent.degraded import Degradations
+from windlass_hostagent.pods.context import object_reference
 from windlass_hostagent.services.host_ports import has_host_ports, holds_host_ports, pod_key
 
 if TYPE_CHECKING:
-    from windlass.client import Informer
+    from windlass.client import EventRecorder, Informer
 
 SERVICE_LABEL = "kubernetes.io/service-name"
 FOREIGN_PROXY_LABEL = "service.kubernetes.io/service-proxy-name"
@@ -36,14 +38,6 @@ CHECK_SECONDS = 15.0
 FAILING = "ServicesNotApplied"
 RETRY_SECONDS = (0.5, 1.0, 2.0, 5.0, 10.0)
 log = get_logger(__name__)
-
-
-class Recorder(Protocol):
-    """What is needed of the event recorder."""
-
-    def event(self, obj: Mapping[str, Any], event_type: str, reason: str, message: str) -> None:
-        """Note an event; never blocks."""
-        ...
 
 
 def service_of(piece: Mapping[str, Any]) -> list[str]:
@@ -65,7 +59,7 @@ class ServiceProxier:
         informers: "tuple[Informer, Informer, Informer]",
         configure: Callable[[], NodeProxyConfig],
         *,
-        recorder: Recorder,
+        recorder: "EventRecorder",
         clock: Clock,
         degraded: Degradations | None = None,
         dns_addresses: Sequence[str] = (),
@@ -97,9 +91,7 @@ class ServiceProxier:
         return {**self._counts, "waiting": len(self._dirty)}
 
     def _on_service(self, _event_type: str, old: Obj | None, new: Obj | None) -> None:
-        for obj in (old, new):
-            if obj is not None:
-                self._mark((obj["metadata"]["namespace"], obj["metadata"]["name"]))
+        self._mark(key_of(new or old or {}))
 
     def _on_slice(self, _event_type: str, old: Obj | None, new: Obj | None) -> None:
         for obj in (old, new):
@@ -141,7 +133,7 @@ class ServiceProxier:
 
     async def _sync(self) -> None:
         self._dirty.clear()
-        services = [(one["metadata"]["namespace"], one["metadata"]["name"]) for one in self._services.list()]
+        services = map(key_of, self._services.list())
         pods = [pod_key(pod) for pod in self._pods.list()]
         states = {key: state for key in (*services, *pods) if (state := self._state(key)) is not None}
         problems = await self._driver.sync(states)
@@ -190,7 +182,7 @@ class ServiceProxier:
             return self._pods.get(namespace, name.removeprefix(POD_PREFIX))
         return self._services.get(namespace, name)
 
-    def _tell(self, looked_at: "Sequence[ServiceKey] | Any", problems: Sequence[ProxyProblem]) -> None:
+    def _tell(self, looked_at: Iterable[ServiceKey], problems: Sequence[ProxyProblem]) -> None:
         """Record what is new among the problems of what was looked at."""
         found: dict[ServiceKey, set[ProxyProblem]] = {}
         for problem in problems:
@@ -200,10 +192,10 @@ class ServiceProxier:
             if key not in found:
                 continue
             self._told[key] = found[key]
-            about = self._find(key)
-            for problem in found[key] - known if about is not None else ():
-                kind = "Pod" if key[1].startswith(POD_PREFIX) else "Service"
-                self._recorder.event(reference(kind, about), "Warning", problem.reason, problem.message)
+            if about := self._find(key):
+                reference = object_reference("Pod" if key[1].startswith(POD_PREFIX) else "Service", about)
+                for problem in found[key] - known:
+                    self._recorder.event(reference, "Warning", problem.reason, problem.message)
 
 
 def _is_ours(service: Mapping[str, Any]) -> bool:
@@ -217,16 +209,3 @@ def _pod_changed(old: Obj, new: Obj) -> bool:
     return old["metadata"]["uid"] != new["metadata"]["uid"] or any(
         before.get(field) != now.get(field) for field in ("podIPs", "phase")
     )
-
-
-def reference(kind: str, about: Mapping[str, Any] | None) -> Obj:
-    """Return what an event says that it is about."""
-    meta = (about or {})["metadata"]
-    return {
-        "apiVersion": "v1",
-        "kind": kind,
-        "namespace": meta["namespace"],
-        "name": meta["name"],
-        "uid": meta.get("uid", ""),
-        "resourceVersion": meta.get("resourceVersion", ""),
-    }

@@ -9,6 +9,7 @@ from dataclasses import dataclass
 
 from windlass import Obj
 from windlass_hostagent.eviction.ranking import SYSTEM_CRITICAL_PRIORITY
+from windlass_hostagent.pod_fields import is_terminal
 from windlass_hostagent.pods.steps.termination import pod_grace
 
 
@@ -30,7 +31,7 @@ class Phase:
 
 def phases(pods: Sequence[Obj], policy: ShutdownPolicy) -> list[Phase]:
     """Return the phases of a shutdown: ordinary pods, then critical ones; pods that have ended are in none."""
-    live = [p for p in pods if (p.get("status") or {}).get("phase") not in ("Succeeded", "Failed")]
+    live = [p for p in pods if not is_terminal(p)]
     critical = [p for p in live if int(p["spec"].get("priority") or 0) >= SYSTEM_CRITICAL_PRIORITY]
     others = [p for p in live if p not in critical]
     made = []

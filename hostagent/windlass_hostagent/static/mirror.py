@@ -5,6 +5,7 @@ from typing import Any
 
 from windlass import AlreadyExistsError, ApiError, Clock, ConflictError, NotFoundError, Obj
 from windlass.apis.resources import PODS
+from windlass.client.indexer import key_of
 from windlass.logs import get_logger
 from windlass.objects import normal_status
 from windlass_hostagent.static.manifest import HASH, MIRROR, is_mirror
@@ -44,25 +45,18 @@ class MirrorKeeper:
         self._wake = asyncio.Event()
 
     def note(self, pod: Obj) -> None:
-        """Take a static pod or a newer status of it."""
-        self._mark(pod, pod)
+        """Record a static pod, or a newer status of it."""
+        self._wanted[key_of(pod)] = pod
+        self.seen(pod)
 
     def forget(self, pod: Obj) -> None:
-        """Take the end of a static pod."""
-        self._mark(pod, None)
+        """Record that a static pod was removed."""
+        self._wanted.pop(key_of(pod), None)
+        self.seen(pod)
 
     def seen(self, mirror: Obj) -> None:
-        """Take what the API has: a mirror that was deleted or changed is put right."""
-        self._open.add((mirror["metadata"]["namespace"], mirror["metadata"]["name"]))
-        self._wake.set()
-
-    def _mark(self, pod: Obj, wanted: Obj | None) -> None:
-        key = pod["metadata"]["namespace"], pod["metadata"]["name"]
-        if wanted is None:
-            self._wanted.pop(key, None)
-        else:
-            self._wanted[key] = wanted
-        self._open.add(key)
+        """Queue a mirror pod for a sync, which restores it if it was deleted or changed."""
+        self._open.add(key_of(mirror))
         self._wake.set()
 
     async def run(self) -> None:
@@ -70,15 +64,12 @@ class MirrorKeeper:
         while True:
             await self._wake.wait()
             self._wake.clear()
-            failed = [key for key in sorted(self._take()) if not await self._try(key)]
+            keys, self._open = self._open, set()
+            failed = [key for key in sorted(keys) if not await self._try(key)]
             if failed:
                 await self._clock.sleep(RETRY_SECONDS)
                 self._open.update(failed)
                 self._wake.set()
-
-    def _take(self) -> set[tuple[str, str]]:
-        taken, self._open = self._open, set()
-        return taken
 
     async def _try(self, key: tuple[str, str]) -> bool:
         try:

@@ -12,8 +12,10 @@ from prometheus_client.registry import Collector
 from windlass import Obj
 from windlass.clock import parse_rfc3339
 from windlass.plugin.interfaces.runtime import ContainerStats
+from windlass_hostagent.pod_fields import declared_containers
 from windlass_hostagent.pods.config.resources import container_resources
 from windlass_hostagent.pods.observation import LABEL_UID
+from windlass_hostagent.pods.plan import status_entries
 from windlass_hostagent.stats.sample import NodeSample
 
 Family = CounterMetricFamily | GaugeMetricFamily
@@ -39,19 +41,16 @@ class _Container(NamedTuple):
         return parse_rfc3339(running["startedAt"]).timestamp() if running and running.get("startedAt") else -1
 
 
-def _statuses(pod: Obj) -> list[Obj]:
-    lists = ("initContainerStatuses", "containerStatuses", "ephemeralContainerStatuses")
-    return [one for name in lists for one in (pod.get("status") or {}).get(name) or ()]
-
-
 def _containers(sample: NodeSample, pods: Mapping[str, Obj]) -> list[_Container]:
     """Join the stats with their pods. A restarted container can be listed twice, but a series must be unique."""
     found = {}
     for stats in sample.containers:
         uid = stats.labels.get(LABEL_UID, "")
         if pod := pods.get(uid):
-            specs = [one for name in ("initContainers", "containers") for one in pod.get("spec", {}).get(name) or ()]
-            spec, status = (next((c for c in its if c["name"] == stats.name), {}) for its in (specs, _statuses(pod)))
+            specs = declared_containers(pod.get("spec", {}))
+            spec, status = (
+                next((c for c in its if c["name"] == stats.name), {}) for its in (specs, status_entries(pod))
+            )
             container = _Container(stats, pod, spec, status)
             found[tuple(container.names.values())] = container
     return list(found.values())
@@ -178,7 +177,7 @@ class KubeletMetrics(Collector):
         node = GaugeMetricFamily("kubelet_node_name", "Always 1; the label is the node's name", labels=["node"])
         yield _filled(node, [({"node": self._node_name}, 1, None)])
         states = [
-            [STATES.get(state, "unknown") for one in _statuses(pod) for state in one.get("state", {})]
+            [STATES.get(state, "unknown") for one in status_entries(pod) for state in one.get("state", {})]
             for pod in self._pods()
         ]
         running = sum("running" in one for one in states)

@@ -8,7 +8,6 @@ from pathlib import Path
 
 from windlass.plugin.interfaces.runtime import ContainerStats
 
-PAGE_BYTES = os.sysconf("SC_PAGE_SIZE")
 NANOSECONDS_PER_TICK = 1_000_000_000 // os.sysconf("SC_CLK_TCK")
 
 

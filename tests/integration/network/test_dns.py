@@ -11,12 +11,12 @@ from dnslib import DNSRecord
 from windlass.apis.resources import ENDPOINTSLICES, SERVICES
 from windlass.client.informer import Informer
 from windlass.clock import SystemClock
+from windlass.plugin.hostnet.namespaces import entered
 from windlass.plugin.interfaces.dns import NodeDnsConfig
 from windlass.plugin.interfaces.network import NodeNetworkConfig
 from windlass_hostagent.dns_server.driver import BuiltinDns
 from windlass_hostagent.dns_server.view import InformerView
 from windlass_network.bridge.driver import BridgeDriver
-from windlass_network.namespaces import entered
 
 pytestmark = pytest.mark.root
 POD_CIDR = "10.201.8.0/28"

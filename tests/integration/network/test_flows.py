@@ -6,7 +6,7 @@ import subprocess
 import pytest
 from pyroute2 import NFCTSocket
 
-from windlass_network.namespaces import entered
+from windlass.plugin.hostnet.namespaces import entered
 from windlass_network.nftables.flows import FlowTable
 
 pytestmark = pytest.mark.root

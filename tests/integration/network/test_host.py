@@ -11,6 +11,7 @@ import pytest
 
 from windlass.cli.local.hosts import Underlay, make_hosts, remove_hosts
 from windlass.errors import NetworkDriverError
+from windlass.plugin.hostnet.namespaces import entered
 from windlass.plugin.hostnet.tools import find_tool
 from windlass.plugin.interfaces.network import NodeNetworkConfig, NodePeer
 from windlass.plugin.interfaces.policy import PolicyState
@@ -18,7 +19,6 @@ from windlass.plugin.interfaces.proxy import NodeProxyConfig, ServiceState
 from windlass.testing.conformance.proxy import endpoint, endpoint_slice, keyed, service
 from windlass.testing.netns import NetworkNamespaces
 from windlass_network.bridge.driver import BridgeDriver
-from windlass_network.namespaces import entered
 from windlass_network.nftables.driver import NftablesProxy
 from windlass_network.nftables.nft import Nft
 from windlass_network.policy.driver import NftablesPolicies

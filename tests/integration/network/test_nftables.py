@@ -14,6 +14,7 @@ import pytest
 from tests.support.nftables import InNamespace, node_config, running_proxy
 from tests.support.waiting import eventually
 from windlass.errors import NetworkDriverError
+from windlass.plugin.hostnet.namespaces import entered
 from windlass.plugin.interfaces.proxy import NODE_ADDRESSES, ServiceState
 from windlass.testing.conformance.proxy import (
     NODE,
@@ -31,7 +32,6 @@ from windlass.testing.conformance.proxy import (
     service,
     state,
 )  # fmt: skip
-from windlass_network.namespaces import entered
 
 pytestmark = pytest.mark.root
 VIP, CLIENT_IP = "10.96.0.20", "192.0.2.2"

@@ -9,6 +9,7 @@ from dataclasses import replace
 import pytest
 
 from windlass.errors import NetworkDriverError
+from windlass.plugin.hostnet.namespaces import entered
 from windlass.plugin.interfaces.proxy import NodeProxyConfig, ServiceState
 from windlass.testing.conformance.proxy import (
     NODE,
@@ -25,7 +26,6 @@ from windlass.testing.conformance.proxy import (
     service,
     state,
 )
-from windlass_network.namespaces import entered
 from windlass_network.services import kernel
 from windlass_network.userspace.driver import UserspaceProxy
 

@@ -6,7 +6,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from windlass_hostagent.pods.config.env import EnvContext, EnvError, Source, build_env, expand, sources
+from windlass_hostagent.pods.config.env import EnvContext, EnvError, build_env, expand, sources
 
 POD = {
     "metadata": {"name": "web", "namespace": "default", "uid": "u1", "labels": {"app": "x"}, "annotations": {}},
@@ -111,9 +111,9 @@ def test_resources_fall_back_to_the_nodes_allocatable():
     assert build_env(container, context()) == {"CPU": "4", "MEM": "8192", "REQ": "1"}
 
 
-def test_sources_are_listed_once_and_needed_if_any_use_needs_them():
+def test_sources_are_listed_once():
     container = {
         "envFrom": [{"configMapRef": {"name": "cm", "optional": True}}],
         "env": [{"name": "A", "valueFrom": {"configMapKeyRef": {"name": "cm", "key": "a"}}}],
     }
-    assert sources(container) == [Source("ConfigMap", "cm", optional=False)]
+    assert sources(container) == [("ConfigMap", "cm")]

@@ -6,6 +6,7 @@ from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, replace
 
 from windlass import ObjView
+from windlass_hostagent.pod_fields import log_name
 
 MAX_NAMESERVERS = 3
 MAX_SEARCHES = 32
@@ -126,9 +127,8 @@ def _base(pod: ObjView, cluster: ClusterDns, node: DnsConfig) -> tuple[DnsConfig
     if policy == "Default" or (policy == "ClusterFirst" and spec.get("hostNetwork")):
         return _from_host(pod, cluster, node)
     if not cluster.addresses:
-        name = f"{meta['name']}_{meta['namespace']}({meta['uid']})"
         message = (
-            f'pod: "{name}". kubelet does not have ClusterDNS IP configured and cannot create Pod using "{policy}" '
+            f'pod: "{log_name(pod)}". kubelet does not have ClusterDNS IP configured and cannot create Pod using "{policy}" '
             'policy. Falling back to "Default" policy.'
         )
         config, warned = _from_host(pod, cluster, node)

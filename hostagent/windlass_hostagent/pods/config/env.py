@@ -1,6 +1,7 @@
 """A container's environment and command line: sources, references, `$(VAR)`. Pure; the caller fetches objects first."""
 
 import base64
+import re
 from collections import ChainMap
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
@@ -8,18 +9,11 @@ from dataclasses import dataclass, field
 from windlass import Obj
 from windlass.apis.core.v1.containers import downward_values
 
+REFERENCE = re.compile(r"\$\$|\$\(([^)]*)\)")
+
 
 class EnvError(Exception):
     """The environment cannot be made: users see CreateContainerConfigError with this message."""
-
-
-@dataclass(frozen=True, slots=True)
-class Source:
-    """A ConfigMap or Secret that a container's environment names."""
-
-    kind: str
-    name: str
-    optional: bool
 
 
 @dataclass(frozen=True, slots=True)
@@ -34,27 +28,17 @@ class EnvContext:
     services: Mapping[str, str] = field(default_factory=dict)
 
 
-def sources(container: Obj) -> list[Source]:
-    """List the objects that have to be fetched before `build_env`."""
-    found: dict[tuple[str, str], bool] = {}
-    refs: list[tuple[str, Obj]] = []
-    for entry in container.get("envFrom") or ():
-        refs += [
-            ("ConfigMap", entry[k]) if k == "configMapRef" else ("Secret", entry[k])
-            for k in ("configMapRef", "secretRef")
-            if entry.get(k)
-        ]
-    for entry in container.get("env") or ():
-        origin = entry.get("valueFrom") or {}
-        refs += [
-            ("ConfigMap", origin[k]) if k == "configMapKeyRef" else ("Secret", origin[k])
-            for k in ("configMapKeyRef", "secretKeyRef")
-            if origin.get(k)
-        ]
-    for kind, ref in refs:
-        key = (kind, ref["name"])
-        found[key] = found.get(key, True) and bool(ref.get("optional"))
-    return [Source(kind, name, optional) for (kind, name), optional in found.items()]
+def _reference(entry: Obj, suffix: str) -> tuple[str, Obj]:
+    """Return the kind and the content of an entry's `configMapSUFFIX` or `secretSUFFIX`; the content is empty without one."""
+    found = entry.get(f"configMap{suffix}")
+    return ("ConfigMap", found) if found else ("Secret", entry.get(f"secret{suffix}") or {})
+
+
+def sources(container: Obj) -> list[tuple[str, str]]:
+    """Return the kind and name of each object that must be fetched before `build_env`."""
+    refs = [_reference(entry, "Ref") for entry in container.get("envFrom") or ()]
+    refs += [_reference(entry.get("valueFrom") or {}, "KeyRef") for entry in container.get("env") or ()]
+    return list(dict.fromkeys((kind, ref["name"]) for kind, ref in refs if ref))
 
 
 def build_env(container: Obj, context: EnvContext) -> dict[str, str]:
@@ -74,25 +58,21 @@ def build_env(container: Obj, context: EnvContext) -> dict[str, str]:
     return {**context.services, **env}
 
 
-def _data(kind: str, obj: Obj) -> dict[str, str]:
+def _data(kind: str, ref: Obj, context: EnvContext) -> dict[str, str]:
+    """Return the data of a referenced object; empty if it is optional and missing. Raises EnvError."""
+    obj = context.objects.get((kind, ref["name"]))
+    if obj is None and not ref.get("optional"):
+        raise EnvError(f'{kind.lower()} "{ref["name"]}" not found')
+    data: dict[str, str] = (obj or {}).get("data") or {}
     if kind == "ConfigMap":
-        return dict(obj.get("data") or {})
-    return {k: base64.b64decode(v).decode("utf-8", "surrogateescape") for k, v in (obj.get("data") or {}).items()}
+        return data
+    return {key: base64.b64decode(value).decode("utf-8", "surrogateescape") for key, value in data.items()}
 
 
 def _from_whole(entry: Obj, context: EnvContext) -> dict[str, str]:
-    kind, ref = (
-        ("ConfigMap", entry.get("configMapRef")) if entry.get("configMapRef") else ("Secret", entry.get("secretRef"))
-    )
-    if not ref:
-        return {}
-    obj = context.objects.get((kind, ref["name"]))
-    if obj is None:
-        if ref.get("optional"):
-            return {}
-        raise EnvError(f'{kind.lower()} "{ref["name"]}" not found')
+    kind, ref = _reference(entry, "Ref")
     prefix = entry.get("prefix") or ""
-    return {prefix + key: value for key, value in _data(kind, obj).items()}
+    return {prefix + key: value for key, value in _data(kind, ref, context).items()} if ref else {}
 
 
 def _value_from(origin: Obj, container: Obj, context: EnvContext) -> str | None:
@@ -100,14 +80,8 @@ def _value_from(origin: Obj, container: Obj, context: EnvContext) -> str | None:
         return _field(origin["fieldRef"]["fieldPath"], context)
     if origin.get("resourceFieldRef"):
         return _resource(origin["resourceFieldRef"], container, context)
-    kind = "ConfigMap" if origin.get("configMapKeyRef") else "Secret"
-    ref = origin.get("configMapKeyRef") or origin.get("secretKeyRef") or {}
-    obj = context.objects.get((kind, ref["name"]))
-    if obj is None:
-        if ref.get("optional"):
-            return None
-        raise EnvError(f'{kind.lower()} "{ref["name"]}" not found')
-    value = _data(kind, obj).get(ref["key"])
+    kind, ref = _reference(origin, "KeyRef")
+    value = _data(kind, ref, context).get(ref["key"])
     if value is None and not ref.get("optional"):
         namespace = context.pod["metadata"]["namespace"]
         raise EnvError(f"couldn't find key {ref['key']} in {kind} {namespace}/{ref['name']}")
@@ -130,20 +104,6 @@ def _resource(ref: Obj, container: Obj, context: EnvContext) -> str:
 
 def expand(text: str, env: Mapping[str, str]) -> str:
     """Replace `$(NAME)` by its value; unknown names stay as they are and `$$` gives `$`."""
-    out: list[str] = []
-    at = 0
-    while (dollar := text.find("$", at)) >= 0 and dollar + 1 < len(text):
-        out.append(text[at:dollar])
-        following = text[dollar + 1]
-        if following == "$":
-            out.append("$")
-            at = dollar + 2
-        elif following == "(" and (end := text.find(")", dollar)) >= 0:
-            name = text[dollar + 2 : end]
-            out.append(env.get(name, text[dollar : end + 1]))
-            at = end + 1
-        else:
-            out.append(text[dollar : dollar + 2])
-            at = dollar + 2
-    out.append(text[at:])
-    return "".join(out)
+    end = text.rfind(")") + 1  # beyond it, each "$(" would make the pattern scan the rest of the text
+    expanded = REFERENCE.sub(lambda found: "$" if found[1] is None else env.get(found[1], found[0]), text[:end])
+    return expanded + text[end:].replace("$$", "$")

@@ -1,21 +1,16 @@
 """Resource requests and limits as cgroup values. Pure."""
 
-from collections.abc import Iterable
-
 from windlass import Obj
 from windlass.apimachinery.memoize import once_for_equals
 from windlass.apimachinery.quantity import cpu_millis, int_value
 from windlass.apis.core.v1.pods.qos import qos_class
 from windlass.apis.core.v1.pods.resources import pod_requests
 from windlass.plugin.interfaces.runtime import ContainerResources
+from windlass_hostagent.pod_fields import declared_containers
 
 OOM_GUARANTEED = -997
 OOM_BEST_EFFORT = 1000
 LEAST_CPU_MILLIS = 2
-
-
-def _containers(spec: Obj) -> Iterable[Obj]:
-    return [*(spec.get("initContainers") or ()), *(spec.get("containers") or ())]
 
 
 def oom_score_adj(pod: Obj, memory_request: int, memory_capacity: int) -> int:
@@ -71,7 +66,7 @@ def pod_resources(pod: Obj, max_pids: int = 0) -> ContainerResources:
 def _pod_resources(spec: Obj, max_pids: int) -> ContainerResources:
     requests, limits = pod_requests(spec), pod_requests(_with_limits(spec))
     bounded = {
-        name: all(name in ((c.get("resources") or {}).get("limits") or {}) for c in _containers(spec))
+        name: all(name in ((c.get("resources") or {}).get("limits") or {}) for c in declared_containers(spec))
         for name in ("cpu", "memory")
     }
     least = LEAST_CPU_MILLIS if qos_class(spec) == "BestEffort" else 0

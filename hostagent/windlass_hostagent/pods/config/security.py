@@ -6,6 +6,7 @@ from pathlib import Path
 from typing import Any
 
 from windlass import ObjView
+from windlass_hostagent.pod_fields import log_name
 
 UNCONFINED = "unconfined"
 RUNTIME_DEFAULT = "runtime/default"
@@ -17,7 +18,7 @@ class SecurityError(Exception):
     """A container may not run as it asks: users see CreateContainerConfigError with this message."""
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(frozen=True)
 class ContainerSecurity:
     """What the runtime has to be told, in the words of ContainerConfig."""
 
@@ -50,8 +51,7 @@ def effective(pod: ObjView, container: ObjView) -> dict[str, Any]:
 
 
 def _named(pod: ObjView, container: ObjView) -> str:
-    meta = pod["metadata"]
-    return f'(pod: "{meta["name"]}_{meta["namespace"]}({meta["uid"]})", container: {container["name"]})'
+    return f'(pod: "{log_name(pod)}", container: {container["name"]})'
 
 
 def check_non_root(pod: ObjView, container: ObjView, context: ObjView, image_user: str) -> None:

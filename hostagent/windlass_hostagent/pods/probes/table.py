@@ -175,14 +175,8 @@ class ProbeTable:
                     if self._wanted(probe):
                         group.create_task(self._try(probe))
                 self._wake.clear()
-                await self._pause(self._heap[0][0] - now if self._heap else None)
-
-    async def _pause(self, seconds: float | None) -> None:
-        """Wait until the next probe is due, or until one that is due earlier has come."""
-        if seconds is None:
-            await self._wake.wait()
-        else:
-            await wait_event(self._wake, self._context.clock, max(seconds, GRAIN_SECONDS))
+                seconds = max(self._heap[0][0] - now, GRAIN_SECONDS) if self._heap else None
+                await wait_event(self._wake, self._context.clock, seconds)
 
     def _wanted(self, probe: _Probe) -> bool:
         watched = probe.watched

@@ -31,8 +31,8 @@ async def resolve_env(context: AgentContext, pod: Obj, container: Obj, ips: Sequ
     namespace = pod["metadata"]["namespace"]
     objects: dict[tuple[str, str], Obj | None] = {}
     try:
-        for source in sources(container):
-            objects[source.kind, source.name] = await context.fetch(source.kind, namespace, source.name)
+        for kind, name in sources(container):
+            objects[kind, name] = await context.fetch(kind, namespace, name)
         services = await service_variables(context, pod)
         facts = EnvContext(pod, objects, ips, context.host_ips, context.allocatable, services)
         return build_env(container, facts)
@@ -102,16 +102,7 @@ def container_config(
         stdin=bool(spec.get("stdin")),
         tty=bool(spec.get("tty")),
         stdin_once=bool(spec.get("stdinOnce")),
-        user=security.user,
-        supplemental_groups=security.supplemental_groups,
-        privileged=security.privileged,
-        readonly_rootfs=security.readonly_rootfs,
-        add_capabilities=security.add_capabilities,
-        drop_capabilities=security.drop_capabilities,
-        no_new_privileges=security.no_new_privileges,
-        seccomp_profile=security.seccomp_profile,
-        apparmor_profile=security.apparmor_profile,
-        unmasked_proc=security.unmasked_proc,
+        **vars(security),
         annotations=dict(pod["metadata"].get("annotations") or {}),
         target_container_id=start.target_id,
         runs_to_completion=spec["name"] in init_names and not is_sidecar(spec),

@@ -13,7 +13,7 @@ from windlass.aio import Deadline, every, first
 from windlass.plugin.interfaces.runtime import ContainerStatus
 from windlass_hostagent.failpoints import fail_point
 from windlass_hostagent.pods.context import AgentContext
-from windlass_hostagent.pods.plan import is_sidecar, spec_containers
+from windlass_hostagent.pods.plan import is_sidecar, spec_of
 from windlass_hostagent.pods.steps.hooks import pre_stop
 
 DEFAULT_GRACE_SECONDS = 30.0
@@ -73,8 +73,8 @@ class Terminator:
         fail_point("agent.after_stop_container")
 
     async def _pre_stop(self, pod: Obj, container: ContainerStatus, deadline: Deadline, ip: str) -> None:
-        spec = next((c for c in spec_containers(pod) if c["name"] == container.name), None)
-        if spec is None or container.id in self._hooked or deadline.remaining() <= 0:
+        spec = spec_of(pod, container.name)
+        if not spec or container.id in self._hooked or deadline.remaining() <= 0:
             return
         self._hooked.add(container.id)
         await first(pre_stop(self._context, pod, spec, container.id, ip), deadline.passed())

@@ -10,6 +10,7 @@ from windlass import Obj, RuntimeDriverError
 from windlass.logs import get_logger
 from windlass.plugin.interfaces.runtime import ContainerStatus, Mount
 from windlass_hostagent.pods.context import AgentContext
+from windlass_hostagent.pods.plan import spec_containers
 from windlass_hostagent.pods.steps.node_files import SIMULATED, remove_node_files
 
 DEFAULT_PATH = "/dev/termination-log"
@@ -75,9 +76,7 @@ async def _log_tail(context: AgentContext, container_id: str, limit: int) -> str
 
 async def read_message(context: AgentContext, pod: Obj, container: Obj, ended: ContainerStatus) -> str:
     """Return what an ended container has to say: the runtime's own words, then its file, else (if asked) its log."""
-    spec = pod["spec"]
-    count = sum(len(spec.get(f) or ()) for f in ("initContainers", "containers", "ephemeralContainers"))
-    limit = min(MAX_FILE_BYTES, MAX_POD_BYTES // max(1, count))
+    limit = min(MAX_FILE_BYTES, MAX_POD_BYTES // max(1, len(spec_containers(pod))))
     folder = attempt_dir(context, pod["metadata"]["uid"], ended.name, ended.attempt)
     text = _read_file(folder / "termination-log", limit)
     fall_back = container.get("terminationMessagePolicy") == "FallbackToLogsOnError"

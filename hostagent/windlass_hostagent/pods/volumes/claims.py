@@ -6,6 +6,7 @@ from typing import Any
 from windlass import Obj, VolumeDriverError
 from windlass.apimachinery.meta import is_being_deleted
 from windlass.apis.core.v1.volumes.claimed_volumes import fits_node, is_bound, is_claimed_by, is_owned
+from windlass_hostagent.pod_fields import declared_containers
 
 
 class ClaimError(VolumeDriverError):
@@ -53,9 +54,9 @@ def check_volume(pod: Obj, volume: Obj, claim: Mapping[str, Any], found: Obj | N
 
 
 def _is_listed(pod: Obj, field: str, name: str) -> bool:
-    spec = pod["spec"]
-    containers = [*(spec.get("initContainers") or ()), *(spec.get("containers") or ())]
-    return any(entry["name"] == name for container in containers for entry in container.get(field) or ())
+    return any(
+        entry["name"] == name for container in declared_containers(pod["spec"]) for entry in container.get(field) or ()
+    )
 
 
 def check_node(volume: Obj, node: Obj | None) -> None:

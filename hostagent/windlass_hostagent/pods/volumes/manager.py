@@ -2,7 +2,7 @@
 
 import asyncio
 from collections.abc import Awaitable, Callable, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from functools import partial
 from pathlib import Path
 from typing import Any
@@ -115,9 +115,7 @@ class VolumeManager:
                     self._pod_dir(pod["metadata"]["uid"]) / SUBPATHS / planned.volume / container["name"] / str(index)
                 )
                 await self._bind(entry, mount.host_path, planned.subpath, where)
-                mount = Mount(
-                    str(where), mount.container_path, mount.readonly, mount.propagation, mount.recursive_readonly
-                )
+                mount = replace(mount, host_path=str(where))
             found.append(mount)
         return found
 

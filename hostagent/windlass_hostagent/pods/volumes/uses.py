@@ -16,6 +16,7 @@ from weakref import WeakValueDictionary
 
 from windlass import Obj, VolumeDriverError
 from windlass.apis.core.v1.volumes.claimed_volumes import READ_WRITE_ONCE_POD
+from windlass.plugin.hostfs.files import write_atomically
 from windlass.plugin.interfaces.volume import NodeVolumeDriver
 from windlass_hostagent.driver_calls import MOUNT_SECONDS, call_driver
 
@@ -140,7 +141,4 @@ def _read(path: Path) -> Use | None:
 
 
 def _write(path: Path, use: Use) -> None:
-    path.parent.mkdir(parents=True, exist_ok=True, mode=0o750)
-    unfinished = path.with_name(f".{path.name}")
-    unfinished.write_text(json.dumps({"driver": use.driver, "persistentVolume": use.persistent_volume}), "utf-8")
-    unfinished.rename(path)
+    write_atomically(path, json.dumps({"driver": use.driver, "persistentVolume": use.persistent_volume}))

@@ -10,9 +10,6 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import Any, TypeVar
 
-from pyroute2 import IPRoute
-from pyroute2.netlink.exceptions import NetlinkError
-
 from windlass import NetworkDriverError
 from windlass.logs import get_logger
 from windlass.plugin.hostnet.br_netfilter import load_br_netfilter
@@ -41,7 +38,7 @@ from windlass_network.bridge.plan import (
     plan_node,
     plan_sandbox,
 )
-from windlass_network.namespaces import entered
+from windlass_network.netlink import with_netlink
 
 T = TypeVar("T")
 THREADS = 4
@@ -84,16 +81,7 @@ class BridgeDriver:
         self._pool = ThreadPoolExecutor(THREADS, thread_name_prefix="bridge")
 
     async def _run(self, function: Callable[[Any], T]) -> T:
-        """Run with a netlink socket in a thread; kernel errors become NetworkDriverError."""
-
-        def work() -> T:
-            with entered(self._namespace), IPRoute() as netlink:
-                return function(netlink)
-
-        try:
-            return await asyncio.get_running_loop().run_in_executor(self._pool, work)
-        except (NetlinkError, OSError) as error:
-            raise NetworkDriverError(f"{type(error).__name__}: {error}") from error
+        return await with_netlink(function, self._pool, self._namespace)
 
     @property
     def pod_mtu(self) -> int:

@@ -7,8 +7,8 @@ import errno
 import ipaddress
 import os
 import socket
-from collections.abc import Collection, Iterable, Iterator, Sequence
-from contextlib import contextmanager, suppress
+from collections.abc import Collection, Iterable, Sequence
+from contextlib import suppress
 from pathlib import Path
 from typing import Any
 
@@ -17,6 +17,7 @@ from pyroute2.netlink.exceptions import NetlinkError
 from pyroute2.netlink.rtnl.ifaddrmsg import IFA_F_NODAD
 
 from windlass import NetworkDriverError, NetworkInUseError
+from windlass.plugin.hostnet.namespaces import entered
 from windlass.plugin.hostnet.traffic import NODE_LINK
 from windlass_network.bridge.forwarding import ignore_router_advertisements
 from windlass_network.bridge.plan import (
@@ -28,7 +29,7 @@ from windlass_network.bridge.plan import (
     mac_address,
 )
 from windlass_network.host_routes import UNICAST
-from windlass_network.namespaces import entered
+from windlass_network.netlink import MISSING, ignoring
 from windlass_network.nftables.bridged import filter_bridge
 
 IFF_UP = 1
@@ -39,18 +40,12 @@ NO_MASTER = 0xFFFFFFFF
 NODE_MARK = "windlass-node:"
 """A bridge's alias is this and the directory of the node that made it, as far as the kernel keeps it."""
 ALIAS_LENGTH = 255
-_GONE = (errno.ENODEV, errno.ENOENT, errno.EADDRNOTAVAIL, errno.ESRCH)
 
 
-@contextmanager
-def inside(netns_path: str) -> Iterator[Any]:
+def inside(netns_path: str) -> Any:
     """Open netlink in another network namespace, which the thread enters only while the socket opens."""
     with entered(netns_path):
-        netlink = IPRoute()
-    try:
-        yield netlink
-    finally:
-        netlink.close()
+        return IPRoute()
 
 
 def _allow_ipv6(netns_path: str) -> None:
@@ -76,19 +71,12 @@ def index_of(netlink: Any, name: str) -> int | None:
     return int(found[0]) if found else None
 
 
-def _tolerate(error: Any, *numbers: int) -> None:
-    if error.code not in numbers:
-        raise error
-
-
 def add_address(netlink: Any, index: int, address: str) -> None:
     """Add an address, usable at once: IPAM gives none twice, so that the kernel need not ask the neighbours for a second."""
     ip, _, prefix = address.partition("/")
     flags = {"flags": IFA_F_NODAD} if ":" in ip else {}
-    try:
+    with ignoring(errno.EEXIST):
         netlink.addr("add", index=index, address=ip, prefixlen=int(prefix), **flags)
-    except NetlinkError as error:
-        _tolerate(error, errno.EEXIST)
 
 
 def remove_former_addresses(netlink: Any, name: str, plan: NodePlan, cluster_cidrs: Sequence[str]) -> None:
@@ -96,10 +84,9 @@ def remove_former_addresses(netlink: Any, name: str, plan: NodePlan, cluster_cid
     if (index := index_of(netlink, name)) is None:
         return
     cluster = [ipaddress.ip_network(cidr, strict=False) for cidr in cluster_cidrs]
-    for family in (socket.AF_INET, socket.AF_INET6):
-        for address in map(ipaddress.ip_interface, _addresses(netlink, index, family)):
-            if any(address.ip in one for one in cluster) and not any(address.ip in one for one in plan.ranges):
-                netlink.addr("del", index=index, address=str(address.ip), prefixlen=address.network.prefixlen)
+    for address in map(ipaddress.ip_interface, _addresses(netlink, index)):
+        if any(address.ip in one for one in cluster) and not any(address.ip in one for one in plan.ranges):
+            netlink.addr("del", index=index, address=str(address.ip), prefixlen=address.network.prefixlen)
 
 
 def check_owner(netlink: Any, bridge: str, state_dir: str) -> None:
@@ -132,10 +119,8 @@ def ensure_bridge(netlink: Any, plan: NodePlan, mtu: int, state_dir: str) -> int
     _remove_unreachable_routes(netlink)
     index = index_of(netlink, plan.bridge)
     if index is None:
-        try:
+        with ignoring(errno.EEXIST):
             netlink.link("add", ifname=plan.bridge, kind="bridge", address=mac_address(plan.bridge))
-        except NetlinkError as error:
-            _tolerate(error, errno.EEXIST)
         index = index_of(netlink, plan.bridge)
         if index is None:
             raise NetworkDriverError(f"bridge {plan.bridge} was deleted while it was being created")
@@ -160,14 +145,11 @@ def _strays(links: Iterable[Any], bridge: str, index: int) -> list[int]:
     ]
 
 
-def _families(addresses: Iterable[str]) -> set[int]:
-    """Return the families of addresses or ranges. Pure."""
-    return {socket.AF_INET6 if ":" in address else socket.AF_INET for address in addresses}
-
-
-def _addresses(netlink: Any, index: int, family: int) -> set[str]:
-    found = netlink.get_addr(family=family, index=index)
-    return {f"{a.get_attr('IFA_ADDRESS')}/{a['prefixlen']}" for a in found}
+def _addresses(netlink: Any, index: int, like: Iterable[str] = ("0.0.0.0/0", "::/0")) -> set[str]:
+    """Return a link's addresses with their prefix lengths, in the IP families of `like`."""
+    families = {socket.AF_INET6 if ":" in address else socket.AF_INET for address in like}
+    found = (one for family in families for one in netlink.get_addr(family=family, index=index))
+    return {f"{one.get_attr('IFA_ADDRESS')}/{one['prefixlen']}" for one in found}
 
 
 def _remove_unreachable_routes(netlink: Any) -> None:
@@ -224,7 +206,7 @@ def find_damage(netlink: Any, plan: NodePlan) -> str:
         return f"bridge {plan.bridge} no longer exists"
     if not netlink.get_links(index)[0]["flags"] & IFF_UP:
         return f"bridge {plan.bridge} is down"
-    present = set().union(*(_addresses(netlink, index, family) for family in _families(plan.gateways)))
+    present = _addresses(netlink, index, plan.gateways)
     missing = [address for address in plan.gateways if address not in present]
     if missing:
         return f"bridge {plan.bridge} has lost its address {missing[0]}"
@@ -273,12 +255,9 @@ def finish_sandbox(netns_path: str, ips: Sequence[str]) -> None:
 def _make_veth(netlink: Any, plan: SandboxPlan, netns_path: str, mtu: int) -> None:
     """Make the pair with its far end born in the sandbox; a half of an interrupted attempt goes first."""
     remove_link(netlink, plan.host_interface)
-    descriptor = os.open(netns_path, os.O_RDONLY | os.O_CLOEXEC)
-    try:
-        peer = {"ifname": SANDBOX_INTERFACE, "net_ns_fd": descriptor, "address": plan.mac, "mtu": mtu}
+    with Path(netns_path).open("rb", 0) as namespace:
+        peer = {"ifname": SANDBOX_INTERFACE, "net_ns_fd": namespace.fileno(), "address": plan.mac, "mtu": mtu}
         netlink.link("add", ifname=plan.host_interface, kind="veth", peer=peer, mtu=mtu)
-    finally:
-        os.close(descriptor)
 
 
 def _configure_inside(sandbox: Any, plan: SandboxPlan) -> None:
@@ -293,10 +272,8 @@ def _configure_inside(sandbox: Any, plan: SandboxPlan) -> None:
     sandbox.link("set", index=index, state="up")
     for gateway in plan.gateways:
         target = "::/0" if ":" in gateway else "0.0.0.0/0"
-        try:
+        with ignoring(errno.EEXIST):
             sandbox.route("add", dst=target, gateway=gateway, oif=index)
-        except NetlinkError as error:
-            _tolerate(error, errno.EEXIST)
 
 
 def verify(netlink: Any, plan: SandboxPlan, *, bridge: int, netns_path: str) -> None:
@@ -311,7 +288,7 @@ def verify(netlink: Any, plan: SandboxPlan, *, bridge: int, netns_path: str) -> 
         inner = index_of(sandbox, SANDBOX_INTERFACE)
         if inner is None:
             raise NetworkDriverError("eth0 is missing in the sandbox")
-        present = {f"{a.get_attr('IFA_ADDRESS')}/{a['prefixlen']}" for a in sandbox.get_addr(index=inner)}
+        present = _addresses(sandbox, inner, plan.addresses)
         missing = [a for a in plan.addresses if a not in present]
         if missing:
             raise NetworkDriverError(f"address {missing[0]} is missing in the sandbox")
@@ -319,13 +296,9 @@ def verify(netlink: Any, plan: SandboxPlan, *, bridge: int, netns_path: str) -> 
 
 def remove_link(netlink: Any, name: str) -> None:
     """Remove a link with its peer; fine when there is none."""
-    index = index_of(netlink, name)
-    if index is None:
-        return
-    try:
-        netlink.link("del", index=index)
-    except NetlinkError as error:
-        _tolerate(error, *_GONE)
+    if (index := index_of(netlink, name)) is not None:
+        with ignoring(*MISSING):
+            netlink.link("del", index=index)
 
 
 def collect(netlink: Any, bridge: str, keep: Collection[str]) -> list[str]:

@@ -3,23 +3,20 @@
 Every function blocks and is safe to repeat. Routes of ours carry a protocol number of their own; others are not touched.
 """
 
-import errno
 import socket
 from collections.abc import Sequence
 from typing import Any
-
-from pyroute2.netlink.exceptions import NetlinkError
 
 from windlass import NetworkDriverError
 from windlass_network.bridge.forwarding import ignore_router_advertisements
 from windlass_network.bridge.links import add_address, index_of, remove_link
 from windlass_network.bridge.peers_plan import OverlayPlan, PeerRoute
 from windlass_network.host_routes import PEER_ROUTES
+from windlass_network.netlink import MISSING, ignoring
 
 PERMANENT = 0x80
 SELF = 0x02
 """The entry is the tunnel's own, not a bridge's: without it the kernel replaces nothing."""
-_GONE = (errno.ENODEV, errno.ENOENT, errno.EADDRNOTAVAIL, errno.ESRCH)
 _FAMILIES = (socket.AF_INET, socket.AF_INET6)
 
 
@@ -74,7 +71,8 @@ def sync_peers(netlink: Any, routes: Sequence[PeerRoute], overlay: int | None) -
         for found in netlink.get_routes(family=family, proto=PEER_ROUTES):
             target = f"{found.get_attr('RTA_DST')}/{found['dst_len']}"
             if target not in wanted:
-                _forgive(netlink.route, "del", dst=target, proto=PEER_ROUTES, family=family)
+                with ignoring(*MISSING):
+                    netlink.route("del", dst=target, proto=PEER_ROUTES, family=family)
     if overlay is not None:
         _remove_entries(netlink, overlay, routes)
 
@@ -91,17 +89,10 @@ def _remove_entries(netlink: Any, overlay: int, routes: Sequence[PeerRoute]) -> 
         for found in netlink.get_neighbours(family=family, ifindex=overlay):
             address = found.get_attr("NDA_DST")
             if found["state"] & PERMANENT and address not in neighbours:
-                _forgive(netlink.neigh, "del", ifindex=overlay, dst=address, family=family)
+                with ignoring(*MISSING):
+                    netlink.neigh("del", ifindex=overlay, dst=address, family=family)
     for found in netlink.get_neighbours(family=socket.AF_BRIDGE, ifindex=overlay):
         entry = (found.get_attr("NDA_LLADDR"), found.get_attr("NDA_DST"))
         if entry not in macs:
-            _forgive(netlink.fdb, "del", ifindex=overlay, lladdr=entry[0], dst=entry[1], flags=SELF)
-
-
-def _forgive(call: Any, *arguments: Any, **options: Any) -> None:
-    """Call; what has gone already is fine."""
-    try:
-        call(*arguments, **options)
-    except NetlinkError as error:
-        if error.code not in _GONE:
-            raise
+            with ignoring(*MISSING):
+                netlink.fdb("del", ifindex=overlay, lladdr=entry[0], dst=entry[1], flags=SELF)

@@ -6,14 +6,13 @@ because DNS needs its address before the first pod. With other plugins, such as 
 In mode `external` the node part is left out.
 """
 
-import asyncio
 import ipaddress
 import re
 import shutil
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 
 from pyroute2 import IPRoute
 from pyroute2.netlink.exceptions import NetlinkError
@@ -28,8 +27,8 @@ from windlass_network.bridge.peers_plan import VXLAN
 from windlass_network.cni import conflist
 from windlass_network.cni.attachments import Attachments, Record, namespace_identity
 from windlass_network.cni.conflist import BIN_DIRS, EXTERNAL
+from windlass_network.netlink import in_thread
 
-T = TypeVar("T")
 THREADS = 4
 POD_LINKS = re.compile(r"veth[0-9a-f]{8}")
 """How the standard plugins name the host's end of a pod's interface."""
@@ -47,12 +46,6 @@ class CniDriver:
         self._attachments: Attachments | None = None
         self._node: BridgeDriver | None = None
         self._bridge = ""
-
-    async def _run(self, function: Callable[..., T], *arguments: Any) -> T:
-        try:
-            return await asyncio.get_running_loop().run_in_executor(self._pool, function, *arguments)
-        except (NetlinkError, OSError) as error:
-            raise NetworkDriverError(f"{type(error).__name__}: {error}") from error
 
     def _ready(self) -> tuple[NodeNetworkConfig, Attachments]:
         if self._config is None or self._attachments is None:
@@ -85,7 +78,7 @@ class CniDriver:
     async def check_host(self) -> str:
         """Return what is wrong with the configuration or missing on this machine, or ''."""
         try:
-            await self._run(self._load)
+            await in_thread(self._pool, self._load)
         except NetworkDriverError as error:
             return str(error)
         return ""
@@ -96,7 +89,7 @@ class CniDriver:
             raise NetworkDriverError(f"node {config.node_name} has no podCIDR")
         self._config = config
         self._attachments = self._attachments or Attachments(Path(config.state_dir) / "cni" / "attachments")
-        self._bridge = await self._run(self._claim_bridge)
+        self._bridge = await in_thread(self._pool, self._claim_bridge)
         if self._bridge:
             self._node = self._node or BridgeDriver(
                 bridge=self._bridge,
@@ -106,7 +99,7 @@ class CniDriver:
                 pod_links=POD_LINKS,
             )
             await self._node.setup(config)
-        await self._run(self._load)
+        await in_thread(self._pool, self._load)
 
     def _claim_bridge(self) -> str:
         """Return the node's bridge, after recording it; '' if it has none."""
@@ -139,11 +132,11 @@ class CniDriver:
 
     async def add(self, sandbox_id: str, netns_path: str) -> Attachment:
         """Attach a sandbox whose pod is unknown."""
-        return await self._run(self._add, sandbox_id, netns_path, None)
+        return await in_thread(self._pool, self._add, sandbox_id, netns_path, None)
 
     async def add_for_pod(self, sandbox_id: str, netns_path: str, pod: NetworkPod) -> Attachment:
         """Run ADD, unless it has succeeded for this namespace before."""
-        return await self._run(self._add, sandbox_id, netns_path, pod)
+        return await in_thread(self._pool, self._add, sandbox_id, netns_path, pod)
 
     def _add(self, sandbox_id: str, netns_path: str, pod: NetworkPod | None) -> Attachment:
         _, attachments = self._ready()
@@ -202,7 +195,7 @@ class CniDriver:
                 attachments.check(record)
                 return Attachment(sandbox_id, record.ips)
 
-        return await self._run(work)
+        return await in_thread(self._pool, work)
 
     async def delete(self, sandbox_id: str, netns_path: str) -> None:  # noqa: ARG002 - the record has the path
         """Run DEL with the input of ADD."""
@@ -212,11 +205,11 @@ class CniDriver:
             with attachments.lock(sandbox_id):
                 attachments.delete(sandbox_id)
 
-        await self._run(work)
+        await in_thread(self._pool, work)
 
     async def gc(self, valid_sandbox_ids: Sequence[str]) -> None:
         """Run DEL for every other sandbox. One failure does not stop the others."""
-        errors, records = [], await self._run(self._ready()[1].records)
+        errors, records = [], await in_thread(self._pool, self._ready()[1].records)
         for sandbox_id in {one.sandbox_id for one in records} - set(valid_sandbox_ids):
             try:
                 await self.delete(sandbox_id, "")
@@ -230,7 +223,7 @@ class CniDriver:
         self._ready()
         if self._node is not None:
             await self._node.status()
-        await self._run(self._load)
+        await in_thread(self._pool, self._load)
 
     async def teardown(self) -> None:
         """Detach every sandbox and remove the node part. The records stay if a plugin fails."""
@@ -241,5 +234,5 @@ class CniDriver:
         finally:
             if self._node is not None:
                 await self._node.teardown()
-        await self._run(shutil.rmtree, self._directory(), True)
+        await in_thread(self._pool, shutil.rmtree, self._directory(), True)
         self._config, self._attachments, self._node, self._bridge = None, None, None, ""

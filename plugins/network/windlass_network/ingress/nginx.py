@@ -11,6 +11,7 @@ from pathlib import Path
 
 from windlass import Clock, ConfigError
 from windlass.logs import get_logger
+from windlass.plugin.hostfs.files import write_atomically
 from windlass_network.ingress.model import IngressPlan
 from windlass_network.ingress.nginx_config import file_stem
 
@@ -25,17 +26,6 @@ ORPHAN_POLL_SECONDS = 0.05
 STOP_SECONDS = 10.0
 TEST_SECONDS = 60.0
 log = get_logger(__name__)
-
-
-def _write(path: Path, content: bytes, mode: int) -> None:
-    """Replace a file in one step, so that no reader sees half of it and no mode is ever wider."""
-    temporary = path.with_name(f".{path.name}.new")
-    temporary.unlink(missing_ok=True)
-    descriptor = os.open(temporary, os.O_WRONLY | os.O_CREAT | os.O_EXCL | os.O_CLOEXEC, mode)
-    with os.fdopen(descriptor, "wb") as file:
-        os.fchmod(descriptor, mode)
-        file.write(content)
-    temporary.replace(path)
 
 
 def _files(plan: IngressPlan) -> dict[str, bytes]:
@@ -78,7 +68,7 @@ class Nginx:
         for name, content in _files(plan).items():
             path = self._prefix / name
             if not path.exists() or path.read_bytes() != content:
-                _write(path, content, 0o644 if path.parent.name == PASSWORDS else 0o600)
+                write_atomically(path, content, mode=0o644 if path.parent.name == PASSWORDS else 0o600)
 
     def remove_unused_files(self, plan: IngressPlan) -> None:
         """Remove the certificates and password files that a plan does not have."""
@@ -90,7 +80,7 @@ class Nginx:
 
     async def test(self, text: str) -> str:
         """Have nginx check a configuration. Return its error, or ''."""
-        _write(self._prefix / CANDIDATE, text.encode(), 0o600)
+        write_atomically(self._prefix / CANDIDATE, text.encode(), mode=0o600)
         process = await asyncio.create_subprocess_exec(
             *self._command(CANDIDATE), "-t", "-q", stdin=DEVNULL, stdout=DEVNULL, stderr=PIPE
         )

@@ -14,14 +14,13 @@ from dataclasses import dataclass, field
 from functools import cache
 from typing import Any, TypeVar
 
-from pyroute2.netlink.exceptions import NetlinkError
-
 from windlass import NetworkDriverError
 from windlass.logs import get_logger
+from windlass.plugin.hostnet.namespaces import entered
 from windlass.plugin.interfaces.degradation import Degradation
 from windlass.plugin.interfaces.proxy import NodeProxyConfig, ProxyProblem, Served, ServiceKey
 from windlass_network.host_routes import HostRoutes, overlap_degradations, read_host_routes
-from windlass_network.namespaces import entered
+from windlass_network.netlink import with_netlink
 from windlass_network.nftables.bridged import filter_bridges_of
 from windlass_network.nftables.flows import Flow, FlowTable
 from windlass_network.nftables.nft import Nft
@@ -74,14 +73,7 @@ class NftablesProxy:
         self._pool = ThreadPoolExecutor(1, thread_name_prefix="nftables")
 
     async def _run(self, function: Callable[[Any], T]) -> T:
-        def work() -> T:
-            with entered(self._nft.namespace), kernel.open_netlink() as netlink:
-                return function(netlink)
-
-        try:
-            return await asyncio.get_running_loop().run_in_executor(self._pool, work)
-        except (NetlinkError, OSError) as error:
-            raise NetworkDriverError(f"{type(error).__name__}: {error}") from error
+        return await with_netlink(function, self._pool, self._nft.namespace)
 
     def _ready(self) -> NodeProxyConfig:
         if self._config is None:

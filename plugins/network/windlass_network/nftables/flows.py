@@ -9,6 +9,8 @@ from pyroute2 import NFCTSocket
 from pyroute2.netlink.exceptions import NetlinkError
 from pyroute2.netlink.nfnetlink.nfctsocket import IPS_SEEN_REPLY, NFCTAttrTuple
 
+from windlass_network.netlink import ignoring
+
 PROTOCOLS = {"tcp": socket.IPPROTO_TCP, "udp": socket.IPPROTO_UDP, "sctp": socket.IPPROTO_SCTP}
 UNANSWERED = {"status": 0, "status_mask": IPS_SEEN_REPLY}
 FEW = 16
@@ -84,11 +86,8 @@ class FlowTable:
         source, target, proto, source_port, target_port = origin
         family = _family(source)
         key = NFCTAttrTuple(family, saddr=source, daddr=target, proto=proto, sport=source_port, dport=target_port)
-        try:
+        with ignoring(errno.ENOENT):
             self._open(family).entry("del", tuple_orig=key)
-        except NetlinkError as error:
-            if error.code != errno.ENOENT:
-                raise
 
 
 def _flags(key: Any) -> int:

@@ -9,11 +9,10 @@ import ctypes
 import socket
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import AbstractContextManager, nullcontext
 from functools import cache
 from typing import Any, TypeVar
 
-from windlass_network.namespaces import entered
+from windlass.plugin.hostnet.namespaces import entered
 
 T = TypeVar("T")
 NAME = "libnftables.so.1"
@@ -60,8 +59,7 @@ class Session:
 
     async def _call(self, function: Callable[[], T]) -> T:
         def work() -> T:
-            inside: AbstractContextManager[None] = entered(self._namespace) if self._namespace else nullcontext()
-            with inside:
+            with entered(self._namespace):
                 return function()
 
         return await asyncio.get_running_loop().run_in_executor(_thread, work)

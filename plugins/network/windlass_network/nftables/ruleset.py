@@ -6,7 +6,6 @@ So a Service is elements only, and a change of it is a few of them taken out and
 the frontends with session affinity. Kubernetes' own proxy makes a chain per Service and one per endpoint instead.
 """
 
-import hashlib
 import ipaddress
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, field
@@ -15,6 +14,7 @@ from typing import Any
 from windlass.plugin.hostnet.traffic import SERVICE_CONNECTION_MARK
 from windlass.plugin.interfaces.proxy import NodeProxyConfig
 from windlass_network.host_routes import HostRoutes, nft_set
+from windlass_network.nftables.syntax import short_name
 from windlass_network.services.frontends import DROP, Endpoint, Frontend
 
 TABLE = "inet windlass"
@@ -46,7 +46,7 @@ class AffinityChain:
 
     def members(self) -> list[tuple[str, Endpoint]]:
         """Return a name per endpoint."""
-        return [(f"{self.name}-{_short(f'{one.address} {one.port}')}", one) for one in self.endpoints]
+        return [(f"{self.name}-{short_name(f'{one.address} {one.port}')}", one) for one in self.endpoints]
 
 
 @dataclass(slots=True)
@@ -60,10 +60,6 @@ class Rendered:
     members: set[Element] = field(default_factory=set)
     affinity: dict[str, AffinityChain] = field(default_factory=dict)
     picks: set[Pick] = field(default_factory=set)
-
-
-def _short(text: str) -> str:
-    return hashlib.sha256(text.encode()).hexdigest()[:16]
 
 
 def render(frontends: Iterable[Frontend]) -> Rendered:
@@ -93,7 +89,7 @@ def _render_frontend(made: Rendered, one: Frontend) -> None:
     entry = f"{table_map}{one.family}", place
     made.members |= {(f"hairpin{one.family}", f"{address} . {address}") for address in one.near}
     if one.affinity_seconds:
-        name = f"stay{one.family}-{_short(place)}"
+        name = f"stay{one.family}-{short_name(place)}"
         made.affinity[name] = AffinityChain(
             name, one.family, one.protocol, one.affinity_seconds, one.masquerade, one.endpoints
         )
@@ -108,7 +104,7 @@ def _render_frontend(made: Rendered, one: Frontend) -> None:
 
 
 def _disjoint(cidrs: Iterable[str]) -> list[str]:
-    """Return ranges of one family so that none overlaps another: the kernel would refuse the whole transaction."""
+    """Merge overlapping ranges of one IP family. The kernel would reject the whole transaction."""
     networks: list[Any] = [ipaddress.ip_network(text, strict=False) for text in cidrs]
     return [str(one) for one in ipaddress.collapse_addresses(networks)]
 

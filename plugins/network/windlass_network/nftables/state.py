@@ -14,8 +14,7 @@ from windlass_network.nftables.ruleset import (
     affinity_names,
     affinity_rules,
 )
-
-CHUNK = 4000
+from windlass_network.nftables.syntax import element_commands
 
 
 @dataclass(slots=True)
@@ -165,15 +164,11 @@ def _affinity_at(rendered: Rendered, place: str) -> list[AffinityChain]:
 
 
 def _element_commands(verb: str, elements: Iterable[tuple[Element, str]]) -> list[str]:
-    """Write commands of at most `CHUNK` elements, map by map."""
+    """Return the commands for these elements, map by map."""
     by_map: dict[str, list[str]] = defaultdict(list)
     for (name, key), value in elements:
         by_map[name].append(f"{key} : {value}" if value else key)
-    return [
-        f"{verb} element {TABLE} {name} {{ {', '.join(found[start : start + CHUNK])} }}"
-        for name, found in sorted(by_map.items())
-        for start in range(0, len(found), CHUNK)
-    ]
+    return [line for name, found in sorted(by_map.items()) for line in element_commands(verb, TABLE, name, found)]
 
 
 def _drop_affinity(former: AffinityChain, now: AffinityChain | None) -> list[str]:

@@ -1,10 +1,9 @@
 """The transaction that leads from one content of the table to another. Pure; it costs what differs."""
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Mapping
 
+from windlass_network.nftables.syntax import element_commands
 from windlass_network.policy.ruleset import Content
-
-CHUNK = 4000
 
 
 def plan_changes(table: str, before: Content, after: Content) -> list[str]:
@@ -15,8 +14,8 @@ def plan_changes(table: str, before: Content, after: Content) -> list[str]:
         if not known:
             lines.append(f"add set {table} {name} {{ type {kind}; }}")
         if members is not had:
-            lines += _elements("delete", table, name, had - members)
-            lines += _elements("add", table, name, members - had)
+            lines += element_commands("delete", table, name, sorted(had - members))
+            lines += element_commands("add", table, name, sorted(members - had))
     changed = {name: rules for name, rules in after.chains.items() if before.chains.get(name) != rules}
     lines += [f"add chain {table} {name}" for name in changed if name not in before.chains]
     for name, rules in changed.items():
@@ -35,15 +34,7 @@ def _lookups(table: str, before: Mapping[str, Mapping[str, str]], after: Mapping
     lines = []
     for name, entries in after.items():
         had = before.get(name, {})
-        lines += _elements("delete", table, name, (key for key in had if had[key] != entries.get(key)))
+        lines += element_commands("delete", table, name, sorted(key for key in had if had[key] != entries.get(key)))
         new = (f"{key} : {verdict}" for key, verdict in entries.items() if had.get(key) != verdict)
-        lines += _elements("add", table, name, new)
+        lines += element_commands("add", table, name, sorted(new))
     return lines
-
-
-def _elements(verb: str, table: str, name: str, elements: Iterable[str]) -> list[str]:
-    found = sorted(elements)
-    return [
-        f"{verb} element {table} {name} {{ {', '.join(found[start : start + CHUNK])} }}"
-        for start in range(0, len(found), CHUNK)
-    ]

@@ -7,16 +7,17 @@ is on the other side is a member of a named set. So pods that come, go and chang
 when a policy's own text changes. A packet costs two lookups and the rules of its own pods' policies, however many there are.
 """
 
-import hashlib
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from itertools import product
 
 from windlass.plugin.interfaces.policy import LAST_PORT, PolicyKey, PolicyRule, PolicyState, PortRange
+from windlass_network.host_routes import NFT_FAMILIES
+from windlass_network.nftables.syntax import short_name
+from windlass_network.services.frontends import family_of
 
 FAMILIES = (4, 6)
 ADDRESS = {4: "ipv4_addr", 6: "ipv6_addr"}
-WORD = {4: "ip", 6: "ip6"}
 DIRECTIONS = {"ingress": "daddr", "egress": "saddr"}
 """Which end of a packet is the pod that a policy is about."""
 NEIGHBOURS = "icmpv6 type { nd-neighbor-solicit, nd-neighbor-advert, nd-router-solicit, nd-router-advert } accept"
@@ -34,19 +35,11 @@ class Content:
 
 def table_of(node_name: str) -> str:
     """Name a node's table: agents that share a network namespace have one each."""
-    return f"inet windlass-policy-{_short(node_name)[:8]}"
-
-
-def _short(text: str) -> str:
-    return hashlib.sha256(text.encode()).hexdigest()[:16]
-
-
-def _family(address: str) -> int:
-    return 6 if ":" in address else 4
+    return f"inet windlass-policy-{short_name(node_name)[:8]}"
 
 
 def _policy_chain(direction: str, key: PolicyKey) -> str:
-    return f"{direction}-{_short('/'.join(key))}"
+    return f"{direction}-{short_name('/'.join(key))}"
 
 
 def render_policy(key: PolicyKey, state: PolicyState) -> Content:
@@ -81,12 +74,12 @@ def _others(made: Content, side: str, name: str, rule: PolicyRule) -> list[tuple
         return [(0, "")]
     found = []
     for family in FAMILIES:
-        word = WORD[family]
+        word = NFT_FAMILIES[family]
         if rule.peers is not None:
-            members = frozenset(one for one in rule.peers if _family(one) == family)
+            members = frozenset(one for one in rule.peers if family_of(one) == family)
             made.sets[f"{name}-peers{family}"] = ADDRESS[family], members
             found.append((family, f"{word} {side} @{name}-peers{family}"))
-        blocks = [one for one in rule.blocks or () if _family(one) == family]
+        blocks = [one for one in rule.blocks or () if family_of(one) == family]
         if blocks:
             found.append((family, f"{word} {side} {{ {', '.join(blocks)} }}"))
     return found
@@ -105,10 +98,10 @@ def _ports(made: Content, name: str, rule: PolicyRule) -> list[tuple[int, str]]:
             members = frozenset(
                 f"{one.protocol.lower()} . {one.address} . {one.port}"
                 for one in rule.places
-                if _family(one.address) == family
+                if family_of(one.address) == family
             )
             made.sets[f"{name}-at{family}"] = f"inet_proto . {ADDRESS[family]} . inet_service", members
-            found.append((family, f"meta l4proto . {WORD[family]} daddr . th dport @{name}-at{family}"))
+            found.append((family, f"meta l4proto . {NFT_FAMILIES[family]} daddr . th dport @{name}-at{family}"))
     return found
 
 
@@ -138,11 +131,11 @@ def render_gates(policies: Mapping[PolicyKey, PolicyState]) -> Content:
         for family in FAMILIES:
             made.maps[f"{direction}{family}"] = {}
         for pod, chains in closed.items():
-            gate = f"gate-{_short(' '.join(chains))}"
+            gate = f"gate-{short_name(' '.join(chains))}"
             made.chains[gate] = (*(f"jump {chain}" for chain in chains), "drop")
-            made.maps[f"{direction}{_family(pod)}"][pod] = f"goto {gate}"
+            made.maps[f"{direction}{family_of(pod)}"][pod] = f"goto {gate}"
     for family in FAMILIES:
-        pods = {pod for state in policies.values() for pod in state.pods if _family(pod) == family}
+        pods = {pod for state in policies.values() for pod in state.pods if family_of(pod) == family}
         made.sets[f"self{family}"] = f"{ADDRESS[family]} . {ADDRESS[family]}", frozenset(f"{p} . {p}" for p in pods)
     return made
 
@@ -157,8 +150,8 @@ def skeleton(table: str) -> list[str]:
         rules = [
             "ct state established,related accept",
             NEIGHBOURS,
-            *(f"{WORD[f]} saddr . {WORD[f]} daddr @self{f} accept" for f in FAMILIES),
-            *(f"{WORD[f]} {side} vmap @{direction}{f}" for f in FAMILIES),
+            *(f"{NFT_FAMILIES[f]} saddr . {NFT_FAMILIES[f]} daddr @self{f} accept" for f in FAMILIES),
+            *(f"{NFT_FAMILIES[f]} {side} vmap @{direction}{f}" for f in FAMILIES),
         ]
         hook = f"type filter hook forward priority {position - 20}; policy accept;"
         lines.append(f"add chain {table} forward-{direction} {{ {hook} {'; '.join(rules)}; }}")

@@ -9,10 +9,8 @@ import socket
 from collections.abc import Collection, Sequence
 from typing import Any
 
-from pyroute2 import IPRoute
-from pyroute2.netlink.exceptions import NetlinkError
-
 from windlass_network.host_routes import MAIN_TABLE, SERVICE_ROUTES, HostRoutes, overlaps
+from windlass_network.netlink import ignoring
 
 METRIC = 4_096
 DEFAULT_TABLE = 253
@@ -49,11 +47,8 @@ def unroute_services(netlink: Any, keep: Collection[tuple[int, str]] = ()) -> No
             if (route["table"], target) in keep:
                 continue
             same = {key: route[key] for key in ("family", "table", "proto", "type", "scope")}
-            try:
+            with ignoring(errno.ESRCH):
                 netlink.route("del", dst=target, **same)
-            except NetlinkError as error:
-                if error.code != errno.ESRCH:
-                    raise
 
 
 def claim_node() -> socket.socket | None:
@@ -70,8 +65,3 @@ def claim_node() -> socket.socket | None:
             raise
         return None
     return claim
-
-
-def open_netlink() -> Any:
-    """Open netlink in this namespace."""
-    return IPRoute()

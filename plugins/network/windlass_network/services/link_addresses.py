@@ -8,6 +8,7 @@ import ipaddress
 import socket
 import struct
 from collections.abc import Collection, Iterable
+from contextlib import suppress
 from typing import Any
 
 from pyroute2.netlink.exceptions import NetlinkError
@@ -69,10 +70,8 @@ def _release(netlink: Any, node_ip: str, addresses: Iterable[str]) -> None:
     if found is None:
         return
     for address in addresses:
-        try:
+        with suppress(NetlinkError):  # its lifetime has expired
             netlink.addr("del", index=found[0], address=address, prefixlen=128 if ":" in address else 32)
-        except NetlinkError:
-            continue  # its time was over
 
 
 def _link_of(netlink: Any, node_ip: str) -> tuple[int, str, bytes] | None:

@@ -10,6 +10,7 @@ import socket
 from collections.abc import Mapping, Sequence
 from typing import Any
 
+from pyroute2 import IPRoute
 from pyroute2.netlink.exceptions import NetlinkError
 
 from windlass import NetworkDriverError
@@ -17,8 +18,9 @@ from windlass.logs import get_logger
 from windlass.plugin.interfaces.degradation import Degradation
 from windlass.plugin.interfaces.proxy import NodeProxyConfig, ProxyProblem, Served, ServiceKey
 from windlass_network.host_routes import SERVICE_ROUTES, HostRoutes, overlap_degradations, read_host_routes
+from windlass_network.netlink import with_netlink
 from windlass_network.services.frontends import Frontend, age_of, family_of, plan_frontends
-from windlass_network.services.kernel import claim_node, open_netlink, unroute_services
+from windlass_network.services.kernel import claim_node, unroute_services
 from windlass_network.services.link_addresses import LinkAddresses
 from windlass_network.services.martians import is_within
 from windlass_network.userspace.claims import Place, places_of
@@ -90,15 +92,7 @@ class UserspaceProxy:
     async def announce(self, addresses: Sequence[str], seconds: float) -> None:
         """Have the kernel answer for these addresses on the node's link. Raises NetworkDriverError without the right to."""
         node_ip = self._ready().node_ips[0]
-
-        def work() -> None:
-            with open_netlink() as netlink:
-                self._announced.announce(netlink, node_ip, addresses, seconds)
-
-        try:
-            await asyncio.to_thread(work)
-        except (NetlinkError, OSError) as error:
-            raise NetworkDriverError(str(error)) from error
+        await with_netlink(lambda netlink: self._announced.announce(netlink, node_ip, addresses, seconds))
 
     async def check(self) -> None:
         """Look whether the ranges still lead here, end idle flows, and try again for places that somebody else had."""
@@ -132,7 +126,7 @@ def _targets(cidrs: Sequence[str], host: HostRoutes) -> set[str]:
 
 
 def _route(cidrs: Sequence[str]) -> HostRoutes:
-    with open_netlink() as netlink:
+    with IPRoute() as netlink:
         host = read_host_routes(netlink, map(family_of, cidrs))
         loopback = netlink.link_lookup(ifname="lo")[0]
         targets = _targets(cidrs, host)
@@ -145,7 +139,7 @@ def _route(cidrs: Sequence[str]) -> HostRoutes:
 
 
 def _is_routed(cidrs: Sequence[str]) -> bool:
-    with open_netlink() as netlink:
+    with IPRoute() as netlink:
         families = socket.AF_INET, socket.AF_INET6
         routes = [one for family in families for one in netlink.get_routes(family=family, proto=SERVICE_ROUTES)]
         present = {f"{one.get_attr('RTA_DST')}/{one['dst_len']}" for one in routes}
@@ -153,7 +147,7 @@ def _is_routed(cidrs: Sequence[str]) -> bool:
 
 
 def _unroute() -> None:
-    with open_netlink() as netlink:
+    with IPRoute() as netlink:
         unroute_services(netlink)
 
 

@@ -2,6 +2,7 @@
 
 import asyncio
 import socket
+from contextlib import suppress
 from dataclasses import dataclass
 from typing import Any
 
@@ -62,7 +63,8 @@ class UdpPlace:
             flow = self._flows.get(client) or self._begin(client)
             if flow is not None:
                 flow.used_at = self._loop.time()
-                _send(flow.socket.send, data)
+                with suppress(OSError):
+                    flow.socket.send(data)
 
     def _begin(self, client: Any) -> _Flow | None:
         now, address = self._loop.time(), str(client[0])
@@ -90,11 +92,5 @@ class UdpPlace:
             except OSError:
                 return
             flow.used_at = self._loop.time()
-            _send(self._place.sendto, data, client)
-
-
-def _send(send: Any, *what: Any) -> None:
-    try:
-        send(*what)
-    except OSError:
-        return  # a full buffer or an endpoint that refuses: the datagram is lost
+            with suppress(OSError):
+                self._place.sendto(data, client)

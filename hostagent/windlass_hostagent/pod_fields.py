@@ -1,0 +1,26 @@
+"""Accessors for the fields of a pod that several parts of the agent read. Pure."""
+
+from windlass import Obj, ObjView
+
+TERMINAL_PHASES = ("Succeeded", "Failed")
+
+
+def is_terminal(pod: ObjView) -> bool:
+    """Return whether a pod's phase is Succeeded or Failed."""
+    return (pod.get("status") or {}).get("phase") in TERMINAL_PHASES
+
+
+def declared_containers(spec: ObjView) -> list[Obj]:
+    """Return the init containers and the regular containers of a pod spec."""
+    return [*(spec.get("initContainers") or ()), *(spec.get("containers") or ())]
+
+
+def pod_ips(pod: ObjView) -> list[str]:
+    """Return the addresses in a pod's status."""
+    return [one["ip"] for one in (pod.get("status") or {}).get("podIPs") or ()]
+
+
+def log_name(pod: ObjView) -> str:
+    """Return how the kubelet names a pod in messages: NAME_NAMESPACE(UID)."""
+    meta = pod["metadata"]
+    return f"{meta['name']}_{meta['namespace']}({meta['uid']})"

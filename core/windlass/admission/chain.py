@@ -12,7 +12,7 @@ KNOWN_RESOURCES = 1024
 
 
 class AdmissionChain:
-    """All plugins of a server. Which are asked about a resource is found once: most are about one or two."""
+    """All admission plugins of a server. The plugins for each resource are cached, since most handle only one or two."""
 
     def __init__(self, plugins: Sequence[Plugin] = ()) -> None:
         self._plugins = tuple(plugins)
@@ -23,7 +23,7 @@ class AdmissionChain:
         return self._concerned("admits", request.resource, request.group, request.subresource)
 
     def validating(self, request: AdmissionRequest) -> Sequence[Plugin]:
-        """Return the plugins that may refuse the write."""
+        """Return the plugins that may deny the write."""
         return self._concerned("validates", request.resource, request.group, request.subresource)
 
     def connecting(self) -> Sequence[AdmissionPlugin]:

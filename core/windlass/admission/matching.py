@@ -8,16 +8,16 @@ from windlass.plugin.interfaces.admission import AdmissionRequest
 
 Part = Mapping[str, Any]
 GROUP = "admissionregistration.k8s.io"
-"""Its own objects are never refused or changed by what they declare: a bad webhook can always be removed."""
+"""Webhooks and policies do not apply to their own API group, so a broken webhook can always be deleted."""
 
 
 def is_exempt(request: AdmissionRequest) -> bool:
-    """Return whether no policy and no webhook is asked about a write."""
+    """Return whether a write is exempt from all policies and webhooks."""
     return request.group == GROUP
 
 
 def matches(match: Part | None, request: AdmissionRequest) -> bool:
-    """Return whether a write is meant by a MatchResources; None means all."""
+    """Return whether a write matches a MatchResources. None matches every write."""
     if match is None:
         return True
     exact = match.get("matchPolicy") == "Exact"

@@ -80,7 +80,7 @@ def choose_protocol(offered: Sequence[str], known: Sequence[str]) -> str:
 
 
 def parse_resize(data: bytes) -> tuple[int, int] | None:
-    """Return (width, height) of a resize message; None for one that says nothing sensible, as kubelet ignores it."""
+    """Return the (width, height) of a resize message, or None for an invalid one, which the kubelet ignores too."""
     try:
         size: Any = orjson.loads(data)
         width, height = size["Width"], size["Height"]
@@ -110,7 +110,7 @@ def failure_status(message: str) -> dict[str, Any]:
 
 
 def error_message(codec: Codec, status: dict[str, Any]) -> bytes:
-    """Return what goes to the error channel; empty when the old subprotocols say nothing."""
+    """Return the message for the error channel. It is empty if an old subprotocol sends none."""
     if codec.has_status:
         return orjson.dumps(status)
     return b"" if status["status"] == "Success" else str(status["message"]).encode()

@@ -7,7 +7,7 @@ from typing import Any
 from windlass.errors import FieldError
 
 TYPE_INVALID = "FieldValueTypeInvalid"
-"""Reason of values whose JSON type does not fit: the registry answers these with 400, not 422."""
+"""The reason for a value of the wrong JSON type. The registry responds to it with 400 instead of 422."""
 
 SHOWN_MAX = 1024
 
@@ -44,7 +44,7 @@ def forbidden(path: str, detail: str) -> FieldError:
 
 
 def duplicate(path: str, value: Any) -> FieldError:
-    """Say that a value must be unique and is not."""
+    """Return the error for a value that must be unique."""
     return FieldError(path, f"Duplicate value: {shown(value)}", "FieldValueDuplicate")
 
 
@@ -60,17 +60,17 @@ def duplicates(path: str, values: Iterable[Hashable], field: str = "") -> list[F
 
 
 def not_found(path: str, value: Any) -> FieldError:
-    """Say that a value refers to something that is not there."""
+    """Return the error for a reference to something that does not exist."""
     return FieldError(path, f"Not found: {shown(value)}", "FieldValueNotFound")
 
 
 def too_long(path: str, limit: int) -> FieldError:
-    """Say that a value has more bytes than allowed."""
+    """Return the error for a value with too many bytes."""
     return FieldError(path, f"Too long: may not be more than {limit} bytes", "FieldValueTooLong")
 
 
 def too_many(path: str, actual: int, limit: int) -> FieldError:
-    """Say that a list has more items than allowed."""
+    """Return the error for a list with too many items."""
     noun = "item" if limit == 1 else "items"
     return FieldError(path, f"Too many: {actual}: must have at most {limit} {noun}", "FieldValueTooMany")
 

@@ -13,7 +13,7 @@ from typing import NamedTuple
 NANO = 10**9
 MAX_VALUE = 2**63 - 1
 MAX_LENGTH = 256
-"""Longest accepted text; Kubernetes has no bound, but no honest quantity comes near it."""
+"""The maximum length of a quantity. Kubernetes has no limit, but real quantities are far shorter."""
 
 _FORMAT_WRONG = "quantities must match the regular expression '^([+-]?[0-9.]+)([eEinumkKMGTP]*[-+]?[0-9]*)$'"
 _SUFFIX_WRONG = "unable to parse quantity's suffix"

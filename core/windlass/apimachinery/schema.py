@@ -215,7 +215,7 @@ def _canonical_time(text: str, format_time: Callable[[datetime], str], length: i
 
 
 class Int(ApiField):
-    """An integer (not a boolean, not a float). `bits` is 32 or 64 and bounds it."""
+    """An integer, not a boolean or a float. `bits` is 32 or 64 and limits its range."""
 
     openapi_type = "integer"
     json_types = (int,)

@@ -171,10 +171,10 @@ class Strategy:
 
 
 class Conversion(Protocol):
-    """Asks somebody else how objects look in another version."""
+    """Converts objects between versions through an external service."""
 
     async def prepare(self, objects: Iterable[Obj], *, for_storage: bool = False) -> None:
-        """Make sure that `from_storage`, or `to_storage`, can convert these objects. To be awaited right before."""
+        """Prepare `from_storage` or `to_storage` for these objects. Await it immediately before calling them."""
         ...
 
 
@@ -254,9 +254,10 @@ class KindDefinition:
 
 
 class Scheme:
-    """The kinds that a process serves. Filled at start-up from `register_kinds`; later only custom kinds come and go.
+    """The kinds that a process serves. It is filled from `register_kinds` at start-up; later only CRDs change it.
 
-    `by_name` holds one version of each resource under its qualified name. `revision` grows when kinds come or go.
+    `by_name` has one version of each resource under its qualified name. `revision` increases when kinds are added or
+    removed.
     """
 
     def __init__(self, kinds: Iterable[KindDefinition] = ()) -> None:
@@ -293,7 +294,7 @@ class Scheme:
         return self._by_resource.get((group, version, plural))
 
     def by_kind(self, api_version: str, kind: str) -> KindDefinition | None:
-        """Find a kind by what an object says of itself."""
+        """Find a kind by an object's `apiVersion` and `kind`."""
         return self._by_kind.get((api_version, kind))
 
     def __iter__(self) -> Iterator[KindDefinition]:

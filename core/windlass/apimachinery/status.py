@@ -35,7 +35,7 @@ def _cause(cause: FieldError) -> dict[str, str]:
 
 
 def to_status(error: ApiError) -> dict[str, Any]:
-    """Return the failure `Status` that tells a client of the error."""
+    """Return the failure `Status` for an error."""
     found = error.details
     details: dict[str, Any] = {
         key: value
@@ -68,7 +68,7 @@ def success(*, group: str = "", kind: str = "", name: str = "", uid: str = "") -
 
 
 def from_status(status: Mapping[str, Any], code: int) -> ApiError:
-    """Return the error that a failure `Status` (or any other body of that HTTP code) tells of."""
+    """Return the error for a failure `Status`, or for any other body with that HTTP status code."""
     details = status.get("details") or {}
     code = int(status.get("code") or code)
     causes = tuple(

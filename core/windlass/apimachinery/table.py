@@ -31,9 +31,9 @@ AGE = Column("Age", age, description="Time since the object was created.")
 
 
 def columns_of(kind: KindDefinition) -> Sequence[Column]:
-    """Return NAME, then the kind's own columns (which hold their AGE), or NAME and AGE.
+    """Return NAME and then the kind's own columns, which include AGE; without any, NAME and AGE.
 
-    A kind that has its name elsewhere among its columns (format `name`, as Events do) gets no other.
+    If one of the kind's columns has the format `name`, as in Events, NAME is not added.
     """
     own = kind.strategy.columns
     if any(column.format == "name" for column in own):

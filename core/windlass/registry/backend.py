@@ -25,14 +25,14 @@ if TYPE_CHECKING:
 
 OFTEN_READ = frozenset({"namespaces", "serviceaccounts", PRIORITYCLASSES.qualified})
 OFTEN_LISTED = frozenset({PRIORITYCLASSES.qualified, MUTATING, VALIDATING, BINDINGS})
-"""Small collections that admission goes through at each write."""
+"""Small collections that admission lists for every write."""
 KNOWN_RESOURCES = 1024
 PARSE_COST = 20
 
 
 @lru_cache(maxsize=256)
 def _parsed(cached: "CachedObject") -> Mapping[str, Any]:
-    """Return an object that most creates ask for, some several times, parsed once. Nobody changes what readers give."""
+    """Parse an object that most creates read, and cache the result. Callers never modify what a reader returns."""
     return cached.bare
 
 
@@ -45,7 +45,7 @@ def _bare(cached: "CachedObject") -> Mapping[str, Any]:
 
 
 class _ParsedWhenRead(Sequence[Mapping[str, Any]]):
-    """Cached objects, each parsed when it is looked at: who looks for one of a node's pods often stops at the first."""
+    """Cached objects that are parsed on access, because a search often stops at the first match."""
 
     def __init__(self, found: "Sequence[CachedObject]", parse: "Callable[[CachedObject], Mapping[str, Any]]") -> None:
         self._found, self._parse = found, parse
@@ -74,7 +74,7 @@ class CacheReader:
         return None if kind is None else on_loop(self._cache.kind_cache, kind)
 
     def get(self, resource: str, namespace: str, name: str) -> Mapping[str, Any] | None:
-        """Return the newest cached object, or None (also for a resource that nobody serves)."""
+        """Return the newest cached object. Return None if it does not exist or its resource is not served."""
         cache = self._cache_of(resource, self._scheme.revision)
         cached = None if cache is None else cache.get(namespace, name)
         if cached is None:
@@ -93,7 +93,7 @@ class CacheReader:
         return _ParsedWhenRead(found, _parsed if resource in OFTEN_READ else _bare)
 
     def changed(self, resource: str, since: int) -> tuple[int, Iterable[tuple[str, str]] | None]:
-        """Return how many changes there have been, and the names of what changed; None: list anew."""
+        """Return the number of changes so far, and the names of the objects changed after `since`. None means list again."""
         cache = self._cache_of(resource, self._scheme.revision)
         if cache is None:
             return since, ()
@@ -115,9 +115,10 @@ class QuotaLedger:
 
 @dataclass(frozen=True, slots=True)
 class Backend:
-    """Shared parts. `reader` reads `cache`. `service_cidrs`: where Services' addresses come from; empty gives none out.
+    """The shared dependencies. `reader` reads `cache`.
 
-    `access`: what those who write may do; None for writers that are parts of the server.
+    `service_cidrs` are the ranges of cluster IPs; if it is empty, none are allocated. `access` authorizes writers, and
+    is None for the server's own controllers.
     """
 
     store: Store

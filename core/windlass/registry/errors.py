@@ -41,7 +41,7 @@ def conflict(kind: KindDefinition, name: str, why: str = MODIFIED) -> ConflictEr
 
 
 def forbidden(kind: KindDefinition, name: str, why: str) -> ForbiddenError:
-    """Reject what nobody may, whatever their rights."""
+    """Return the 403 for a write that is not allowed, regardless of the user's permissions."""
     return ForbiddenError(f'{kind.resource.qualified} "{name}" is forbidden: {why}', details=_details(kind, name))
 
 
@@ -76,7 +76,7 @@ def expired(message: str, continue_: str = "") -> GoneError:
 
 
 def too_large_resource_version(requested: int, current: int) -> RequestTimeoutError:
-    """Reject a caller who has seen a future that this server has not reached within its deadline."""
+    """Return the error for a resourceVersion that this server did not reach within its deadline."""
     return RequestTimeoutError(
         f"Too large resource version: {requested}, current: {current}",
         details=ErrorDetails(

@@ -69,7 +69,7 @@ class Fence:
 
 @lru_cache(maxsize=16)
 def _guard(header: str, lease: bytes, revision: int) -> Guard:
-    """Hold a claim against its Lease. Thousands of writes may come between two renewals."""
+    """Check a claim against its Lease. Thousands of writes may arrive between two renewals."""
     key, claimant, claimed_term = parse_claim(header)
     spec = orjson.loads(lease).get("spec", {})
     holder, term = spec.get("holderIdentity"), int(spec.get("leaseTransitions") or 0)

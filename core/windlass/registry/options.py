@@ -87,7 +87,7 @@ class DeleteOptions:
 
 @dataclass(slots=True)
 class Written:
-    """Outcome of a write: the object as clients see it. `created`: it was not there before; `gone`: it is no more."""
+    """The result of a write: the object as clients see it, and whether the write `created` it or deleted it (`gone`)."""
 
     encoded: bytes
     created: bool = False
@@ -95,7 +95,7 @@ class Written:
 
     @property
     def obj(self) -> dict[str, Any]:
-        """The object, parsed afresh."""
+        """A newly parsed copy of the object."""
         return orjson.loads(self.encoded)  # type: ignore[no-any-return]
 
 

@@ -7,7 +7,7 @@ from windlass.registry.registry import Registry
 
 
 class Registries:
-    """Those of the start stand in a table, `fixed`, by group, version and plural; those of custom kinds are made on demand."""
+    """The registries of all kinds. `fixed` has those known at start-up; those of custom resources are created on demand."""
 
     def __init__(self, backend: Backend, snapshots: Snapshots, custom: CustomKinds) -> None:
         self._backend = backend

@@ -26,7 +26,7 @@ COLLECTION_WORKERS = 16
 class Registry:
     """One kind's verbs. `namespace` is '' for cluster-scoped kinds and, in lists, for all namespaces.
 
-    Raises ApiError subclasses, and StoreUnavailableError or UnknownOutcomeError when the store says so.
+    The methods raise ApiError subclasses, and the store's StoreUnavailableError and UnknownOutcomeError.
     """
 
     def __init__(self, kind: KindDefinition, backend: Backend, snapshots: Snapshots) -> None:

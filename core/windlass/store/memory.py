@@ -104,7 +104,7 @@ class MemoryStore:
             self._wake()
 
     async def ping(self) -> None:
-        """Memory always answers."""
+        """Return at once: memory is always available."""
 
     def _check(self, value: bytes, guard: Guard | None) -> None:
         if len(value) > LARGEST_VALUE_BYTES:

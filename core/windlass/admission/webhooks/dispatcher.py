@@ -26,7 +26,10 @@ class Webhooks:
     """Both sorts. Nothing is done while no configuration exists."""
 
     async def admit(self, request: AdmissionRequest) -> bool:
-        """Let webhooks change `request.obj`, one after the other; say whether one did. Raises what refuses the write."""
+        """Call the mutating webhooks in order, and return whether one changed `request.obj`.
+
+        Raises if one denies the write.
+        """
         if not request.reader.list(MUTATING):
             return False
         curious: list[tuple[Part, bytes]] = []
@@ -54,7 +57,7 @@ class Webhooks:
         return True
 
     async def validate(self, request: AdmissionRequest) -> None:
-        """Ask validating webhooks, all at once. Raises what refuses the write."""
+        """Call the validating webhooks concurrently. Raises if one denies the write."""
         if not request.reader.list(VALIDATING):
             return
         meant = [webhook for webhook in _concerned(VALIDATING, request) if await _is_meant(webhook, request)]
@@ -67,7 +70,7 @@ class Webhooks:
                     raise outcome
 
     async def _call(self, webhook: Part, request: AdmissionRequest) -> Response | None:
-        """Ask one webhook; None when it failed and that does not matter. Raises its refusal."""
+        """Call one webhook. Return None for a failure that its policy ignores. Raises if it denies the write."""
         uid = new_uid()
         body = question(request, uid, webhook["admissionReviewVersions"])
         try:
@@ -100,7 +103,7 @@ def _concerned(resource: str, request: AdmissionRequest) -> Iterator[Part]:
 
 
 async def _is_meant(webhook: Part, request: AdmissionRequest) -> bool:
-    """Evaluate the match conditions: one that is false decides, one that fails does so as the failure policy says."""
+    """Evaluate the match conditions. A false one skips the webhook, and an error is handled by the failure policy."""
     conditions = webhook.get("matchConditions")
     if not conditions:
         return True
@@ -123,7 +126,7 @@ def _fail(webhook: Part, error: WebhookError) -> None:
 
 
 def denial_error(name: str, status: Part) -> ApiError:
-    """Return the error that a webhook's refusal is to the client."""
+    """Return the API error for a webhook's denial."""
     content = status.get("message") or status.get("reason")
     text = f'admission webhook "{name}" denied the request' + (f": {content}" if content else " without explanation")
     code = status.get("code")

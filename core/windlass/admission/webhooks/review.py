@@ -17,11 +17,11 @@ OPTIONS = {"CREATE": "CreateOptions", "UPDATE": "UpdateOptions", "DELETE": "Dele
 
 
 class WebhookError(Exception):
-    """A webhook did not answer as it must; the message says how."""
+    """A webhook's response is missing or invalid."""
 
 
 class Response(NamedTuple):
-    """What a webhook says."""
+    """A webhook's parsed response."""
 
     allowed: bool
     status: Mapping[str, Any]

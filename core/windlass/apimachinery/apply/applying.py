@@ -28,7 +28,7 @@ from windlass.apimachinery.types import Obj
 
 
 class Conflict(NamedTuple):
-    """A field that somebody else owns and that would change. `text` names the owner as kubectl prints it."""
+    """A field that another manager owns and that would change. `text` names the owner as kubectl prints it."""
 
     text: str
     path: str
@@ -43,7 +43,7 @@ class ConflictsError(Exception):
 
 
 class Applied(NamedTuple):
-    """What an apply makes of an object, and its managers then."""
+    """The object and its managers after an apply."""
 
     obj: Obj
     entries: list[Entry]
@@ -62,7 +62,7 @@ class OtherVersions(Protocol):
 
 
 def created(shape: FieldsShape, config: Mapping[str, Any], writer: Writer, now: str) -> list[Entry]:
-    """Return the managers of an object that an apply makes."""
+    """Return the managers of an object that an apply creates."""
     fields = shape.extract(dict(config), added=False) or {}
     return [writer.entry(fields, now)] if fields else []
 
@@ -107,7 +107,7 @@ def apply(  # noqa: PLR0913 - what is applied to what, by whom, each by keyword
 
 
 def _before_first_apply(shape: FieldsShape, live: Obj, writer: Writer, now: str) -> list[Entry]:
-    """Record who was before: nobody knows, so that a conflict is seen all the same."""
+    """Assign the existing fields to a placeholder manager, so that conflicts are detected although their owner is unknown."""
     fields = shape.created(live)
     return [Writer(BEFORE_FIRST_APPLY, UPDATE, writer.api_version).entry(fields, now)] if fields else []
 

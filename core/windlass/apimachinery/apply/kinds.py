@@ -75,7 +75,7 @@ UNOWNED_METADATA = frozenset(
         "managedFields",
     )
 )
-"""Metadata that is the server's, or says which object it is: nobody owns it."""
+"""Metadata that the server sets or that identifies the object. No manager owns it."""
 
 
 @lru_cache(maxsize=KNOWN_SCHEMAS)

@@ -24,7 +24,7 @@ MAX_MANAGER = 128
 
 
 class Writer(NamedTuple):
-    """Who writes, how, in which version of the object, through which subresource. Of appliers the version is no part."""
+    """A manager's identity: name, operation, API version and subresource. The version does not distinguish appliers."""
 
     manager: str
     operation: str
@@ -143,7 +143,7 @@ def readable(value: Any) -> list[Entry] | None:
 
 
 def is_reset(value: Any) -> bool:
-    """Return whether a client asks to forget all managers: a list of one empty entry."""
+    """Return whether a client requests that all managers be cleared, with a list of one empty entry."""
     return bool(value == [{}])
 
 
@@ -164,7 +164,7 @@ def is_manager(name: Any) -> bool:
 
 
 def same_but_for_times(one: Sequence[Entry], other: Sequence[Entry]) -> bool:
-    """Return whether two lists of entries say the same, whenever it was written."""
+    """Return whether two lists of entries are equal except for their timestamps."""
     return _timeless(one) == _timeless(other)
 
 

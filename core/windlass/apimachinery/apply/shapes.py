@@ -45,7 +45,10 @@ Typed = Shape | None
 
 
 class Comparison(NamedTuple):
-    """Fields that differ between an old and a new value; None: no such field. What is removed goes with all below it."""
+    """The fields that differ between an old and a new value, None if there are none.
+
+    A removed field includes its children.
+    """
 
     changed: FieldSet | None
     removed: FieldSet | None
@@ -76,7 +79,7 @@ def merge(shape: Typed, live: Any, applied: Any) -> Any:
 
 
 class FieldsShape:
-    """An object whose fields have owners of their own. Fields that it does not know are nobody's, and stay."""
+    """An object whose fields are owned separately. Unknown fields have no owner and are kept."""
 
     empty: Mapping[str, Any] = MappingProxyType({"metadata": {}})
     """For a whole object: what all objects of the kind have, and what the creator of one therefore does not own."""
@@ -87,7 +90,7 @@ class FieldsShape:
         self._steps: dict[str, tuple[str, Typed]] = {name: (FIELD + name, shape) for name, shape in fields.items()}
 
     def typed(self, name: str) -> tuple[str, Typed] | None:
-        """Return the step to a field and its shape, None for one that is nobody's."""
+        """Return the step to a field and its shape, or None if the field cannot be owned."""
         return self._steps.get(name)
 
     def created(self, obj: Mapping[str, Any]) -> FieldSet:
@@ -185,7 +188,7 @@ class KeysShape(FieldsShape):
         return (FIELD + name, self._value)
 
     def extract(self, value: Any, *, added: bool) -> FieldSet | None:
-        """Return the node of a value. An update that makes a map owns the map, too."""
+        """Return the node of a value. An update that creates a map also owns the map itself."""
         if type(value) is not dict or not value:
             return LEAF
         if self._value is not None:
@@ -213,7 +216,7 @@ class SetShape:
         return value_step(item)
 
     def extract(self, value: Any, *, added: bool) -> FieldSet | None:
-        """Return the node of a value; an empty list is a field only where an update made it."""
+        """Return the node of a value. An empty list counts as a field only if an update created it."""
         if type(value) is not list:
             return LEAF
         if not value:
@@ -224,7 +227,7 @@ class SetShape:
         return node
 
     def compare(self, old: Any, new: Any) -> Comparison:
-        """Return the items that are new or gone; another order alone is no difference."""
+        """Return the added and removed items. Reordering is not a difference."""
         if type(old) is not list or type(new) is not list:
             return WHOLE
         before = {value_step(item): LEAF for item in old}
@@ -247,7 +250,7 @@ class SetShape:
 
 
 class ItemsShape:
-    """A list that is a map: items are told apart by some of their fields."""
+    """An associative list, whose items are identified by key fields."""
 
     def __init__(self, keys: Mapping[str, Any], item: Typed) -> None:
         """Take the names of the keys with their defaults (None: no default)."""
@@ -288,7 +291,7 @@ class ItemsShape:
         return {SELF: LEAF, **node} if added else node
 
     def compare(self, old: Any, new: Any) -> Comparison:
-        """Return the items that are new, gone or changed; another order alone is no difference."""
+        """Return the added, removed and changed items. Reordering is not a difference."""
         if type(old) is not list or type(new) is not list:
             return WHOLE
         if not old:

@@ -8,7 +8,7 @@ MAX_STEPS = 2_000_000
 """Some tenths of a second, whatever the expression."""
 BYTES_PER_STEP = 16
 REPORTED_STEPS, STEPS_PER_MICROSECOND = 1000, 4
-"""How often the event loop is told of the cost, and how that is estimated."""
+"""How often the cost is reported to the event loop, and how it is estimated."""
 
 
 class BudgetError(WindlassError):

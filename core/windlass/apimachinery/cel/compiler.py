@@ -38,7 +38,7 @@ COMPARISONS = frozenset({"==", "!=", "<", "<=", ">", ">=", "in"})
 FREE = frozenset({"size", "type", "dyn", "hasValue", "orValue"})
 """Functions that do not read what they are given."""
 PAIRING = frozenset({"sets.contains", "sets.intersects", "sets.equivalent"})
-"""Functions that hold each item of one list against each of another."""
+"""Functions that compare each item of one list with each item of another."""
 PARSING = frozenset({"validate", "semver", "isSemver"})
 """Functions that take their last argument apart: a step for each letter."""
 MACROS: dict[str, dict[int, int]] = {

@@ -29,7 +29,7 @@ from windlass.apimachinery.structural.patterns import is_match
 from windlass.clock import rfc3339
 
 MAX_TEXT = 4 << 20
-"""Longest text that a function makes."""
+"""The maximum length of a string that a function returns."""
 
 
 class Function(NamedTuple):
@@ -197,7 +197,7 @@ def to_text(value: Any) -> str:
 
 
 def _digits(value: float) -> Decimal:
-    """Return a number with as few digits as tell it from all others."""
+    """Return the shortest text that identifies a number."""
     return Decimal(repr(value)).normalize()
 
 

@@ -86,7 +86,7 @@ def compile_rule(declared: Mapping[str, Any], known: Type) -> Rule:
 
 
 def validate_rules(schema: Schema, path: str, *, root: bool, comparable: bool) -> Iterator[FieldError]:
-    """Find the rules of one node that cannot be compiled, or compare what cannot be told from others."""
+    """Return errors for a node's rules that do not compile, or that use `oldSelf` where values cannot be correlated."""
     known = type_of_schema(schema, root=root)
     if not schema.get("type") and not schema.get(INT_OR_STRING):
         yield forbidden(f"{path}.{RULES}", "rules need a schema that has a type")
@@ -132,9 +132,9 @@ def broken_rules(schema: Schema, value: Any) -> list[FieldError]:
 
 
 def evaluate_rules(ruled: Ruled, value: Any, old: Any = ABSENT, *, changes: bool) -> list[FieldError]:
-    """Return what a value breaks: of the rules about changes, or of the others. All together are bounded by one budget.
+    """Return the violations of either the transition rules or the other rules. All share one cost budget.
 
-    The others are not asked about parts that are as they were in `old`.
+    The other rules are skipped for values that are unchanged from `old`.
     """
     found: list[FieldError] = []
     with suppress(BudgetError):  # which is among what was found
@@ -198,7 +198,7 @@ def _apply(
 
 
 def _message(program: Program, variables: Mapping[str, Any], budget: Budget) -> str:
-    """Return the message that an expression makes, '' when it makes none."""
+    """Return the message that an expression evaluates to, or '' if it yields none."""
     try:
         made = program.run(variables, budget)
     except EvaluationError:

@@ -20,7 +20,7 @@ from windlass.apimachinery.schema import (
 )
 
 Decoder = Callable[[Any, Report, Node, Any], Any]
-"""Takes a raw value (never null), the report, the place of the object that holds it, and its step from there."""
+"""Takes a raw value (never null), the report, the path of its parent, and its key or index there."""
 
 _GO_TYPES = ((Time, "v1.Time"), (MicroTime, "v1.MicroTime"), (Bytes, "[]uint8"), (Quantity, "resource.Quantity"))
 

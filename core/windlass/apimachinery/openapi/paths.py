@@ -214,7 +214,7 @@ def _subresource_verbs(subresource: str) -> tuple[str, ...]:
 
 
 def _is_opaque(subresource: str) -> bool:
-    """Whether requests and answers of a subresource are not the kind itself."""
+    """Whether a subresource's requests and responses have a type other than the kind itself."""
     return bool(subresource) and subresource not in ("status", "ephemeralcontainers", "resize", "approval")
 
 

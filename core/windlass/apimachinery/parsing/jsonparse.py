@@ -1,9 +1,8 @@
-"""Parse request bodies: strict JSON, bounded, with the place of what is wrong.
+"""Parse request bodies as strict JSON, and report the position of an error.
 
-orjson does the work; it refuses NaN, lone surrogates, control characters and trailing text. What it lets pass and
-other JSON readers do not agree on is found here: numbers beyond the range of int64 and float64, NUL characters in
-strings, deep nesting, repeated keys. The standard library parses a body again only when a cheap test says that it may
-matter.
+orjson parses, and rejects NaN, lone surrogates, control characters and trailing text. This module detects what orjson
+accepts but JSON parsers disagree on: numbers outside int64 and float64, NUL characters in strings, deep nesting and
+duplicate keys. The standard library parses a body again only if a cheap test suggests duplicate keys.
 """
 
 import json
@@ -71,7 +70,7 @@ def _canonical(body: bytes) -> dict[str, Any] | None:
 
 
 def parse_value(body: bytes) -> Any:
-    """Parse any JSON value, without the bound on nesting. Raises BadRequestError naming the place."""
+    """Parse any JSON value, without the limit on nesting. Raises BadRequestError with the position."""
     if not body:
         raise BadRequestError("the body is empty; a JSON object is expected")
     if body.startswith(BOM):

@@ -28,7 +28,7 @@ _REJECTED = "the server rejected our request due to an error in our request"
 
 
 def patch_types(*, custom: bool = False) -> tuple[str, ...]:
-    """Return the media types of patches. Custom kinds have no strategic merge: nothing says how their lists merge."""
+    """Return the supported patch media types. Custom resources have no merge keys, and so no strategic merge patch."""
     return (JSON_PATCH, MERGE_PATCH, *(() if custom else (STRATEGIC_PATCH,)), APPLY_PATCH)
 
 

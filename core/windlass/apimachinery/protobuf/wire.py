@@ -7,7 +7,7 @@ MAX_VARINT_BYTES = 10
 
 
 def malformed(where: str) -> BadRequestError:
-    """Return the refusal of bytes that are no protobuf."""
+    """Return the error for bytes that are not valid protobuf."""
     return BadRequestError(f"the body is not valid protobuf: {where}")
 
 

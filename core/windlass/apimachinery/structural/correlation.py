@@ -11,7 +11,7 @@ import orjson
 from windlass.apimachinery.structural.structure import Schema
 
 ABSENT: Any = object()
-"""Stands for a value that was not there before, or that cannot be told from others."""
+"""Marks a value that has no previous value, or whose previous value cannot be identified."""
 
 
 def is_unchanged(value: Any, old: Any) -> bool:

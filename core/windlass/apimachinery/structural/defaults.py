@@ -21,7 +21,7 @@ class Defaults:
     each: "Defaults | None"
 
     def fill(self, value: Any) -> bool:
-        """Put into a value the defaults that it lacks; say whether it lacked any."""
+        """Fill in a value's missing defaults, and return whether there were any."""
         filled = False
         if type(value) is dict:
             for name, below in self.fields.items():

@@ -9,7 +9,7 @@ from typing import Any
 
 @lru_cache(maxsize=4096)
 def compiled(pattern: str) -> Any:
-    """Compile an expression. Raises ValueError that says what is wrong with it."""
+    """Compile a regular expression. Raises ValueError with the reason."""
     import re2  # noqa: PLC0415 - only servers whose schemas have patterns pay for it
 
     options = re2.Options()

@@ -21,7 +21,7 @@ KEEPS_UNKNOWN = "x-kubernetes-preserve-unknown-fields"
 EMBEDDED = "x-kubernetes-embedded-resource"
 _STEP = re.compile(r"\.([^.\[\]]+)|\['((?:[^'\\]|\\.)*)'\]")
 TYPE_FIELDS = ("apiVersion", "kind", "metadata")
-"""What every embedded object has, whether its schema says so or not."""
+"""The fields that every embedded object has, whether or not its schema declares them."""
 METADATA_FIELDS = frozenset({
     "annotations", "creationTimestamp", "deletionGracePeriodSeconds", "deletionTimestamp", "finalizers", "generateName",
     "generation", "labels", "managedFields", "name", "namespace", "ownerReferences", "resourceVersion", "selfLink", "uid",

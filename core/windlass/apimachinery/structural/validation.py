@@ -188,11 +188,11 @@ def _combined(place: Node, message: str) -> FieldError:
 
 
 Validator = Callable[[Any, Any, Schema, Node], Iterable[FieldError]]
-"""Judges a value by one keyword: takes the value, the keyword's value, the schema and the value's place."""
+"""Validates a value against one keyword. Takes the value, the keyword's value, the schema and the value's path."""
 
 
 def _rule(applies: tuple[type, ...], holds: Callable[[Any, Any], bool], words: str) -> Validator:
-    """Return a judge of values of some types; `words` say what should be, with `{}` for the bound."""
+    """Return a validator for values of some types. `words` is the message, with `{}` for the limit."""
 
     def validator(value: Any, bound: Any, _schema: Schema, place: Node) -> Iterable[FieldError]:
         if type(value) not in applies or holds(value, bound):

@@ -62,7 +62,7 @@ class KubernetesService:
         self.cluster_ip = str(type(self._network.network_address)(usable(self._network)[0]))
 
     async def run(self) -> None:
-        """Look every few seconds until cancelled; whoever deletes them sees them come back."""
+        """Reconcile every few seconds until cancelled. Deleted objects are created again."""
         while True:
             try:
                 await self.once()
@@ -116,7 +116,7 @@ class KubernetesService:
 
 
 def grouped(servers: Sequence[str]) -> list[Group]:
-    """Sort servers by what one slice can hold. Pure."""
+    """Group the servers that can share an EndpointSlice. Pure."""
     found: dict[tuple[int, int], list[str]] = defaultdict(list)
     for server in servers:
         host, _, port = server.rpartition(":")

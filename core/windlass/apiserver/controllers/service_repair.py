@@ -40,7 +40,7 @@ class ServiceRepair:
             await self._backend.clock.sleep(INTERVAL_SECONDS)
 
     async def once(self) -> tuple[int, int]:
-        """Make one pass; return how many reservations were freed and how many were made."""
+        """Run one pass. Return how many reservations were released and how many were created."""
         held = [one for sort in self._sorts.values() for one in await sort.all()]
         freed = 0
         async for one in each(held, 30):

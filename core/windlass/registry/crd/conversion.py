@@ -82,14 +82,14 @@ class WebhookConversion:
 
 
 def _key(obj: Obj, wanted: str) -> bytes:
-    """Return what an answer depends on: everything but the metadata that no webhook changes."""
+    """Return the cache key of a conversion: the object without the metadata that webhooks cannot change."""
     metadata = obj["metadata"]
     content = {**obj, "metadata": [metadata.get(key) for key in CHANGEABLE]}
     return orjson.dumps([wanted, content], option=orjson.OPT_SORT_KEYS)
 
 
 def _read(body: bytes, uid: str, count: int, wanted: str) -> Sequence[Obj]:
-    """Read an answer. Raises WebhookError."""
+    """Parse a webhook's response. Raises WebhookError."""
     try:
         response: Mapping[str, Any] = orjson.loads(body)["response"]
         if response["uid"] != uid:

@@ -30,7 +30,7 @@ INVALID_CONTINUE = "continue key is not valid: it must be metadata.continue of t
 
 @dataclass(frozen=True, slots=True)
 class Token:
-    """Where a list goes on: after `start` (`namespace/name`), as of `revision` (-1: as of now)."""
+    """The position of the next page: after `start` (`namespace/name`), at `revision` (-1 for the current one)."""
 
     revision: int
     start: str
@@ -67,7 +67,7 @@ class Snapshot:
 
 
 class Snapshots:
-    """The lists that are being read page by page. Bounded in number and time; the oldest goes first."""
+    """The snapshots of paginated lists. Their number and age are limited, and the oldest is evicted first."""
 
     def __init__(self, clock: Clock) -> None:
         self._clock = clock

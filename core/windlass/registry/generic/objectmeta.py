@@ -18,12 +18,12 @@ DROPPED_ON_CREATE = frozenset(SERVER_OWNED) - {"generation"}
 
 
 def generate_name(base: str) -> str:
-    """Return `base` (cut to leave room) with a random suffix without vowels, as Kubernetes does."""
+    """Return `base`, truncated if necessary, with a random suffix that has no vowels, as Kubernetes does."""
     return base[:MAX_GENERATED_BASE] + random_suffix()
 
 
 def place(kind: KindDefinition, obj: Obj, namespace: str, name: str) -> None:
-    """Put an object where the request's path says it is. Raises 400 when the body says otherwise."""
+    """Set the namespace and the name from the request's path. Raises 400 if the body has different ones."""
     metadata = obj["metadata"] = obj.get("metadata") or {}
     if kind.namespaced:
         if metadata.get("namespace", namespace) not in (namespace, ""):

@@ -33,7 +33,7 @@ COMPACTED = (
 
 @dataclass(frozen=True, slots=True)
 class Listing:
-    """A page. `remaining` is None when the list ends here or nobody has counted (selectors)."""
+    """A page. `remaining` is None on the last page, and for lists with selectors."""
 
     items: "Sequence[CachedObject]"
     revision: int
@@ -82,7 +82,7 @@ def parse_selection(kind: KindDefinition, namespace: str, options: ListOptions) 
 
 
 async def wait_for_version(backend: Backend, resource_version: str) -> None:
-    """Make the cache as new as the request asks. Raises 504 for a version that does not come in time."""
+    """Wait until the cache has the requested resourceVersion. Raises 504 if it does not arrive in time."""
     if not resource_version:
         await backend.cache.read_barrier(backend.barrier_timeout_seconds)
         return
@@ -117,9 +117,9 @@ class Lister:
         return await self._first(selection, options, after="")
 
     async def _first(self, selection: Selection, options: ListOptions, *, after: str) -> Listing:
-        """Read the present, from `after` on; keep a snapshot when it does not fit one page.
+        """List the current objects after `after`, and keep a snapshot if they exceed one page.
 
-        The snapshot is of the whole list: all who read it at this revision share it, wherever they stand.
+        The snapshot has the whole list, so all clients that read it at this revision share it.
         """
         revision = self._backend.cache.revision
         items = await self._backend.cache.kind_cache(self._kind).snapshot(

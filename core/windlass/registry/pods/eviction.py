@@ -42,7 +42,7 @@ TOO_MANY_BUDGETS = "This pod has more than one PodDisruptionBudget, which the ev
 
 
 async def evict(backend: Backend, context: RequestContext, target: Target, body: Body) -> Written:
-    """Delete a pod gracefully on somebody else's wish, unless a disruption budget objects."""
+    """Delete a pod gracefully, unless that would violate its disruption budget."""
     eviction = checked_body(body, "Eviction", EVICTION_VERSIONS, target.name)
     require_name(eviction, target.name)
     place(target.kind, {"metadata": dict(eviction.get("metadata") or {})}, target.namespace, target.name)
@@ -70,7 +70,7 @@ def is_guarded(pod: Mapping[str, Any]) -> bool:
 
 
 async def _budget_of(backend: Backend, pod: Mapping[str, Any]) -> Mapping[str, Any] | None:
-    """Return the pod's budget. Behind a barrier: one that somebody has just made must not be overlooked."""
+    """Return the pod's budget. The read is consistent, so that a budget created a moment ago applies."""
     await backend.cache.read_barrier(backend.barrier_timeout_seconds)
     known = backend.reader.list(PODDISRUPTIONBUDGETS.qualified, pod["metadata"]["namespace"])
     found: Sequence[Mapping[str, Any]] = [budget for budget in known if covers(budget, pod)]

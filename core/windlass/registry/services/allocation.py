@@ -44,7 +44,7 @@ def is_service(kind: KindDefinition) -> bool:
 
 
 def holdings(service: Mapping[str, Any] | None) -> set[Holding]:
-    """Return everything that a Service holds. Pure."""
+    """Return the addresses and ports that a Service uses. Pure."""
     spec = (service or {}).get("spec") or {}
     if spec.get("type") == "ExternalName":
         return set()
@@ -85,10 +85,11 @@ async def _allocated(allocation: "_Allocation", new: Obj | None, old: Obj | None
 
 
 class _Allocation:
-    """What one write takes. `kept` is what the Service had before, `fresh` what this write has reserved itself.
+    """The allocations of one write. `kept` is what the Service had before, and `fresh` is what this write reserved.
 
-    Writes of one Service may meet, and all but one fail: what one frees must not be what another has committed. So only
-    what a write has reserved itself does it free, as it knows it, and whoever else wants it for the Service renews it.
+    Concurrent writes of one Service all fail but one, and a failed one must not release what another has committed. A
+    write therefore releases only its own reservations, conditional on their revision, and a write that needs an
+    existing one renews it.
     """
 
     def __init__(
@@ -130,7 +131,7 @@ class _Allocation:
         spec["clusterIP"], spec["clusterIPs"], spec["ipFamilies"] = requested[0], requested, families
 
     def _families(self, spec: Obj, requested: list[str]) -> list[str]:
-        """Return the families that the Service gets, those of its asked-for addresses first."""
+        """Return the Service's IP families, starting with those of its requested addresses."""
         families = [family_of(address) for address in requested]
         wanted = spec.get("ipFamilies") or self._ranges.families
         families += [family for family in wanted if family not in families][: max(0, len(wanted) - len(families))]
@@ -194,7 +195,7 @@ class _Allocation:
         return self._stores[sort].taken()
 
     async def _reserve_requested(self, sort: str, value: str) -> bool:
-        """Reserve a certain value. False when another Service holds it."""
+        """Reserve a specific value. Return False if another Service has it."""
         while (sort, value) not in self.fresh and not await self._take(sort, value):
             held = await self._stores[sort].find(value)
             if held is not None and held.owner.uid != self._owner.uid:
@@ -226,7 +227,7 @@ class _Allocation:
         return [held for held in found if held is not None and held.owner.uid == self._owner.uid]
 
     async def free(self, what: Iterable[Held]) -> None:
-        """Free reservations that nobody has renewed. What cannot be freed now the repair pass frees."""
+        """Release the reservations that no other write has renewed. The repair controller releases those that fail now."""
         for held in what:
             try:
                 await self._stores[held.resource].drop(held)

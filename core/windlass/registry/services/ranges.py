@@ -52,7 +52,7 @@ def usable(network: Network) -> range:
 
 
 def is_usable(network: Network, address: str) -> bool:
-    """Whether an address asked for by name may be given out."""
+    """Return whether an explicitly requested address may be allocated."""
     return int(ipaddress.ip_address(address)) in usable(network)
 
 

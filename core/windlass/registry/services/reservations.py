@@ -22,7 +22,7 @@ NODE_PORTS = "nodeports"
 
 @dataclass(frozen=True, slots=True)
 class Owner:
-    """The object that holds a reservation."""
+    """The object that owns a reservation."""
 
     namespace: str
     name: str
@@ -67,7 +67,7 @@ class Reservations:
         self.resource = resource
 
     async def find(self, value: str) -> Held | None:
-        """Return who holds a value; None when it is free."""
+        """Return the reservation of a value, or None if the value is free."""
         stored = await self._backend.store.get(key_of(self.resource, value))
         return decode_reservation(self.resource, stored) if stored else None
 
@@ -83,7 +83,7 @@ class Reservations:
         return Held(self.resource, value, owner, made, revision)
 
     async def renew(self, held: Held) -> bool:
-        """Write a reservation anew: whoever knows it as it was can drop it no more. False when it has changed since."""
+        """Rewrite a reservation, so that a release of its old revision fails. Return False if it has changed meanwhile."""
         made = rfc3339(self._backend.clock.now())
         value = encode_reservation(held.value, held.owner, made)
         try:
@@ -126,9 +126,9 @@ class Taken:
         return self._backend.cache.lookup(key_of(self._resource, str(value))) is not None
 
     def __iter__(self) -> Iterator[str]:
-        """Nobody asks for all of them."""
+        """Not needed: these reservations are never listed."""
         return iter(())
 
     def __len__(self) -> int:
-        """Nobody counts them."""
+        """Not needed: these reservations are never counted."""
         return 0

@@ -50,7 +50,7 @@ class ResetCode(IntEnum):
 
 
 class FrameError(WindlassError):
-    """Bytes that are no SPDY/3 frame, or one beyond the bounds. The session cannot go on."""
+    """The bytes are not a SPDY/3 frame, or the frame exceeds a limit. The session cannot continue."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -79,7 +79,7 @@ _ABOUT_A_STREAM = frozenset(
 
 
 class FrameReader:
-    """Cuts a stream of bytes into frames. Holds at most one frame that is not complete."""
+    """Splits a byte stream into frames. Buffers at most one incomplete frame."""
 
     def __init__(self) -> None:
         self._buffer = bytearray()
@@ -148,12 +148,12 @@ def rst_stream(stream_id: int, code: ResetCode) -> bytes:
 
 
 def ping(number: int) -> bytes:
-    """Return a ping, or the answer to one."""
+    """Return a PING frame, which is also the reply to one."""
     return control(FrameType.PING, struct.pack(">I", number))
 
 
 def goaway(last_stream_id: int, status: int = 0) -> bytes:
-    """Return the frame that says that no more streams are taken. `status`: 0 fine, 1 protocol error, 2 internal error."""
+    """Return a GOAWAY frame: no more streams are accepted. `status` is 0 (OK), 1 (protocol error) or 2 (internal error)."""
     return control(FrameType.GOAWAY, struct.pack(">II", last_stream_id, status))
 
 

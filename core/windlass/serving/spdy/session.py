@@ -1,9 +1,10 @@
-"""The accepting side of a SPDY/3.1 session: which streams are open, and what the peer's bytes mean.
+"""The server side of a SPDY/3.1 session, without I/O: it tracks open streams and turns bytes into events.
 
-No I/O. Feed it what comes and act on the events; after each call, send what `to_send` returns. The peers of Kubernetes
-(moby/spdystream) keep no flow-control windows: they send as much as the connection takes and never widen ours. So this
-side grants what it has taken, for peers that count, and does not count itself; whoever reads the connection must stop
-reading when a stream's data is not taken.
+Feed it the received bytes and handle the events. After each call, send what `to_send` returns.
+
+Kubernetes' clients (moby/spdystream) ignore flow control: they send as fast as the connection allows, and never update
+our window. This side therefore sends window updates for clients that need them, but enforces no window itself. The
+caller must stop reading from the connection while a stream's data is not consumed.
 """
 
 import struct
@@ -20,7 +21,7 @@ CHUNK_BYTES = 32 * 1024
 
 @dataclass(frozen=True, slots=True)
 class StreamOpened:
-    """The peer opened a stream; answer with `accept` or `reset`. `fin`: it will send nothing on it."""
+    """The peer opened a stream. Respond with `accept` or `reset`. With `fin`, the peer will send no data on it."""
 
     stream_id: int
     headers: Mapping[str, str]
@@ -107,14 +108,14 @@ class SpdySession:
             self._out += frames.rst_stream(stream_id, code)
 
     def taken(self, stream_id: int, count: int) -> None:
-        """Say that `count` bytes of a stream have been passed on: the peer may send as many more."""
+        """Report that `count` bytes of a stream were consumed, so that the peer may send as many more."""
         if count:
             self._out += frames.window_update(0, count)
             if stream_id in self._streams:
                 self._out += frames.window_update(stream_id, count)
 
     def go_away(self, status: int = 0) -> None:
-        """Tell the peer that the session ends."""
+        """Notify the peer that the session is ending."""
         self._out += frames.goaway(self._last_id, status)
 
     def _take(self, frame: Frame) -> Event | None:

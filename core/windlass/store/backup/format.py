@@ -39,7 +39,7 @@ class Record(NamedTuple):
 
 @dataclass(frozen=True, slots=True)
 class Summary:
-    """What a whole backup says of itself."""
+    """The summary of a complete backup."""
 
     made: str
     objects: int

@@ -101,10 +101,10 @@ def verify(file: IO[bytes], max_value_bytes: int = LARGEST_VALUE_BYTES) -> Summa
 
 
 async def restore(store: Store, file: IO[bytes], *, force: bool = False, clock: Clock | None = None) -> Summary:
-    """Put a backup into a store that nobody else writes to; with `force` in the place of what is there.
+    """Restore a backup into a store that has no other writer. With `force`, it replaces the store's contents.
 
-    Nothing is written before the whole file has been checked. Killed in between, the store says so until a restore into
-    it succeeds. Raises BackupError.
+    Nothing is written until the whole file is verified. After an interrupted restore, the store reports an error until
+    another one succeeds. Raises BackupError.
     """
     summary = await asyncio.to_thread(verify, file, value_limit(store))
     if not force and (await store.list("", limit=1)).items:
@@ -160,7 +160,7 @@ def _take(records: Iterator[Record]) -> list[Record]:
 
 
 async def _apply(store: Store, records: list[Record]) -> None:
-    """Create objects together, as each is there once; make changes in their order."""
+    """Create the objects concurrently, since their keys are distinct. Apply the changes in order."""
     await every(*(store.create(record.key, record.value) for record in records if record.type == OBJECT))
     for record in records:
         if record.type != OBJECT:

@@ -11,13 +11,13 @@ from windlass.apimachinery.scheme import KindDefinition
 from windlass.errors import ApiError
 
 SHARED_LENGTH = 512
-"""Labels or fields that are longer together are not remembered for others to share: their write may yet be refused."""
+"""Longer labels or fields are not kept for sharing, because their write may still be rejected."""
 
 
 class Draft:
-    """An object that lacks nothing but its revision. It is encoded once: for the store, the cache and the writer's answer.
+    """An object that lacks only its revision. It is encoded once for the store, the cache and the response.
 
-    `value`: what a store keeps. The other attributes are those of `CachedObject`.
+    `value` is what the store keeps. The other attributes are those of `CachedObject`.
     """
 
     __slots__ = ("_encoded", "_end_of_metadata", "_revision", "labels", "name", "namespace", "selectable", "value")
@@ -48,10 +48,10 @@ class Draft:
 
 
 class CachedObject:
-    """An object as bytes, with the few fields that selectors ask for. Never mutated.
+    """An encoded object, with the few fields that selectors need. It is immutable.
 
-    `selectable`: the kind's selectable fields beside metadata.name and metadata.namespace; objects share equal ones.
-    `position`: place in the order of lists, `namespace/name`.
+    `selectable` has the kind's selectable fields other than the name and the namespace; objects share equal mappings.
+    `position` is the sort key of lists, `namespace/name`.
     """
 
     __slots__ = (
@@ -77,17 +77,17 @@ class CachedObject:
 
     @property
     def fields(self) -> Mapping[str, str]:
-        """All fields that a field selector may name, made afresh."""
+        """A new mapping of all fields that a field selector may use."""
         return {**self.selectable, "metadata.name": self.name, "metadata.namespace": self.namespace}
 
     @property
     def obj(self) -> dict[str, Any]:
-        """The object, parsed afresh: the caller's own copy."""
+        """A newly parsed copy of the object, which the caller may modify."""
         return orjson.loads(self.encoded)  # type: ignore[no-any-return]
 
     @property
     def bare(self) -> dict[str, Any]:
-        """The object without its managed fields, parsed afresh: cheaper."""
+        """The same without the managed fields, which is faster."""
         return envelope.parse(self.encoded).obj
 
     def at(self, revision: int) -> "CachedObject":
@@ -119,7 +119,7 @@ def from_store(kinds: Sequence[KindDefinition], value: bytes, revision: int, cre
 
 
 class _Shared:
-    """Equal mappings as one, which `make` derives from the first of them. Knows at most `most` at a time."""
+    """Interns equal mappings. `make` derives the shared one from the first, and at most `most` are kept."""
 
     def __init__(self, make: Callable[[Mapping[str, str]], Mapping[str, str]], most: int) -> None:
         self._make, self._most = make, most

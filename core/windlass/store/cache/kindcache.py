@@ -85,13 +85,13 @@ class KindCache:
         self._complete_indexes: set[str] = set()
         self._history: deque[CacheChange] = deque()
         self._replayed: dict[CacheChange, ChangeEvents] = {}
-        """Events of the history that somebody asked for: after a broken connection many watchers come back at once."""
+        """The encoded events of replayed changes. After a network failure, many watchers replay the same ones."""
         self._history_bytes = 0
         self._history_start = 0
         self._watchers: set[Watcher] = set()
         self._indexed_watchers: dict[tuple[str, str], set[Watcher]] = {}
         self.changes = 0
-        """Grows with every change, so that who derives something from the objects knows when to do it again."""
+        """Increases with every change, so that data derived from the objects can be invalidated."""
 
     def __len__(self) -> int:
         return len(self._objects)
@@ -206,7 +206,7 @@ class KindCache:
         return events
 
     def apply(self, position: str, new: CachedObject | None, revision: int) -> None:
-        """Put (or, with None, remove) an object and tell the watchers. An older change than what is here is skipped."""
+        """Put an object, or remove it if `new` is None, and notify the watchers. An outdated change is ignored."""
         old = self._objects.get(position)
         if (old is None and new is None) or (old is not None and old.revision >= revision):
             return
@@ -221,7 +221,7 @@ class KindCache:
             watcher.offer(events)
 
     def put(self, position: str, new: CachedObject) -> None:
-        """Put an object without telling anybody, as a listing does."""
+        """Put an object without notifying the watchers."""
         self.changes += 1
         old = self._objects.get(position)
         if old is None:
@@ -263,7 +263,7 @@ class KindCache:
         self._history_start = max(self._history_start, revision)
 
     def forget_history(self, revision: int) -> None:
-        """Let history begin anew: what it has is no longer shown so."""
+        """Discard the history, because its objects no longer match the kind's definition."""
         self._history.clear()
         self._replayed.clear()
         self._history_bytes = 0

@@ -43,7 +43,7 @@ log = get_logger(__name__)
 
 
 class _Barrier:
-    """One question to the store, for which any number of readers wait. One who gives up leaves it to the others."""
+    """One barrier request to the store, shared by any number of readers. A cancelled reader does not cancel it."""
 
     def __init__(self, work: Coroutine[None, None, None]) -> None:
         self.ended = asyncio.Event()
@@ -90,10 +90,10 @@ class WatchCache:
         return self._cache(prefix).get(namespace, name)
 
     def draft(self, kind: KindDefinition, key: str, obj: Obj, managed: bytes) -> Draft:
-        """Encode an object, in its stored form, that is about to be committed. Raises TypeError for what is no JSON.
+        """Encode an object, in its stored form, that is about to be committed. Raises TypeError if it is not JSON.
 
-        Should the store tell of these very bytes under that key, they need not be parsed; but those of a custom or a plugin's kind may
-        lack defaults by then.
+        If the store then reports the same bytes under that key, they are not parsed again. Custom resources and
+        plugins' kinds are always parsed, because their defaults may have changed by then.
         """
         draft = Draft(obj, selectable(self._kinds_of(kind.storage_prefix), obj), managed)
         if len(self._drafts) >= DRAFTS:

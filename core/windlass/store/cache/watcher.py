@@ -54,7 +54,7 @@ class Watcher:
         return None
 
     def offer(self, events: ChangeEvents) -> None:
-        """Take a change if it concerns the selection: as an object that comes, changes or goes."""
+        """Buffer the events of a change by which an object enters the selection, changes in it or leaves it."""
         change = events.change
         before = change.old is not None and (self._selects_all or self._selects(change.old))
         after = change.new is not None and (self._selects_all or self._selects(change.new))

@@ -22,7 +22,7 @@ from windlass.store.sqlite.group import Group, Outcome, Request, compact
 
 GROUP = 256
 CHECKPOINT_BYTES = 512 * 1024
-"""After values of this size the log is copied to the database: some milliseconds, which the loop needs for the answers."""
+"""A checkpoint runs after this many bytes of values. It takes a few milliseconds, while the loop sends responses."""
 COMPACT_EVERY = 20_000
 KEEP_CHANGES = 50_000
 log = get_logger(__name__)
@@ -35,9 +35,10 @@ class _Commit:
 
 
 class Committer:
-    """Commits operations in groups. `on_commit` is told, on the loop, the changes of each group in order.
+    """Commits operations in groups. `on_commit` is called on the loop with the changes of each group, in order.
 
-    `shared`: other processes write too. Each transaction then holds `write_lock`, and checkpoints are left to COMMIT.
+    `shared` means that other processes write too. Each transaction then holds `write_lock`, and checkpoints are left to
+    COMMIT.
     """
 
     def __init__(self, path: Path, on_commit: Callable[[Sequence[Change]], None], *, shared: bool) -> None:

@@ -76,7 +76,7 @@ def last_revision(connection: sqlite3.Connection) -> int:
 
 
 def compacted_revision(connection: sqlite3.Connection) -> int:
-    """Return the newest revision whose change is gone."""
+    """Return the newest revision whose change was compacted."""
     return int(connection.execute("SELECT revision FROM compaction").fetchone()[0])
 
 

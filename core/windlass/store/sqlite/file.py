@@ -13,10 +13,10 @@ from windlass.store.sqlite import database
 
 FILE_NAME = "state.db"
 SUFFIXES = ("-wal", "-shm", "")
-"""Of the files that make up a database."""
+"""The suffixes of a database's files."""
 TABLES = frozenset({"objects", "changes", "compaction"})
 MIN_FREE_BYTES = 2 << 20
-"""Less than this does not hold the largest object."""
+"""Less free space than this is not enough for the largest object."""
 LOCK_RETRY_SECONDS = 0.001
 RESTORE_ADVICE = (
     "Restore a backup with `windlass restore FILE --force`, which keeps the damaged file under another name"
@@ -94,7 +94,7 @@ def move_aside(path: Path, label: str) -> Path:
 
 
 def _create_unless_present(path: Path) -> None:
-    """Creation is atomic, so an empty file is always damage. SQLite would start afresh and delete the log."""
+    """Creation is atomic, so an empty file is always damaged. SQLite would treat it as new and delete the log."""
     if path.exists():
         if path.stat().st_size == 0:
             raise _corrupt(path, "is empty (0 bytes)")

@@ -13,7 +13,7 @@ log = get_logger(__name__)
 
 
 class FileWatch:
-    """Calls back on the event loop after writes to a file. Without inotify it stays silent and says so."""
+    """Calls back on the event loop after writes to a file. Without inotify it reports that and never calls back."""
 
     def __init__(self, path: Path, on_ring: Callable[[], None]) -> None:
         self._on_ring = on_ring

@@ -18,7 +18,7 @@ from windlass.store.interface import Change, ChangeType, Guard
 from windlass.store.sqlite.database import STAMP_VERSION, last_revision
 
 ROWS = 64
-"""Most rows of one statement, which is well below SQLite's bound on parameters."""
+"""The maximum number of rows in one statement. It stays well below SQLite's limit on parameters."""
 KNOWN = """
 WITH asked(position, key) AS (VALUES {})
 SELECT coalesce((SELECT seq FROM sqlite_sequence WHERE name = 'changes'), 0),
@@ -34,7 +34,7 @@ T = TypeVar("T")
 
 @dataclass(slots=True)
 class Operation:
-    """One commit to make. `value` None deletes. `revision` is the one that the key must be at; 0 means that it creates."""
+    """One commit. A `value` of None deletes. `revision` is the key's expected revision, or 0 to create it."""
 
     key: str
     value: bytes | None
@@ -63,11 +63,11 @@ class Probe:
 
 Request = Operation | Compaction | Advance | Probe
 Outcome = Change | WindlassError | None
-"""What became of an operation: its change, why it was refused, or None for a compaction."""
+"""The result of an operation: its change, the error that rejected it, or None for a compaction."""
 
 
 class Group:
-    """Runs inside a write transaction that the caller opens and commits. An operation that is refused writes nothing."""
+    """Runs inside a write transaction that the caller opens and commits. A rejected operation writes nothing."""
 
     def __init__(self, connection: sqlite3.Connection, operations: Sequence[Request]) -> None:
         self._connection = connection

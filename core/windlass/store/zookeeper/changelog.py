@@ -35,7 +35,7 @@ class Place(NamedTuple):
 
 @dataclass(slots=True)
 class _Scan:
-    """What a sealed segment holds from `start` on: commit ids and their revisions."""
+    """The commit ids and revisions in a sealed segment, from `start` on."""
 
     start: int
     found: dict[str, int] = field(default_factory=dict)
@@ -43,10 +43,10 @@ class _Scan:
 
 
 class ChangeLog:
-    """Knows the open segment. `newest_sequence` is an entry known to be in it: a lost commit comes after it.
+    """Tracks the open segment. `newest_sequence` is an entry known to be in it, so a lost commit comes after it.
 
-    Who seals a segment commits to the next one at once: the server takes our requests in order. Only when the connection
-    went before the seal did is there no next one yet; whoever finds that out seals again.
+    A client that seals a segment commits to the next one at once, because the server processes its requests in order.
+    The next segment is missing only if the connection was lost before the seal. The client that finds this seals again.
     """
 
     def __init__(self, connection: Connection, paths: Paths) -> None:

@@ -42,7 +42,7 @@ log = get_logger(__name__)
 
 @dataclass(slots=True)
 class _Plan:
-    """A commit ready to send: the object's operation and its entry. `retry` forgets what made it fail."""
+    """A commit that is ready to send: the object's operation and its entry. `retry` reloads outdated state."""
 
     operation: Any
     entry: EntryNode
@@ -57,7 +57,7 @@ class _Doubt:
 
 
 class Committer:
-    """Writes. `on_roll` is told when a segment was filled and sealed, `on_commit` of each entry and where it stands."""
+    """Commits writes. Calls `on_roll` when a full segment is sealed, and `on_commit` with each entry and its position."""
 
     def __init__(  # noqa: PLR0913 - the parts of the store that a commit touches
         self,
@@ -175,7 +175,7 @@ class Committer:
     async def _try(
         self, plan: Callable[[str, str], _Plan], guard: Guard | None, value: bytes, state: _Doubt
     ) -> int | None:
-        """Make one attempt, settled if need be. None: it certainly did not happen and is worth another."""
+        """Try once, and determine the outcome if the reply is lost. Return None if it certainly failed and can be retried."""
         commit_id = f"{self._prefix}-{next(self._numbers)}"
         blob = await self._store_blob(commit_id, value)
         segment, start = self._log.current, self._log.newest_sequence + 1
@@ -194,7 +194,7 @@ class Committer:
         return revision
 
     async def _settle(self, commit_id: str, segment: int, start: int) -> int | None:
-        """Look for our own change entry until the question is answered; the commit's deadline ends it."""
+        """Search for our own change entry until the outcome is known, or the commit's deadline passes."""
         while True:
             try:
                 return await self._log.settle(commit_id, segment, start)
@@ -230,7 +230,7 @@ class Committer:
     async def _handle_failure(
         self, operation: Any, error: Exception, segment: int, plan: _Plan, guard: Guard | None
     ) -> None:
-        """Deal with the operation of a multi() that failed it; raise when that is the caller's answer."""
+        """Handle the operation that failed a multi(). Raise the error if a retry cannot succeed."""
         if not isinstance(error, BadVersionError | NoNodeError | NodeExistsError):
             raise StoreUnavailableError(f"ZooKeeper rejected the commit: {type(error).__name__}") from error
         if operation is plan.operation:

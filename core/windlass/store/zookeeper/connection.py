@@ -24,14 +24,14 @@ log = get_logger(__name__)
 
 
 class Connection:
-    """Requests fail at once while no server answers."""
+    """A connection to any server of the ensemble. Requests fail at once while there is none."""
 
     def __init__(self, hosts: str, credentials: str, settings: ZooKeeperSettings) -> None:
         user, _, password = credentials.partition(":")
         self.acl: Sequence[ACL] = [make_digest_acl(user, password, all=True)] if user else OPEN_ACL_UNSAFE
         self.cipher = Cipher(credentials)
         self.offset = 0
-        """What revisions have above zxids: every zxid of an answer has it added."""
+        """The offset that is added to every zxid to get a revision."""
         self._servers: list[tuple[str, int]] = collect_hosts(hosts)[0]
         self._credentials = credentials
         self._settings = settings
@@ -49,7 +49,7 @@ class Connection:
         return self._wire is not None and not self._wire.ended.done() and not self._closed
 
     async def open(self) -> None:
-        """Connect. Raises StoreUnavailableError when nothing answers before the commit deadline."""
+        """Connect. Raises StoreUnavailableError if no server responds before the commit deadline."""
         self._keeper = asyncio.create_task(self._keep())
         try:
             async with asyncio.timeout(self._settings.commit_timeout_seconds):
@@ -83,7 +83,7 @@ class Connection:
             raise StoreUnavailableError("the ZooKeeper store is closed")
 
     def send(self, request: Any) -> "asyncio.Future[Reply]":
-        """Send a request; requests are answered in the order in which they were sent. The future never fails."""
+        """Send a request. Replies arrive in the order of the requests. The future never fails."""
         if not self.connected or self._wire is None:
             raise StoreUnavailableError("the connection to ZooKeeper is suspended")
         return self._wire.send(request)
@@ -104,7 +104,7 @@ class Connection:
             ) from None
 
     async def _keep(self) -> None:
-        """Be connected to some server whenever one answers, until cancelled."""
+        """Keep a connection to any server that responds, until cancelled."""
         failures = 0
         while True:
             for host, port in random.sample(self._servers, len(self._servers)):
@@ -139,9 +139,9 @@ class Connection:
         self._failure = failure
 
     async def _attend(self, wire: Wire) -> None:
-        """Use a connection until it ends; leave a server that says nothing any more.
+        """Use a connection until it closes, and close it if the server stops responding.
 
-        Counts checks, not time: our own stalls prove nothing.
+        It counts checks instead of time, so that a stall of this process is not blamed on the server.
         """
         self._wire = wire
         wire.ended.add_done_callback(self._note_lost)

@@ -88,7 +88,7 @@ class ZooKeeperStore:
         return None
 
     async def start(self) -> None:
-        """Connect and make the tree. Raises StoreUnavailableError."""
+        """Connect and create the tree. Raises StoreUnavailableError."""
         if self._parts is not None:
             return
         parts = _Parts(self._hosts, self._root, self._credentials, self._settings)

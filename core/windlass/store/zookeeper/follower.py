@@ -24,7 +24,7 @@ from windlass.store.zookeeper.reply import Reply
 WINDOW = 128
 RETRY_SECONDS = 0.05
 LINGER_SECONDS = 0.01
-"""How long a follower that lives on our own commits goes without looking for those of others, unless told of one."""
+"""How often a follower that receives only local commits checks for other servers' commits, unless a watch fires."""
 OFFERED = 8192
 log = get_logger(__name__)
 
@@ -62,7 +62,7 @@ class Follower:
         self._wake.set()
 
     def offer(self, segment: int, sequence: int, entry: EntryNode, revision: int) -> None:
-        """Hand over an entry that this process has committed. Those beyond a bound are read like anybody's."""
+        """Pass on an entry that this process committed. If the buffer is full, it is read from ZooKeeper instead."""
         place = Place(segment, sequence)
         if entry.blob or place < self._place or len(self._offered) >= OFFERED:
             return
@@ -98,9 +98,10 @@ class Follower:
                 await asyncio.sleep(RETRY_SECONDS)
 
     async def _own(self) -> list[Change | Progress] | None:
-        """Take the offered entries at our place; None when the ensemble must be asked.
+        """Take the offered entries at the current position. Return None if they must be read from ZooKeeper.
 
-        After some, wait a moment for more. An offer further on shows that another's entry is before it.
+        After taking some, wait briefly for more. An offer at a later position shows that another server's entry
+        precedes it.
         """
         changes: list[Change | Progress] = []
         while (offer := self._offered.pop(self._place, None)) is not None:

@@ -26,7 +26,7 @@ INLINE_BYTES = 400 << 10
 
 
 class MalformedZnodeError(ValueError):
-    """A znode holds what this store did not write."""
+    """A znode contains data that this store did not write."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -98,7 +98,7 @@ def shard_of(key: str) -> str:
 
 
 def encode_name(key: str) -> str:
-    """Make one path component of a key, whatever characters it has."""
+    """Encode a key, with any characters, as one path component."""
     name = key.replace("/", "%2F") if PLAIN_KEY.fullmatch(key) else quote(key, safe="")
     return name.replace(".", "%2E") if name in {".", ".."} else name
 
@@ -112,7 +112,7 @@ def decode_name(name: str) -> str:
 
 
 class ObjectNode(NamedTuple):
-    """What an object's znode says. `create_revision` 0: this very write created it. `blob`: where the value is."""
+    """The contents of an object's znode. `create_revision` is 0 if this write created it. `blob` has a large value."""
 
     value: bytes = b""
     create_revision: int = 0
@@ -140,7 +140,7 @@ def decode_object(data: bytes) -> ObjectNode:
 
 
 class EntryNode(NamedTuple):
-    """What a change entry says. `version`: the object's znode version after it. `previous`: a blob it made needless."""
+    """The contents of a change entry. `version` is the object's new znode version, and `previous` the blob it replaced."""
 
     type: ChangeType
     key: str

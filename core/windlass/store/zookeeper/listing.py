@@ -19,10 +19,9 @@ log = get_logger(__name__)
 
 
 class Lister:
-    """Pages over the objects.
+    """Lists the objects in pages.
 
-    The names are read once for a listing: the next page of the same listing goes on with the names that its first page
-    found, and states the revision of that first page.
+    The names are read once per listing. Later pages use the names and the revision of the first page.
     """
 
     def __init__(self, connection: Connection, change_log: ChangeLog, paths: Paths) -> None:
@@ -53,7 +52,7 @@ class Lister:
         return Page(items, revision, bool(rest))
 
     async def read(self, key: str, reply: Reply) -> Stored | None:
-        """Turn the answer of a GetData into a stored object: None when absent, a tombstone, or not ours."""
+        """Convert a GetData reply to a stored object. Return None for a missing znode, a tombstone or unknown data."""
         if isinstance(reply.error, NoNodeError):
             self.unreadable.pop(key, None)
             return None

@@ -22,11 +22,11 @@ CREDENTIALS_REJECTED = (
 
 
 class ReplyLostError(StoreUnavailableError):
-    """The connection went before the answer came: a write may or may not have happened."""
+    """The connection was lost before the reply arrived, so a write may or may not have been applied."""
 
 
 class Reply(NamedTuple):
-    """The outcome of one request. `value` is kazoo's; `zxid` the server's position when it answered."""
+    """The result of one request. `value` is kazoo's, and `zxid` is the server's latest transaction at the time."""
 
     value: Any
     zxid: int
@@ -43,7 +43,7 @@ class Reply(NamedTuple):
         raise self.error
 
     def shifted(self, offset: int) -> "Reply":
-        """Turn zxids into revisions: of the answer, and of the znode's stat that it may hold."""
+        """Convert the zxids of the reply, and of a znode's stat in it, to revisions."""
         value = self.value
         if isinstance(value, ZnodeStat):
             value = _shifted_stat(value, offset)

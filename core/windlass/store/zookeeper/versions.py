@@ -17,7 +17,7 @@ REMEMBERED = 100_000
 
 @dataclass(frozen=True, slots=True)
 class Known:
-    """An object's znode as it was read, or as an entry told. `value` only when it was read, and inline."""
+    """An object's znode, as read or as recorded in a change entry. `value` is set only if it was read and is inline."""
 
     revision: int
     version: int

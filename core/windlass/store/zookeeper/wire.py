@@ -23,15 +23,15 @@ REPLY = struct.Struct("!iqi")
 EVENT_XID, PING_XID, AUTH_XID, HELLO_XID = -1, -2, -4, 0
 MAX_XID = 2**31 - 1
 FRAMES_TOGETHER = 16
-"""More do not wait for each other, so that the server works while the rest is made."""
+"""A batch of this size is sent at once, so that the server works while the rest is prepared."""
 log = get_logger(__name__)
 
 
 class Wire(asyncio.Protocol):
-    """One connection to one server, and a session that ends with it.
+    """One connection to one server, with a session that ends when it closes.
 
-    Answers come in the order of the requests. When `ended` is done, all that were waited for are lost, and every watcher
-    has been called: it will hear of nothing any more. `offset` is what revisions have above zxids.
+    Replies arrive in the order of the requests. When `ended` is done, all pending replies are lost, and every watcher
+    has been called for the last time. `offset` is added to zxids to get revisions.
     """
 
     def __init__(self, offset: Callable[[], int]) -> None:
@@ -45,7 +45,7 @@ class Wire(asyncio.Protocol):
         self._xid = 0
         self.zxid = 0
         self.heard = False
-        """Whether anything has come since somebody last said that nothing had."""
+        """Whether any data has arrived since this flag was last cleared."""
         self.ended: asyncio.Future[None] = self._loop.create_future()
 
     async def greet(self, session_seconds: float, credentials: str, zxid: int) -> None:
@@ -68,7 +68,7 @@ class Wire(asyncio.Protocol):
         return reply
 
     def ping(self) -> None:
-        """Give the server something to answer, and the session time."""
+        """Send a ping, which also keeps the session alive."""
         self._write(REQUEST.pack(8, PING_XID, PingInstance.type))
 
     def close(self) -> None:
@@ -79,7 +79,7 @@ class Wire(asyncio.Protocol):
             self._transport.close()
 
     def abort(self) -> None:
-        """Leave the server, whatever it may still have to say."""
+        """Close the connection without waiting for pending replies."""
         if self._transport is not None:
             self._transport.abort()
 

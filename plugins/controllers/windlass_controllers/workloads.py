@@ -19,6 +19,9 @@ from windlass_controllers.ownership import (
 from windlass_controllers.pod_writer import PodWriter
 from windlass_controllers.replicaset.plan import is_same_status
 
+WORKERS = 16
+"""A small workload creates one or two pods at a time, and the API server handles concurrent writes at a lower cost."""
+
 
 class WorkloadController(KeyedController):
     """One key is one workload. Pods are counted only in caches that show all of its writes, so it never overshoots.
@@ -29,7 +32,7 @@ class WorkloadController(KeyedController):
     def __init__(
         self, context: ControllerContext, kind: str, resource: Resource, view: Callable[[Obj], Obj] = lambda obj: obj
     ) -> None:
-        super().__init__(kind.lower(), context, gather_seconds=self._gather_seconds)
+        super().__init__(kind.lower(), context, workers=WORKERS, gather_seconds=self._gather_seconds)
         self._resource, self._view = resource, view
         self._sets = context.informers.informer(resource)
         self._pods = context.informers.informer(PODS)

@@ -8,8 +8,8 @@ import asyncio
 import socket
 import ssl
 import weakref
-from collections.abc import AsyncIterator, Callable, Mapping, Sequence
-from contextlib import AbstractAsyncContextManager, asynccontextmanager, suppress
+from collections.abc import AsyncIterator, Callable, Iterator, Mapping, Sequence
+from contextlib import AbstractAsyncContextManager, asynccontextmanager, contextmanager, suppress
 from dataclasses import dataclass, field
 from typing import Any, Protocol
 
@@ -293,20 +293,15 @@ async def _chunks(response: aiohttp.ClientResponse) -> AsyncIterator[bytes]:
             yield chunk
 
 
-class _translated:  # noqa: N801 - a context manager that reads as a word
-    """Turns aiohttp's errors into ours, and calls `on_failure` for each."""
-
-    def __init__(self, on_failure: Callable[[], None] = lambda: None) -> None:
-        self._on_failure = on_failure
-
-    def __enter__(self) -> None:
-        return None
-
-    def __exit__(self, kind: object, error: BaseException | None, trace: object) -> None:
-        if not isinstance(error, aiohttp.ClientError | asyncio.IncompleteReadError | OSError):
-            return
-        self._on_failure()
-        if isinstance(error, aiohttp.ClientConnectorError):
-            detail = str(error).replace(f" ssl:{error.ssl}", "")  # without the repr of the SSLContext
-            raise UnavailableError(f"the API server cannot be reached: {detail}") from error
+@contextmanager
+def _translated(on_failure: Callable[[], None] = lambda: None) -> Iterator[None]:
+    """Translate aiohttp's errors into ours, and call `on_failure` for each."""
+    try:
+        yield
+    except aiohttp.ClientConnectorError as error:
+        on_failure()
+        detail = str(error).replace(f" ssl:{error.ssl}", "")  # without the repr of the SSLContext
+        raise UnavailableError(f"the API server cannot be reached: {detail}") from error
+    except (aiohttp.ClientError, asyncio.IncompleteReadError, OSError) as error:
+        on_failure()
         raise RequestTimeoutError(f"the connection to the API server was lost: {error!r}") from error

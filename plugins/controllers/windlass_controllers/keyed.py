@@ -1,10 +1,11 @@
 """The parts that all controllers with one work queue share."""
 
 from abc import ABC, abstractmethod
+from collections.abc import Mapping
 from typing import Any
 
 from windlass import NotFoundError, Obj, Resource
-from windlass.client import Client, KeyedLoop
+from windlass.client import Client, Informer, KeyedLoop
 from windlass.plugin.interfaces.controller import ControllerContext
 
 
@@ -14,9 +15,13 @@ class KeyedController(ABC):
     def __init__(self, name: str, context: ControllerContext, **options: Any) -> None:
         self._client, self._clock, self._recorder = context.client, context.clock, context.recorder
         self.loop = KeyedLoop(name, context.clock, **options)
+        self._lookups: list[Informer] = []
+        """Informers that `reconcile` reads although they do not feed the loop."""
 
     async def run(self) -> None:
         """Reconcile until cancelled."""
+        for informer in self._lookups:
+            await informer.wait_synced()
         await self.loop.run(self.reconcile)
 
     @abstractmethod
@@ -44,3 +49,9 @@ async def delete_existing(client: Client, resource: Resource, obj: Obj, **option
     except NotFoundError:
         return False
     return True
+
+
+def is_same_status(before: Mapping[str, Any] | None, after: Mapping[str, Any]) -> bool:
+    """Compare two statuses; a zero and an absent count are the same."""
+    before = before or {}
+    return {k: v for k, v in before.items() if v} == {k: v for k, v in after.items() if v}

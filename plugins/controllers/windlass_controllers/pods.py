@@ -1,11 +1,12 @@
-"""Pod predicates shared by the controllers. Pure."""
+"""What the controllers share about pods: predicates, counts and construction. Pure."""
 
 from collections.abc import Mapping
 from datetime import datetime
 from typing import Any
 
+from windlass import Obj
 from windlass.clock import parse_rfc3339
-from windlass.objects import find_condition, is_being_deleted, is_condition_true
+from windlass.objects import find_condition, is_being_deleted, is_condition_true, new_controller_ref
 
 Pod = Mapping[str, Any]
 
@@ -42,3 +43,37 @@ def seconds_until_available(pod: Pod, min_ready_seconds: int, now: datetime) -> 
         return 0.0
     since = ready_since(pod)
     return max(0.0, min_ready_seconds - (now - since).total_seconds()) if since is not None else None
+
+
+def wanted_replicas(workload: Mapping[str, Any]) -> int:
+    """Return `spec.replicas`, which defaults to 1."""
+    replicas = workload["spec"].get("replicas")
+    return 1 if replicas is None else int(replicas)
+
+
+def pod_count(value: int | str, total: int, *, round_down: bool = False) -> int:
+    """Resolve a number or a percentage of `total`, such as `maxUnavailable`. A percentage is rounded up by default."""
+    if isinstance(value, str):
+        return (int(value.removesuffix("%")) * total + (0 if round_down else 99)) // 100
+    return int(value)
+
+
+def pod_from_template(
+    owner: Mapping[str, Any],
+    template: Mapping[str, Any],
+    name: str,
+    prefix: str,
+    labels: Mapping[str, str],
+    **spec: Any,
+) -> Obj:
+    """Return a pod from a template, with additional labels and fields of its spec. `prefix` is its `generateName`."""
+    pattern = template.get("metadata") or {}
+    metadata = {
+        "name": name,
+        "generateName": prefix,
+        "namespace": owner["metadata"]["namespace"],
+        "labels": {**(pattern.get("labels") or {}), **labels},
+        "ownerReferences": [new_controller_ref(owner)],
+        **{key: pattern[key] for key in ("annotations", "finalizers") if pattern.get(key)},
+    }
+    return {"apiVersion": "v1", "kind": "Pod", "metadata": metadata, "spec": {**(template.get("spec") or {}), **spec}}

@@ -8,7 +8,7 @@ from windlass.apis.resources import PODS
 from windlass.client import own_key, split_key
 from windlass.plugin.interfaces.controller import ControllerContext
 from windlass_controllers.expectations import Expectations
-from windlass_controllers.keyed import KeyedController
+from windlass_controllers.keyed import KeyedController, is_same_status
 from windlass_controllers.ownership import (
     CONTROLLER_INDEX,
     controller_index,
@@ -17,7 +17,6 @@ from windlass_controllers.ownership import (
     matching_owners,
 )
 from windlass_controllers.pod_writer import PodWriter
-from windlass_controllers.replicaset.plan import is_same_status
 
 WORKERS = 16
 """A small workload creates one or two pods at a time, and the API server handles concurrent writes at a lower cost."""

@@ -9,6 +9,7 @@ from windlass import Obj
 from windlass.clock import parse_rfc3339, rfc3339
 from windlass.objects import get_controller_of, is_being_deleted, is_condition_true, new_controller_ref
 from windlass.objects.workloads import Schedule
+from windlass_controllers.job.plan import is_finished
 
 MAX_MISSED = 100
 SCHEDULED = "batch.kubernetes.io/cronjob-scheduled-timestamp"
@@ -23,11 +24,6 @@ class CronPlan:
     delete: list[Obj] = field(default_factory=list)
     events: list[tuple[str, str, str]] = field(default_factory=list)
     wake_seconds: float | None = None
-
-
-def is_finished(job: Mapping[str, Any]) -> bool:
-    """Say whether a Job has ended."""
-    return finished_as(job) != ""
 
 
 def finished_as(job: Mapping[str, Any]) -> str:

@@ -4,8 +4,8 @@ from collections.abc import Mapping
 from typing import Any
 
 from windlass import Obj
-from windlass.objects import new_controller_ref
 from windlass.objects.pods import matches_node
+from windlass_controllers.pods import pod_from_template
 from windlass_controllers.revisions import HASH_LABEL
 from windlass_controllers.taints import is_tolerated
 
@@ -71,16 +71,6 @@ def _tied(affinity: Mapping[str, Any] | None, node_name: str) -> Obj:
 def new_pod(daemon_set: Mapping[str, Any], node_name: str, revision_hash: str, suffix: str) -> Obj:
     """Build a pod for a node; the scheduler binds it, so that it waits where there is no room."""
     template = daemon_set["spec"]["template"]
-    wanted = template.get("metadata") or {}
-    prefix = f"{daemon_set['metadata']['name'][:57]}-"
-    metadata: Obj = {
-        "name": prefix + suffix,
-        "generateName": prefix,
-        "namespace": daemon_set["metadata"]["namespace"],
-        "labels": {**(wanted.get("labels") or {}), HASH_LABEL: revision_hash},
-        "ownerReferences": [new_controller_ref(daemon_set)],
-    }
-    metadata |= {key: wanted[key] for key in ("annotations", "finalizers") if wanted.get(key)}
-    spec = template.get("spec") or {}
-    tied = {**spec, "affinity": _tied(spec.get("affinity"), node_name), "tolerations": daemon_tolerations(spec)}
-    return {"apiVersion": "v1", "kind": "Pod", "metadata": metadata, "spec": tied}
+    prefix, spec = f"{daemon_set['metadata']['name'][:57]}-", template.get("spec") or {}
+    tied = {"affinity": _tied(spec.get("affinity"), node_name), "tolerations": daemon_tolerations(spec)}
+    return pod_from_template(daemon_set, template, prefix + suffix, prefix, {HASH_LABEL: revision_hash}, **tied)

@@ -1,6 +1,5 @@
 """What a DaemonSet needs: pods for nodes that lack one, none where it does not belong, new ones for old. Pure."""
 
-import math
 from collections import defaultdict
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
@@ -10,7 +9,7 @@ from typing import Any
 from windlass import Obj
 from windlass.objects import is_being_deleted
 from windlass_controllers.daemonset.nodes import node_of, node_verdict
-from windlass_controllers.pods import is_ready, phase_of, seconds_until_available
+from windlass_controllers.pods import is_ready, phase_of, pod_count, seconds_until_available
 from windlass_controllers.revisions import HASH_LABEL
 
 BURST = 250
@@ -58,14 +57,9 @@ def bounds(daemon_set: Mapping[str, Any], desired: int) -> tuple[int, int]:
     if strategy.get("type", "RollingUpdate") != "RollingUpdate":
         return 0, 0
     rolling = strategy.get("rollingUpdate") or {}
-    unavailable, surge = (
-        _resolve(rolling.get(name, default), desired) for name, default in (("maxUnavailable", 1), ("maxSurge", 0))
-    )
+    unavailable = pod_count(rolling.get("maxUnavailable", 1), desired)
+    surge = pod_count(rolling.get("maxSurge", 0), desired)
     return (max(unavailable, 0 if surge else 1), surge)
-
-
-def _resolve(value: Any, whole: int) -> int:
-    return math.ceil(int(value.removesuffix("%")) * whole / 100) if isinstance(value, str) else int(value)
 
 
 def is_new(pod: Mapping[str, Any], revision_hash: str) -> bool:

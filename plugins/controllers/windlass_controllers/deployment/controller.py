@@ -13,7 +13,7 @@ from windlass_controllers.deployment.plan import DeploymentPlan, Observed, plan_
 from windlass_controllers.deployment.replicasets import find_new, old_sets
 from windlass_controllers.deployment.rolling import is_rolling
 from windlass_controllers.expectations import Expectations
-from windlass_controllers.keyed import KeyedController
+from windlass_controllers.keyed import KeyedController, is_same_status
 from windlass_controllers.ownership import (
     CONTROLLER_INDEX,
     candidates_for,
@@ -23,7 +23,6 @@ from windlass_controllers.ownership import (
     matching_owners,
 )
 from windlass_controllers.pods import phase_of
-from windlass_controllers.replicaset.plan import is_same_status
 
 RECREATING = "recreating"
 TICK_SECONDS = 0.001

@@ -22,7 +22,6 @@ from windlass_controllers.deployment.replicasets import (
     new_replica_set,
     old_sets,
     plan_cleanup,
-    replicas_of,
     total,
 )
 from windlass_controllers.deployment.rolling import (
@@ -35,6 +34,7 @@ from windlass_controllers.deployment.rolling import (
     surge_and_unavailable,
 )
 from windlass_controllers.deployment.status import PROGRESSING, is_complete, plan_status
+from windlass_controllers.pods import wanted_replicas
 
 
 @dataclass(frozen=True, slots=True)
@@ -90,16 +90,16 @@ def _clean_up(plan: DeploymentPlan, deployment: Obj, new: Obj | None, old: Seque
 
 def _resize(plan: DeploymentPlan, deployment: Obj, sizes: Sizes, sets: Sequence[Obj]) -> None:
     surge, _ = surge_and_unavailable(deployment)
-    annotations = size_annotations(replicas_of(deployment), surge)
+    annotations = size_annotations(wanted_replicas(deployment), surge)
     for rs in sets:
-        size = sizes.get(rs["metadata"]["uid"], replicas_of(rs))
+        size = sizes.get(rs["metadata"]["uid"], wanted_replicas(rs))
         stale = bool(size) and not annotations.items() <= annotations_of(rs).items()
-        if size != replicas_of(rs) or stale:
+        if size != wanted_replicas(rs) or stale:
             plan.updates.append(_sized(plan, rs, size, annotations))
 
 
 def _sized(plan: DeploymentPlan, rs: Obj, size: int, annotations: Mapping[str, str]) -> Obj:
-    before = replicas_of(rs)
+    before = wanted_replicas(rs)
     if size != before:
         verb = "up" if size > before else "down"
         plan.events.append(f"Scaled {verb} replica set {rs['metadata']['name']} from {before} to {size}")
@@ -113,7 +113,7 @@ def _roll(plan: DeploymentPlan, deployment: Obj, new: Obj | None, old: Sequence[
 
 
 def _recreate(plan: DeploymentPlan, observed: Observed, new: Obj | None, old: Sequence[Obj]) -> None:
-    sizes = {rs["metadata"]["uid"]: 0 for rs in old if replicas_of(rs)}
+    sizes = {rs["metadata"]["uid"]: 0 for rs in old if wanted_replicas(rs)}
     if sizes:
         _resize(plan, observed.deployment, sizes, old)
     elif not observed.old_pods_remain:
@@ -139,7 +139,7 @@ def _bring_up_new(plan: DeploymentPlan, deployment: Obj, new: Obj | None, old: S
     """Create the new ReplicaSet or bring it up to date; say whether pods will come or go by that."""
     surge, _ = surge_and_unavailable(deployment)
     size = size_of_new(deployment, new, old)
-    sizes = size_annotations(replicas_of(deployment), surge)
+    sizes = size_annotations(wanted_replicas(deployment), surge)
     annotations = {**new_set_annotations(deployment, new, highest_revision(old) + 1), **sizes}
     plan.revision = annotations[REVISION]
     if new is None:
@@ -152,10 +152,10 @@ def _bring_up_new(plan: DeploymentPlan, deployment: Obj, new: Obj | None, old: S
     if find_condition((deployment.get("status") or {}).get("conditions"), PROGRESSING) is None:
         plan.progress = _first_progress(deployment, new)
     min_ready = deployment["spec"].get("minReadySeconds") or 0
-    before = (annotations_of(new), replicas_of(new), new["spec"].get("minReadySeconds") or 0)
+    before = (annotations_of(new), wanted_replicas(new), new["spec"].get("minReadySeconds") or 0)
     if before == (annotations, size, min_ready):
         return False
     update = _sized(plan, new, size, annotations)
     update["spec"]["minReadySeconds"] = min_ready
     plan.updates.append(update)
-    return size != replicas_of(new)
+    return size != wanted_replicas(new)

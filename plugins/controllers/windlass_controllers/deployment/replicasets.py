@@ -10,15 +10,10 @@ from windlass import Obj
 from windlass.objects import SUFFIX_ALPHABET, new_controller_ref
 from windlass.objects.workloads import comparable_template
 from windlass_controllers.deployment.annotations import REVISION, number
+from windlass_controllers.pods import wanted_replicas
 
 HASH_LABEL = "pod-template-hash"
 _EMPTY_MEANS_SOMETHING = frozenset({"emptyDir", "labelSelector", "namespaceSelector", "storageClassName"})
-
-
-def replicas_of(obj: Mapping[str, Any]) -> int:
-    """Return spec.replicas, one when it is not said."""
-    replicas = obj["spec"].get("replicas")
-    return 1 if replicas is None else int(replicas)
 
 
 def available_of(replica_set: Mapping[str, Any]) -> int:
@@ -134,4 +129,4 @@ def plan_cleanup(deployment: Mapping[str, Any], old: Sequence[Obj], revision_of:
 def _is_empty(replica_set: Mapping[str, Any]) -> bool:
     status, metadata = replica_set.get("status") or {}, replica_set["metadata"]
     settled = int(metadata.get("generation") or 0) <= int(status.get("observedGeneration") or 0)
-    return not replicas_of(replica_set) and not status.get("replicas") and settled
+    return not wanted_replicas(replica_set) and not status.get("replicas") and settled

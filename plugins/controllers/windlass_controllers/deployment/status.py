@@ -7,8 +7,9 @@ from typing import Any
 from windlass import Obj
 from windlass.clock import parse_rfc3339, rfc3339
 from windlass.objects import find_condition, remove_condition, set_condition
-from windlass_controllers.deployment.replicasets import replicas_of, total
+from windlass_controllers.deployment.replicasets import total
 from windlass_controllers.deployment.rolling import surge_and_unavailable
+from windlass_controllers.pods import wanted_replicas
 
 AVAILABLE, PROGRESSING, FAILURE = "Available", "Progressing", "ReplicaFailure"
 NEW_AVAILABLE, TIMED_OUT = "NewReplicaSetAvailable", "ProgressDeadlineExceeded"
@@ -24,7 +25,7 @@ def counts(deployment: Mapping[str, Any], new: Obj | None, everyone: Sequence[Ob
         "updatedReplicas": total([new], "replicas") if new is not None else 0,
         "readyReplicas": total(everyone, "readyReplicas"),
         "availableReplicas": available,
-        "unavailableReplicas": max(0, sum(map(replicas_of, everyone)) - available),
+        "unavailableReplicas": max(0, sum(map(wanted_replicas, everyone)) - available),
     }
     collisions = (deployment.get("status") or {}).get("collisionCount")
     if collisions:
@@ -34,7 +35,7 @@ def counts(deployment: Mapping[str, Any], new: Obj | None, everyone: Sequence[Ob
 
 def is_complete(deployment: Mapping[str, Any], status: Mapping[str, Any]) -> bool:
     """Say whether all wanted pods are of the new template and available, and no others are left."""
-    wanted = replicas_of(deployment)
+    wanted = wanted_replicas(deployment)
     numbers = [int(status.get(key) or 0) for key in ("updatedReplicas", "replicas", "availableReplicas")]
     seen = int(status.get("observedGeneration") or 0) >= int(deployment["metadata"].get("generation") or 0)
     return numbers == [wanted] * 3 and seen
@@ -77,7 +78,7 @@ def _failure(replica_set: Mapping[str, Any]) -> Mapping[str, Any] | None:
 
 def _available(deployment: Mapping[str, Any], status: Mapping[str, Any]) -> Obj:
     _, unavailable = surge_and_unavailable(deployment)
-    enough = int(status.get("availableReplicas") or 0) >= replicas_of(deployment) - unavailable
+    enough = int(status.get("availableReplicas") or 0) >= wanted_replicas(deployment) - unavailable
     told = (
         {"status": "True", "reason": "MinimumReplicasAvailable", "message": "Deployment has minimum availability."}
         if enough

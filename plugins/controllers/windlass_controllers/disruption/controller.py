@@ -18,9 +18,9 @@ from windlass.objects import format_label_selector, get_controller_of
 from windlass.plugin.interfaces.controller import ControllerContext
 from windlass_controllers.batches import POD_COST, compute
 from windlass_controllers.disruption.plan import failed_status, needs_scale, plan_budget
-from windlass_controllers.keyed import KeyedController
+from windlass_controllers.keyed import KeyedController, is_same_status
 from windlass_controllers.ownership import matching_owners, own_selection, without_controller
-from windlass_controllers.replicaset.plan import wanted_replicas
+from windlass_controllers.pods import wanted_replicas
 from windlass_controllers.scales import Scales
 
 KNOWN: Mapping[tuple[str, str], Resource] = {
@@ -86,7 +86,7 @@ class DisruptionController(KeyedController):
     async def _tell(self, budget: Obj, pods: Sequence[Obj]) -> None:
         if not pods:
             self._recorder.event(budget, "Normal", "NoPods", "No matching pods found")
-        elif needs_scale(budget) and await compute(without_controller, pods):
+        elif needs_scale(budget) and len(await compute(without_controller, pods)) > 0:
             selector = format_label_selector(budget["spec"].get("selector"))
             self._recorder.event(budget, "Warning", "UnmanagedPods", UNMANAGED.format(selector))
 
@@ -129,10 +129,6 @@ class DisruptionController(KeyedController):
 
     async def _report(self, budget: Obj, status: Obj) -> bool:
         """Write the status if it is another, and say whether it was. An eviction in between makes this a conflict."""
-        if _plain(budget.get("status")) == _plain(status):
+        if is_same_status(budget.get("status"), status):
             return False
         return await self._update_status(PODDISRUPTIONBUDGETS, budget, status) is not None
-
-
-def _plain(status: Mapping[str, Any] | None) -> Obj:
-    return {key: value for key, value in (status or {}).items() if value}

@@ -9,7 +9,7 @@ from windlass import Obj
 from windlass.clock import parse_rfc3339, rfc3339
 from windlass.objects import is_being_deleted, set_condition
 from windlass.objects.workloads import DISRUPTION_ALLOWED, SYNC_FAILED, disruption_condition
-from windlass_controllers.pods import is_ready
+from windlass_controllers.pods import is_ready, pod_count
 
 DELETION_SECONDS = 120.0
 """How long after its eviction was granted a pod counts as gone although it is not."""
@@ -55,15 +55,10 @@ def plan_budget(budget: Mapping[str, Any], pods: Sequence[Obj], scale: int, now:
 def _expected_and_desired(spec: Mapping[str, Any], count: int, scale: int) -> tuple[int, int]:
     unavailable, available = spec.get("maxUnavailable"), spec.get("minAvailable")
     if unavailable is not None:
-        return scale, max(0, scale - share(unavailable, scale))
+        return scale, max(0, scale - pod_count(unavailable, scale))
     if available is None:
         return 0, 0
-    return (scale, share(available, scale)) if isinstance(available, str) else (count, int(available))
-
-
-def share(value: Any, whole: int) -> int:
-    """Return a number of pods, or a percentage of them rounded up."""
-    return -(-int(value.removesuffix("%")) * whole // 100) if isinstance(value, str) else int(value)
+    return (scale, pod_count(available, scale)) if isinstance(available, str) else (count, int(available))
 
 
 def _disrupted(

@@ -52,14 +52,10 @@ class EndpointSliceController(KeyedController):
         self._slices.add_index(SERVICE_INDEX, slices_of(MANAGER))
         self._selection = ServiceSelection(self._services, self._pods)
         self._writer = SliceWriter(context.client, self._slices, context.clock)
+        self._lookups.append(self._nodes)
         self.loop.feed(self._services, own_key)
         self.loop.feed(self._pods, self._selection.services_of, among=self._selection.sought)
         self.loop.feed(self._slices, slices_of(MANAGER))
-
-    async def run(self) -> None:
-        """Work until cancelled."""
-        await self._nodes.wait_synced()
-        await super().run()
 
     async def reconcile(self, key: str) -> float | None:
         """Bring one Service's slices in line."""

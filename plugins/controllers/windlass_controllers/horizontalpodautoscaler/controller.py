@@ -47,12 +47,8 @@ class HorizontalPodAutoscalerController(KeyedController):
         self._memories: dict[str, Memory] = {}
         self._targets: SelectorIndex[str] = SelectorIndex()
         """The autoscalers' keys, by the pods of their targets."""
+        self._lookups.append(self._pods)
         self.loop.feed(self._autoscalers, own_key)
-
-    async def run(self) -> None:
-        """Work until cancelled."""
-        await self._pods.wait_synced()
-        await super().run()
 
     async def reconcile(self, key: str) -> float | None:
         """Look at one autoscaler if it is time, and say when to look again."""

@@ -14,7 +14,7 @@ from windlass_controllers.expectations import Expectations
 from windlass_controllers.job.plan import JobPlan, PodWanted, plan_job
 from windlass_controllers.job.tally import FINALIZER, is_open, is_tracked
 from windlass_controllers.job.template import new_pod
-from windlass_controllers.keyed import KeyedController
+from windlass_controllers.keyed import KeyedController, is_same_status
 from windlass_controllers.ownership import (
     CONTROLLER_INDEX,
     claim_dependents,
@@ -25,7 +25,6 @@ from windlass_controllers.ownership import (
     orphans_for,
 )
 from windlass_controllers.pod_writer import PodWriter
-from windlass_controllers.replicaset.plan import is_same_status
 
 OPEN_INDEX = "open-pods-of-job"
 LEFT = "left:"
@@ -49,7 +48,7 @@ class JobController(KeyedController):
     """One key is one Job, or a pod that left one. Counts only in caches that show all its own writes, of pods and of the Job."""
 
     def __init__(self, context: ControllerContext) -> None:
-        super().__init__("job", context, gather_seconds=lambda key: gather_seconds(self._pods.count(OPEN_INDEX, key)))
+        super().__init__("job", context, gather_seconds=self._gather_seconds)
         self._jobs = context.informers.informer(JOBS)
         self._pods = context.informers.informer(PODS)
         self._pods.add_index(CONTROLLER_INDEX, controller_index)
@@ -62,6 +61,9 @@ class JobController(KeyedController):
         self.loop.feed(self._jobs, own_key)
         possible_owners = matching_owners(self._jobs)
         self.loop.feed(self._pods, keys_of_owner("Job", lambda orphan: possible_owners(orphan) + _left_key(orphan)))
+
+    def _gather_seconds(self, key: str) -> float:
+        return gather_seconds(self._pods.count(OPEN_INDEX, key))
 
     async def reconcile(self, key: str) -> float | None:
         """Bring one Job on."""

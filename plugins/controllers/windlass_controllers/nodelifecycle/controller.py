@@ -56,13 +56,9 @@ class NodeLifecycleController(KeyedController):
         """Like `_heard`, for renewals that the API server had and the cache did not."""
         self._nodes.add_index(READY_INDEX, lambda node: [ready_status(node)])
         self._limiter = EvictionLimiter()
+        self._lookups.append(self._pods)
         self.loop.feed(self._nodes, lambda node: [node["metadata"]["name"]])
         self.loop.feed(self._leases, self._note_lease)
-
-    async def run(self) -> None:
-        """Work until cancelled."""
-        await self._pods.wait_synced()
-        await super().run()
 
     def _note_lease(self, lease: Obj) -> list[str]:
         name = lease["metadata"]["name"]

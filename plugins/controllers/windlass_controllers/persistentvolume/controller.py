@@ -100,16 +100,12 @@ class PersistentVolumeBinder(KeyedController):
             origin=self._origin,
             snapshot_content=self._snapshot_content,
         )
+        self._lookups.append(self._nodes)
         self.loop.feed(self._claims, self._keys_of_claim)
         self.loop.feed(self._volumes, self._keys_of_volume)
         self.loop.feed(self._classes, self._keys_of_class)
         self.loop.feed(self._snapshots, lambda snapshot: self._keys_of_copies(*own_key(snapshot)))
         self.loop.feed(self._contents, lambda content: self._keys_of_copies(*_snapshot_key(content)))
-
-    async def run(self) -> None:
-        """Work until cancelled."""
-        await self._nodes.wait_synced()
-        await super().run()
 
     # -- what concerns whom
 

@@ -9,8 +9,17 @@ from typing import Any
 
 from windlass import Obj
 from windlass.clock import rfc3339
-from windlass.objects import find_condition, new_controller_ref, remove_condition, set_condition
-from windlass_controllers.pods import Pod, is_active, is_ready, phase_of, ready_since, seconds_until_available
+from windlass.objects import find_condition, remove_condition, set_condition
+from windlass_controllers.pods import (
+    Pod,
+    is_active,
+    is_ready,
+    phase_of,
+    pod_from_template,
+    ready_since,
+    seconds_until_available,
+    wanted_replicas,
+)
 
 BURST = 500
 DELETION_COST = "controller.kubernetes.io/pod-deletion-cost"
@@ -32,12 +41,6 @@ def plan_replicas(replica_set: Mapping[str, Any], owned: Iterable[Obj], now: dat
     if missing >= 0:
         return ReplicaPlan(create=min(missing, BURST))
     return ReplicaPlan(delete=rank_for_deletion(active, now, min(-missing, BURST)))
-
-
-def wanted_replicas(replica_set: Mapping[str, Any]) -> int:
-    """Return spec.replicas, one when it is not said."""
-    replicas = replica_set["spec"].get("replicas")
-    return 1 if replicas is None else int(replicas)
 
 
 def rank_for_deletion(pods: Sequence[Obj], now: datetime, limit: int = BURST) -> list[Obj]:
@@ -86,17 +89,8 @@ def _descending(text: str) -> tuple[int, ...]:
 
 def new_pod(replica_set: Mapping[str, Any], suffix: str) -> Obj:
     """Return a pod made from the template. Its name is chosen here, so that a repeated request makes one."""
-    template = replica_set["spec"].get("template") or {}
-    wanted = template.get("metadata") or {}
     prefix = f"{replica_set['metadata']['name'][:247]}-"
-    metadata: Obj = {
-        "name": prefix[:58] + suffix if len(prefix) > 58 else prefix + suffix,
-        "generateName": prefix,
-        "namespace": replica_set["metadata"]["namespace"],
-        "ownerReferences": [new_controller_ref(replica_set)],
-    }
-    metadata |= {key: wanted[key] for key in ("labels", "annotations", "finalizers") if wanted.get(key)}
-    return {"apiVersion": "v1", "kind": "Pod", "metadata": metadata, "spec": template.get("spec") or {}}
+    return pod_from_template(replica_set, replica_set["spec"].get("template") or {}, prefix[:58] + suffix, prefix, {})
 
 
 def plan_status(
@@ -131,9 +125,3 @@ def plan_status(
     if conditions:
         status["conditions"] = conditions
     return status, min((wait for wait in waits if wait), default=None)
-
-
-def is_same_status(before: Mapping[str, Any] | None, after: Mapping[str, Any]) -> bool:
-    """Compare two statuses; a zero and an absent count are the same."""
-    before = before or {}
-    return {k: v for k, v in before.items() if v} == {k: v for k, v in after.items() if v}

@@ -4,7 +4,7 @@ from collections.abc import Mapping, Sequence
 from typing import Any
 
 from windlass import Obj
-from windlass.objects import new_controller_ref
+from windlass_controllers.pods import pod_from_template, wanted_replicas
 from windlass_controllers.revisions import HASH_LABEL, hash_of
 
 NAME_LABEL = "statefulset.kubernetes.io/pod-name"
@@ -26,10 +26,8 @@ def ordinal_of(stateful_set: Mapping[str, Any], pod: Mapping[str, Any]) -> int |
 
 def ordinals(stateful_set: Mapping[str, Any]) -> range:
     """Return the numbers that should have a pod."""
-    spec = stateful_set["spec"]
-    start = int((spec.get("ordinals") or {}).get("start") or 0)
-    replicas = spec.get("replicas")
-    return range(start, start + (1 if replicas is None else int(replicas)))
+    start = int((stateful_set["spec"].get("ordinals") or {}).get("start") or 0)
+    return range(start, start + wanted_replicas(stateful_set))
 
 
 def revision_label(revision: Mapping[str, Any]) -> str:
@@ -67,26 +65,13 @@ def _volumes(stateful_set: Mapping[str, Any], ordinal: int, own: Sequence[Obj]) 
 
 def new_pod(stateful_set: Mapping[str, Any], ordinal: int, revision: Mapping[str, Any]) -> Obj:
     """Build a pod from a snapshot's template."""
-    template = revision["data"]["spec"]["template"]
-    pattern = template.get("metadata") or {}
-    name = pod_name(stateful_set, ordinal)
-    labels = {
-        **(pattern.get("labels") or {}),
-        NAME_LABEL: name,
-        INDEX_LABEL: str(ordinal),
-        HASH_LABEL: revision_label(revision),
-    }
-    metadata: Obj = {
-        "name": name,
-        "generateName": f"{stateful_set['metadata']['name']}-",
-        "namespace": stateful_set["metadata"]["namespace"],
-        "labels": labels,
-        "ownerReferences": [new_controller_ref(stateful_set)],
-    }
-    metadata |= {key: pattern[key] for key in ("annotations", "finalizers") if pattern.get(key)}
-    spec = {**(template.get("spec") or {}), "hostname": name, "subdomain": stateful_set["spec"].get("serviceName", "")}
-    if not spec["subdomain"]:
-        del spec["subdomain"]
+    template, name = revision["data"]["spec"]["template"], pod_name(stateful_set, ordinal)
+    labels = {NAME_LABEL: name, INDEX_LABEL: str(ordinal), HASH_LABEL: revision_label(revision)}
+    pod = pod_from_template(stateful_set, template, name, f"{stateful_set['metadata']['name']}-", labels, hostname=name)
+    spec = pod["spec"]
+    spec.pop("subdomain", None)
+    if service := stateful_set["spec"].get("serviceName"):
+        spec["subdomain"] = service
     if claim_templates(stateful_set):
         spec["volumes"] = _volumes(stateful_set, ordinal, spec.get("volumes") or ())
-    return {"apiVersion": "v1", "kind": "Pod", "metadata": metadata, "spec": spec}
+    return pod

@@ -4,7 +4,6 @@ In order: what is missing from the lowest number up, each pod available before t
 highest number down; then old templates from the highest number down to the partition.
 """
 
-import math
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from datetime import datetime
@@ -12,7 +11,7 @@ from typing import Any
 
 from windlass import Obj
 from windlass.objects import is_being_deleted
-from windlass_controllers.pods import is_ready, phase_of, seconds_until_available
+from windlass_controllers.pods import is_ready, phase_of, pod_count, seconds_until_available
 from windlass_controllers.statefulset.identity import has_revision, ordinal_of, ordinals
 
 
@@ -129,7 +128,7 @@ def _update(one: _Set, plan: StatefulPlan) -> None:
     if not one.rolling:
         return
     rolling = (one.spec.get("updateStrategy") or {}).get("rollingUpdate") or {}
-    allowed = _resolve(rolling.get("maxUnavailable", 1), len(one.wanted))
+    allowed = max(1, pod_count(rolling.get("maxUnavailable", 1), len(one.wanted)))
     lowest = one.wanted.start + one.partition
     missing = sum(not one.healthy(one.held[n]) for n in one.wanted if n in one.held) + len(plan.create)
     for ordinal in reversed(range(lowest, one.wanted.stop)):
@@ -151,11 +150,6 @@ def _update(one: _Set, plan: StatefulPlan) -> None:
             return
         missing += 1
         plan.delete.append(pod)
-
-
-def _resolve(value: Any, whole: int) -> int:
-    number = math.ceil(int(value.removesuffix("%")) * whole / 100) if isinstance(value, str) else int(value)
-    return max(1, number)
 
 
 def plan_status(

@@ -43,17 +43,13 @@ class VolumeSnapshotController(KeyedController):
         self._classes = informer(VOLUMESNAPSHOTCLASSES)
         self._claims, self._volumes = informer(PERSISTENTVOLUMECLAIMS), informer(PERSISTENTVOLUMES)
         self._snapshots.add_index(CLAIM_INDEX, _claim_keys)
+        self._lookups.append(self._volumes)
         self.loop.feed(self._snapshots, self._keys_of_snapshot)
         self.loop.feed(self._contents, self._keys_of_content)
         self.loop.feed(
             self._claims, lambda claim: self._waiting(self._snapshots.by_index(CLAIM_INDEX, own_key(claim)[0]))
         )
         self.loop.feed(self._classes, lambda _class: self._waiting(self._snapshots.list()))
-
-    async def run(self) -> None:
-        """Work until cancelled."""
-        await self._volumes.wait_synced()
-        await super().run()
 
     @staticmethod
     def _keys_of_snapshot(snapshot: Obj) -> list[str]:

@@ -11,7 +11,8 @@ from windlass.apis.scheme import builtin_scheme
 from windlass.clock import rfc3339
 from windlass.errors import TooManyRequestsError
 from windlass.registry.pods.eviction import taken
-from windlass_controllers.disruption.plan import failed_status, needs_scale, plan_budget, share
+from windlass_controllers.disruption.plan import failed_status, needs_scale, plan_budget
+from windlass_controllers.pods import pod_count
 
 NOW = datetime(2026, 1, 1, tzinfo=UTC)
 KIND = builtin_scheme().by_kind("policy/v1", "PodDisruptionBudget")
@@ -57,7 +58,7 @@ def test_counts(spec, found, scale, expected):
 
 
 def test_percentages_round_up_and_need_the_scale():
-    assert [share(value, 7) for value in ("0%", "1%", "50%", "100%", 3)] == [0, 1, 4, 7, 3]
+    assert [pod_count(value, 7) for value in ("0%", "1%", "50%", "100%", 3)] == [0, 1, 4, 7, 3]
     assert needs_scale(budget(maxUnavailable=1))
     assert needs_scale(budget(minAvailable="1%"))
     assert not needs_scale(budget(minAvailable=1))

@@ -48,8 +48,6 @@ _MATURITY = {"alpha": 0, "beta": 1, None: 2}
 class CustomObject(ApiObject):
     """A custom resource."""
 
-    openapi_prefix = ""
-
     class Meta(ApiObject.Meta):
         """Keeps schemas that are created at run time out of marshmallow's registry."""
 
@@ -170,6 +168,7 @@ def object_schema(name: str, schema: Schema) -> type[ObjectSchema]:
         **{f"field_{key}": field for key, field in fields.items()},
         "__doc__": schema.get("description") or f"{name} is declared by a CustomResourceDefinition.",
         "__module__": __name__,
+        "openapi_prefix": "",  # it is published under its own group
         "keeps_unknown": bool(schema.get(KEEPS_UNKNOWN)),
     }
     return type(name, (CustomObject,), attributes)

@@ -17,6 +17,7 @@ from windlass.clock import SystemClock
 from windlass.config import load_config
 from windlass.logs import get_logger
 from windlass.plugin import hookspecs
+from windlass.plugin.hostfs.files import read_or_empty
 from windlass.plugin.interfaces.dns import DnsDriver
 from windlass.plugin.interfaces.network import NetworkDriver
 from windlass.plugin.interfaces.policy import PolicyDriver
@@ -38,7 +39,10 @@ from windlass_hostagent.node.certificate import NodeCertificate
 from windlass_hostagent.node.lease import DURATION_SECONDS
 from windlass_hostagent.node.registration import until_replaced
 from windlass_hostagent.node.reserved import parse_reserved
-from windlass_hostagent.pods.options import pod_options
+from windlass_hostagent.pods.config.dns import ClusterDns
+from windlass_hostagent.pods.config.host_dns import RESOLV_CONF
+from windlass_hostagent.pods.config.security import RUNTIME_DEFAULT, UNCONFINED, SecurityDefaults
+from windlass_hostagent.pods.options import PodOptions
 from windlass_hostagent.services.choice import choose_policies, choose_proxy, fallbacks
 from windlass_hostagent.shutdown.plan import ShutdownPolicy
 
@@ -234,6 +238,20 @@ def log_root(plugins: PluginManager) -> str:
     return str(plugins.section(PLUGIN).get("log_root", default))
 
 
+def pod_options(config: AgentConfig, logs: str = "") -> PodOptions:
+    """Return the node's defaults for its pods. `logs` is the result of `log_root`."""
+    seccomp = RUNTIME_DEFAULT if config.seccomp_default else UNCONFINED
+    return PodOptions(
+        dns=ClusterDns(tuple(config.cluster_dns), config.cluster_domain),
+        resolv_conf=config.resolv_conf or RESOLV_CONF,
+        security=SecurityDefaults((config.data_dir / "seccomp").absolute(), seccomp),
+        allowed_unsafe_sysctls=tuple(config.allowed_unsafe_sysctls),
+        max_pids=config.pod_max_pids,
+        apparmor=read_or_empty("/sys/module/apparmor/parameters/enabled").startswith("Y"),
+        log_root=Path(logs).absolute() if logs else None,
+    )
+
+
 def build_agent(config: AgentConfig, client: Any, plugins: PluginManager) -> HostAgent:
     """Build the agent and its drivers. Raises ConfigError and PluginError."""
     tls = (config.tls_cert, config.tls_key, config.client_ca)
@@ -258,16 +276,7 @@ def build_agent(config: AgentConfig, client: Any, plugins: PluginManager) -> Hos
         max_pods=config.max_pods,
         lease_seconds=plugins.section(PLUGIN).get("node_grace_period_seconds", DURATION_SECONDS),
         care=care_settings(config),
-        pod_options=pod_options(
-            data_dir=config.data_dir,
-            cluster_dns=config.cluster_dns,
-            cluster_domain=config.cluster_domain,
-            resolv_conf=config.resolv_conf,
-            allowed_unsafe_sysctls=config.allowed_unsafe_sysctls,
-            pod_max_pids=config.pod_max_pids,
-            seccomp_default=config.seccomp_default,
-            log_root=log_root(plugins) if runtime_name != "hollow" else "",
-        ),
+        pod_options=pod_options(config, log_root(plugins) if runtime_name != "hollow" else ""),
         proxy=build_proxy(config, plugins),
         policies=build_policies(config, node_name, plugins),
         degraded=fallbacks(proxy=config.proxy, policies=config.network_policies) if _has_network(config) else (),

@@ -147,10 +147,10 @@ class DnsServer:
             seen.add(target)
             found = self._resolver.resolve(target, question.type)
             if found is None:
-                return self._pack_chain(question, chain, await self._ask_address(target, question.type))
+                return self._pack_chain(question, chain, *await self._ask_address(target, question.type))
             chain += found.records
             answer = found
-        return self._pack_chain(question, chain, (answer.code, []))
+        return self._pack_chain(question, chain, answer.code)
 
     async def _ask_address(self, labels: Sequence[str], kind: str) -> tuple[int, list[Any]]:
         """Ask upstream for a name's addresses; an error there is an error here."""
@@ -166,8 +166,9 @@ class DnsServer:
         wanted = {getattr(QTYPE, kind), QTYPE.CNAME}
         return reply.header.rcode, [rr for rr in reply.rr if rr.rtype in wanted]
 
-    def _pack_chain(self, question: Question, chain: Sequence[Record], rest: tuple[int, list[Any]]) -> bytes:
-        code, foreign = rest
+    def _pack_chain(
+        self, question: Question, chain: Sequence[Record], code: int, upstream: Sequence[Any] = ()
+    ) -> bytes:
         asked, ttl = question.request.q.qname, self._resolver.zone.ttl
-        answers = [*(resource_record(one, ttl, asked, question.labels) for one in chain), *foreign]
+        answers = [*(resource_record(one, ttl, asked, question.labels) for one in chain), *upstream]
         return pack(question, code, answers=answers, authoritative=True)

@@ -11,18 +11,13 @@ from windlass_hostagent.eviction.thresholds import CONDITIONS, Shortage, Thresho
 from windlass_hostagent.eviction.usage import pod_usage
 from windlass_hostagent.pod_fields import is_terminal
 from windlass_hostagent.pods.steps.termination import pod_grace
-from windlass_hostagent.pods.termination_reason import TerminationReason
+from windlass_hostagent.pods.termination_reason import TerminationReason, disruption_target
 from windlass_hostagent.stats.collector import StatsCollector
 
 CHECK_SECONDS = 10.0
 TRANSITION_SECONDS = 300.0
 EVICTED = "Evicted"
-DISRUPTED = {
-    "type": "DisruptionTarget",
-    "status": "True",
-    "reason": "TerminationByKubelet",
-    "message": "The node evicted the pod",
-}
+DISRUPTED = disruption_target("The node evicted the pod")
 Fail = Callable[[str, TerminationReason], bool]
 log = get_logger(__name__)
 

@@ -9,10 +9,9 @@ from dataclasses import dataclass, field
 
 from windlass import Obj
 from windlass.apimachinery.quantity import int_value
+from windlass_hostagent.static.manifest import MIRROR, SOURCE
 
 SYSTEM_CRITICAL_PRIORITY = 2_000_000_000
-MIRROR_ANNOTATION = "kubernetes.io/config.mirror"
-SOURCE_ANNOTATION = "kubernetes.io/config.source"
 
 
 @dataclass(frozen=True, slots=True)
@@ -33,7 +32,7 @@ class PodUsage:
 def is_critical(pod: Obj) -> bool:
     """Say whether a pod may never be evicted: a mirror or static pod, or one of system priority."""
     annotations = pod["metadata"].get("annotations") or {}
-    if MIRROR_ANNOTATION in annotations or annotations.get(SOURCE_ANNOTATION, "api") != "api":
+    if MIRROR in annotations or annotations.get(SOURCE, "api") != "api":
         return True
     return int(pod["spec"].get("priority") or 0) >= SYSTEM_CRITICAL_PRIORITY
 

@@ -6,6 +6,7 @@ from collections.abc import Mapping
 from pathlib import Path
 from typing import Any
 
+from windlass.plugin.hostfs.files import read_or_empty
 from windlass_hostagent.pods.context import NodeCapacity
 from windlass_hostagent.stats.sample import parse_meminfo
 
@@ -33,19 +34,12 @@ def _os_name() -> str:
         return "Linux"
 
 
-def _read(path: str) -> str:
-    try:
-        return Path(path).read_text().strip()
-    except OSError:
-        return ""
-
-
 def read_node_info(runtime: str) -> Mapping[str, Any]:
     """Build `status.nodeInfo`. `runtime` as in `docker://28.2.2`."""
-    machine_id = _read("/etc/machine-id")
+    machine_id = read_or_empty("/etc/machine-id").strip()
     return {
         "architecture": {"x86_64": "amd64", "aarch64": "arm64"}.get(platform.machine(), platform.machine()),
-        "bootID": _read("/proc/sys/kernel/random/boot_id"),
+        "bootID": read_or_empty("/proc/sys/kernel/random/boot_id").strip(),
         "containerRuntimeVersion": runtime,
         "kernelVersion": platform.release(),
         "kubeProxyVersion": KUBELET_VERSION,
@@ -53,5 +47,5 @@ def read_node_info(runtime: str) -> Mapping[str, Any]:
         "machineID": machine_id,
         "operatingSystem": "linux",
         "osImage": _os_name(),
-        "systemUUID": _read("/sys/class/dmi/id/product_uuid") or machine_id,
+        "systemUUID": read_or_empty("/sys/class/dmi/id/product_uuid").strip() or machine_id,
     }

@@ -65,10 +65,7 @@ class NodePeers:
         self._own_name = own_name
         self._clock = clock
         self._changed = asyncio.Event()
-        nodes.on_event(self._note)
-
-    def _note(self, _event_type: str, _old: Obj | None, _new: Obj | None) -> None:
-        self._changed.set()
+        nodes.on_event(lambda *_: self._changed.set())
 
     async def own_node(self) -> Obj:
         """Wait until this Node has a pod range, and return it."""

@@ -2,7 +2,7 @@
 
 from typing import Any
 
-from windlass import ApiError, ConflictError, NotFoundError, Obj
+from windlass import ConflictError, NotFoundError, Obj
 from windlass.apis.resources import PODS
 from windlass.logs import get_logger
 from windlass.objects import normal_status
@@ -78,6 +78,3 @@ class StatusWriter:
             )
         except (NotFoundError, ConflictError):
             log.debug("pod_already_gone", namespace=meta["namespace"], pod=meta["name"])
-        except ApiError:
-            log.warning("pod_delete_failed", namespace=meta["namespace"], pod=meta["name"])
-            raise

@@ -13,3 +13,8 @@ class TerminationReason:
     message: str
     grace_seconds: float | None = None
     conditions: Sequence[Mapping[str, Any]] = ()
+
+
+def disruption_target(message: str) -> Mapping[str, str]:
+    """Return the condition of a pod that the node terminates for its own reasons."""
+    return {"type": "DisruptionTarget", "status": "True", "reason": "TerminationByKubelet", "message": message}

@@ -7,10 +7,9 @@ agent died over its successor finishes.
 
 import asyncio
 from collections.abc import Callable, Iterable, Mapping
-from pathlib import Path
-from typing import Any, Protocol
+from typing import Any
 
-from windlass import AlreadyExistsError, Clock, NotFoundError, Obj, VolumeDriverError
+from windlass import AlreadyExistsError, NotFoundError, Obj, VolumeDriverError
 from windlass.apis.core.v1.volumes.access_modes import storage_class_of
 from windlass.apis.core.v1.volumes.claimed_volumes import (
     MADE_BY_NODE,
@@ -25,6 +24,7 @@ from windlass.client import Informer, WorkQueue, own_key, reconcile_loop
 from windlass.logs import get_logger
 from windlass.plugin.interfaces.volume import CreatedVolume, CreateVolumeRequest, VolumeProvisioner
 from windlass_hostagent.driver_calls import PROVISION_SECONDS, UnknownOutcomeError, call_driver
+from windlass_hostagent.pods.context import AgentContext
 from windlass_hostagent.provisioning.growth import VolumeGrowth
 from windlass_hostagent.provisioning.intents import Intents
 from windlass_hostagent.provisioning.plan import (
@@ -52,16 +52,6 @@ WORKERS = 16
 log = get_logger(__name__)
 
 
-class ProvisioningNode(Protocol):
-    """What provisioning needs of `windlass_hostagent.pods.context.AgentContext`."""
-
-    node_name: str
-    client: Any
-    recorder: Any
-    clock: Clock
-    data_dir: Path
-
-
 def provisioners_of(drivers: Iterable[Any]) -> dict[str, VolumeProvisioner]:
     """Return those of the drivers that make volumes, by the name that StorageClasses write."""
     return {driver.provisioner: driver for driver in drivers if isinstance(driver, VolumeProvisioner)}
@@ -81,7 +71,7 @@ class Provisioner:
 
     def __init__(
         self,
-        node: ProvisioningNode,
+        node: AgentContext,
         provisioners: Mapping[str, VolumeProvisioner],
         staging_of: Callable[[str], str | None] = lambda _name: None,
     ) -> None:

@@ -2,15 +2,16 @@
 
 from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
 from pathlib import Path
-from typing import Any, Protocol
+from typing import Any
 
 import falcon
 import falcon.asgi
 import orjson
 from prometheus_client import CollectorRegistry, generate_latest
 
-from windlass import ApiError, Clock, Obj, RuntimeDriverError
+from windlass import ApiError, Clock, RuntimeDriverError
 from windlass.plugin.interfaces.runtime import ContainerStatus, RuntimeDriver
+from windlass_hostagent.pods.manager import PodManager
 from windlass_hostagent.pods.observation import LABEL_UID
 from windlass_hostagent.server.access import Access
 from windlass_hostagent.server.disconnect import until_disconnect
@@ -22,18 +23,10 @@ from windlass_hostagent.server.streams import StreamRoutes
 from windlass_hostagent.stats.collector import StatsCollector
 
 
-class PodLister(Protocol):
-    """What the routes need of the pod manager."""
-
-    def pods(self) -> list[Obj]:
-        """Return the pods of this node."""
-        ...
-
-
 class AgentInfo:
     """The routes that describe the agent itself."""
 
-    def __init__(self, pods: PodLister, registry: CollectorRegistry) -> None:
+    def __init__(self, pods: PodManager, registry: CollectorRegistry) -> None:
         self._pods = pods
         self._registry = registry
 
@@ -63,7 +56,7 @@ def choose_attempt(found: Sequence[ContainerStatus], *, previous: bool) -> Conta
 class ContainerLogs:
     """`/containerLogs/{namespace}/{pod}/{container}`."""
 
-    def __init__(self, runtime: RuntimeDriver, pods: PodLister, clock: Clock) -> None:
+    def __init__(self, runtime: RuntimeDriver, pods: PodManager, clock: Clock) -> None:
         self._runtime = runtime
         self._pods = pods
         self._clock = clock
@@ -139,7 +132,7 @@ async def _on_error(
 
 
 def build_app(  # noqa: PLR0913 - the parts of the agent that the routes use
-    runtime: RuntimeDriver, pods: PodLister, clock: Clock, registry: CollectorRegistry, stats: StatsCollector,
+    runtime: RuntimeDriver, pods: PodManager, clock: Clock, registry: CollectorRegistry, stats: StatsCollector,
     data_dir: Path, *, access: Access | None = None,
 ) -> Callable[..., Awaitable[None]]:  # fmt: skip
     """Build the ASGI application. `data_dir` is where uploads are kept while they come."""

@@ -6,19 +6,14 @@ from typing import Any
 from windlass import Clock, Obj
 from windlass.aio import every, within
 from windlass.logs import get_logger
-from windlass_hostagent.pods.termination_reason import TerminationReason
+from windlass_hostagent.pods.termination_reason import TerminationReason, disruption_target
 from windlass_hostagent.shutdown.logind import Logind, LogindUnavailableError
 from windlass_hostagent.shutdown.plan import Phase, ShutdownPolicy, phases
 
 RETRY_SECONDS = 30.0
 REASON = "Terminated"
 MESSAGE = "Pod was terminated in response to imminent node shutdown."
-DISRUPTED = {
-    "type": "DisruptionTarget",
-    "status": "True",
-    "reason": "TerminationByKubelet",
-    "message": MESSAGE,
-}
+DISRUPTED = disruption_target(MESSAGE)
 log = get_logger(__name__)
 
 

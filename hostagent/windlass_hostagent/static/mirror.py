@@ -19,16 +19,13 @@ log = get_logger(__name__)
 def mirror_of(pod: Obj, node: Obj) -> Obj:
     """Build the mirror of a static pod, owned by its Node. Pure."""
     meta = pod["metadata"]
-    owner = {
-        "apiVersion": "v1", "kind": "Node", "name": node["metadata"]["name"], "uid": node["metadata"]["uid"],
-        "controller": True,
-    }  # fmt: skip
+    owner = {"apiVersion": "v1", "kind": "Node", "name": node["metadata"]["name"], "uid": node["metadata"]["uid"]}
     kept = {key: meta[key] for key in ("name", "namespace", "labels") if key in meta}
     annotations = {**meta["annotations"], MIRROR: meta["annotations"][HASH]}
     return {
         "apiVersion": "v1",
         "kind": "Pod",
-        "metadata": {**kept, "annotations": annotations, "ownerReferences": [owner]},
+        "metadata": {**kept, "annotations": annotations, "ownerReferences": [{**owner, "controller": True}]},
         "spec": pod["spec"],
     }
 

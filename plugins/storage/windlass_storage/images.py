@@ -10,6 +10,7 @@ from pathlib import Path
 
 from windlass import VolumeDriverError
 from windlass.plugin.hostfs import mounts
+from windlass.plugin.hostfs.files import read_or_empty
 
 EXHAUSTED = "ResourceExhausted"
 MEBIBYTE = 1 << 20
@@ -65,11 +66,7 @@ def allocate(image: Path, size: int) -> int:
 
 def _backing_file(device: str) -> str:
     """Return what a loop device shows, '' when it is none."""
-    try:
-        text = (Path("/sys/block") / Path(device).name / "loop/backing_file").read_text()
-    except OSError:
-        return ""
-    return text.strip()
+    return read_or_empty(f"/sys/block/{Path(device).name}/loop/backing_file").strip()
 
 
 def mounted_at(image: Path) -> str:

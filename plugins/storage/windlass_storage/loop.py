@@ -10,6 +10,7 @@ import asyncio
 import subprocess
 from collections.abc import Mapping
 from pathlib import Path
+from weakref import WeakValueDictionary
 
 from windlass import Obj, VolumeDriverError
 from windlass.logs import get_logger
@@ -57,7 +58,7 @@ class LoopDriver:
 
     def __init__(self, state_dir: str) -> None:
         self._root = Path(state_dir)
-        self._locks: dict[str, asyncio.Lock] = {}
+        self._locks: WeakValueDictionary[str, asyncio.Lock] = WeakValueDictionary()
 
     # -- node
 
@@ -188,7 +189,6 @@ class LoopDriver:
         copy = self._copied(handle)
         async with self._lock(copy):
             await asyncio.to_thread(lambda: copy.unlink(missing_ok=True))
-        self._locks.pop(copy.name, None)
 
     async def delete_volume(self, persistent_volume: Obj) -> None:
         """Remove the image."""
@@ -197,7 +197,6 @@ class LoopDriver:
             if await asyncio.to_thread(images.device_of, image):
                 raise VolumeDriverError(f"volume {image.stem} is still in use", reason="FailedPrecondition")
             await asyncio.to_thread(trees.remove, str(image))
-        self._locks.pop(image.name, None)
 
     async def get_capacity(self, parameters: Mapping[str, str]) -> int:  # noqa: ARG002 - one disk for all classes
         """Return what the disk has left: what is promised is set aside already."""

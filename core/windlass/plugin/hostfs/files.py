@@ -1,11 +1,11 @@
-"""Write small state files so that a crash leaves the old or the new content."""
+"""Read and write small files. The functions block."""
 
 import os
 from pathlib import Path
 
 
 def write_atomically(path: Path, content: str | bytes, *, mode: int = 0o600, sync: bool = False) -> None:
-    """Replace a file, and create its directory if needed. Blocks. Raises OSError.
+    """Replace a file so that a crash leaves the old or the new content. Creates its directory if needed. Raises OSError.
 
     A crash may leave a temporary file, whose name starts with a dot. Only one writer at a time may use a path.
     With `sync`, the file is complete after a power failure too.
@@ -20,3 +20,11 @@ def write_atomically(path: Path, content: str | bytes, *, mode: int = 0o600, syn
             file.flush()
             os.fsync(file.fileno())
     temporary.replace(path)
+
+
+def read_or_empty(path: str | Path) -> str:
+    """Return a file's text, or '' if it cannot be read. Invalid UTF-8 is replaced."""
+    try:
+        return Path(path).read_text(encoding="utf-8-sig", errors="replace")
+    except OSError:
+        return ""

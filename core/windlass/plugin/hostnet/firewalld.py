@@ -15,6 +15,7 @@ from dbus_fast import BusType, DBusError, Message, MessageType
 from dbus_fast.aio import MessageBus
 
 from windlass.errors import NetworkDriverError
+from windlass.plugin.hostfs.files import write_atomically
 from windlass.plugin.hostnet.traffic import ClusterTraffic
 
 NAME = "org.fedoraproject.FirewallD1"
@@ -97,9 +98,7 @@ class _Record:
     def save(self, settings: set[Setting]) -> None:
         self.settings = settings
         if settings:
-            draft = self._path.with_suffix(".new")
-            draft.write_text(json.dumps(sorted(settings)))
-            draft.replace(self._path)
+            write_atomically(self._path, json.dumps(sorted(settings)))
         else:
             self._path.unlink(missing_ok=True)
 

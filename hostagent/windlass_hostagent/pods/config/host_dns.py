@@ -5,6 +5,7 @@ from dataclasses import replace
 from pathlib import Path
 
 from windlass.logs import get_logger
+from windlass.plugin.hostfs.files import read_or_empty
 from windlass_hostagent.pods.config.dns import DnsConfig, is_loopback, parse_resolv_conf
 
 RESOLV_CONF = Path("/etc/resolv.conf")
@@ -45,10 +46,11 @@ class HostDns:
         return servers
 
     def _read(self) -> DnsConfig:
-        config = _parse(self._paths[0])
+        files = (parse_resolv_conf(read_or_empty(path)) for path in self._paths)
+        config = next(files)
         if not all(map(is_loopback, config.nameservers)):
             return config
-        for uplink in map(_parse, self._paths[1:]):
+        for uplink in files:
             if uplink.nameservers:
                 return replace(config, uplinks=uplink.nameservers) if config.nameservers else uplink
         return config
@@ -60,10 +62,3 @@ def _stamp(path: Path) -> tuple[int, ...]:
     except OSError:
         return ()
     return status.st_ino, status.st_mtime_ns, status.st_ctime_ns, status.st_size
-
-
-def _parse(path: Path) -> DnsConfig:
-    try:
-        return parse_resolv_conf(path.read_text(encoding="utf-8-sig", errors="replace"))
-    except OSError:
-        return DnsConfig()

@@ -12,6 +12,7 @@ from contextlib import suppress
 from pathlib import Path, PurePosixPath
 
 from windlass import Obj
+from windlass.plugin.hostfs.files import read_or_empty
 from windlass.plugin.interfaces.runtime import Mount
 from windlass_hostagent.pods.config.dns import Warned, pod_dns
 from windlass_hostagent.pods.config.host_dns import HostDns
@@ -24,13 +25,6 @@ RESOLV_CONF = "resolv.conf"
 PLACES = {HOSTS: "/etc/hosts", HOSTNAME: "/etc/hostname", RESOLV_CONF: "/etc/resolv.conf"}
 SIMULATED = "hollow"
 """A runtime that runs nothing needs no files: a simulation of thousands of pods would only wear the disk."""
-
-
-def _read(path: Path) -> str:
-    try:
-        return path.read_text(encoding="utf-8", errors="replace")
-    except OSError:
-        return ""
 
 
 def _holds(path: Path, text: str) -> bool:
@@ -61,7 +55,7 @@ def node_files(context: AgentContext, pod: Obj, container: Obj, ips: Sequence[st
     folder.mkdir(parents=True, exist_ok=True)
     own = {str(PurePosixPath(mount["mountPath"])) for mount in container.get("volumeMounts") or ()}
     host_network = bool(pod["spec"].get("hostNetwork"))
-    node_hosts = _read(context.options.hosts) if host_network else ""
+    node_hosts = read_or_empty(context.options.hosts) if host_network else ""
     domain = context.options.dns.domain
     texts = {
         HOSTS: hosts_file(pod, ips, domain, node_hosts),

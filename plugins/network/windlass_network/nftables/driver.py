@@ -272,8 +272,3 @@ def stale_flows(before: Sequence[Frontend], now: Sequence[Frontend]) -> set[Flow
         if one.protocol == "udp" and not one.endpoints and kept:
             flows.add((*place, ""))
     return flows
-
-
-def build(_config: Mapping[str, Any]) -> NftablesProxy:
-    """Build the driver."""
-    return NftablesProxy()

@@ -5,7 +5,6 @@ A start replaces the table in one transaction, so that a kill at any moment leav
 
 import asyncio
 from collections.abc import Collection, Mapping
-from typing import Any
 
 from pyroute2 import IPRoute
 from pyroute2.netlink.exceptions import NetlinkError
@@ -107,8 +106,3 @@ class NftablesPolicies:
         async with self._lock:
             self._content = None
             await self._nft.drop()
-
-
-def build(config: Mapping[str, Any]) -> NftablesPolicies:
-    """Build the driver of the node that `config` names."""
-    return NftablesPolicies(str(config["node_name"]))

@@ -9,9 +9,9 @@ windlass_hookspec_versions = (1,)
 
 
 def _build(config: Mapping[str, Any]) -> Any:
-    from windlass_network.policy.driver import build  # noqa: PLC0415 - only where it runs
+    from windlass_network.policy.driver import NftablesPolicies  # noqa: PLC0415 - only where it runs
 
-    return build(config)
+    return NftablesPolicies(str(config["node_name"]))
 
 
 @hookimpl

@@ -8,7 +8,6 @@ event says that its address does not. Clients' addresses are not kept, and conne
 import asyncio
 import socket
 from collections.abc import Mapping, Sequence
-from typing import Any
 
 from pyroute2 import IPRoute
 from pyroute2.netlink.exceptions import NetlinkError
@@ -149,8 +148,3 @@ def _is_routed(cidrs: Sequence[str]) -> bool:
 def _unroute() -> None:
     with IPRoute() as netlink:
         unroute_services(netlink)
-
-
-def build(_config: Mapping[str, Any]) -> UserspaceProxy:
-    """Build the driver."""
-    return UserspaceProxy()

@@ -8,10 +8,10 @@ from windlass import DriverRegistration, hookimpl
 windlass_hookspec_versions = (1,)
 
 
-def _build(config: Mapping[str, Any]) -> Any:
-    from windlass_network.userspace.driver import build  # noqa: PLC0415 - pyroute2 is large: only where it runs
+def _build(_config: Mapping[str, Any]) -> Any:
+    from windlass_network.userspace.driver import UserspaceProxy  # noqa: PLC0415 - pyroute2 is large: only where it runs
 
-    return build(config)
+    return UserspaceProxy()
 
 
 @hookimpl

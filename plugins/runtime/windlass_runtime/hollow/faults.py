@@ -16,7 +16,7 @@ IMAGE_USER = "65532"
 class Fault:
     """A verb that fails. `times` counts down; -1 means for ever."""
 
-    reason: str
+    reason: str = "RuntimeError"
     message: str = "injected failure"
     times: int = -1
 
@@ -47,25 +47,17 @@ class HollowConfig:
 
 def parse_config(config: Mapping[str, Any]) -> HollowConfig:
     """Read the plugin's configuration section (already validated by its schema)."""
-    faults = {
-        str(verb): Fault(
-            str(f.get("reason", "RuntimeError")), str(f.get("message", "injected failure")), int(f.get("times", -1))
-        )
-        for verb, f in (config.get("faults") or {}).items()
+    timing = {
+        key: config[key] for key in ("start_seconds", "run_seconds", "exit_code", "stop_seconds") if key in config
     }
     return HollowConfig(
-        delays={str(k): float(v) for k, v in (config.get("delays") or {}).items()},
-        faults=faults,
-        behaviour=Behaviour(
-            start_seconds=float(config.get("start_seconds", 0.0)),
-            run_seconds=float(config.get("run_seconds", -1.0)),
-            exit_code=int(config.get("exit_code", 0)),
-            stop_seconds=float(config.get("stop_seconds", 0.0)),
-        ),
+        delays=config.get("delays") or {},
+        faults={verb: Fault(**one) for verb, one in (config.get("faults") or {}).items()},
+        behaviour=Behaviour(**timing),
         missing_images=frozenset(config.get("missing_images") or ()),
         local_images=frozenset(config.get("local_images") or ()),
-        output=str(config.get("output", "")),
-        image_user=str(config.get("image_user", IMAGE_USER)),
+        output=config.get("output", ""),
+        image_user=config.get("image_user", IMAGE_USER),
     )
 
 

@@ -3,13 +3,14 @@
 import pytest
 
 from tests.support.pods import build_pod
+from windlass_hostagent.main import AgentConfig, pod_options
 from windlass_hostagent.pods.admission import unsupported
 from windlass_hostagent.pods.config.dns import ClusterDns, DnsConfig, fitting_searches, parse_resolv_conf, pod_dns
 from windlass_hostagent.pods.config.hostname import HostnameError, hosts_file, kernel_name, short_name
 from windlass_hostagent.pods.config.resources import cgroup_parent, pod_resources
 from windlass_hostagent.pods.config.service_env import service_env
 from windlass_hostagent.pods.config.sysctls import forbidden, normal, sysctls_of
-from windlass_hostagent.pods.options import PodOptions, pod_options
+from windlass_hostagent.pods.options import PodOptions
 
 NODE = DnsConfig(("192.0.2.53",), ("example.org",), ("timeout:1",))
 CLUSTER = ClusterDns(("10.96.0.10",))
@@ -209,10 +210,10 @@ def test_pod_cgroups():
 
 def test_options_of_the_command_line(tmp_path):
     options = pod_options(
-        data_dir=tmp_path, cluster_dns=["10.96.0.10"], resolv_conf=tmp_path / "r", seccomp_default=True
+        AgentConfig(None, tmp_path, cluster_dns=["10.96.0.10"], resolv_conf=tmp_path / "r", seccomp_default=True)
     )
     assert options.dns == ClusterDns(("10.96.0.10",), "cluster.local")
     assert options.resolv_conf == tmp_path / "r"
     assert options.security.profiles == tmp_path / "seccomp"
     assert options.security.seccomp == "runtime/default"
-    assert pod_options(data_dir=tmp_path).security.seccomp == "unconfined"
+    assert pod_options(AgentConfig(None, tmp_path)).security.seccomp == "unconfined"

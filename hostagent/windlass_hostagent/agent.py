@@ -1,4 +1,4 @@
-"""The host agent: registers its node, keeps its heartbeat, runs its pods, serves their logs."""
+"""The host agent: registers its Node, renews its Lease, runs its pods and serves their logs."""
 
 import asyncio
 from collections.abc import Callable, Container, Mapping, Sequence
@@ -70,12 +70,12 @@ log = get_logger(__name__)
 
 @dataclass(frozen=True, slots=True)
 class NodeSettings:
-    """What tells one node from another. `tls` is (certificate, key, client CA); None serves nothing (simulation).
+    """The settings and optional drivers of one node.
 
-    `proxy` makes Services' addresses work here; None where the rights or the tools for it are missing.
-    `policies` enforces NetworkPolicies, likewise.
+    `tls` is (certificate, key, client CA); with None the agent runs no HTTPS server, as in a simulation.
+    `proxy` forwards Services, and `policies` enforces NetworkPolicies. Each is None without the permissions or tools for it.
     `dns` serves the cluster's DNS, if there is a pod network.
-    `capacity` is what the node says it has; None measures the machine.
+    `capacity` is what the Node reports; with None it is measured.
     """
 
     node_name: str
@@ -104,7 +104,7 @@ class NodeSettings:
 
 
 class HostAgent:
-    """One node. `client` speaks to the API as `system:node:NAME`; the drivers do the work."""
+    """One node. `client` authenticates as `system:node:NAME`."""
 
     def __init__(
         self, settings: NodeSettings, *, client: Any, runtime: RuntimeDriver, runtime_name: str,
@@ -145,7 +145,7 @@ class HostAgent:
             if (settings.dns and network) or settings.proxy or settings.policies
             else None,
         )
-        self._provisioners = self._make_provisioners(runtime_name)
+        self._provisioners = self._build_provisioners(runtime_name)
         if settings.volumes:
             self.context.volumes = self._volume_manager(settings.volumes)
         self._foreign_ips: Container[str] = ()
@@ -158,13 +158,13 @@ class HostAgent:
         probed = Gauge("windlass_hostagent_probed_containers", "Containers with probes", registry=self._registry)
         probed.set_function(lambda: self.pods.probes.statistics()["containers"])
 
-    def _make_provisioners(self, runtime_name: str) -> Mapping[str, VolumeProvisioner]:
-        """Return who makes volumes here: nobody where the agent could not mount them."""
+    def _build_provisioners(self, runtime_name: str) -> Mapping[str, VolumeProvisioner]:
+        """Return this node's provisioners; none if the agent cannot mount their volumes."""
         if runtime_name == SIMULATED:
             return provisioners_of([HollowProvisioner(int_value(self.context.capacity.ephemeral_storage))])
         return provisioners_of(self.settings.volumes.values()) if mounts.can_mount() else {}
 
-    def _make_volumes(self) -> Provisioner:
+    def _build_provisioner_loop(self) -> Provisioner:
         if self.context.volumes is None:
             return Provisioner(self.context, self._provisioners)
         uses = self.context.volumes.uses
@@ -185,7 +185,10 @@ class HostAgent:
         return VolumeManager(node, drivers, self._client, self._clock)
 
     async def run(self, on_runtime: Callable[[], None] | None = None) -> None:
-        """Run until cancelled; leaves every container running. `on_runtime` may block: the runtime answers, and nothing is made yet."""
+        """Run until cancelled, and leave all containers running.
+
+        `on_runtime` is called in a thread once the runtime responds, before anything is created on the host.
+        """
         host = self.settings.listen or self.settings.node_ip
         listener = bind(host, self.settings.port, fallback=self.settings.port_fallback) if self.settings.tls else None
         port = listener.getsockname()[1] if listener else self.settings.port
@@ -214,7 +217,7 @@ class HostAgent:
             await self._runtime.close()
 
     async def _start_runtime(self) -> RuntimeStatus:
-        """Start the runtime; asks again until it answers."""
+        """Start the runtime, and retry until it responds."""
         while True:
             try:
                 await self._runtime.start()
@@ -261,14 +264,14 @@ class HostAgent:
                 drivers = self.settings.volumes.values()
                 group.create_task(write_csi_node(self._client, self._clock, node, drivers), name="csi-node")
             if self._provisioners:
-                group.create_task(self._make_volumes().run(), name="provisioner")
+                group.create_task(self._build_provisioner_loop().run(), name="provisioner")
             if self.context.services is not None:
                 group.create_task(self.context.services.run(), name="services")
             group.create_task(informer.run(), name="pods")
             group.create_task(self.pods.run(informer.wait_synced), name="workers")
 
     def _watch_shutdown(self, group: asyncio.TaskGroup, reporter: NodeStatusReporter) -> None:
-        """Hold up the machine's shutdown until the pods have ended."""
+        """Delay the machine's shutdown until the pods have terminated."""
         from windlass_hostagent.shutdown.guard import ShutdownGuard  # noqa: PLC0415 - D-Bus only where it is wanted
 
         guard = ShutdownGuard(
@@ -294,7 +297,7 @@ class HostAgent:
         group.create_task(static.run(), name="static-pods")
 
     async def _join_network(self, group: asyncio.TaskGroup, node: Obj) -> Obj:
-        """Wait for the Node's pod range, make its part of the pod network and the ways to the others; return the Node."""
+        """Wait for the Node's pod CIDR, set up the pod network and the routes to other nodes, and return the Node."""
         network = self._network
         if network is None:
             return node
@@ -328,7 +331,7 @@ class HostAgent:
             self.context.note_node(new)
 
     def _start_proxy(self, group: asyncio.TaskGroup, node: Obj, pods: Informer, lease: NodeLease) -> None:
-        """Follow EndpointSlices for whoever needs them here; keep Services and pods' host ports reachable on this node."""
+        """Start the EndpointSlice informer, and the proxy for Services and host ports."""
         context, driver, network = self.context, self.settings.proxy, self._network
         if context.services is None or context.endpoint_slices is None:
             return
@@ -387,7 +390,7 @@ class HostAgent:
         await wait_event(dns.tried, self._clock, START_SECONDS)
 
     async def _measure(self) -> NodeHealth:
-        """Measure what the Node's conditions say; a runtime that hangs is a problem, not a wait."""
+        """Collect the input of the Node's conditions. A runtime that hangs is reported after a timeout."""
         problems: list[str] = [SHUTTING_DOWN] if self.pods.closed() else []
         try:
             async with asyncio.timeout(RUNTIME_TIMEOUT_SECONDS):

@@ -1,4 +1,4 @@
-"""`windlass hostagent --cleanup`: leave nothing of this node's pods behind. Needs no API."""
+"""`windlass hostagent --cleanup`: removes everything that this node's pods left on the host. Needs no API server."""
 
 import asyncio
 from collections.abc import Iterator, Mapping, Sequence
@@ -19,17 +19,17 @@ from windlass_hostagent.pods.steps.termination import DEFAULT_GRACE_SECONDS
 from windlass_hostagent.pods.volumes.uses import STAGING, VolumeUses
 
 REMOVALS = 16
-"""How many pods are removed at a time: of hundreds at once a daemon would answer the last ones too late."""
+"""The number of pods that are removed at a time. With hundreds at once, the daemon's last responses would time out."""
 KILLED = 137
-"""The exit code of a program that did not end when it was asked to."""
+"""The exit code after SIGKILL."""
 log = get_logger(__name__)
 
 
 async def end_containers(runtime: RuntimeDriver, longest_seconds: float) -> Sequence[str]:
-    """Let the containers end by themselves, all at once: databases like to close their files.
+    """Stop all containers gracefully and concurrently, so that databases can close their files.
 
-    Each has what its pod grants it, `longest_seconds` at most. Return whom that cut short, in a sentence each. A runtime that
-    fails is left to `clean_up`, which tells of it.
+    Each gets its pod's grace period, but at most `longest_seconds`. Return a message for each pod that was killed early.
+    `clean_up` reports a runtime that fails.
     """
     cut: set[str] = set()
 
@@ -48,7 +48,7 @@ async def end_containers(runtime: RuntimeDriver, longest_seconds: float) -> Sequ
     except Exception as error:  # noqa: BLE001 - isolation: see above
         log.warning("containers_not_asked_to_end", error=str(error))
         return []
-    await asyncio.gather(*(end(one) for one in running), return_exceptions=True)  # the others go all the same
+    await asyncio.gather(*(end(one) for one in running), return_exceptions=True)  # one failure does not stop the others
     return sorted(cut)
 
 
@@ -88,7 +88,7 @@ async def clean_up(
 
 
 async def starts(runtime: RuntimeDriver) -> bool:
-    """Say whether a runtime can be started; one that cannot is closed."""
+    """Return whether a runtime can be started. One that cannot is closed."""
     problems: list[str] = []
     with _noted(problems, "start"):
         await runtime.start()
@@ -104,11 +104,11 @@ def _noted(problems: list[str], part: str) -> Iterator[None]:
     try:
         yield
     except Exception as error:  # noqa: BLE001 - isolation: whatever one driver raises, the others clean up
-        problems.append(f"{part}: {told(error)}")
+        problems.append(f"{part}: {describe_error(error)}")
 
 
-def told(error: Exception) -> str:
-    """Return an error's words; of one that nobody raised on purpose, with its class."""
+def describe_error(error: Exception) -> str:
+    """Return an error's message, with its class if it is unexpected."""
     return str(error) if isinstance(error, WindlassError) else f"{type(error).__name__}: {error}"
 
 
@@ -136,19 +136,19 @@ async def _remove_network(network: NetworkDriver, config: NodeNetworkConfig) -> 
 
 
 async def _is_set_up(network: NetworkDriver, config: NodeNetworkConfig) -> bool:
-    """Let the driver learn what it made; what kept the node from starting must not keep it from being cleaned."""
+    """Set the driver up, so that it knows what to remove. An error that stopped the node must not stop the cleanup."""
     try:
         await network.setup(config)
     except NetworkInUseError:
         raise
     except Exception as error:  # noqa: BLE001 - isolation: a driver may raise anything
-        log.info("network_not_set_up", reason=told(error))
+        log.info("network_not_set_up", reason=describe_error(error))
         return False
     return True
 
 
 async def release_volumes(data_dir: Path, drivers: Mapping[str, NodeVolumeDriver]) -> Sequence[str]:
-    """Have the drivers undo what they staged for this node's pods, whose mounts are gone; return what could not be done."""
+    """Unstage the volumes of this node's pods, after their mounts were removed. Return the errors."""
     uses = VolumeUses(data_dir, drivers)
     problems: list[str] = []
     for uid in await asyncio.to_thread(uses.pods):

@@ -1,8 +1,8 @@
 """Failpoints: named places between two side effects where a test may kill, stop or fail the agent.
 
-Off unless the environment names one: `WINDLASS_FAILPOINTS=agent.after_create_container=crash` (several: commas).
-`crash` is SIGKILL to this process, `raise` an error of the runtime, `hang` SIGSTOP. `crash@3` waits for the third
-time. A name that no place bears is an error at start, so that a test cannot pass by a misspelling.
+They are off unless the environment names some: `WINDLASS_FAILPOINTS=agent.after_create_container=crash`, separated by commas.
+`crash` sends SIGKILL to this process, `hang` sends SIGSTOP, and `raise` raises a runtime error. `crash@3` acts at the third hit.
+An unknown name is an error at start, so that a test cannot pass because of a typo.
 """
 
 import os
@@ -39,7 +39,7 @@ _hits: dict[str, int] = {}
 
 
 def arm(text: str) -> None:
-    """Arm what `name=action[@count],...` says, and disarm all others. Raises ConfigError for what is not there."""
+    """Arm the failpoints in `name=action[@count],...`, and disarm all others. Raises ConfigError for an invalid entry."""
     _armed.clear()
     _hits.clear()
     for part in filter(None, text.split(",")):
@@ -51,12 +51,12 @@ def arm(text: str) -> None:
 
 
 def arm_from_environment() -> None:
-    """Arm what the environment says: nothing, in production."""
+    """Arm the failpoints in the environment. In production there are none."""
     arm(os.environ.get(VARIABLE, ""))
 
 
 def fail_point(name: str) -> None:
-    """Pass a failpoint: nothing unless it is armed. Raises RuntimeDriverError when told to."""
+    """Do nothing unless the failpoint is armed. The action `raise` raises RuntimeDriverError."""
     if name not in _armed:
         return
     action, count = _armed[name]

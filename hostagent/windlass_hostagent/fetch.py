@@ -1,4 +1,4 @@
-"""Objects that pods name (ConfigMaps, Secrets, claims, RuntimeClasses): read on demand, one request for many pods that start together."""
+"""Reads the objects that pods refer to, such as ConfigMaps, Secrets and claims. Pods that start together share a request."""
 
 import asyncio
 from typing import Any
@@ -28,17 +28,14 @@ RESOURCES = {
 
 
 class ObjectFetcher:
-    """Whoever asks while a read is under way shares it. Nothing is kept, so no pod starts with what was there before it."""
+    """Concurrent callers share one request. Nothing is cached, so a pod never starts with outdated content."""
 
     def __init__(self, client: Any) -> None:
         self._client = client
         self._reading: dict[Key, asyncio.Task[Obj | None]] = {}
 
     async def __call__(self, kind: str, namespace: str, name: str) -> Obj | None:
-        """Return the object, None when there is none. Raises ApiError.
-
-        Whoever is cancelled takes nothing from the others.
-        """
+        """Return the object, or None if it does not exist. Raises ApiError. Cancelling one caller does not affect the others."""
         key = (kind, namespace, name)
         reading = self._reading.get(key)
         if reading is None:
@@ -49,7 +46,7 @@ class ObjectFetcher:
     def _read_done(self, key: Key, task: "asyncio.Task[Obj | None]") -> None:
         del self._reading[key]
         if not task.cancelled():
-            task.exception()  # those who waited have raised it; if all of them left, nobody needs it
+            task.exception()  # mark it as retrieved, in case every caller was cancelled
 
     async def _get(self, key: Key) -> Obj | None:
         kind, namespace, name = key

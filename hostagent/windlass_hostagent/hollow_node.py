@@ -23,7 +23,7 @@ STORAGE = "100Gi"
 PODS = "1000"
 
 
-def build_hollow_node(  # noqa: PLR0913 - what tells one node from another, by keyword
+def build_hollow_node(  # noqa: PLR0913 - the node's settings, by keyword
     name: str,
     *,
     client: Any,
@@ -35,7 +35,7 @@ def build_hollow_node(  # noqa: PLR0913 - what tells one node from another, by k
     labels: dict[str, str],
     plugins: PluginManager | None = None,
 ) -> HostAgent:
-    """Build the agent. It evicts nothing: how full the machine's disk is says nothing about a pretended node."""
+    """Build the agent. It evicts no pods, because the machine's disk usage does not apply to a simulated node."""
     directory.mkdir(parents=True, exist_ok=True)
     memory = resources["memory"]
     devices, listeners = (

@@ -1,7 +1,7 @@
-"""A clean-up with the drivers of the node's last start, as far as they can still be had.
+"""Cleans up with the drivers of the node's last start, as far as they can still be loaded.
 
-The agent notes its drivers and their settings when its runtime first answers, before anything is made on the host; a
-clean-up that leaves nothing removes the note. So without one, a driver that cannot be built or started has left nothing.
+The agent records its drivers and their settings when its runtime first responds, before it creates anything on the host.
+A complete cleanup removes the record. So without a record, a driver that cannot be built or started has left nothing.
 """
 
 import asyncio
@@ -18,7 +18,7 @@ from windlass.plugin.interfaces.network import NodeNetworkConfig
 from windlass.plugin.loading.in_use import forget_in_use, read_in_use, read_settings
 from windlass.plugin.loading.manager import PluginManager
 from windlass_hostagent import main
-from windlass_hostagent.cleanup import clean_up, end_containers, release_volumes, starts, told
+from windlass_hostagent.cleanup import clean_up, describe_error, end_containers, release_volumes, starts
 from windlass_hostagent.node.peers import remembered_pod_cidrs
 
 T = TypeVar("T")
@@ -28,12 +28,12 @@ KINDS = {
     "service_proxies": ("proxy", "Service rules"),
     "policy_drivers": ("network_policies", "NetworkPolicy rules"),
 }
-"""By kind of driver: the field of `AgentConfig` that chooses it, and what stays without it."""
+"""By kind of driver: the field of `AgentConfig` that chooses it, and what cannot be removed without it."""
 log = get_logger(__name__)
 
 
 class LastStart:
-    """The plugins that a node last started with. `problems` tells what stays for want of a driver."""
+    """The plugins of a node's last start. `problems` lists what remains because a driver is missing."""
 
     def __init__(self, config: main.AgentConfig) -> None:
         self.in_use = read_in_use(config.data_dir)
@@ -57,12 +57,12 @@ class LastStart:
         try:
             return builder()
         except Exception as error:  # noqa: BLE001 - isolation: the other drivers clean up all the same
-            log.warning("driver_not_built", kind=kind, error=told(error))
+            log.warning("driver_not_built", kind=kind, error=describe_error(error))
             if kind in self._names:
                 driver = f"{kind}/{self._names[kind]}"
                 plugin = self.in_use[driver]
                 record = self.plugins.records.get(plugin)
-                why = f": {record.reason or told(error)}" if record else " is no longer installed"
+                why = f": {record.reason or describe_error(error)}" if record else " is no longer installed"
                 self.problems.append(
                     f"{KINDS[kind][1]} were not removed because {driver} cannot be loaded: plugin {plugin}{why}"
                 )
@@ -70,10 +70,10 @@ class LastStart:
 
 
 def run_cleanup(config: main.AgentConfig, *, grace_seconds: float = 0.0) -> Sequence[str]:
-    """Remove everything that this node's pods left on the machine. Raises ConfigError naming what stays.
+    """Remove everything that this node's pods left on the machine. Raises ConfigError that lists what remains.
 
-    Plugins that came since the node started, and would keep it from starting again, are left out.
-    `grace_seconds` is the most that running ones have to end by themselves; return whom it cut short.
+    Plugins that were installed since the node started, and would prevent another start, are skipped.
+    Running containers get at most `grace_seconds` to exit. Return a message for each pod that was killed early.
     """
     last = LastStart(config)
     config, plugins, node_name = last.config, last.plugins, config.node_name or socket.gethostname().lower()

@@ -56,7 +56,7 @@ log = get_logger(__name__)
 
 @dataclass(frozen=True, slots=True)
 class AgentConfig:
-    """Everything that `windlass hostagent` can be told. Empty strings mean: find out."""
+    """The options of `windlass hostagent`. An empty string means that the value is detected."""
 
     kubeconfig: Path | None
     data_dir: Path
@@ -99,7 +99,7 @@ class AgentConfig:
 
 
 def choose_runtime(name: str) -> str:
-    """Resolve `auto`: Docker where its socket answers the file system, else plain processes."""
+    """Resolve `auto` to Docker if its socket exists or DOCKER_HOST is set, otherwise to the process runtime."""
     if name != "auto":
         return name
     endpoint = os.environ.get("DOCKER_HOST", "")
@@ -118,7 +118,7 @@ def default_node_ip() -> str:
 
 
 def remembered_endpoint(config: AgentConfig) -> str:
-    """Return the runtime's endpoint: as told now, else as an earlier run of this node was told (for --cleanup)."""
+    """Return the runtime's endpoint from the options, or else from an earlier start (for --cleanup)."""
     memory = config.data_dir / "runtime-endpoint"
     if config.runtime_endpoint:
         memory.parent.mkdir(parents=True, exist_ok=True, mode=0o700)
@@ -147,7 +147,7 @@ def build_runtime(config: AgentConfig, node_name: str, manager: PluginManager) -
 
 
 def build_network(config: AgentConfig, node_name: str, manager: PluginManager) -> NetworkDriver | None:
-    """Build the pods' network; None where it is not wanted or cannot work. Raises ConfigError and PluginError."""
+    """Build the network driver; None if it is disabled or cannot work. Raises ConfigError and PluginError."""
     if not _has_network(config) or os.geteuid() != 0:
         return None
     network: NetworkDriver = manager.driver(
@@ -157,12 +157,12 @@ def build_network(config: AgentConfig, node_name: str, manager: PluginManager) -
 
 
 def _has_network(config: AgentConfig) -> bool:
-    """Say whether pods here have addresses of their own, for Services and policies to speak of."""
+    """Return whether pods have their own addresses, which Services and NetworkPolicies need."""
     return config.network != "none" and choose_runtime(config.runtime) != "hollow"
 
 
 def build_proxy(config: AgentConfig, manager: PluginManager) -> ProxyDriver | None:
-    """Build the Services' proxy; None where it is not wanted, or nothing is real. Raises ConfigError, PluginError."""
+    """Build the Service proxy; None if it is disabled or the node is simulated. Raises ConfigError and PluginError."""
     name = config.proxy
     if name == "auto":
         name = choose_proxy() if _has_network(config) else "none"
@@ -171,12 +171,12 @@ def build_proxy(config: AgentConfig, manager: PluginManager) -> ProxyDriver | No
 
 
 def build_policies(config: AgentConfig, node_name: str, manager: PluginManager) -> PolicyDriver | None:
-    """Build what enforces NetworkPolicies; None where it is not wanted or cannot work. Raises ConfigError, PluginError."""
-    name, told = config.network_policies, {"node_name": node_name}
+    """Build the NetworkPolicy driver; None if it is disabled or cannot work. Raises ConfigError and PluginError."""
+    name, section = config.network_policies, {"node_name": node_name}
     if name == "auto":
         name = choose_policies() if os.geteuid() == 0 and _has_network(config) else "none"
     policies: PolicyDriver | None = (
-        manager.driver(hookspecs.register_policy_drivers, name, told) if name != "none" else None
+        manager.driver(hookspecs.register_policy_drivers, name, section) if name != "none" else None
     )
     return policies
 
@@ -191,7 +191,7 @@ def build_dns(config: AgentConfig, node_name: str, manager: PluginManager) -> Ex
 
 
 def build_volume_drivers(config: AgentConfig, node_name: str, manager: PluginManager) -> dict[str, NodeVolumeDriver]:
-    """Build every installed volume driver; none where containers are not real. Raises ConfigError and PluginError."""
+    """Build every installed volume driver; none on a simulated node. Raises ConfigError and PluginError."""
     if choose_runtime(config.runtime) == "hollow":
         return {}
     drivers = {name: build_volume_driver(config, node_name, manager, name) for name in manager.drivers(VOLUMES)}
@@ -202,13 +202,13 @@ def build_volume_driver(
     config: AgentConfig, node_name: str, manager: PluginManager, name: str
 ) -> NodeVolumeDriver | None:
     """Build one volume driver; None when it is not configured. Raises ConfigError and PluginError."""
-    told = {"node_name": node_name, "state_dir": str(config.data_dir / "volumes" / name)}
-    driver: NodeVolumeDriver | None = manager.driver(VOLUMES, name, told)
+    section = {"node_name": node_name, "state_dir": str(config.data_dir / "volumes" / name)}
+    driver: NodeVolumeDriver | None = manager.driver(VOLUMES, name, section)
     return driver
 
 
 def care_settings(config: AgentConfig) -> CareSettings:
-    """Read how the node cares for itself. Raises ConfigError naming the option's part that is wrong."""
+    """Parse the options for eviction, reservations, image collection and shutdown. Raises ConfigError."""
     if not 0 < config.image_gc_low < config.image_gc_high <= 100:
         raise ConfigError(
             f"--image-gc-low {config.image_gc_low} must be above 0 and below --image-gc-high {config.image_gc_high}, "
@@ -294,7 +294,7 @@ def build_agent(config: AgentConfig, client: Any, plugins: PluginManager) -> Hos
 
 
 async def run_until_signal(config: AgentConfig) -> None:
-    """Run the agent until TERM or INT; every container stays."""
+    """Run the agent until SIGTERM or SIGINT. Containers keep running."""
     if config.kubeconfig is None:
         raise ConfigError("--kubeconfig is required to connect to the API server")
     transport = load_kubeconfig(config.kubeconfig)

@@ -19,7 +19,7 @@ _FILE = click.Path(path_type=Path, dir_okay=False)
 
 
 def _check_resource(name: str) -> None:
-    """Refuse what is no extended resource."""
+    """Reject a name that is not an extended resource."""
     if not is_extended(name):
         raise ValidationError(f"{name!r} must have a domain prefix, such as example.com/{name.rpartition('/')[2]}")
 
@@ -251,7 +251,7 @@ def hostagent(**options: Any) -> None:
 
 @hookimpl
 def register_config_schema() -> Mapping[str, Any]:
-    """Hand out the schema of the agent's section."""
+    """Register the schema of the agent's section."""
     return {"section": "windlass-hostagent", "schema": AgentSchema}
 
 
@@ -281,5 +281,5 @@ def register_device_drivers() -> Sequence[DriverRegistration]:
 
 @hookimpl
 def register_commands() -> Sequence[click.Command]:
-    """Hand out the command."""
+    """Register the command."""
     return [hostagent]

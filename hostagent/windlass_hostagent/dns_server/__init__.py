@@ -1,5 +1,5 @@
-"""The cluster's DNS on each node: names of Services, their endpoints and pods; everything else goes upstream.
+"""The cluster DNS on each node. It serves the names of Services, endpoints and pods, and forwards all others upstream.
 
-`resolver` decides (pure), `view` is what it knows of the cluster, `wire` speaks the format, `upstream` asks others,
-`server` listens, `driver` puts them together. Names follow the Kubernetes DNS specification 1.1.0.
+`resolver` maps names to records, `view` caches the cluster's objects, `wire` encodes messages, `upstream` forwards queries,
+`server` builds responses, `listener` owns the sockets and `driver` connects them. Names follow the Kubernetes DNS specification 1.1.0.
 """

@@ -1,4 +1,4 @@
-"""Answers about the cluster, remembered as bytes until the Service that they speak of changes."""
+"""Caches encoded responses for cluster names until their Service changes."""
 
 import random
 from collections import deque
@@ -10,21 +10,21 @@ CACHED = 20_000
 
 
 class RememberedAnswers:
-    """Messages by question, both without their identity. Of one with several addresses several orders are kept."""
+    """Responses by query, both without the message id. Several orders are kept of a response with several records."""
 
     def __init__(self) -> None:
         self._answers: dict[bytes, deque[bytes]] = {}
         self._questions: dict[ServiceKey | None, set[bytes]] = {}
 
     def get(self, question: bytes) -> bytes | None:
-        """Return an answer; None until all its orders are known."""
+        """Return a cached response, or None until all of its orders are cached."""
         known = self._answers.get(question)
         if known is None or len(known) != known.maxlen:
             return None
         return known[random.randrange(len(known))]  # noqa: S311 - to spread load
 
     def put(self, question: bytes, answer: bytes, orders: int, service: ServiceKey | None) -> None:
-        """Keep an answer. `service`: the only one that can change it; None when others can."""
+        """Cache a response. `service` is the only Service that it depends on, or None if it may depend on any."""
         if len(self._answers) >= CACHED:
             self._answers.clear()
             self._questions.clear()
@@ -32,7 +32,7 @@ class RememberedAnswers:
         self._questions.setdefault(service, set()).add(question)
 
     def forget(self, services: Iterable[ServiceKey]) -> None:
-        """Drop what a change of these Services, or of their endpoints, may have made untrue."""
+        """Drop the responses that a change of these Services or their endpoints may have invalidated."""
         for service in (None, *services):
             for question in self._questions.pop(service, ()):
                 del self._answers[question]

@@ -1,4 +1,4 @@
-"""Sockets: datagrams and connections in, answers out. Nothing that comes in ends the server."""
+"""The UDP and TCP sockets of the DNS server. No input can stop it."""
 
 import asyncio
 import socket
@@ -18,7 +18,7 @@ log = get_logger(__name__)
 
 
 class DatagramEndpoint(asyncio.DatagramProtocol):
-    """Answers datagrams: at once when it can, else in a task of the group; more than `WAITING` are dropped."""
+    """Responds to datagrams, in a task if a query needs an upstream resolver. At most `WAITING` tasks run."""
 
     def __init__(self, server: DnsServer, group: asyncio.TaskGroup) -> None:
         self._server = server
@@ -27,18 +27,18 @@ class DatagramEndpoint(asyncio.DatagramProtocol):
         self._transport: asyncio.DatagramTransport | None = None
 
     def connection_made(self, transport: Any) -> None:
-        """Remember where answers go."""
+        """Store the transport."""
         self._transport = transport
 
     def datagram_received(self, data: bytes, address: Any) -> None:
-        """Answer a datagram."""
+        """Respond to a datagram."""
         if not self._server.may_ask(address[0]):
             DROPPED.labels("source").inc()
             return
         try:
             reply = self._server.answer_now(data)
         except Exception:
-            log.exception("dns_query_failed")  # one question never ends the server
+            log.exception("dns_query_failed")  # one query must not stop the server
             DROPPED.labels("error").inc()
             return
         if isinstance(reply, Question):
@@ -69,19 +69,19 @@ class DatagramEndpoint(asyncio.DatagramProtocol):
         self._transport.sendto(reply, address)
 
     def error_received(self, exc: Exception) -> None:
-        """Note that an asker has gone: its answer bounced."""
+        """Log a response that could not be delivered."""
         log.debug("dns_answer_bounced", error=repr(exc))
 
 
 class StreamEndpoint:
-    """Answers connections, one message after another."""
+    """Responds to the queries of each TCP connection in order."""
 
     def __init__(self, server: DnsServer) -> None:
         self._server = server
         self._connections = 0
 
     async def serve(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
-        """Serve one connection until it ends, idles or breaks the format."""
+        """Serve one connection until it is closed, is idle, or sends an invalid message."""
         source = writer.get_extra_info("peername")
         if source is None or self._connections >= CONNECTIONS or not self._server.may_ask(source[0]):
             DROPPED.labels("connection").inc()
@@ -129,7 +129,7 @@ def _bound(address: str, kind: socket.SocketKind, port: int) -> socket.socket:
 
 
 class Listener:
-    """The sockets of all addresses: `open` binds them, `close` lets them go."""
+    """The sockets of all addresses."""
 
     def __init__(self, server: DnsServer, addresses: Sequence[str], *, port: int = PORT) -> None:
         self._server = server

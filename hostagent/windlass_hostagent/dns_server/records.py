@@ -16,7 +16,7 @@ NOERROR, FORMERR, SERVFAIL, NXDOMAIN, NOTIMP, REFUSED = 0, 1, 2, 3, 4, 5
 
 @dataclass(frozen=True, slots=True)
 class Zone:
-    """What is ours: the domain, the ranges of pods and Services, and the addresses that we answer at."""
+    """The cluster's domain, the ranges of pods and Services, and the server's own addresses."""
 
     domain: str = "cluster.local"
     pod_ranges: Sequence[Network] = ()
@@ -30,7 +30,7 @@ class Zone:
         return labels_of(self.domain)
 
     def owns(self, address: Address) -> bool:
-        """Say whether an address is a pod's or a Service's."""
+        """Return whether an address is in the range of pods or Services."""
         return is_within(address, self.pod_ranges) or is_within(address, self.service_ranges)
 
 
@@ -59,7 +59,7 @@ def labels_of(name: str) -> Labels:
 
 
 def is_within(address: Address, ranges: Sequence[Network]) -> bool:
-    """Say whether an address is in one of the ranges."""
+    """Return whether an address is in one of the ranges."""
     return any(address.version == network.version and address in network for network in ranges)
 
 

@@ -44,7 +44,7 @@ class Resolver:
         self._origin = zone.labels
 
     def is_ours(self, labels: Labels) -> bool:
-        """Say whether a name is in the zone."""
+        """Return whether a name is in the zone."""
         return labels[-len(self._origin) :] == self._origin
 
     def service_of(self, labels: Labels) -> ServiceKey | None:
@@ -55,7 +55,7 @@ class Resolver:
         return None
 
     def resolve(self, labels: Labels, kind: str) -> Answer | None:
-        """Answer a question; None when the name is nothing of ours and others have to be asked."""
+        """Resolve a name. Return None if it must be forwarded upstream."""
         if self.is_ours(labels):
             if not self._view.ready():
                 return Answer(SERVFAIL)
@@ -179,7 +179,7 @@ class Resolver:
         meta = service["metadata"]
         return (meta["name"], meta["namespace"], "svc", *self._origin)
 
-    # -- the way back
+    # -- reverse lookups
 
     def _names_of(self, address: Address) -> list[Labels]:
         """Return the Service's name, else the endpoint's under every headless Service, or Service that names it."""

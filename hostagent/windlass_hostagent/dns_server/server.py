@@ -1,8 +1,4 @@
-"""The server: UDP and TCP on the node's addresses, answers from the resolver, the rest from upstream.
-
-Answers about the cluster are remembered as bytes: a pod that asks the same thing a thousand times costs a thousand
-look-ups in a table.
-"""
+"""Builds DNS responses from the resolver's records, or from an upstream resolver. Responses for cluster names are cached."""
 
 import ipaddress
 import random
@@ -48,7 +44,7 @@ DROPPED = Counter("windlass_dns_dropped", "DNS messages dropped without a respon
 
 
 class DnsServer:
-    """Answers messages. `allowed` are the ranges that may ask: the cluster's pods and this node, nobody else."""
+    """Responds to queries. `allowed` are the permitted client ranges: the cluster's pods and this node."""
 
     def __init__(self, resolver: Resolver, forwarder: Forwarder, allowed: Sequence[Network]) -> None:
         self._resolver = resolver
@@ -58,11 +54,11 @@ class DnsServer:
         self._answers = RememberedAnswers()
 
     def forget(self, services: Iterable[ServiceKey]) -> None:
-        """Answer anew about these Services: they or their endpoints have changed."""
+        """Drop the cached responses for Services that have changed, or whose endpoints have."""
         self._answers.forget(services)
 
     def may_ask(self, source: str) -> bool:
-        """Say whether an address may ask."""
+        """Return whether a client address is allowed."""
         known = self._known_sources.get(source)
         if known is None:
             address = ipaddress.ip_address(source.partition("%")[0])
@@ -137,7 +133,7 @@ class DnsServer:
         )
 
     async def _follow(self, question: Question, answer: Answer) -> bytes:
-        """Follow a chain of names to its addresses, in the cluster and out of it."""
+        """Follow a CNAME chain to its addresses, inside and outside the cluster."""
         chain = list(answer.records)
         seen = {question.labels}
         while answer.chase and question.type in ADDRESS_TYPES:
@@ -147,13 +143,13 @@ class DnsServer:
             seen.add(target)
             found = self._resolver.resolve(target, question.type)
             if found is None:
-                return self._pack_chain(question, chain, *await self._ask_address(target, question.type))
+                return self._pack_chain(question, chain, *await self._query_addresses(target, question.type))
             chain += found.records
             answer = found
         return self._pack_chain(question, chain, answer.code)
 
-    async def _ask_address(self, labels: Sequence[str], kind: str) -> tuple[int, list[Any]]:
-        """Ask upstream for a name's addresses; an error there is an error here."""
+    async def _query_addresses(self, labels: Sequence[str], kind: str) -> tuple[int, list[Any]]:
+        """Query upstream for a name's addresses. Raises UpstreamError."""
         try:
             query = bytes(DNSRecord.question([label.encode() for label in labels], kind).pack())
             reply = DNSRecord.parse(await self._forwarder.ask(query))

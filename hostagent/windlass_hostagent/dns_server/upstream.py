@@ -1,7 +1,7 @@
-"""Questions about other people's names: forwarded to the node's own resolvers, remembered for as long as they allow.
+"""Forwards queries for other domains to the node's resolvers, and caches the responses within their TTL.
 
-Each question leaves from a port of its own with an identity of its own, and only a reply from the asked address that
-repeats the question counts: a forged one would have to guess all of it.
+Each query has its own source port and a random id. A response counts only if it comes from the queried address and repeats the
+id and the question, which makes it hard to forge.
 """
 
 import asyncio
@@ -52,7 +52,7 @@ class _Kept:
 
 
 class ReplyCache:
-    """The replies last used, by the query's own bytes, with what is left of their time."""
+    """An LRU cache of responses, keyed by the query without its id."""
 
     def __init__(self, clock: Clock, size: int = CACHED) -> None:
         self._clock = clock
@@ -63,7 +63,7 @@ class ReplyCache:
         return len(self._kept)
 
     def get(self, query: bytes) -> bytes | None:
-        """Return a reply with the query's identity, aged; None when there is none or its time is over."""
+        """Return a response with the query's id and reduced TTLs; None if there is none or it has expired."""
         key = query[2:]
         kept = self._kept.get(key)
         if kept is None:
@@ -80,7 +80,7 @@ class ReplyCache:
         return bytes(aged)
 
     def put(self, query: bytes, reply: bytes) -> None:
-        """Keep a reply as long as its shortest record lives, within bounds; errors and cut ones not at all."""
+        """Cache a response for its shortest TTL, up to a limit. Errors and truncated responses are not cached."""
         flags, _, answers = HEADER.unpack_from(reply)[1:4]
         if flags & TRUNCATED_BIT or code_of(reply) not in (NOERROR, NXDOMAIN):
             return
@@ -103,18 +103,18 @@ class _Exchange(asyncio.DatagramProtocol):
         self.reply: asyncio.Future[bytes] = asyncio.get_running_loop().create_future()
 
     def datagram_received(self, data: bytes, _address: object) -> None:
-        """Take the first reply to our question; everything else is not for us."""
+        """Accept the first matching response, and ignore everything else."""
         if not self.reply.done() and answers(self._query, data):
             self.reply.set_result(data)
 
     def error_received(self, exc: Exception) -> None:
-        """Give up at once when nobody listens there."""
+        """Fail at once if the port is unreachable."""
         if not self.reply.done():
             self.reply.set_exception(exc)
 
 
 def answers(query: bytes, reply: bytes) -> bool:
-    """Say whether a reply is well formed and repeats the query's identity and question."""
+    """Return whether a response is well formed and repeats the query's id and question."""
     if len(reply) < HEADER_SIZE:
         return False
     identity, flags, questions = HEADER.unpack_from(reply)[:3]
@@ -140,7 +140,7 @@ class Forwarder:
         self._gate = asyncio.Semaphore(AT_ONCE)
 
     async def ask(self, query: bytes, *, tcp: bool = False) -> bytes:
-        """Return a reply with the query's identity. Raises UpstreamError when no resolver gives one."""
+        """Return a response with the query's id. Raises UpstreamError if no resolver responds."""
         known = self.cache.get(query)
         if known is not None:
             return known

@@ -55,11 +55,11 @@ class InformerView:
         self._changed = callback
 
     def ready(self) -> bool:
-        """Say whether both collections have been read once."""
+        """Return whether both informers have synced."""
         return self._services.has_synced and self._slices.has_synced
 
     def has_namespace(self, namespace: str) -> bool:
-        """Say whether there is a Service in the namespace."""
+        """Return whether the namespace has a Service."""
         return bool(namespace and self._services.list(namespace))
 
     def service(self, namespace: str, name: str) -> ObjView | None:

@@ -1,4 +1,4 @@
-"""The format of messages, by dnslib, and what can be read of one without parsing it."""
+"""Encodes and parses DNS messages with dnslib, and reads single fields without a full parse."""
 
 import struct
 from collections.abc import Iterable, Iterator, Sequence
@@ -16,7 +16,7 @@ RESPONSE_BIT, TRUNCATED_BIT = 0x8000, 0x0200
 OPCODE_MASK, RECURSION_DESIRED_BIT = 0x7800, 0x0100
 PLAIN_SIZE = 512
 LARGEST_UDP = 1232
-"""No datagram of ours is larger, whatever the asker takes: it would be cut to pieces on the way."""
+"""The maximum size of a UDP response, whatever the client accepts. A larger one could be fragmented."""
 LARGEST_QUESTION = 1024
 """A name has 255 bytes at most. Questions are parsed in the agent's loop, and answers are remembered by their bytes."""
 LARGEST_TCP = 0xFFFF
@@ -30,7 +30,7 @@ REFUSED_TYPES = ("ANY", "AXFR", "IXFR", "MAILA", "MAILB")
 
 @dataclass(frozen=True, slots=True)
 class Question:
-    """A question that has been understood. `limit` is the largest datagram that its asker takes."""
+    """A parsed query. `limit` is the largest datagram that the client accepts."""
 
     request: Any
     labels: Labels
@@ -40,7 +40,7 @@ class Question:
 
 
 class RefusedQuestionError(Exception):
-    """A message that gets an error at once: `reply` is that answer, empty when silence is the answer."""
+    """A rejected message. `reply` is the error response, or empty if the message is dropped."""
 
     def __init__(self, reply: bytes = b"") -> None:
         super().__init__("the DNS query was rejected")
@@ -48,7 +48,7 @@ class RefusedQuestionError(Exception):
 
 
 def header_reply(data: bytes, code: int) -> bytes:
-    """Answer with a bare header: all that can be said to a message that cannot be read."""
+    """Return a response that has only a header, for a message that cannot be parsed."""
     identity, flags = HEADER.unpack_from(data)[:2]
     kept = flags & (OPCODE_MASK | RECURSION_DESIRED_BIT)
     return HEADER.pack(identity, RESPONSE_BIT | kept | code, 0, 0, 0, 0)

@@ -1,4 +1,4 @@
-"""Frees what the node runs short of: first dead weight (ended containers, images), then one pod at a time."""
+"""Relieves resource pressure: removes exited containers and unused images first, then evicts one pod at a time."""
 
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
@@ -43,9 +43,9 @@ class Pressure:
 
 @dataclass(frozen=True, slots=True)
 class EvictionPolicy:
-    """When pods have to go: `hard` thresholds at once, `soft` ones after their grace, with time to end properly.
+    """`hard` thresholds evict at once. `soft` ones evict after their grace period, and let the pod shut down.
 
-    That time is the pod's own grace period, at most `max_pod_grace_seconds`.
+    A pod then gets its own grace period, but at most `max_pod_grace_seconds`.
     """
 
     hard: Sequence[Threshold]
@@ -54,7 +54,7 @@ class EvictionPolicy:
 
 
 class EvictionManager:
-    """Watches the figures. `pods` returns the node's live pods; `fail(uid, cause)` ends one."""
+    """Checks the node's stats. `pods` returns the node's pods, and `fail(uid, cause)` terminates one."""
 
     def __init__(
         self,
@@ -85,7 +85,7 @@ class EvictionManager:
             await self._clock.sleep(CHECK_SECONDS)
 
     async def check(self) -> None:
-        """Look once: pods over their own limits go, then at most one pod per shortage that dead weight cannot cure."""
+        """Evict a pod that exceeds its own limits, or else at most one pod for a shortage that cleanup cannot resolve."""
         sample = self._collector.latest
         if sample is None:
             return
@@ -132,7 +132,7 @@ class EvictionManager:
         self._evict(pod, message, min(pod_grace(pod), self._policy.max_pod_grace_seconds) if soft else 0.0)
 
     def _evict(self, pod: Obj, message: str, grace_seconds: float = 0.0) -> None:
-        """End a pod, by default at once: what is short has no time for grace periods."""
+        """Evict a pod, by default without a grace period."""
         meta = pod["metadata"]
         log.warning("pod_evicted", namespace=meta["namespace"], pod=meta["name"], why=message)
         self._fail(

@@ -30,7 +30,7 @@ class PodUsage:
 
 
 def is_critical(pod: Obj) -> bool:
-    """Say whether a pod may never be evicted: a mirror or static pod, or one of system priority."""
+    """Return whether a pod may never be evicted: a mirror pod, a static pod, or one with a system priority."""
     annotations = pod["metadata"].get("annotations") or {}
     if MIRROR in annotations or annotations.get(SOURCE, "api") != "api":
         return True
@@ -46,7 +46,7 @@ def requested(pod: Obj, resource: str) -> int:
 
 
 def rank(pods: Sequence[Obj], usage: Mapping[str, PodUsage], resource: str) -> list[Obj]:
-    """Order the pods that may go, the first to go first. `usage` is by pod uid."""
+    """Return the evictable pods in eviction order. `usage` is by pod uid."""
 
     def key(pod: Obj) -> tuple[bool, int, int, str]:
         used = usage.get(pod["metadata"]["uid"], PodUsage()).of(resource)
@@ -81,7 +81,7 @@ def limit_breach(pod: Obj, used: PodUsage) -> str:
 
 
 def eviction_message(pod: Obj, used: PodUsage, resource: str, available: int, floor: int) -> str:
-    """Say why a pod was evicted, as kubelet says it."""
+    """Return the kubelet's message for an evicted pod."""
     message = f"The node was low on resource: {resource}. Threshold quantity: {floor}, available: {available}. "
     asked, taken = requested(pod, resource), used.of(resource)
     if taken > asked:

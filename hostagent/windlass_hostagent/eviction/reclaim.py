@@ -39,10 +39,10 @@ class DiskReclaimer:
         self._images = images
 
     async def reclaim(self, wanted: int, pods: Sequence[Obj]) -> bool:
-        """Free what can be freed; say whether to measure again before a pod has to go. Raises RuntimeDriverError.
+        """Free disk space. Return whether to measure again before evicting a pod. Raises RuntimeDriverError.
 
-        `pods` are this node's. What a container had written is known only once it is gone. One that cannot be removed is
-        logged: it must not keep the node from freeing anything else.
+        `pods` are this node's. The space that a container frees is known only after its removal. A failed removal is logged, and
+        does not stop the others.
         """
         removed = 0
         for container_id in choose_containers(await self._runtime.list_containers(), pods):

@@ -1,4 +1,4 @@
-"""What a node does for itself: measures, collects images, evicts, runs static pods. Built once by the agent."""
+"""The node's background tasks: stats collection, image garbage collection and eviction."""
 
 import asyncio
 from collections.abc import Callable, Mapping, Sequence
@@ -18,7 +18,7 @@ from windlass_hostagent.stats.collector import StatsCollector, VolumeUsageReader
 
 @dataclass(frozen=True, slots=True)
 class CareSettings:
-    """How a node cares for itself. `reserved` is kept from pods; `static_pods` is the directory of their manifests."""
+    """Their settings. `reserved` is not allocatable to pods. `static_pods` is the directory of static pod manifests."""
 
     eviction: EvictionPolicy = field(default_factory=lambda: EvictionPolicy(parse_thresholds(DEFAULT_HARD)))
     reserved: Sequence[Mapping[str, str]] = ()
@@ -28,12 +28,12 @@ class CareSettings:
 
 
 async def no_volumes() -> Mapping[str, Sequence[Obj]]:
-    """Tell of no volumes: what a node without volume drivers measures."""
+    """Return the volume usage of a node without volume drivers."""
     return {}
 
 
 class NodeCare:
-    """The parts, joined. `pods` returns the node's pods; `fail(uid, cause)` ends one."""
+    """Builds and starts the tasks. `pods` returns the node's pods, and `fail(uid, cause)` terminates one."""
 
     def __init__(
         self,

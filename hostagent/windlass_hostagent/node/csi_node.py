@@ -1,4 +1,4 @@
-"""The node's CSINode: which drivers of persistent volumes it has, and how many volumes of each it bears at a time."""
+"""Maintains the node's CSINode, which lists its persistent volume drivers and their volume limits."""
 
 from collections.abc import Iterable
 from typing import Any
@@ -30,7 +30,7 @@ def wanted_drivers(node_name: str, drivers: Iterable[NodeVolumeDriver], known: I
 
 
 async def write_csi_node(client: Any, clock: Clock, node: Obj, drivers: Iterable[NodeVolumeDriver]) -> None:
-    """Say what the node has; asks again until the API answers."""
+    """Write the CSINode, and retry until the API server responds."""
     drivers = list(drivers)
     while wanted_drivers(node["metadata"]["name"], drivers, ()):
         try:

@@ -15,7 +15,7 @@ log = get_logger(__name__)
 
 
 class NodeLease:
-    """Renews until cancelled; an API that does not answer is asked again every second."""
+    """Renews the Lease until cancelled. A failed renewal is retried every second."""
 
     def __init__(self, client: Any, node: Obj, clock: Clock, duration_seconds: int = DURATION_SECONDS) -> None:
         self.duration_seconds = duration_seconds

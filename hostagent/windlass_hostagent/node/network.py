@@ -20,7 +20,7 @@ def api_addresses(client: Any) -> list[str]:
 
 
 class NodeNetwork:
-    """Keeps a driver's `setup` true. `problem` is what was wrong when it was last looked at, '' when nothing."""
+    """Sets the driver up and repairs it. `problem` is the error of the last check, or ''."""
 
     def __init__(self, driver: NetworkDriver, config: NodeNetworkConfig, clock: Clock) -> None:
         self._driver = driver
@@ -29,7 +29,7 @@ class NodeNetwork:
         self.problem = ""
 
     async def make(self) -> None:
-        """Set the driver up; asks again until it works."""
+        """Set the driver up, and retry until that succeeds."""
         while True:
             try:
                 await self._driver.setup(self._config)
@@ -42,7 +42,7 @@ class NodeNetwork:
                 return
 
     async def keep(self) -> None:
-        """Look after it until cancelled."""
+        """Check and repair the network until cancelled."""
         while True:
             await self._clock.sleep(CHECK_SECONDS)
             try:

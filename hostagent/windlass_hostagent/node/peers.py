@@ -1,4 +1,4 @@
-"""The other nodes, as the network driver needs them: who is where, with which pods behind it."""
+"""Passes the other nodes' addresses and pod CIDRs to the network driver."""
 
 import asyncio
 import ipaddress
@@ -15,7 +15,7 @@ from windlass.plugin.interfaces.network import NodePeer, PeerRouting
 MEMORY = "pod-cidrs"
 RETRY_SECONDS = 2.0
 REPAIR_SECONDS = 60.0
-"""Routes that somebody else removed come back after so long."""
+"""Routes that another program removed are restored after this time."""
 log = get_logger(__name__)
 
 
@@ -58,7 +58,7 @@ def peers_of(nodes: Iterable[Obj], own_name: str) -> list[NodePeer]:
 
 
 class NodePeers:
-    """Follows all Nodes: waits for this one's range, then keeps the driver's ways to the others right."""
+    """Watches all Nodes. Waits for this node's pod CIDR, and keeps the driver's routes to the others up to date."""
 
     def __init__(self, nodes: Informer, own_name: str, clock: Clock) -> None:
         self._nodes = nodes
@@ -81,7 +81,7 @@ class NodePeers:
             await self._changed.wait()
 
     async def run(self, driver: PeerRouting) -> None:
-        """Tell the driver its peers at every change, and now and then again, until cancelled."""
+        """Pass the peers to the driver after every change, and periodically, until cancelled."""
         await self._nodes.wait_synced()
         told: Sequence[NodePeer] | None = None
         due = 0.0
@@ -89,11 +89,11 @@ class NodePeers:
             self._changed.clear()
             peers = peers_of(self._nodes.list(), self._own_name)
             if peers != told or self._clock.monotonic() >= due:
-                told = peers if await self._tell(driver, peers) else None
+                told = peers if await self._set_peers(driver, peers) else None
                 due = self._clock.monotonic() + (REPAIR_SECONDS if told is not None else RETRY_SECONDS)
             await wait_event(self._changed, self._clock, due - self._clock.monotonic())
 
-    async def _tell(self, driver: PeerRouting, peers: Sequence[NodePeer]) -> bool:
+    async def _set_peers(self, driver: PeerRouting, peers: Sequence[NodePeer]) -> bool:
         try:
             await driver.set_peers(peers)
         except NetworkDriverError as error:

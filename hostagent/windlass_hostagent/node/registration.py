@@ -63,7 +63,7 @@ def joining_patch(node: Obj, wanted: Obj) -> Obj:
 
 
 async def register_node(client: Any, wanted: Obj, clock: Clock) -> Obj:
-    """Create or join the Node; asks again until the API answers. Raises ConfigError when it never will."""
+    """Create or adopt the Node, and retry until the API server responds. Raises ConfigError if it is denied."""
     name = wanted["metadata"]["name"]
     while True:
         try:

@@ -1,4 +1,4 @@
-"""The Node's status: conditions from what was measured (pure), and the loop that reports them when they change."""
+"""Builds the Node's conditions, and reports its status when it changes."""
 
 import asyncio
 from collections.abc import Awaitable, Callable, Mapping, Sequence
@@ -18,18 +18,18 @@ from windlass_hostagent.pods.context import AgentContext
 CHECK_SECONDS = 10.0
 REPORT_SECONDS = 300.0
 MAX_IMAGES = 50
-PATIENCE_SECONDS = 5.0
-"""What holds up a start for longer is shown."""
+START_REPORT_SECONDS = 5.0
+"""Problems that delay the start for longer are reported."""
 RECHECK_SECONDS = 20.0
-"""Whoever took the node for lost has written so into its conditions: that is looked for this often."""
+"""How often the Node is read, to correct its conditions after the control plane has marked it as lost."""
 log = get_logger(__name__)
 
-_CALM = {
+_NO_PRESSURE = {
     "MemoryPressure": ("KubeletHasSufficientMemory", "kubelet has sufficient memory available"),
     "DiskPressure": ("KubeletHasNoDiskPressure", "kubelet has no disk pressure"),
     "PIDPressure": ("KubeletHasSufficientPID", "kubelet has sufficient PID available"),
 }
-_PRESSED = {
+_PRESSURE = {
     "MemoryPressure": ("KubeletHasInsufficientMemory", "kubelet has insufficient memory available"),
     "DiskPressure": ("KubeletHasDiskPressure", "kubelet has disk pressure"),
     "PIDPressure": ("KubeletHasInsufficientPID", "kubelet has insufficient PID available"),
@@ -46,10 +46,10 @@ class NodeHealth:
 
 
 def build_conditions(health: NodeHealth, existing: Sequence[Obj], now: str) -> list[Obj]:
-    """Build the conditions, keeping transition times and everybody else's conditions."""
+    """Build the conditions. Transition times and the conditions of other writers are kept."""
     made = []
     for kind, pressed in health.pressure.items():
-        reason, message = (_PRESSED if pressed else _CALM)[kind]
+        reason, message = (_PRESSURE if pressed else _NO_PRESSURE)[kind]
         made.append((kind, pressed, reason, message))
     for degraded in DegradedCondition:
         if states := [one for one in health.degraded if one.condition == degraded]:
@@ -113,7 +113,7 @@ class NodeStatusReporter:
         Nothing else is known before, and a node whose agent is replaced stays Ready.
         """
         clock = self._context.clock
-        await wait_event(started, clock, PATIENCE_SECONDS)
+        await wait_event(started, clock, START_REPORT_SECONDS)
         while True:
             has_started = started.is_set()
             try:
@@ -142,11 +142,11 @@ class NodeStatusReporter:
         shown = node.get("status") or {}
         known = shown.get("conditions") or ()
         conditions = build_conditions(health, known, rfc3339(clock.now()))
-        says_so = unchanged and without_heartbeat(conditions) == without_heartbeat(known)
-        if says_so and not due:
+        is_current = unchanged and without_heartbeat(conditions) == without_heartbeat(known)
+        if is_current and not due:
             return
         wanted = {**self._static, **resources, "images": await self._images()}
-        if says_so and wanted == self._written and all(shown.get(key) == self._reported.get(key) for key in wanted):
+        if is_current and wanted == self._written and all(shown.get(key) == self._reported.get(key) for key in wanted):
             self._reported_at = clock.monotonic()
             return
         body = {"status": {**wanted, "conditions": conditions}}

@@ -1,6 +1,6 @@
-"""Whether this node can take a pod that was bound to it: pods may be bound by hand, or by an old view. Pure.
+"""Checks that a pod fits on this node. It may have been bound manually, or from an outdated cache. Pure.
 
-A refused pod ends as Failed with the reason that kubelet gives (OutOfcpu, NodeAffinity, ...); its owner makes another.
+A rejected pod becomes Failed with the kubelet's reason (OutOfcpu, NodeAffinity, ...), and its controller replaces it.
 """
 
 from collections.abc import Collection, Mapping
@@ -19,8 +19,8 @@ from windlass_hostagent.pods.termination_reason import TerminationReason
 NODE_AFFINITY = "NodeAffinity"
 
 
-class Taken(Protocol):
-    """A pod that the node has taken."""
+class Admitted(Protocol):
+    """A pod that the node has admitted."""
 
     pod: Obj
 
@@ -31,11 +31,11 @@ class Taken(Protocol):
 
 
 def refusal(
-    pod: Obj, others: Collection[Taken], allocatable: Mapping[str, str], node: Obj | None
+    pod: Obj, others: Collection[Admitted], allocatable: Mapping[str, str], node: Obj | None
 ) -> TerminationReason | None:
-    """Return why the node cannot take a pod beside the `others` that it has taken; None when it can.
+    """Return why a pod does not fit beside the `others` that were admitted; None if it fits.
 
-    `node` is the Node object, None while unknown (nothing is then said about labels).
+    `node` is the Node object. While it is None, node selectors and affinity are not checked.
     """
     if node is not None and not matches_node(pod["spec"], node):
         return TerminationReason(
@@ -43,12 +43,12 @@ def refusal(
             "Pod was rejected: Predicate NodeAffinity failed: node(s) didn't match Pod's node affinity/selector",
         )
     wanted = pod_requests(pod["spec"])
-    room = int(allocatable.get("pods", "110"))
-    if len(others) < room and not any(wanted.values()):
+    max_pods = int(allocatable.get("pods", "110"))
+    if len(others) < max_pods and not any(wanted.values()):
         return None
     live = [other.requests for other in others if not is_terminal(other.pod)]
-    if len(live) + 1 > room:
-        return _out_of("pods", 1, len(live), room)
+    if len(live) + 1 > max_pods:
+        return _out_of("pods", 1, len(live), max_pods)
     for name, amount in sorted(wanted.items()):
         if is_extended(name) and name not in allocatable:
             continue  # an operator's or a device plugin's: counted by the scheduler from the Node object
@@ -60,7 +60,7 @@ def refusal(
 
 
 def unsupported(pod: Obj, options: PodOptions) -> TerminationReason | None:
-    """Return why this node can never run a pod: a sysctl, another operating system, AppArmor that is not there."""
+    """Return why this node can never run a pod: a forbidden sysctl, another operating system, or missing AppArmor."""
     spec = pod["spec"]
     system = (spec.get("os") or {}).get("name") or "linux"
     if system != "linux":

@@ -12,7 +12,7 @@ def condition(
     reason: str = "",
     message: str = "",
 ) -> Obj:
-    """Make one condition without times; `merge` fills them in."""
+    """Build a condition without timestamps, which `merge` adds."""
     made: Obj = {"type": kind, "status": "True" if true else "False"}
     if reason:
         made["reason"] = reason
@@ -65,7 +65,7 @@ def ready_condition(containers_ready: Obj, gates: Sequence[str], existing: Mappi
 
 
 def merge(made: Sequence[Obj], existing: Sequence[Obj], now: str) -> list[Obj]:
-    """Join our conditions with everybody else's, keeping the transition times of those that did not change."""
+    """Merge our conditions with those of other writers. An unchanged status keeps its transition time."""
     before = {c["type"]: c for c in existing}
     merged: list[Obj] = []
     for new in made:

@@ -30,12 +30,12 @@ def terminated_state(status: ContainerStatus, scheme: str) -> Obj:
         "containerID": container_id(scheme, status),
         "message": status.message or None,
     }
-    # The API stores no nulls: one that is sent would look like news at every later look.
+    # The API stores no nulls: a null would look like a change at every later sync.
     return {"terminated": {key: value for key, value in state.items() if value is not None}}
 
 
 def _state(last: ContainerStatus | None, waiting: Waiting | None, default: Waiting, scheme: str) -> tuple[Obj, bool]:
-    """Return the state and whether `last` has become the past (it waits to run again)."""
+    """Return the state, and whether `last` is now the previous attempt because a restart is pending."""
     if last is not None and last.state is ContainerState.RUNNING:
         return {"running": {"startedAt": timestamp(last.started_at)}}, False
     shown = waiting or default
@@ -86,7 +86,7 @@ def build_container_status(
 
 
 def _remembered(before: Mapping[str, Any], last: ContainerStatus | None, scheme: str) -> Obj:
-    """Keep what the API says about an earlier attempt that the runtime has forgotten."""
+    """Keep the API's record of an earlier attempt that the runtime no longer has."""
     ended = (before.get("state") or {}).get("terminated")
     same = last is not None and before.get("containerID") == container_id(scheme, last)
     if ended and not same:

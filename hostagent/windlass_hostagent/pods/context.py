@@ -1,4 +1,4 @@
-"""What every part of the agent shares: the node, the drivers, the API. Made once, in `agent.py`."""
+"""The state that all parts of the agent share: the node, the drivers and the API client. `agent.py` creates it."""
 
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
@@ -22,7 +22,7 @@ if TYPE_CHECKING:
 
 
 def is_newer(new: Obj, old: Obj) -> bool:
-    """Say whether an object is at least as new as another of the same uid."""
+    """Return whether an object is at least as new as another with the same uid."""
     return int(new["metadata"].get("resourceVersion") or 0) >= int(old["metadata"].get("resourceVersion") or 0)
 
 
@@ -59,7 +59,7 @@ class ImageSource(Protocol):
 
 @dataclass(frozen=True, slots=True)
 class NodeCapacity:
-    """What the machine has. Quantities as in the Node object; `memory_bytes` for arithmetic.
+    """The machine's resources, as quantities for the Node object. `memory_bytes` is for arithmetic.
 
     `devices` are units of extended resources.
     """
@@ -84,10 +84,10 @@ class NodeCapacity:
 
 @dataclass(slots=True)
 class AgentContext:
-    """Shared parts. `fetch` reads a ConfigMap or Secret by (kind, namespace, name), None when there is none.
+    """The shared parts. `fetch` reads an object by (kind, namespace, name), and returns None if it does not exist.
 
-    `node` is the Node object as last seen, None before registration; `services` knows all Services,
-    `endpoint_slices` all EndpointSlices; `policies` closes new pods, None where nothing enforces NetworkPolicies.
+    `node` is the last known Node, or None before registration. `services` and `endpoint_slices` cover all namespaces.
+    `policies` applies NetworkPolicies to new pods, and is None if they are not enforced.
     """
 
     node_name: str
@@ -117,7 +117,7 @@ class AgentContext:
 
     @property
     def facts(self) -> NodeFacts:
-        """What pod statuses say about this node."""
+        """The fields of this node that appear in pod statuses."""
         return NodeFacts(self.host_ips, self.runtime_name)
 
     @property
@@ -132,7 +132,7 @@ class AgentContext:
         self.allocatable = {**self.allocatable, **{name: str(count) for name, count in healthy.items()}}
 
     def note_node(self, node: Obj) -> None:
-        """Take this node's object as somebody has just read it: its labels and taints decide on new pods."""
+        """Record a newly read Node. Its labels and taints are used to admit pods."""
         if self.node is None or is_newer(node, self.node):
             self.node = node
 

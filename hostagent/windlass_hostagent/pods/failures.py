@@ -1,4 +1,4 @@
-"""Container starts that failed: what to show, and when to try again. Pure, apart from remembering."""
+"""Tracks failed container starts: which waiting reason to show, and when to retry."""
 
 from dataclasses import dataclass, field
 
@@ -48,7 +48,7 @@ class Failures:
         return container in self.entries and self.entries[container].attempt == attempt
 
     def blocked(self, container: str, image: str, now: float) -> bool:
-        """Say whether a start has to wait; another image than the one that failed is tried at once."""
+        """Return whether a start must wait for its back-off. A changed image is tried at once."""
         entry = self.entries.get(container)
         if entry is not None and entry.image != image:
             del self.entries[container]
@@ -76,7 +76,7 @@ class Failures:
         return found
 
     def wake_seconds(self, now: float) -> float | None:
-        """Return when to look again, None when nothing failed."""
+        """Return the seconds until the next sync, or None if nothing has failed."""
         times = [
             e.shown_until if e.waiting.reason in IMAGE_REASONS and now < e.shown_until else e.retry_at
             for e in self.entries.values()

@@ -1,4 +1,4 @@
-"""All pods of the node: a worker for each, adoption of what an earlier agent left, routing of events."""
+"""Manages the node's pods: starts a worker for each, adopts what an earlier agent left, and routes events."""
 
 import asyncio
 import itertools
@@ -23,12 +23,12 @@ from windlass_hostagent.static.mirror import MirrorKeeper
 
 RELIST_SECONDS = 30.0
 RELISTS_PER_ROUND = 10
-"""In so many relists every pod has been looked at, changed or not."""
+"""Every pod is synced at least once in this many relists."""
 RECONNECT_SECONDS = 1.0
 ANNOUNCE_SECONDS = 1.0
-"""A pod that runs sooner than this is reported once: that it runs."""
+"""A pod that starts within this time gets only one status update."""
 Snapshot = set[tuple[str, str, str]]
-"""(sandbox, container or empty, state) of all there is."""
+"""(sandbox, container or empty, state) of everything in the runtime."""
 log = get_logger(__name__)
 
 
@@ -50,7 +50,7 @@ class PodManager:
         self._static: dict[str, asyncio.Task[None]] = {}
         self.mirrors: MirrorKeeper | None = None
         self.closed: Callable[[], bool] = lambda: False
-        """Whether the node takes no new pods, as it is shutting down."""
+        """Whether the node rejects new pods because it is shutting down."""
         context.on_sandbox = self._note_sandbox
         context.on_static_status = self._show_static
 
@@ -65,7 +65,7 @@ class PodManager:
         return [w.pod for w in self._workers.values()]
 
     def on_event(self, event_type: str, old: Obj | None, new: Obj | None) -> None:
-        """Take an informer event: never blocks. A replaced pod (same name, other uid) ends the old one's worker."""
+        """Handle an informer event without blocking. A pod with the same name and another uid terminates the old one."""
         if event_type == "DELETED" or new is None:
             last = old or new
             if last is not None and not self._is_mirror(last):
@@ -84,7 +84,7 @@ class PodManager:
             self._adopt(new)
 
     def _is_mirror(self, pod: Obj) -> bool:
-        """Say whether a pod of the API only shows a static one; tells its keeper what became of it."""
+        """Return whether a pod is a mirror pod, and if so pass it to the mirror keeper."""
         if not is_mirror(pod):
             return False
         if self.mirrors is not None:
@@ -92,14 +92,14 @@ class PodManager:
         return True
 
     def add_static(self, pod: Obj) -> None:
-        """Run a pod of this node's directory, after an earlier pod of that name has ended."""
+        """Run a static pod, after an earlier pod of that name has terminated."""
         if self._group is None:
             self._early[pod["metadata"]["uid"]] = pod
         else:
             self._adopt(pod)
 
     def remove_static(self, pod: Obj) -> None:
-        """End a pod of this node's directory within its grace period."""
+        """Terminate a static pod within its grace period."""
         uid = pod["metadata"]["uid"]
         self._early.pop(uid, None)
         if self.mirrors is not None:
@@ -120,12 +120,12 @@ class PodManager:
             self._workers[uid].gone()
 
     def _adopt(self, pod: Obj, *, node_is_fresh: bool = False) -> None:
-        """Begin a worker, with whatever of its pod already runs."""
+        """Start a worker, which takes over the pod's existing sandboxes."""
         assert self._group is not None
         uid = pod["metadata"]["uid"]
         sandboxes = self._sandboxes.pop(uid, [])
-        refused = self._refusal(pod) if not sandboxes else None
-        if refused is not None and refused.reason == NODE_AFFINITY and not node_is_fresh and not is_static(pod):
+        rejection = self._rejection(pod) if not sandboxes else None
+        if rejection is not None and rejection.reason == NODE_AFFINITY and not node_is_fresh and not is_static(pod):
             if uid not in self._awaiting_node:
                 self._group.create_task(self._adopt_with_fresh_node(uid), name=f"admit-{uid}")
             self._awaiting_node[uid] = pod
@@ -134,8 +134,8 @@ class PodManager:
         for sandbox in sandboxes:
             self._by_sandbox[sandbox.id] = uid
         worker = PodWorker(self._context, pod, self.probes, sandboxes=sandboxes, on_begin=self._note_begin)
-        if refused is not None:
-            worker.fail(refused)
+        if rejection is not None:
+            worker.fail(rejection)
         self._workers[uid] = worker
         name = f"{pod['metadata']['namespace']}/{pod['metadata']['name']}"
         earlier = self._static.get(name)
@@ -157,8 +157,8 @@ class PodManager:
                 if uid in self._awaiting_node:
                     self._adopt(self._awaiting_node[uid], node_is_fresh=True)
 
-    def _refusal(self, pod: Obj) -> TerminationReason | None:
-        """Return why this node cannot take a pod that has not begun; None when it can, or when the pod has begun."""
+    def _rejection(self, pod: Obj) -> TerminationReason | None:
+        """Return why this node rejects a pod; None if it is admitted or has already started."""
         if (pod.get("status") or {}).get("phase", "Pending") != "Pending" or pod["metadata"].get("deletionTimestamp"):
             return None
         if self.closed():
@@ -183,7 +183,7 @@ class PodManager:
 
     async def run(self, wait_synced: Callable[[], Any]) -> None:
         """Adopt, clean up orphans, then serve until cancelled. `wait_synced` returns when all pods are known."""
-        await self._look()
+        await self._list_sandboxes()
         await wait_synced()
         known = dict(self._early)  # no worker may start during the collection, so events still go to `_early`
         await self._collect_sandboxes(known)
@@ -203,10 +203,10 @@ class PodManager:
             group.create_task(self._announce())
             group.create_task(self._relist())
 
-    async def _look(self) -> None:
-        """Find what an earlier agent left running; retries until the runtime answers.
+    async def _list_sandboxes(self) -> None:
+        """Find the sandboxes that an earlier agent left, and retry until the runtime responds.
 
-        Each worker looks at its own containers: one that cannot be inspected holds up its own pod only.
+        Each worker lists its own containers, so a container that cannot be inspected delays only its pod.
         """
         while True:
             try:
@@ -220,7 +220,7 @@ class PodManager:
                 return
 
     async def _collect_sandboxes(self, early: Mapping[str, Obj]) -> None:
-        """Remove the sandboxes of pods that are no longer in the API; one that stays is tried again at each relist."""
+        """Remove the sandboxes of deleted pods. A failed removal is retried at each relist."""
         for uid in [uid for uid in self._sandboxes if uid not in early]:
             for sandbox in self._sandboxes.pop(uid):
                 try:
@@ -248,7 +248,7 @@ class PodManager:
             log.warning("network_gc_failed", error=str(error))
 
     async def _collect_files(self, early: Mapping[str, Obj]) -> None:
-        """Free the devices, volumes and log files of pods that are gone, unless their containers could not be removed."""
+        """Release the devices, volumes and log files of deleted pods, unless their containers could not be removed."""
 
         def is_kept(uid: str) -> bool:
             return uid in early or uid in self._workers or bool(self._sandboxes.get(uid))
@@ -259,7 +259,7 @@ class PodManager:
             await self._context.volumes.collect(is_kept)
 
     async def _follow_events(self) -> None:
-        """Wake workers as the runtime tells; after a lost connection wake all."""
+        """Wake workers on runtime events, and all workers after a lost connection."""
         while True:
             try:
                 async for event in self._context.runtime.events():
@@ -270,7 +270,7 @@ class PodManager:
             self._poke_all()
 
     async def _announce(self) -> None:
-        """Say of each pod that takes long that it is being made: one at a time, so that of many most run before their turn."""
+        """Report the pods that are slow to start. One is reported at a time, so most of a burst is running before its turn."""
         clock = self._context.clock
         while True:
             due, worker = await self._begun.get()
@@ -283,7 +283,7 @@ class PodManager:
                 await clock.sleep(RECONNECT_SECONDS)
 
     async def _relist(self) -> None:
-        """Wake the workers of whatever has changed, for events that got lost, and a few of the others in turn."""
+        """Wake the workers of changed sandboxes, in case events were lost, and some of the other workers in turn."""
         before: Snapshot = set()
         for turn in itertools.count():
             await self._context.clock.sleep(RELIST_SECONDS)
@@ -311,14 +311,14 @@ class PodManager:
             self._workers[uid].poke()
 
     def fail(self, uid: str, cause: TerminationReason) -> bool:
-        """End a pod from outside (eviction, shutdown): stopped, then Failed. Return False when it is not here."""
+        """Terminate a pod and report it as Failed. Return False if it is not on this node."""
         worker = self._workers.get(uid)
         if worker is not None:
             worker.fail(cause)
         return worker is not None
 
     async def terminate(self, uid: str, cause: TerminationReason) -> None:
-        """End a pod from outside and wait until none of its containers runs."""
+        """Terminate a pod as `fail` does, and wait until its containers have exited."""
         worker = self._workers.get(uid)
         if worker is not None:
             worker.fail(cause)

@@ -1,4 +1,4 @@
-"""What the agent knows of a pod's containers at one moment. Plain data: planning and status read nothing else."""
+"""A snapshot of a pod's containers. Planning and status building read nothing else."""
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
@@ -13,10 +13,10 @@ LABEL_NAMESPACE = "io.kubernetes.pod.namespace"
 LABEL_UID = "io.kubernetes.pod.uid"
 LABEL_CONTAINER = "io.kubernetes.container.name"
 LABEL_GRACE = "io.kubernetes.pod.terminationGracePeriod"
-"""What the pod grants its containers to end, in seconds: for whoever stops them without the API."""
+"""The pod's grace period in seconds, for a cleanup without the API server."""
 LABEL_NODE = "windlass.dev/node"
 LABEL_HASH = "windlass.dev/container-hash"
-"""What the container's definition was when it was made: another one now means that it has to be made anew."""
+"""The digest of the container's definition at its creation. A different digest requires a new container."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -29,7 +29,7 @@ class Waiting:
 
 @dataclass(frozen=True, slots=True)
 class Health:
-    """What the probes of one running container say. `failed` names the probe that wants it killed, if any.
+    """The probe results of a running container. `failed` names the probe that requires its termination, if any.
 
     `grace_seconds` is that probe's own terminationGracePeriodSeconds, None to take the pod's.
     """
@@ -55,11 +55,11 @@ def newest_ready(sandboxes: Sequence[SandboxStatus]) -> SandboxStatus | None:
 
 
 class PodObservation(NamedTuple):
-    """A pod's sandboxes and containers (all attempts), addresses, and why containers wait.
+    """A pod's sandboxes, all attempts of its containers, its addresses, and why containers are waiting.
 
-    `attempts` counts restarts known from elsewhere (the API's status after the runtime lost its records). `health` is
-    by container id; containers without probes are not in it. `ended` tells when a container ended on the same clock
-    as the planner's `now`; `forced` holds the ids of ended containers that run again whatever the restart policy says.
+    `attempts` has the restart counts from the pod's status, in case the runtime has lost its records. `health` is by container
+    id, and omits containers without probes. `ended` has exit times on the planner's clock. `forced` has the ids of exited
+    containers that restart regardless of the restart policy.
     """
 
     sandboxes: Sequence[SandboxStatus] = ()
@@ -90,11 +90,11 @@ class PodObservation(NamedTuple):
         return newest
 
     def health_of(self, container: ContainerStatus) -> Health:
-        """Return what the probes say of a container."""
+        """Return a container's probe results."""
         return self.health.get(container.id, HEALTHY)
 
     def started(self, container: ContainerStatus | None) -> bool:
-        """Say whether a container runs and its startup probe, if there is one, has passed."""
+        """Return whether a container is running and has passed its startup probe, if it has one."""
         return container is not None and container.state is ContainerState.RUNNING and self.health_of(container).started
 
     def ended_at(self, container: ContainerStatus) -> float:

@@ -1,4 +1,4 @@
-"""Looks at what the runtime has of one pod, and adds what the runtime does not know: probes, messages, steady times."""
+"""Reads one pod's state from the runtime, and adds probe results, termination messages and monotonic times."""
 
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
@@ -16,7 +16,7 @@ LONGEST_AGO_SECONDS = 24 * 3600.0
 
 
 class Observer:
-    """Memory of one pod between looks: all of it can be found again by looking."""
+    """The state of one pod between syncs. All of it can be rebuilt from the runtime."""
 
     def __init__(self, context: AgentContext, probes: ProbeTable, pod: Obj, sandboxes: Sequence[str]) -> None:
         self.known = set(sandboxes)
@@ -34,12 +34,12 @@ class Observer:
                 self.attempts[entry["name"]] = int(entry.get("restartCount") or 0)
 
     def steady(self, wall: float) -> float:
-        """Translate a wall time of the past into this process's steady time, whatever the wall clock has done."""
+        """Convert a past wall-clock time to this process's monotonic clock."""
         ago = self._context.clock.now().timestamp() - wall
         return self._context.clock.monotonic() - min(max(ago, 0.0), LONGEST_AGO_SECONDS)
 
     async def look(self, pod: Obj, waiting: Mapping[str, Waiting]) -> PodObservation:
-        """Return what there is now; why containers wait is the caller's to know. Raises RuntimeDriverError."""
+        """Return the current state, with the caller's reasons for waiting containers. Raises RuntimeDriverError."""
         sandboxes: list[SandboxStatus] = []
         containers: list[ContainerStatus] = []
         for sandbox_id in sorted(self.known):
@@ -92,14 +92,14 @@ class Observer:
             self._context.log_files.sync(pod, containers)
 
     def _addresses(self, pod: Obj, sandboxes: Sequence[SandboxStatus]) -> Sequence[str]:
-        """Return those of the sandbox that is ready; while all have stopped, those that were reported."""
+        """Return the addresses of the ready sandbox, or the last reported ones if all sandboxes have stopped."""
         current = newest_ready(sandboxes)
         if current is not None:
             return self.ips.get(current.id, ())
         return pod_ips(pod) if sandboxes else []
 
     def _forget_others(self, containers: Sequence[ContainerStatus]) -> None:
-        """Forget the ends of containers that are no longer there."""
+        """Drop the exit records of removed containers."""
         if self._ended or self.forced:
             ids = {c.id for c in containers}
             self._ended = {i: at for i, at in self._ended.items() if i in ids}
@@ -107,7 +107,7 @@ class Observer:
             self.forced &= ids
 
     async def _note(self, pod: Obj, container: ContainerStatus) -> ContainerStatus:
-        """Note a container's restarts and its end; fill in what it had to say then, read once."""
+        """Record a container's restart count and exit time, and add its termination message, which is read once."""
         self.attempts[container.name] = max(self.attempts.get(container.name, 0), container.attempt)
         if container.state is not ContainerState.EXITED:
             return container

@@ -1,4 +1,4 @@
-"""What a node decides about its pods where the pods do not: set once, from the agent's options."""
+"""The node's defaults and limits for its pods, from the agent's options."""
 
 from collections.abc import Sequence
 from dataclasses import dataclass, field
@@ -11,7 +11,7 @@ from windlass_hostagent.pods.config.security import SecurityDefaults
 
 @dataclass(frozen=True, slots=True)
 class PodOptions:
-    """`max_pids` bounds each pod's processes, 0 leaves them; `cgroup_root` empty gives pods no cgroup of their own.
+    """`max_pids` limits each pod's processes; 0 means no limit. With an empty `cgroup_root`, pods have no cgroup.
 
     `log_root` holds `pods` and `containers` for log collectors; None disables them.
     """

@@ -1,8 +1,8 @@
-"""What to do next for a pod: pure, from its spec and what the runtime and the probes show.
+"""Plans a pod's next steps from its spec, its containers and their probe results. Pure.
 
-Order of life: init containers one after another, each to success; a sidecar (an init container that restarts always)
-only has to have started, and runs on beside the rest; then all containers. When all containers have ended for good,
-the pod is finished, whatever sidecars and ephemeral containers still do.
+Init containers run one after another, and each must succeed. A sidecar (an init container that always restarts) only has to
+start, and keeps running. Then the regular containers start. The pod is finished when none of them will run again,
+whatever its sidecars and ephemeral containers do.
 """
 
 import hashlib
@@ -21,7 +21,7 @@ from windlass_hostagent.pods.restart import BackOff, remaining_seconds, should_r
 
 @dataclass(frozen=True, slots=True)
 class ContainerStart:
-    """A container to create (as `attempt`) and start; `restart` tells that an earlier attempt ended.
+    """A container to create as `attempt` and start. `restart` means that an earlier attempt has exited.
 
     `target_id` is the container whose processes an ephemeral container sees.
     """
@@ -35,7 +35,7 @@ class ContainerStart:
 
 @dataclass(frozen=True, slots=True)
 class ContainerKill:
-    """A running container to stop; `message` is what users read. `forced`: it runs again whatever the policy."""
+    """A running container to stop. `message` is for the Event. With `forced` it restarts regardless of the policy."""
 
     container: ContainerStatus
     message: str
@@ -44,9 +44,9 @@ class ContainerKill:
 
 
 class PodPlan(NamedTuple):
-    """The next steps. `wake_seconds` is when to look again, None when only an event can change anything.
+    """The next steps. `wake_seconds` is the time until the next sync, or None if only an event can change anything.
 
-    `finished`: nothing of this pod will ever run again, and what still runs of it is to be stopped.
+    `finished` means that no container will start again, and the running ones must be stopped.
     """
 
     needs_sandbox: bool = False
@@ -61,7 +61,7 @@ class PodPlan(NamedTuple):
 
 
 def is_sidecar(container: Obj) -> bool:
-    """Say whether an init container runs beside the others (its own restartPolicy is Always)."""
+    """Return whether an init container keeps running, because its own restartPolicy is Always."""
     return container.get("restartPolicy") == "Always"
 
 
@@ -79,7 +79,7 @@ def spec_of(pod: Obj, name: str) -> Obj:
 
 
 def status_entries(pod: Obj) -> list[Obj]:
-    """Return what the pod's status says of all its containers."""
+    """Return the statuses of all of a pod's containers."""
     status = pod.get("status") or {}
     return [
         *(status.get("initContainerStatuses") or ()),
@@ -89,13 +89,13 @@ def status_entries(pod: Obj) -> list[Obj]:
 
 
 def definition_hash(container: Obj) -> str:
-    """Return a digest of what may change in a running pod and asks for a new container when it does: the image."""
+    """Return a digest of the mutable fields whose change requires a new container. That is only the image."""
     return _digest(container["name"], container["image"])
 
 
 @lru_cache(1024)
 def _digest(name: str, image: str) -> str:
-    """Digest what all pods of a template have in common, each of which is looked at many times."""
+    """Return the digest. It is cached because all pods of a template have the same one."""
     return hashlib.sha256(json.dumps([name, image]).encode()).hexdigest()[:16]
 
 
@@ -118,14 +118,14 @@ class _Planner:
     wake: float | None = None
 
     def done(self, container: Obj) -> bool:
-        """Say whether a regular container has ended for good."""
+        """Return whether a regular container has exited and will not restart."""
         last = self.observed.latest(container["name"])
         if last is None or last.state is not ContainerState.EXITED or last.id in self.observed.forced:
             return False
         return not should_restart(self.policy, last.exit_code)
 
     def consider(self, container: Obj, policy: str) -> None:
-        """Start one container if it should run and does not; stop it if it should not run on."""
+        """Start a container if it should be running, or stop it if it must be replaced."""
         name = container["name"]
         last = self.observed.latest(name)
         if last is None:
@@ -134,14 +134,14 @@ class _Planner:
         elif last.state is ContainerState.CREATED:
             self.start.append(ContainerStart(container, last.attempt, restart=False, existing_id=last.id))
         elif last.state is ContainerState.RUNNING:
-            self.judge(container, last, policy)
+            self.check_running(container, last, policy)
         elif last.id in self.observed.forced:
             self.start.append(ContainerStart(container, last.attempt + 1, restart=True))
         elif last.state is ContainerState.EXITED and should_restart(policy, last.exit_code):
             self.restart(container, last)
 
-    def judge(self, container: Obj, running: ContainerStatus, policy: str) -> None:
-        """Stop a running container whose definition changed or whose probe has given it up."""
+    def check_running(self, container: Obj, running: ContainerStatus, policy: str) -> None:
+        """Stop a running container if its definition has changed or its probe has failed."""
         name, again = container["name"], ", will be restarted"
         made_as = running.labels.get(LABEL_HASH)
         health = self.observed.health_of(running)
@@ -152,7 +152,7 @@ class _Planner:
             self.kill.append(ContainerKill(running, message, health.grace_seconds))
 
     def restart(self, container: Obj, last: ContainerStatus) -> None:
-        """Start an ended container again, or say how long it waits."""
+        """Restart an exited container, or record its back-off."""
         name = container["name"]
         entry = self.back_offs.get(name)
         wait = remaining_seconds(entry, self.observed.ended_at(last), self.now)
@@ -237,7 +237,7 @@ def _next_init(planner: _Planner, init: list[Obj]) -> None:
 
 
 def initialized(pod: Obj, observed: PodObservation) -> bool:
-    """Say whether all init containers are done (sidecars: started), or the app containers have run already."""
+    """Return whether all init containers have succeeded and all sidecars started, or a regular container has run."""
     spec = pod["spec"]
     init = spec.get("initContainers")
     if not init or any(observed.latest(c["name"]) is not None for c in spec.get("containers") or ()):
@@ -253,7 +253,7 @@ def initialized(pod: Obj, observed: PodObservation) -> bool:
 
 
 def superseded(observed: PodObservation) -> list[str]:
-    """Return the ended attempts to remove: all but the newest two of each container (the last is `--previous`)."""
+    """Return the exited attempts to remove. The newest two of each container stay, for `kubectl logs --previous`."""
     remove: list[str] = []
     for name in {c.name for c in observed.containers}:
         remove += [c.id for c in observed.history(name)[2:] if c.state is not ContainerState.RUNNING]
@@ -261,13 +261,13 @@ def superseded(observed: PodObservation) -> list[str]:
 
 
 def active_seconds_left(pod: Obj, now: float, started_at: float) -> float | None:
-    """Return how long the pod may still be active (`activeDeadlineSeconds`), None without a limit; 0 when over."""
+    """Return the time left of `activeDeadlineSeconds`: 0 after the deadline, and None without one."""
     limit = pod["spec"].get("activeDeadlineSeconds")
     return None if limit is None else max(0.0, started_at + float(limit) - now)
 
 
 def start_batches(starts: Sequence[ContainerStart]) -> list[list[ContainerStart]]:
-    """Split starts into groups that begin side by side: nothing starts before the postStart hook of one before it."""
+    """Split starts into concurrent groups. A container does not start before an earlier one's postStart hook."""
     batches: list[list[ContainerStart]] = [[]]
     for start in starts:
         batches[-1].append(start)

@@ -1,7 +1,7 @@
-"""When a container that ended runs again, and after how long. Pure.
+"""Decides whether and when an exited container restarts. Pure.
 
-As kubelet does: the first restart is immediate, then 10 s, doubling to 5 min; a container that ran for 10 min starts
-over. The back-off counts from the moment the container ended.
+As in the kubelet, the first restart is immediate. The delay then doubles from 10 s to 5 min, and is reset after the container
+has run for 10 min. It counts from the container's exit.
 """
 
 from dataclasses import dataclass
@@ -20,7 +20,7 @@ class BackOff:
 
 
 def should_restart(policy: str, exit_code: int) -> bool:
-    """Say whether the restart policy wants an ended container to run again."""
+    """Return whether the restart policy restarts an exited container."""
     if policy == "Always":
         return True
     return policy == "OnFailure" and exit_code != 0

@@ -1,4 +1,4 @@
-"""From what the runtime shows to a PodStatus. Pure: the same input gives the same bytes."""
+"""Builds a PodStatus from an observation. Pure: the same input gives the same bytes."""
 
 from collections.abc import Sequence
 from dataclasses import dataclass
@@ -14,7 +14,7 @@ from windlass_hostagent.pods.termination_reason import TerminationReason
 
 @dataclass(frozen=True, slots=True)
 class NodeFacts:
-    """What a pod's status says about its node. `scheme` prefixes container ids."""
+    """The node's fields in a pod's status. `scheme` is the prefix of container ids."""
 
     host_ips: Sequence[str]
     scheme: str
@@ -46,9 +46,9 @@ def phase_of(pod: Obj, observed: PodObservation, init: Sequence[Obj], statuses: 
 def build_status(
     pod: Obj, observed: PodObservation, node: NodeFacts, now: str, *, began: str, cause: TerminationReason | None = None
 ) -> Obj:
-    """Build the whole status of a pod on this node.
+    """Build the complete status of a pod on this node.
 
-    `began` is when the node took the pod, for the first status of all; `cause` is why it was ended from outside.
+    `began` is the start time for its first status. `cause` is why the node terminated it, if it did.
     """
     spec = pod["spec"]
     before = pod.get("status") or {}
@@ -81,7 +81,7 @@ def build_status(
     if cause:
         status.update(reason=cause.reason, message=cause.message)
     if cause is None or observed.containers or before.get("containerStatuses"):
-        status["containerStatuses"] = statuses  # a pod that was refused has none: kubectl shows why instead
+        status["containerStatuses"] = statuses  # a rejected pod has none: kubectl shows why instead
         if init:
             status["initContainerStatuses"] = init
     if spec.get("ephemeralContainers"):

@@ -27,10 +27,10 @@ class StatusWriter:
         self._context = context
 
     async def write(self, pod: Obj, build: Any) -> Obj:
-        """Bring the API's status to `build(pod)`; return the newest pod known. Raises ApiError but for NotFound.
+        """Update the pod's status to `build(pod)`, and return the newest known pod. Raises ApiError, except for NotFound.
 
-        The patch carries uid and resourceVersion, so that nobody else's condition is overwritten unseen: on a
-        conflict the pod is read again and the status built anew.
+        The patch has the uid and resourceVersion, so that it cannot overwrite another writer's condition. After a conflict the
+        pod is read again and the status is rebuilt.
         """
         meta = pod["metadata"]
         if is_static(pod):
@@ -60,7 +60,7 @@ class StatusWriter:
         return pod
 
     async def _read(self, meta: Obj) -> Obj | None:
-        """Return the newest version of the pod; None when it has gone or another one took its name."""
+        """Return the newest version of the pod; None if it was deleted or replaced."""
         try:
             fresh = await self._context.client.get(PODS, meta["name"], meta["namespace"])
         except NotFoundError:
@@ -68,7 +68,7 @@ class StatusWriter:
         return fresh if fresh["metadata"]["uid"] == meta["uid"] else None
 
     async def finish(self, pod: Obj) -> None:
-        """Tell the API that nothing of the pod is left: delete it for good, and only this one."""
+        """Delete the Pod from the API after its cleanup, unless it was replaced."""
         meta = pod["metadata"]
         if is_static(pod):
             return

@@ -1,8 +1,8 @@
-"""One pod's life on this node: look, plan, act, report, wait. One worker per pod uid, one step at a time.
+"""The lifecycle of one pod: observe, plan, act, report, wait. Each pod uid has one worker, which takes one step at a time.
 
-A worker is level-triggered: whatever wakes it (a change in the API, a runtime event, a probe, a timer), it looks at
-what runs and does what the plan says. All it remembers beyond that (addresses, back-offs, failures) can be rebuilt, so
-that a new agent goes on where a killed one stopped. Times are the monotonic clock's.
+A worker is level-triggered. Whatever wakes it (an API change, a runtime event, a probe, a timer), it observes the containers
+and follows the plan. Its other state (addresses, back-offs, failures) can be rebuilt, so a new agent continues where a
+killed one stopped. Times are from the monotonic clock.
 """
 
 import asyncio
@@ -50,17 +50,17 @@ DEADLINE_EXCEEDED = TerminationReason(
 log = get_logger(__name__)
 
 
-def differs_in_wishes(pod: Obj, before: Obj) -> bool:
-    """Say whether somebody changed what a pod is to be, and not only how it is. Pure."""
-    wishes = ("labels", "annotations", "deletionTimestamp")
+def desired_state_differs(pod: Obj, before: Obj) -> bool:
+    """Return whether a pod's desired state has changed, and not only its status. Pure."""
+    keys = ("labels", "annotations", "deletionTimestamp")
     new, old = pod["metadata"], before["metadata"]
-    return bool(pod["spec"] != before["spec"] or any(new.get(key) != old.get(key) for key in wishes))
+    return bool(pod["spec"] != before["spec"] or any(new.get(key) != old.get(key) for key in keys))
 
 
 class PodWorker:
     """Drives one pod. `sandboxes` is what an earlier agent left running.
 
-    `on_begin` is called with the worker when the pod's first step begins; somebody is to call `announce` soon.
+    `on_begin` is called with the worker when the pod's first step begins. The manager then schedules `announce`.
     """
 
     def __init__(
@@ -75,7 +75,7 @@ class PodWorker:
         self.pod = pod
         self.done = False
         self.ended = asyncio.Event()
-        """Set when no container of the pod runs any more, nor ever will."""
+        """Set when all containers have exited and none will be restarted."""
         self.is_gone = False
         """Whether the pod is no longer in the API."""
         self._context = context
@@ -90,8 +90,8 @@ class PodWorker:
         self._stopping: Deadline | None = None
         self._recovered = False
         self._wake = asyncio.Event()
-        self._has_news = False
-        """Whether something woke the worker that a look at the runtime does not show."""
+        self._needs_sync = False
+        """Whether the worker was woken for a change outside the runtime."""
         self._interrupt = Interrupt()
         self._on_begin = on_begin
         self._began = rfc3339(context.clock.now())
@@ -104,16 +104,16 @@ class PodWorker:
 
     @cached_property
     def requests(self) -> Mapping[str, int]:
-        """What the pod takes of the node. Each pod that comes later is held against it."""
+        """The pod's resource requests, which count when later pods are admitted."""
         return pod_requests(self.pod["spec"])
 
     def _deleted(self) -> bool:
         return self.is_gone or bool(self.pod["metadata"].get("deletionTimestamp"))
 
     def update(self, pod: Obj) -> None:
-        """Take a newer version of the pod. One that this worker writes itself is no news to it."""
+        """Accept a newer version of the pod. The worker's own status updates do not trigger a sync."""
         if self._reporting.locked() and not pod["metadata"].get("deletionTimestamp"):
-            self._arrived = pod  # the answer tells whether it is what is being written
+            self._arrived = pod  # the response shows whether it is our own update
             return
         version = pod["metadata"].get("resourceVersion")
         if version and version == self.pod["metadata"].get("resourceVersion"):
@@ -124,7 +124,7 @@ class PodWorker:
             self._interrupt.set()
             if self._stopping is not None:
                 self._stopping.shorten(deletion_grace(self.pod))
-        self._rouse()
+        self._request_sync()
 
     def _take(self, pod: Obj) -> None:
         self.pod = pod
@@ -132,39 +132,39 @@ class PodWorker:
             self._context.volumes.note(pod)
 
     def gone(self) -> None:
-        """Tell that the pod is no longer in the API: stop it soon and report nothing."""
+        """Note that the pod was deleted from the API. The worker stops it quickly and reports no status."""
         self.is_gone = True
         self._interrupt.set()
         if self._stopping is not None:
             self._stopping.shorten(GONE_GRACE_SECONDS)
-        self._rouse()
+        self._request_sync()
 
     def fail(self, cause: TerminationReason) -> None:
-        """End the pod from outside (refusal, eviction, shutdown of the node): stop it, then report it Failed."""
+        """Terminate the pod because of a rejection, an eviction or a node shutdown, and report it as Failed."""
         if self._cause is None:
             self._cause = cause
             self._context.event(self.pod, "Warning", cause.reason, cause.message)
             self._interrupt.set()
-            self._rouse()
+            self._request_sync()
 
-    def _rouse(self) -> None:
-        self._has_news = True
+    def _request_sync(self) -> None:
+        self._needs_sync = True
         self._wake.set()
 
     def poke(self) -> None:
-        """Tell that something may have changed in the runtime, or in what a probe says."""
+        """Wake the worker, because a container or a probe result may have changed."""
         self._wake.set()
 
     async def run(self) -> None:
-        """Work until nothing of the pod is left."""
+        """Sync until the pod has been removed."""
         while not self.done:
             self._wake.clear()
-            self._has_news = False
+            self._needs_sync = False
             wait: float | None
             try:
                 wait = await self._sync()
                 self._retry = RETRY_SECONDS
-            except Exception as error:  # noqa: BLE001 - one pod's trouble must not end the agent
+            except Exception as error:  # noqa: BLE001 - one pod's failure must not stop the agent
                 wait = self._back_off(error)
             if not (self.done or self._wake.is_set()):
                 await wait_event(self._wake, self._context.clock, wait)
@@ -183,7 +183,7 @@ class PodWorker:
         return wait
 
     async def _unless_interrupted(self, work: Coroutine[Any, Any, Any]) -> bool:
-        """Work until done, or until the pod has to end; return whether it was done."""
+        """Run the work until it finishes or the pod must terminate. Return whether it finished."""
         return bool(await self._interrupt.run(self._while_active(work)))
 
     async def _while_active(self, work: Coroutine[Any, Any, Any]) -> bool:
@@ -200,7 +200,7 @@ class PodWorker:
         return active_seconds_left(self.pod, self._context.clock.now().timestamp(), parse_rfc3339(started).timestamp())
 
     async def _sync(self) -> float | None:
-        """Do one round; return when to look again."""
+        """Sync the pod once. Return the seconds until the next sync, or None to wait for an event."""
         if self._deleted():
             await self._end()
             return None
@@ -214,22 +214,22 @@ class PodWorker:
             await self._finish()
             return None
         if plan.needs_sandbox or plan.stale_sandboxes:
-            plan = await self._make_sandbox(plan)
+            plan = await self._replace_sandbox(plan)
         await self._ensure_network()
         await self._kill(plan.kill)
-        mounted = await volumes.mount(self._context, self.pod, self._observed.ips, self._rouse)
+        mounted = await volumes.mount(self._context, self.pod, self._observed.ips, self._request_sync)
         fail_point("agent.after_mount_volumes")
         if mounted.ready:
             await self._start(plan.start)
         await self._remove(plan.remove)
         if plan.start:
             await yield_to_loop()
-            if not self._has_news:
-                self._wake.clear()  # the runtime told of what was just done: this look sees it
+            if not self._needs_sync:
+                self._wake.clear()  # the next observation covers the events of these starts
             await self._observe()
             plan = self._plan()
         await self._report()
-        return self._next_look(plan) if mounted.ready else mounted.retry_seconds
+        return self._next_sync_seconds(plan) if mounted.ready else mounted.retry_seconds
 
     def _note_deadline(self) -> None:
         if self._cause is None and self._active_seconds_left() == 0.0:
@@ -239,8 +239,8 @@ class PodWorker:
     def _now(self) -> float:
         return self._context.clock.monotonic()
 
-    def _next_look(self, plan: PodPlan) -> float | None:
-        """Return when to look again: now if the plan has steps that nothing blocks."""
+    def _next_sync_seconds(self, plan: PodPlan) -> float | None:
+        """Return the seconds until the next sync; 0 if the plan has steps that can run now."""
         now = self._now()
         open_starts = [s for s in plan.start if not self._failures.blocked(s.spec["name"], s.spec["image"], now)]
         if open_starts or plan.kill or plan.finished or plan.needs_sandbox:
@@ -250,20 +250,20 @@ class PodWorker:
         return min(known) if known else None
 
     def _plan(self) -> PodPlan:
-        """Plan from the last look, and note why containers wait."""
+        """Plan from the last observation, and record why containers are waiting."""
         now = self._now()
         plan = plan_pod(self.pod, self._observed, self._back_offs, now)
         for name, image in self._failures.newly_backing_off(now):
             self._context.event(self.pod, "Normal", "BackOff", f'Back-off pulling image "{image}"', name)
             self._context.event(self.pod, "Warning", "Failed", "Error: ImagePullBackOff", name)
         for name in plan.waiting.keys() - self._observed.waiting.keys():
-            self._tell_waiting(name, plan.waiting[name])
+            self._record_waiting(name, plan.waiting[name])
         waiting = {**plan.waiting, **self._failures.waiting(now)}
         if waiting != self._observed.waiting:
             self._observed = self._observed._replace(waiting=waiting)
         return plan
 
-    def _tell_waiting(self, name: str, waiting: Waiting) -> None:
+    def _record_waiting(self, name: str, waiting: Waiting) -> None:
         if waiting.reason == "CrashLoopBackOff":
             message = f"Back-off restarting failed container {name} in pod {log_name(self.pod)}"
             self._context.event(self.pod, "Warning", "BackOff", message, name)
@@ -271,7 +271,7 @@ class PodWorker:
             self._context.event(self.pod, "Warning", "Failed", f"Error: {waiting.message}", name)
 
     async def _observe(self) -> None:
-        """Look at what the runtime has of this pod."""
+        """Read the pod's sandboxes and containers from the runtime."""
         self._observed = await self._observer.look(self.pod, self._observed.waiting)
         for container in self._observed.containers:
             if container.state is ContainerState.RUNNING:
@@ -287,7 +287,7 @@ class PodWorker:
             self._recover()
 
     def _recover(self) -> None:
-        """Rebuild the memory of restarts from what an earlier agent left."""
+        """Rebuild the back-offs from the containers that an earlier agent left."""
         self._recovered = True
         for container in spec_containers(self.pod):
             last = self._observed.latest(container["name"])
@@ -295,8 +295,8 @@ class PodWorker:
             if entry:
                 self._back_offs[container["name"]] = entry
 
-    async def _make_sandbox(self, plan: PodPlan) -> PodPlan:
-        """Remove sandboxes that have ended and run a new one, after saying how the old ones ended."""
+    async def _replace_sandbox(self, plan: PodPlan) -> PodPlan:
+        """Report how stopped sandboxes ended, remove them, and run a new one."""
         if plan.stale_sandboxes:
             await self._report()
         stale = [s for s in self._observed.sandboxes if s.id in plan.stale_sandboxes]
@@ -328,7 +328,7 @@ class PodWorker:
         if not self._observed.containers:
             self._observed = self._observed._replace(ips=ips)
             return
-        await self._observe()  # an earlier agent's: their probes go to the address
+        await self._observe()  # an earlier agent started them, and their probes need the address
         self._plan()
 
     @property
@@ -336,7 +336,7 @@ class PodWorker:
         return str(self._observed.ips[0]) if self._observed.ips else ""
 
     async def _kill(self, kills: Sequence[ContainerKill]) -> None:
-        """Stop containers that are to run anew; the end of the pod interrupts."""
+        """Stop the containers that the plan replaces. The pod's termination interrupts this."""
         if not kills:
             return
         self._observer.forced |= {k.container.id for k in kills if k.forced}
@@ -348,7 +348,7 @@ class PodWorker:
         await self._terminator.stop(self.pod, kill.container, deadline, ip=self._ip, message=kill.message)
 
     async def _start(self, wanted: Sequence[ContainerStart]) -> None:
-        """Start what the plan says, side by side as far as hooks allow; the end of the pod interrupts."""
+        """Start the planned containers, concurrently as far as hooks allow. The pod's termination interrupts this."""
         now = self._now()
         current = self._observed.sandbox
         starts = [s for s in wanted if not self._failures.blocked(s.spec["name"], s.spec["image"], now)]
@@ -391,10 +391,7 @@ class PodWorker:
         return build_status(pod, self._observed, self._context.facts, now, began=self._began, cause=self._cause)
 
     async def announce(self) -> None:
-        """Say that the pod is being made, unless more than that has been said meanwhile.
-
-        Raises as the API does; then it is still to be said.
-        """
+        """Report that the pod is being created, unless a later status was reported. Raises ApiError; call it again then."""
         if not self._unannounced or self._deleted():
             return
         try:
@@ -414,8 +411,8 @@ class PodWorker:
                 written = await self._writer.write(self.pod, self._build)
                 fail_point("agent.after_write_status")
                 if is_newer(written, self.pod):
-                    if differs_in_wishes(written, self.pod):
-                        self._rouse()
+                    if desired_state_differs(written, self.pod):
+                        self._request_sync()
                     self._take(written)
         finally:
             arrived, self._arrived = self._arrived, None
@@ -423,7 +420,7 @@ class PodWorker:
                 self.update(arrived)
 
     async def _finish(self) -> None:
-        """Stop what is left of a pod that is done or has to be Failed, say how it ended, free what it holds."""
+        """Stop a pod that has completed or must fail, report its final status, and release its resources."""
         grace = self._cause.grace_seconds if self._cause else None
         await self._stop_all(pod_grace(self.pod) if grace is None else grace)
         self._context.devices.release(self.pod["metadata"]["uid"])  # before the scheduler sees them as free
@@ -432,7 +429,7 @@ class PodWorker:
         await self._retire()
 
     async def _retire(self) -> None:
-        """Free what a finished pod holds; its containers stay for their logs."""
+        """Release a finished pod's resources. Its containers are kept for their logs."""
         self._probes.forget(self.pod["metadata"]["uid"])
         for old in self._observed.sandboxes:
             if old.ready:
@@ -455,7 +452,7 @@ class PodWorker:
                 raise RuntimeDriverError("containers are still running after the runtime reported them stopped")
 
     async def _end(self) -> None:
-        """Stop the containers within the grace period, report, remove everything, tell the API."""
+        """Stop the containers within the grace period, report the status, remove everything, and delete the Pod."""
         uid = self.pod["metadata"]["uid"]
         await self._observe()
         await self._stop_all(GONE_GRACE_SECONDS if self.is_gone else deletion_grace(self.pod))

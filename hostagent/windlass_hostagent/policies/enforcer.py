@@ -1,7 +1,7 @@
-"""Keeps the node's policy driver at what NetworkPolicies say of its pods.
+"""Keeps the node's policy driver in sync with the NetworkPolicies that select its pods.
 
-Changes that come close together go in one step. A new pod is closed before its first container starts. A step that fails
-is followed by a whole `sync`, with back-off; so is a `check` that finds somebody else's hand in it.
+Changes that arrive close together are applied in one step. A new pod is isolated before its first container starts. A failed
+step, or a `check` that finds foreign changes, is followed by a full `sync` with back-off.
 """
 
 import asyncio
@@ -103,10 +103,9 @@ class PolicyEnforcer:
         }
 
     async def admit(self, pod: Mapping[str, Any], addresses: Sequence[str]) -> None:
-        """Take a pod whose network has just been made; return when its policies hold. Raises NetworkDriverError.
+        """Add a pod that was just attached, and return once its policies are applied. Raises NetworkDriverError.
 
-        Before the first `sync` has begun there is nothing to wait for: that one takes in every pod, and a node without an
-        API runs its static pods.
+        It does not wait before the first `sync`, which covers all pods. So static pods start without an API server.
         """
         policies = self._policies_of(pod)
         self._attached[pod["metadata"]["uid"]] = LocalPod(pod, tuple(addresses))
@@ -119,7 +118,7 @@ class PolicyEnforcer:
             raise
 
     def release(self, pod: Mapping[str, Any]) -> None:
-        """Take the end of a pod: its addresses may soon be another one's."""
+        """Remove a terminated pod, whose addresses may be reused."""
         if pod["metadata"]["uid"] in self._attached:
             self._mark(self._policies_of(pod))
             del self._attached[pod["metadata"]["uid"]]

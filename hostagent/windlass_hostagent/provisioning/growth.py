@@ -32,7 +32,7 @@ class Growth(Enum):
 
 
 def plan_growth(claim: Obj, volume: Obj) -> Growth:
-    """Say what is next for a claim and the volume that it is bound to. Pure."""
+    """Return the next expansion step for a claim and its bound volume. Pure."""
     if not is_bound(claim) or not is_claimed_by(volume, claim):
         return Growth.NOTHING
     if requested(claim) > capacity(volume):
@@ -77,25 +77,25 @@ class VolumeGrowth:
                 # The file system may have to wait until no pod uses it: not every kernel lets it grow before.
                 await self._show(claim, grown_status(claim, volume, rfc3339(self._clock.now()), pending=True))
             raise
-        is_news = await self._show(claim, grown_status(claim, volume, rfc3339(self._clock.now()), pending=pending))
-        if is_news and pending:
-            self._tell(claim, "FileSystemResizeRequired", "Require file system resize of volume on node")
-        elif is_news:
-            self._tell(claim, "VolumeResizeSuccessful", "Resize volume succeeded")
+        has_changed = await self._show(claim, grown_status(claim, volume, rfc3339(self._clock.now()), pending=pending))
+        if has_changed and pending:
+            self._record_event(claim, "FileSystemResizeRequired", "Require file system resize of volume on node")
+        elif has_changed:
+            self._record_event(claim, "VolumeResizeSuccessful", "Resize volume succeeded")
         return version
 
     async def _grow_volume(self, claim: Obj, volume: Obj, driver: Any) -> Obj:
         name = volume["metadata"]["name"]
         if not isinstance(driver, VolumeExpander):
             raise VolumeDriverError("the volume's driver does not support expansion")
-        self._tell(claim, "Resizing", f"External resizer is resizing volume {name}")
+        self._record_event(claim, "Resizing", f"External resizer is resizing volume {name}")
         size = await call_driver(driver.expand_volume(volume, requested(claim)), PROVISION_SECONDS)
         grown = {**volume, "spec": {**volume["spec"], "capacity": {"storage": from_bytes(size)}}}
         written: Obj = await self._client.update(PERSISTENTVOLUMES, grown)
         return written
 
     async def _grow_file_system(self, volume: Obj, driver: NodeVolumeExpander) -> bool:
-        """Let the file system of a volume in use fill it; say whether it was in use."""
+        """Expand the file system of a volume that is in use. Return whether it was in use."""
         staging = await asyncio.to_thread(self._staging_of, volume["metadata"]["name"])
         if staging is None:
             return False
@@ -111,5 +111,5 @@ class VolumeGrowth:
         )
         return True
 
-    def _tell(self, claim: Mapping[str, Any], reason: str, text: str) -> None:
+    def _record_event(self, claim: Mapping[str, Any], reason: str, text: str) -> None:
         self._recorder.event(claim, "Normal", reason, text)

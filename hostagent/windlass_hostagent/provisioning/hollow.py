@@ -7,46 +7,46 @@ from windlass.plugin.interfaces.volume import CreatedSnapshot, CreatedVolume, Cr
 
 
 class HollowProvisioner:
-    """Promises what a node's disk has, and no more."""
+    """Reserves capacity up to the size of the node's disk."""
 
     provisioner = "windlass.dev/hostpath"
 
     def __init__(self, capacity_bytes: int) -> None:
         self._capacity = capacity_bytes
-        self._promised: dict[str, int] = {}
+        self._reserved: dict[str, int] = {}
 
     async def create_volume(self, request: CreateVolumeRequest) -> CreatedVolume:
-        """Note the promise."""
-        if request.name not in self._promised:
-            self._promise(request.name, request.capacity_bytes)
-        return CreatedVolume(self._promised[request.name], {"local": {"path": f"/hollow/{request.name}"}})
+        """Reserve the capacity."""
+        if request.name not in self._reserved:
+            self._reserve(request.name, request.capacity_bytes)
+        return CreatedVolume(self._reserved[request.name], {"local": {"path": f"/hollow/{request.name}"}})
 
     async def delete_volume(self, persistent_volume: Obj) -> None:
         """Forget it."""
-        self._promised.pop(persistent_volume["metadata"]["name"], None)
+        self._reserved.pop(persistent_volume["metadata"]["name"], None)
 
     async def get_capacity(self, parameters: Mapping[str, str]) -> int:  # noqa: ARG002 - one disk for all classes
-        """Return what is not promised yet."""
-        return self._capacity - sum(self._promised.values())
+        """Return the capacity that is not reserved."""
+        return self._capacity - sum(self._reserved.values())
 
     async def expand_volume(self, persistent_volume: Obj, capacity_bytes: int) -> int:
-        """Promise more."""
+        """Reserve more capacity."""
         name = persistent_volume["metadata"]["name"]
-        if capacity_bytes > self._promised.get(name, 0):
-            self._promise(name, capacity_bytes)
-        return self._promised[name]
+        if capacity_bytes > self._reserved.get(name, 0):
+            self._reserve(name, capacity_bytes)
+        return self._reserved[name]
 
     async def create_snapshot(self, name: str, persistent_volume: Obj) -> CreatedSnapshot:
-        """Say that there is a copy."""
-        return CreatedSnapshot(name, self._promised.get(persistent_volume["metadata"]["name"], 0))
+        """Simulate a snapshot."""
+        return CreatedSnapshot(name, self._reserved.get(persistent_volume["metadata"]["name"], 0))
 
     async def delete_snapshot(self, handle: str) -> None:
         """Do nothing."""
 
-    def _promise(self, name: str, wanted: int) -> None:
-        room = self._capacity - sum(size for other, size in self._promised.items() if other != name)
-        if wanted > room:
+    def _reserve(self, name: str, wanted: int) -> None:
+        available = self._capacity - sum(size for other, size in self._reserved.items() if other != name)
+        if wanted > available:
             raise VolumeDriverError(
-                f"not enough free space: {wanted} bytes requested, {room} available", reason="ResourceExhausted"
+                f"not enough free space: {wanted} bytes requested, {available} available", reason="ResourceExhausted"
             )
-        self._promised[name] = wanted
+        self._reserved[name] = wanted

@@ -1,6 +1,6 @@
-"""What a node is about to make, on the disk: an agent that dies over it, or a claim that goes, leaves no volume unknown to the API.
+"""Records on disk which volumes are being provisioned, so that a crash or a deleted claim leaves none unknown to the API.
 
-Blocking; one small file for each volume between the driver's work and its PersistentVolume.
+Each volume has one small file, from before the driver's call until its PersistentVolume exists. The methods block.
 """
 
 import json
@@ -17,7 +17,7 @@ class Intents:
         self._folder = folder
 
     def begin(self, name: str, claim: Obj, storage_class: Obj) -> None:
-        """Write down what is made next."""
+        """Record a volume that is about to be created."""
         write_atomically(self._folder / name, json.dumps([claim, storage_class]))
 
     def end(self, name: str) -> None:

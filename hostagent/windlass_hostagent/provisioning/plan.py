@@ -1,4 +1,4 @@
-"""Which claims a node makes volumes for, what these look like in the API, and when they go. Pure."""
+"""Decides which claims a node provisions, builds their PersistentVolumes, and decides when those are deleted. Pure."""
 
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
@@ -112,7 +112,7 @@ def volume_request(
 
 
 def may_go_elsewhere(claim: Mapping[str, Any], storage_class: Mapping[str, Any]) -> bool:
-    """Say whether the scheduler would find another node; where the binder chose this one, it would choose it again."""
+    """Return whether the scheduler would select another node. The binder would select this one again."""
     has_content = claim["spec"].get("dataSourceRef") or claim["spec"].get("dataSource")
     return storage_class.get("volumeBindingMode") == WAIT_FOR_FIRST_CONSUMER and not has_content
 
@@ -151,7 +151,7 @@ def persistent_volume(claim: Obj, storage_class: Obj, made: CreatedVolume, node_
 
 
 def plan_reclaim(volume: Obj) -> Reclaim:
-    """Say what is next for a volume of this node. One that is bound stays, whatever is asked for."""
+    """Return the next step for a volume of this node. A bound volume is always kept."""
     phase = _phase(volume)
     deletes = volume["spec"].get("persistentVolumeReclaimPolicy") == "Delete"
     if phase == "Bound":

@@ -1,8 +1,7 @@
 """Provisions volumes for the pending claims of this node, and deletes released volumes.
 
-Who sends a claim here is the scheduler, by the annotation that Kubernetes has for it; the binder names the provisioner.
-The node follows only such claims, and only the volumes that it made. Making and removing are safe to repeat, and what an
-agent died over its successor finishes.
+The scheduler selects the node with Kubernetes' annotation, and the binder names the provisioner. The node watches only those
+claims and the volumes that it created. Creation and deletion are idempotent, so a new agent finishes interrupted work.
 """
 
 import asyncio
@@ -53,12 +52,12 @@ log = get_logger(__name__)
 
 
 def provisioners_of(drivers: Iterable[Any]) -> dict[str, VolumeProvisioner]:
-    """Return those of the drivers that make volumes, by the name that StorageClasses write."""
+    """Return the drivers that provision volumes, by their name in StorageClasses."""
     return {driver.provisioner: driver for driver in drivers if isinstance(driver, VolumeProvisioner)}
 
 
 def node_labels(provisioners: Iterable[str]) -> dict[str, str]:
-    """Return the labels that tell the scheduler whose volumes can be made on this node."""
+    """Return the labels from which the scheduler learns this node's provisioners."""
     return dict.fromkeys(provisioners, PROVISIONER_NODE)
 
 
@@ -108,7 +107,7 @@ class Provisioner:
             await reconcile_loop(self._queue, self.reconcile, controller="node-provisioner", workers=WORKERS)
 
     async def reconcile(self, key: str) -> float | None:
-        """Bring a claim or volume a step on. Raises VolumeDriverError and ApiError: it comes again, later each time."""
+        """Reconcile a claim, volume or snapshot. Raises VolumeDriverError and ApiError, and is then retried with back-off."""
         if key.startswith(VOLUME):
             volume = self._volumes.get("", key.removeprefix(VOLUME))
             return await self._reclaim(volume) if volume else None
@@ -128,7 +127,7 @@ class Provisioner:
         return None
 
     async def _serve(self, claim: Obj) -> None:
-        """Make a claim's volume, or let it grow."""
+        """Provision or expand a claim's volume."""
         volume = self._volumes.get("", claim["spec"].get("volumeName") or volume_name(claim))
         if volume is not None:
             driver = self._provisioners.get(annotations(volume).get(PROVISIONED_BY, ""))
@@ -139,7 +138,7 @@ class Provisioner:
             await self._provision(claim, provisioner)
 
     def note_use(self, volume_name: str) -> None:
-        """Take that a pod uses a volume from now on: it may have grown meanwhile."""
+        """Note that a pod has started to use a volume, whose file system may need expansion."""
         volume = self._volumes.get("", volume_name)
         if volume is not None and claim_ref(volume):
             reference = claim_ref(volume)
@@ -154,7 +153,7 @@ class Provisioner:
             storage_class = await self._client.get(STORAGECLASSES, class_name)
             content = find_content(claim, self._volumes.list(), self._contents.list())
             await asyncio.to_thread(self._intents.begin, volume_name(claim), claim, storage_class)
-            made = await self._make(provisioner, claim, volume_request(claim, storage_class, content))
+            made = await self._create(provisioner, claim, volume_request(claim, storage_class, content))
         except (VolumeDriverError, NotFoundError) as error:
             text = f'failed to provision volume with StorageClass "{class_name}": {error}'
             self._recorder.event(claim, "Warning", "ProvisioningFailed", text)
@@ -166,8 +165,8 @@ class Provisioner:
             text = f"Successfully provisioned volume {volume_name(claim)}"
             self._recorder.event(claim, "Normal", "ProvisioningSucceeded", text)
 
-    async def _make(self, provisioner: VolumeProvisioner, claim: Obj, request: CreateVolumeRequest) -> CreatedVolume:
-        """Have a volume made that was written down. One that the driver refuses is none, and forgotten."""
+    async def _create(self, provisioner: VolumeProvisioner, claim: Obj, request: CreateVolumeRequest) -> CreatedVolume:
+        """Create a volume whose intent is recorded. If the driver rejects it, the intent is removed."""
         try:
             return await call_driver(provisioner.create_volume(request), PROVISION_SECONDS)
         except UnknownOutcomeError:
@@ -177,21 +176,21 @@ class Provisioner:
             raise
 
     async def _announce(self, claim: Obj, storage_class: Obj, made: CreatedVolume) -> bool:
-        """Write the PersistentVolume of what was made; say whether it is new."""
+        """Create the PersistentVolume of a provisioned volume. Return whether it is new."""
         wanted = persistent_volume(claim, storage_class, made, self._name)
         try:
             written = await self._client.create(PERSISTENTVOLUMES, wanted)
             self._written = written["metadata"]["resourceVersion"]
             is_new = True
         except AlreadyExistsError:
-            is_new = False  # by an agent that died before it could say so
+            is_new = False  # an earlier agent created it, and died before it removed the intent
         await asyncio.to_thread(self._intents.end, volume_name(claim))
         return is_new
 
     async def _finish(self) -> None:
-        """Announce what was made for claims that have gone since: it is released then, and removed as any other.
+        """Create PersistentVolumes for claims that were deleted during provisioning. They are then released and deleted as usual.
 
-        Raises UnknownOutcomeError when a driver did not answer, after the others were asked.
+        Raises UnknownOutcomeError if a driver did not respond, after the other intents were handled.
         """
         unanswered: UnknownOutcomeError | None = None
         for claim, storage_class in await asyncio.to_thread(self._intents.left):
@@ -201,7 +200,7 @@ class Provisioner:
             if provisioner is None or (there is not None and there["metadata"]["uid"] == metadata["uid"]):
                 continue
             try:
-                made = await self._make(provisioner, claim, volume_request(claim, storage_class))
+                made = await self._create(provisioner, claim, volume_request(claim, storage_class))
             except UnknownOutcomeError as error:
                 unanswered = error
                 continue
@@ -236,7 +235,7 @@ class Provisioner:
         return None
 
     async def _delete(self, volume: Obj) -> None:
-        """Remove a volume's content. Raises VolumeDriverError, after telling of it."""
+        """Delete a volume's data. Records an Event and raises VolumeDriverError if that fails."""
         name = annotations(volume).get(PROVISIONED_BY, "")
         provisioner = self._provisioners.get(name)
         problem = "" if provisioner else f"node {self._name} no longer has the provisioner {name}"

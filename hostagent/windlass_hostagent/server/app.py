@@ -45,7 +45,7 @@ class AgentInfo:
 
 
 def choose_attempt(found: Sequence[ContainerStatus], *, previous: bool) -> ContainerStatus | None:
-    """Return the newest attempt, or the one before it: of one pod, as another of its name may be on its way out. Pure."""
+    """Return the newest attempt, or the one before it, of the newest pod with this name. Pure."""
     last = newest(found)
     mine = [c for c in found if last is not None and c.labels.get(LABEL_UID) == last.labels.get(LABEL_UID)]
     history = sorted(mine, key=lambda c: (c.attempt, c.created_at), reverse=True)
@@ -77,7 +77,7 @@ class ContainerLogs:
         resp.stream = _quiet(stream(lines, options))
 
     def _absent(self, namespace: str, pod: str, container: str) -> falcon.HTTPError:
-        """Say why a container has no log: it waits, or nobody here knows of it."""
+        """Return the error for a container without a log: it is waiting, or is unknown on this node."""
         for known in self._pods.pods():
             if (known["metadata"].get("namespace"), known["metadata"]["name"]) != (namespace, pod):
                 continue
@@ -113,7 +113,7 @@ async def _quiet(chunks: AsyncIterator[bytes]) -> AsyncIterator[bytes]:
 async def _on_error(
     _req: falcon.asgi.Request, resp: falcon.asgi.Response, error: falcon.HTTPError, _params: dict[str, Any]
 ) -> None:
-    """Answer errors as a Status, so that the API server can pass them on."""
+    """Respond with a Status, which the API server can pass on."""
     resp.status = error.status
     resp.content_type = "application/json"
     code = error.status_code

@@ -27,7 +27,7 @@ log = get_logger(__name__)
 
 
 class Images:
-    """`/images`: what the runtime has."""
+    """`/images`: the runtime's images."""
 
     def __init__(self, runtime: RuntimeDriver) -> None:
         self._runtime = runtime
@@ -81,7 +81,7 @@ class ImageImport:
         return Path(name)
 
     def _check_size(self, size: int) -> None:
-        """Refuse what is too much before it has come. Raises 413 or 507."""
+        """Reject an upload that is too large before it is received. Raises 413 or 507."""
         if size > self._limit:
             message = f"the archive has {size} bytes, which exceeds this node's limit of {self._limit}"
             raise falcon.HTTPContentTooLarge(description=message)

@@ -48,7 +48,7 @@ class StreamOptions:
 
 
 class RemoteCommand:
-    """One joined pair. `tells_exit_code`: exec says how the command ended, attach only that it did."""
+    """Connects one WebSocket to one stream. With `tells_exit_code` (exec, not attach), the status has the exit code."""
 
     def __init__(
         self,
@@ -97,12 +97,12 @@ class RemoteCommand:
             await self._end(f"the stream from the container failed: {error}")
             return
         status = exit_status(code if self._tells_exit_code else 0)
-        await self._say(error_message(self._codec, status))
+        await self._send_status(error_message(self._codec, status))
 
     async def _end(self, message: str) -> None:
-        await self._say(error_message(self._codec, failure_status(message)))
+        await self._send_status(error_message(self._codec, failure_status(message)))
 
-    async def _say(self, message: bytes) -> None:
+    async def _send_status(self, message: bytes) -> None:
         try:
             if message:
                 await self._peer.send(self._codec.encode(ERROR, message))

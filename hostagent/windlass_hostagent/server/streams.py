@@ -1,7 +1,7 @@
-"""The agent's WebSocket routes, for the API server only: exec, attach, portForward.
+"""The agent's WebSocket routes, for the API server only: exec, attach and portForward.
 
-A refusal before the upgrade is an HTTP status; its message also stands in a header, since WebSocket clients hand out no
-body. What goes wrong once a container is found is told on the error channel, as kubectl expects it.
+A rejection before the upgrade is an HTTP status. Its message is also in a header, because WebSocket clients do not expose the
+body. Errors after the container was found are sent on the error channel, as kubectl expects.
 """
 
 from collections.abc import Awaitable, Callable, Mapping, Sequence

@@ -1,4 +1,4 @@
-"""Answers for the balancers' addresses that the controller has given to this node, as long as it is in touch with the API."""
+"""Announces the load balancer addresses that are assigned to this node, while its heartbeats reach the API server."""
 
 import asyncio
 from collections.abc import Callable

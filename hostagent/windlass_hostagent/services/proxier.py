@@ -1,7 +1,7 @@
-"""Keeps the node's proxy at what Services, EndpointSlices and the node's pods say: all at the start, then what changes.
+"""Keeps the node's proxy in sync with Services, EndpointSlices and host ports: a full sync first, then changes.
 
-Changes that come close together go in one step. A step that fails is followed by a whole `sync`, with back-off; so is a
-`check` that finds somebody else's hand in it. What is not served is an event on its Service or pod, once.
+Changes that arrive close together are applied in one step. A failed step, or a `check` that finds foreign changes, is followed
+by a full `sync` with back-off. An address that cannot be served causes one Event on its Service or pod.
 """
 
 import asyncio
@@ -73,7 +73,7 @@ class ServiceProxier:
         self._clock = clock
         self._dirty: set[ServiceKey] = set()
         self._wake = asyncio.Event()
-        self._told: dict[ServiceKey, set[ProxyProblem]] = {}
+        self._reported: dict[ServiceKey, set[ProxyProblem]] = {}
         self._failures = 0
         self._counts = {"syncs": 0, "changes": 0, "failures": 0}
         self._slices.add_index("service", service_of)
@@ -140,10 +140,10 @@ class ServiceProxier:
         self._counts["syncs"] += 1
         self._failures = 0
         self._degraded.clear(FAILING)
-        self._tell(states.keys() | self._told.keys(), problems)
+        self._report_problems(states.keys() | self._reported.keys(), problems)
 
     async def _follow(self) -> None:
-        """Apply changes as they come; look after the driver's work when there are none for a while."""
+        """Apply changes as they arrive, and check the driver periodically."""
         checked = self._clock.monotonic()
         while True:
             left = checked + CHECK_SECONDS - self._clock.monotonic()
@@ -162,7 +162,7 @@ class ServiceProxier:
         changes = {key: self._state(key) for key in keys}
         problems = await self._driver.apply(changes)
         self._counts["changes"] += len(changes)
-        self._tell(changes.keys(), problems)
+        self._report_problems(changes.keys(), problems)
 
     def _state(self, key: ServiceKey) -> Served | None:
         """Return what is to be served under a key now; None when nothing is."""
@@ -182,16 +182,16 @@ class ServiceProxier:
             return self._pods.get(namespace, name.removeprefix(POD_PREFIX))
         return self._services.get(namespace, name)
 
-    def _tell(self, looked_at: Iterable[ServiceKey], problems: Sequence[ProxyProblem]) -> None:
-        """Record what is new among the problems of what was looked at."""
+    def _report_problems(self, keys: Iterable[ServiceKey], problems: Sequence[ProxyProblem]) -> None:
+        """Record an Event for each new problem of these keys."""
         found: dict[ServiceKey, set[ProxyProblem]] = {}
         for problem in problems:
             found.setdefault(problem.service, set()).add(problem)
-        for key in looked_at:
-            known = self._told.pop(key, set())
+        for key in keys:
+            known = self._reported.pop(key, set())
             if key not in found:
                 continue
-            self._told[key] = found[key]
+            self._reported[key] = found[key]
             if about := self._find(key):
                 reference = object_reference("Pod" if key[1].startswith(POD_PREFIX) else "Service", about)
                 for problem in found[key] - known:

@@ -1,4 +1,4 @@
-"""Ends the node's pods in good order when the machine shuts down, and takes none meanwhile."""
+"""Terminates the node's pods in order when the machine shuts down, and rejects new pods meanwhile."""
 
 from collections.abc import Awaitable, Callable, Coroutine, Sequence
 from typing import Any
@@ -42,7 +42,7 @@ class ShutdownGuard:
         self._bus_address = bus_address
 
     async def run(self) -> None:
-        """Listen until cancelled; without logind the node runs on, and says so."""
+        """Listen until cancelled. Without logind, a warning is logged and the node keeps running."""
         while True:
             try:
                 async with Logind.connect(self._bus_address) as logind:

@@ -45,7 +45,7 @@ class StaticPodDirectory:
             await self.check()
 
     async def check(self) -> None:
-        """Look once and tell what changed."""
+        """Scan the directory once, and report the changes."""
         found = await asyncio.to_thread(self._stat)
         for name in [n for n in self._seen if n not in found]:
             del self._seen[name]
@@ -84,7 +84,7 @@ class StaticPodDirectory:
         return content
 
     def _check_name(self, file_name: str, pod: Obj) -> None:
-        """Refuse a second file for the same pod. Raises ConfigError naming both."""
+        """Reject a second file for the same pod. Raises ConfigError that names both."""
         meta = pod["metadata"]
         for other, known in self._pods.items():
             theirs = known["metadata"]

@@ -47,7 +47,7 @@ class StatsCollector:
 
     @property
     def latest(self) -> NodeSample | None:
-        """The last look; None before the first."""
+        """The last sample, or None before the first."""
         return self._now
 
     async def run(self) -> None:
@@ -60,7 +60,7 @@ class StatsCollector:
             await self._clock.sleep(HOUSEKEEPING_SECONDS)
 
     async def sample(self) -> NodeSample:
-        """Look once. Raises RuntimeDriverError, TimeoutError, OSError."""
+        """Take one sample. Raises RuntimeDriverError, TimeoutError and OSError."""
         async with asyncio.timeout(RUNTIME_TIMEOUT_SECONDS):
             containers = await self._runtime.container_stats()
             status = await self._runtime.status()

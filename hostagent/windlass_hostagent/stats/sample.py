@@ -1,4 +1,4 @@
-"""What one look at the machine and its containers finds. Plain data; the summary and the pressure read nothing else."""
+"""One sample of the machine and its containers. The summary and eviction read nothing else."""
 
 import os
 import time
@@ -80,7 +80,7 @@ def parse_tasks(loadavg: str) -> int:
 
 
 def read_node(data_dir: Path, image_filesystem: str = "", containers: Sequence[ContainerStats] = ()) -> NodeSample:
-    """Look at this machine. Blocking, quick. Raises OSError."""
+    """Sample this machine. Blocks briefly. Raises OSError."""
     memory = parse_meminfo(Path("/proc/meminfo").read_text())
     nodefs = read_filesystem(data_dir)
     return NodeSample(

@@ -88,7 +88,7 @@ class BoundedReader(io.RawIOBase):
         self.hash = hashlib.sha256()
 
     def readable(self) -> bool:
-        """Say yes."""
+        """Return True."""
         return True
 
     def read(self, size: int = -1) -> bytes:
@@ -333,7 +333,7 @@ class ImageArchive:
 
 
 class BoundedMember(tarfile.TarInfo):
-    """Refuses a long header by the size that it declares: tarfile would keep all of it in memory."""
+    """Rejects a long header by its declared size, because tarfile would read all of it into memory."""
 
     def _proc_member(self, tar: tarfile.TarFile) -> Any:
         # What tarfile's source tells subclasses to override.

@@ -1,4 +1,4 @@
-"""How far down this machine lets `oom_score_adj` go."""
+"""The lowest `oom_score_adj` that this process may set."""
 
 from pathlib import Path
 
@@ -8,8 +8,8 @@ LOWEST = -1000
 
 
 def lowest_oom_score_adj() -> int:
-    """Return the least value that may be set: without CAP_SYS_RESOURCE (nested machines) the one inherited.
+    """Return the lowest value that may be set. Without CAP_SYS_RESOURCE, that is the inherited one.
 
-    A container whose value the kernel refuses does not start at all, so that a driver has to ask for no less.
+    A container does not start if the kernel rejects its value.
     """
     return LOWEST if capabilities.is_held("SYS_RESOURCE") else int(Path("/proc/self/oom_score_adj").read_text())

@@ -1,4 +1,4 @@
-"""What a container uses, read from the cgroups of its first process, version 1 and 2. A runtime's API costs far more."""
+"""Reads a container's resource usage from its cgroups, version 1 or 2. A runtime's stats API costs far more."""
 
 import os
 from collections.abc import Mapping

@@ -51,12 +51,11 @@ def check_path(path: str) -> None:
 def write(
     directory: str, payload: Payload, *, prepare: Callable[[str], None] = lambda _: None, added_bits: int = 0
 ) -> bool:
-    """Bring a directory to a payload; say whether anything changed. Blocking.
+    """Update a directory to a payload, and return whether anything changed. Blocks.
 
-    `prepare` gets the new version's directory before anybody sees it, to set its owner; `added_bits` are the permission
-    bits that it gives files beyond their mode. Nothing is written when the
-    payload is what is there. A write that is interrupted leaves the old version in place, and its remains to the next.
-    Raises VolumeDriverError for paths out of the volume or in each other's way, OSError.
+    `prepare` is called with the new version's directory before it becomes visible, to set its owner. `added_bits` are the permission
+    bits that it adds to files. An interrupted write leaves the old version in place, and the next write removes its leftovers.
+    Raises VolumeDriverError for invalid or conflicting paths, and OSError.
     """
     clean = {str(Path(path)): content for path, content in payload.items()}
     for path in payload:

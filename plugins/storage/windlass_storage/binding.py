@@ -1,4 +1,4 @@
-"""What drivers of persistent volumes share: a directory that is shown at the pod's target by a bind mount."""
+"""Shared parts of the volume drivers: validation, bind mounts and usage."""
 
 import asyncio
 import os
@@ -20,7 +20,7 @@ ONE_NODE = ("ReadWriteOnce", "ReadWriteOncePod")
 
 
 def check_request(request: CreateVolumeRequest, provisioner: str, *, makes_devices: bool = False) -> None:
-    """Refuse what a directory or file system of one node cannot be. Raises VolumeDriverError. Pure."""
+    """Reject access modes and volume modes that a node-local volume cannot provide. Raises VolumeDriverError. Pure."""
     many = [mode for mode in request.access_modes if mode not in ONE_NODE]
     if many:
         text = f"{provisioner} provisions single-node volumes and does not support access mode {', '.join(many)}"
@@ -51,7 +51,7 @@ class UnstagedDriver:
 
 
 async def publish(request: PublishRequest, directory: str, *, readonly: bool = False) -> Published:
-    """Show `directory` at the request's target and give it to the pod's group. Raises VolumeDriverError."""
+    """Bind-mount `directory` at the request's target, and apply the pod's fsGroup. Raises VolumeDriverError."""
     with driver_errors():
         await asyncio.to_thread(_publish, request, directory)
     return Published(request.target, readonly=readonly or request.readonly)
@@ -71,15 +71,15 @@ def _publish(request: PublishRequest, directory: str) -> None:
 
 
 def only_on_mismatch(pod: Obj) -> bool:
-    """Say whether the pod wants ownership changed only where the top is not right (`fsGroupChangePolicy`). Pure."""
+    """Return whether the pod's `fsGroupChangePolicy` is OnRootMismatch. Pure."""
     context = pod["spec"].get("securityContext") or {}
     return bool(context.get("fsGroupChangePolicy") == "OnRootMismatch")
 
 
 async def unpublish(target: str) -> None:
-    """Undo it: the mount goes, what it showed stays. Raises VolumeDriverError while something uses it.
+    """Remove the mount and keep the data. Raises VolumeDriverError while it is in use.
 
-    A file server that has gone may hold an unmount up for as long: then one thread waits for it, however often this is tried.
+    An unreachable file server can block an unmount indefinitely. All retries then wait for the same thread.
     """
     with driver_errors(reason="FailedUnMount"):
         await in_own_thread(_unpublish, target)

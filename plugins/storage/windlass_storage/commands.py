@@ -10,7 +10,7 @@ Run = Callable[..., Awaitable[str]]
 
 
 async def run(*command: str, accepts: Sequence[int] = (0,)) -> str:
-    """Run a program to its end and return what it printed. Raises VolumeDriverError with its words when it failed."""
+    """Run a program and return its output. Raises VolumeDriverError with that output if it fails."""
     try:
         process = await asyncio.create_subprocess_exec(
             *command,

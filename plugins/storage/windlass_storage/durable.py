@@ -1,4 +1,4 @@
-"""What has its final name counts as whole, so it is on the disk before it gets that name. Blocking."""
+"""Makes a file or tree durable before it gets its final name, which marks it as complete. Blocks."""
 
 import os
 from pathlib import Path

@@ -21,7 +21,7 @@ class EmptyDirDriver(EphemeralDriver):
     sources = ("emptyDir",)
 
     async def node_publish_volume(self, request: PublishRequest, access: VolumeAccess) -> Published:
-        """Make the folder; memory is bounded by the size limit, the pod's memory limit and the node's memory."""
+        """Create the directory. A tmpfs is limited by sizeLimit, the pod's memory limit and the node's memory."""
         source = request.volume.get("emptyDir") or {}
         medium = source.get("medium") or ""
         if medium not in ("", "Memory"):

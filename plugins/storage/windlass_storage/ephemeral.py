@@ -1,4 +1,4 @@
-"""What the drivers of ephemeral volumes share: nothing to stage, a directory that goes as it came."""
+"""Shared parts of the drivers of ephemeral volumes, which are created and deleted with their pod."""
 
 import asyncio
 from collections.abc import Sequence
@@ -25,7 +25,7 @@ class EphemeralDriver(UnstagedDriver):
 
 
 def make_directory(target: str, mode: int, *, in_memory: bool = False, size_bytes: int = 0) -> bool:
-    """Make a volume's directory, in memory if asked and possible; say whether it is new. Blocking. Raises OSError."""
+    """Create a volume's directory, as a tmpfs if requested and possible. Return whether it is new. Raises OSError."""
     path = Path(target)
     new = not path.exists()
     path.mkdir(exist_ok=True, mode=0o700)

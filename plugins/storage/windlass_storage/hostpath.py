@@ -44,7 +44,7 @@ class HostPathDriver(EphemeralDriver):
         """Do nothing: the path is the node's."""
 
     async def node_get_volume_stats(self, path: str) -> VolumeUsage:
-        """Tell of the file system that holds the path; the files are not the pod's to count."""
+        """Return the usage of the path's file system. The files do not count against the pod."""
         return replace(file_system_usage(path), shared=True)
 
 

@@ -34,7 +34,7 @@ def whole(size: int) -> int:
 
 
 def room(folder: Path) -> int:
-    """Return how many bytes a disk has left; the folder is made if it is absent."""
+    """Return the free bytes of a folder's disk. The folder is created if needed."""
     folder.mkdir(parents=True, exist_ok=True, mode=0o700)
     return shutil.disk_usage(folder).free
 
@@ -85,7 +85,7 @@ def device_of(image: Path) -> str:
 
 @contextlib.contextmanager
 def held_still(path: str) -> Iterator[None]:
-    """Hold up writes to a mounted file system ('' for none) so that its image can be copied. Raises OSError."""
+    """Freeze a mounted file system ('' for none), so that its image can be copied. Raises OSError."""
     if not path:
         yield
         return
@@ -97,7 +97,7 @@ def held_still(path: str) -> Iterator[None]:
 
 
 def thaw(path: str) -> None:
-    """Let writes go on; fine when they do."""
+    """Unfreeze a file system, if it is frozen."""
     try:
         _freeze(path, FITHAW)
     except OSError as error:

@@ -1,8 +1,7 @@
-"""local: a directory of the node as a persistent volume, and `windlass.dev/hostpath`, which makes such volumes.
+"""`local`: a directory of the node as a persistent volume, and the provisioner `windlass.dev/hostpath`.
 
-A made volume is a directory in the driver's own folder on the node's disk, with a small file beside it that says how
-much was promised. Nothing holds a pod to its promise (`windlass.dev/loop` does); but no more is promised than the disk
-has left, so that what was promised is there.
+A provisioned volume is a directory in the driver's folder, and a small file that records its reserved capacity. The capacity is not
+enforced (`windlass.dev/loop` does that). But the driver reserves no more than the disk's free space, so it is available.
 """
 
 import asyncio
@@ -41,11 +40,11 @@ from windlass_storage.durable import move_into_place
 
 HOSTPATH_PROVISIONER = "windlass.dev/hostpath"
 EXHAUSTED = "ResourceExhausted"
-PROMISES, SNAPSHOTS = ".promises", ".snapshots"
+RESERVATIONS, SNAPSHOTS = ".promises", ".snapshots"
 
 
 class LocalDriver(UnstagedDriver):
-    """Serves `local` persistent volumes: whatever directory they name, made by somebody or by `create_volume`."""
+    """Serves `local` persistent volumes, whether an administrator or `create_volume` created their directory."""
 
     sources = ("local",)
     provisioner = HOSTPATH_PROVISIONER
@@ -54,7 +53,7 @@ class LocalDriver(UnstagedDriver):
         self._root = Path(state_dir)
         self._free_bytes = free_bytes or (lambda path: shutil.disk_usage(path).free)
         self._disk = asyncio.Lock()
-        """Held while room is counted and promised, never while files are copied or removed."""
+        """Held while free space is counted and reserved, never while files are copied or removed."""
         self._filling: dict[Path, int] = {}
         """What is being copied to where, in bytes."""
         self._places: WeakValueDictionary[str, asyncio.Lock] = WeakValueDictionary()
@@ -62,7 +61,7 @@ class LocalDriver(UnstagedDriver):
     # -- node
 
     async def node_publish_volume(self, request: PublishRequest, access: VolumeAccess) -> Published:  # noqa: ARG002
-        """Show the directory in the pod; one that is absent is an error, as somebody's disk may not be mounted."""
+        """Bind-mount the directory. A missing one is an error, because its disk may not be mounted."""
         if request.persistent_volume is None:
             raise VolumeDriverError("a local volume must be used through a PersistentVolumeClaim")
         path = str(request.persistent_volume["spec"]["local"]["path"])
@@ -73,7 +72,7 @@ class LocalDriver(UnstagedDriver):
         return await publish(request, path)
 
     async def node_unpublish_volume(self, target: str) -> None:
-        """Take it away from the pod."""
+        """Unmount it from the pod."""
         await unpublish(target)
 
     async def node_get_volume_stats(self, path: str) -> VolumeUsage:
@@ -83,20 +82,20 @@ class LocalDriver(UnstagedDriver):
     # -- provisioner
 
     async def create_volume(self, request: CreateVolumeRequest) -> CreatedVolume:
-        """Make the directory, unless the disk has not that much left to promise."""
+        """Create the directory, if the disk has enough unreserved space."""
         check_request(request, self.provisioner)
         return await asyncio.shield(self._create(request))  # a copy may take hours; a retry waits for its lock
 
     async def _create(self, request: CreateVolumeRequest) -> CreatedVolume:
-        where, promise = self._place(request.name)
+        where, reservation = self._place(request.name)
         source = str(self._snapshot(request.snapshot)) if request.snapshot else _source_path(request.source)
-        async with self._alone(str(where), source):
-            if not await asyncio.to_thread(lambda: promise.exists() and self._promised(promise)):
-                async with self._room_for(where, request.capacity_bytes):
+        async with self._locked(str(where), source):
+            if not await asyncio.to_thread(lambda: reservation.exists() and self._reserved_bytes(reservation)):
+                async with self._reserving(where, request.capacity_bytes):
                     await in_own_thread(_fill, where, source)
                     async with self._disk:
-                        await asyncio.to_thread(_write, promise, request.capacity_bytes)
-            return CreatedVolume(self._promised(promise), {"local": {"path": str(where)}})
+                        await asyncio.to_thread(_write, reservation, request.capacity_bytes)
+            return CreatedVolume(self._reserved_bytes(reservation), {"local": {"path": str(where)}})
 
     async def delete_volume(self, persistent_volume: Obj) -> None:
         """Remove the directory, if it is one of this driver's."""
@@ -105,60 +104,62 @@ class LocalDriver(UnstagedDriver):
             raise VolumeDriverError(
                 f"{path} was not deleted: {self.provisioner} did not provision it", reason="InvalidArgument"
             )
-        where, promise = self._place(path.name)
-        async with self._alone(str(where)):
+        where, reservation = self._place(path.name)
+        async with self._locked(str(where)):
             await in_own_thread(trees.remove, str(where))
             async with self._disk:
-                promise.unlink(missing_ok=True)
+                reservation.unlink(missing_ok=True)
 
     async def get_capacity(self, parameters: Mapping[str, str]) -> int:  # noqa: ARG002 - one disk for all classes
-        """Return what the disk has left beyond what is promised and not used yet."""
+        """Return the disk's free space, minus the unused part of all reservations."""
         async with self._disk:
-            return await asyncio.to_thread(self._room)
+            return await asyncio.to_thread(self._unreserved_bytes)
 
     async def expand_volume(self, persistent_volume: Obj, capacity_bytes: int) -> int:
-        """Promise more."""
-        where, promise = self._place(Path(persistent_volume["spec"]["local"]["path"]).name)
+        """Increase the reservation."""
+        where, reservation = self._place(Path(persistent_volume["spec"]["local"]["path"]).name)
         async with self._disk:
             try:
-                return await asyncio.to_thread(self._expand, promise, capacity_of(persistent_volume), capacity_bytes)
+                return await asyncio.to_thread(
+                    self._expand, reservation, capacity_of(persistent_volume), capacity_bytes
+                )
             except FileNotFoundError as error:
                 raise VolumeDriverError(f"{where} does not exist", reason="NotFound") from error
             except OSError as error:
                 raise VolumeDriverError(str(error), reason="Internal") from error
 
-    def _expand(self, promise: Path, known: int, wanted: int) -> int:
-        before = max(self._promised(promise), known)
+    def _expand(self, reservation: Path, known: int, wanted: int) -> int:
+        before = max(self._reserved_bytes(reservation), known)
         if wanted > before:
-            self._check_room(wanted - before)
-            _write(promise, wanted)
+            self._check_free(wanted - before)
+            _write(reservation, wanted)
         return max(before, wanted)
 
     # -- snapshots
 
     async def create_snapshot(self, name: str, persistent_volume: Obj) -> CreatedSnapshot:
-        """Copy the directory, file by file: whoever writes meanwhile may see some files older than others."""
+        """Copy the directory file by file. The copy is not consistent if the volume is written meanwhile."""
         await asyncio.shield(self._copy(_source_path(persistent_volume), self._snapshot(name)))
         return CreatedSnapshot(name, capacity_of(persistent_volume))
 
     async def _copy(self, source: str, copy: Path) -> None:
-        async with self._alone(str(copy), source):
+        async with self._locked(str(copy), source):
             if not await asyncio.to_thread(copy.is_dir):
                 size = (await in_own_thread(trees.measure, source)).bytes
-                async with self._room_for(copy, size):
+                async with self._reserving(copy, size):
                     await in_own_thread(_fill, copy, source)
 
     async def delete_snapshot(self, handle: str) -> None:
         """Remove the copy."""
         copy = str(self._snapshot(handle))
-        async with self._alone(copy):
+        async with self._locked(copy):
             await in_own_thread(trees.remove, copy)
 
     # -- inside
 
     @asynccontextmanager
-    async def _alone(self, place: str, source: str = "") -> AsyncIterator[None]:
-        """Do one thing at a time with a directory and with what it is copied from. Raises VolumeDriverError for OSError."""
+    async def _locked(self, place: str, source: str = "") -> AsyncIterator[None]:
+        """Lock a directory and the source of its copy. Turns OSError into VolumeDriverError."""
         locks = [self._places.setdefault(path, asyncio.Lock()) for path in (place, source) if path]
         async with AsyncExitStack() as held:
             for lock in locks:
@@ -167,10 +168,10 @@ class LocalDriver(UnstagedDriver):
                 yield
 
     @asynccontextmanager
-    async def _room_for(self, where: Path, wanted: int) -> AsyncIterator[None]:
-        """Keep room for a copy while it is made. Raises VolumeDriverError when there is none."""
+    async def _reserving(self, where: Path, wanted: int) -> AsyncIterator[None]:
+        """Reserve space for a copy while it is in progress. Raises VolumeDriverError if there is too little."""
         async with self._disk:
-            await asyncio.to_thread(self._check_room, wanted)
+            await asyncio.to_thread(self._check_free, wanted)
             self._filling[where] = wanted
         try:
             yield
@@ -185,29 +186,32 @@ class LocalDriver(UnstagedDriver):
     def _place(self, name: str) -> tuple[Path, Path]:
         if not name or name.startswith(".") or "/" in name:
             raise VolumeDriverError(f"{name!r} is not a valid volume name", reason="InvalidArgument")
-        return self._root / name, self._root / PROMISES / name
+        return self._root / name, self._root / RESERVATIONS / name
 
     @staticmethod
-    def _promised(promise: Path) -> int:
-        """Read a promise; one that a full disk or a power loss cut short is of nothing."""
+    def _reserved_bytes(reservation: Path) -> int:
+        """Read a reservation. One that a full disk or a power failure left incomplete counts as 0."""
         try:
-            return int(json.loads(promise.read_text())["bytes"])
+            return int(json.loads(reservation.read_text())["bytes"])
         except ValueError:
             return 0
 
-    def _check_room(self, wanted: int) -> None:
-        room = self._room()
-        if wanted > room:
+    def _check_free(self, wanted: int) -> None:
+        available_bytes = self._unreserved_bytes()
+        if wanted > available_bytes:
             raise VolumeDriverError(
-                f"not enough free space: {wanted} bytes requested, {room} available", reason=EXHAUSTED
+                f"not enough free space: {wanted} bytes requested, {available_bytes} available", reason=EXHAUSTED
             )
 
-    def _room(self) -> int:
+    def _unreserved_bytes(self) -> int:
         self._root.mkdir(parents=True, exist_ok=True, mode=0o711)
-        folder = self._root / PROMISES
+        folder = self._root / RESERVATIONS
         left = self._free_bytes(str(self._root))
-        promises = folder.iterdir() if folder.is_dir() else ()
-        wanted = {**{self._root / promise.name: self._promised(promise) for promise in promises}, **self._filling}
+        reservations = folder.iterdir() if folder.is_dir() else ()
+        wanted = {
+            **{self._root / reservation.name: self._reserved_bytes(reservation) for reservation in reservations},
+            **self._filling,
+        }
         return max(0, left - sum(max(0, size - _used(where)) for where, size in wanted.items()))
 
 
@@ -236,7 +240,7 @@ def _source_path(source: Obj | None) -> str:
 
 
 def _fill(where: Path, source: str) -> None:
-    """Make the directory under another name and move it into place: a half-made copy is never taken for a volume."""
+    """Create the directory under another name and rename it, so that an incomplete copy never counts as a volume."""
     unfinished = _unfinished(where)
     trees.remove(str(unfinished))
     where.parent.mkdir(parents=True, exist_ok=True, mode=0o711)
@@ -256,12 +260,9 @@ def _fill(where: Path, source: str) -> None:
 
 
 def copy_tree(source: str, target: str) -> None:
-    """Copy a directory with owners, modes, links and holes; without copying data where the disk can share it. Blocking.
-
-    Raises OSError with what `cp` said.
-    """
+    """Copy a directory with owners, modes, links and holes, using reflinks if possible. Blocks. Raises OSError."""
     run_blocking(f"copy of {source}", "/usr/bin/cp", "-a", "--reflink=auto", "--sparse=always", "--", source, target)
 
 
-def _write(promise: Path, size: int) -> None:
-    write_atomically(promise, json.dumps({"bytes": size}))
+def _write(reservation: Path, size: int) -> None:
+    write_atomically(reservation, json.dumps({"bytes": size}))

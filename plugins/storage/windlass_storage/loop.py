@@ -1,9 +1,8 @@
-"""windlass.dev/loop: each volume an ext4 image on the node's disk, with a size that holds.
+"""`windlass.dev/loop`: each volume is an ext4 image on the node's disk, with an enforced size.
 
-The image has its room set aside when it is made, so that a volume never finds the disk full before its own limit. It is
-mounted once per node through a loop device that the kernel frees with the last mount. An image grows at once; its file
-system follows while pods use it, or, where the kernel does not let the agent do that (CAP_SYS_RESOURCE), before the next
-time that it is staged. A block volume is the loop device itself.
+An image's blocks are allocated when it is created, so a full disk cannot affect it. It is mounted once per node, through a loop
+device that the kernel frees after the last unmount. An image grows at once. Its file system is expanded online or, without
+CAP_SYS_RESOURCE, the next time that it is staged. A block volume is the loop device itself.
 """
 
 import asyncio
@@ -50,7 +49,7 @@ log = get_logger(__name__)
 
 
 class LoopDriver:
-    """Serves and makes its own volumes, on the node that holds the image."""
+    """Provisions and serves volumes on the node that has their image."""
 
     sources = (DRIVER,)
     stages = True
@@ -104,17 +103,17 @@ class LoopDriver:
         return await publish(request, request.staging, readonly=bool(source.get("readOnly")))
 
     async def node_unpublish_volume(self, target: str) -> None:
-        """Take it away from the pod."""
+        """Unmount it from the pod."""
         await unpublish(target)
 
     async def node_get_volume_stats(self, path: str) -> VolumeUsage:
-        """Ask the file system."""
+        """Return the file system's usage."""
         if not await asyncio.to_thread(mounts.mounted_kind, path):
             return VolumeUsage()
         return await asyncio.to_thread(file_system_usage, path)
 
     async def node_expand_volume(self, persistent_volume: Obj, staging: str) -> None:  # noqa: ARG002
-        """Tell the loop device and the file system that the image has grown."""
+        """Resize the loop device and the file system to the image's size."""
         image = self._image(persistent_volume)
         async with self._lock(image):
             is_block = _is_block(persistent_volume)
@@ -128,7 +127,7 @@ class LoopDriver:
     # -- provisioner
 
     async def create_volume(self, request: CreateVolumeRequest) -> CreatedVolume:
-        """Set the room aside and make the file system, or copy the source's image."""
+        """Allocate the image and create its file system, or copy the source's image."""
         check_request(request, PROVISIONER, makes_devices=True)
         return await asyncio.shield(self._create(request))  # a copy may take hours; a retry waits for its lock
 
@@ -148,7 +147,7 @@ class LoopDriver:
             if origin is None:
                 await asyncio.to_thread(images.allocate, unfinished, size)
             if origin is None and request.volume_mode != "Block":
-                # Without nodiscard the room that was set aside would be given back.
+                # Without nodiscard, the allocated blocks would be freed.
                 await commands.run("/usr/sbin/mkfs.ext4", "-q", "-F", "-m", "0", "-E", "nodiscard", str(unfinished))
                 top = f"set_inode_field <2> mode 040{MODE:o}"
                 await commands.run("/usr/sbin/debugfs", "-w", "-R", top, str(unfinished))
@@ -164,7 +163,7 @@ class LoopDriver:
     # -- snapshots
 
     async def create_snapshot(self, name: str, persistent_volume: Obj) -> CreatedSnapshot:
-        """Copy the image; only what is written in it takes room."""
+        """Copy the image as a sparse file."""
         return await asyncio.shield(self._create_snapshot(name, persistent_volume))
 
     async def _create_snapshot(self, name: str, persistent_volume: Obj) -> CreatedSnapshot:
@@ -199,11 +198,11 @@ class LoopDriver:
             await asyncio.to_thread(trees.remove, str(image))
 
     async def get_capacity(self, parameters: Mapping[str, str]) -> int:  # noqa: ARG002 - one disk for all classes
-        """Return what the disk has left: what is promised is set aside already."""
+        """Return the disk's free space. Images are fully allocated, so nothing else is reserved."""
         return await asyncio.to_thread(images.room, self._root)
 
     async def expand_volume(self, persistent_volume: Obj, capacity_bytes: int) -> int:
-        """Grow the image, its new room set aside too."""
+        """Grow the image and allocate its new blocks."""
         image = self._image(persistent_volume)
         async with self._lock(image):
             if not image.exists():

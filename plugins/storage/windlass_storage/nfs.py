@@ -42,7 +42,7 @@ class NfsDriver(UnstagedDriver):
         await unpublish(target)
 
     async def node_get_volume_stats(self, path: str) -> VolumeUsage:
-        """Tell what the server says of the export."""
+        """Return the usage that the server reports for the export."""
         return await in_own_thread(file_system_usage, path)
 
 

@@ -1,4 +1,4 @@
-"""Registers the built-in volume drivers, by the same road as a third party's."""
+"""Registers the built-in volume drivers, through the same hook as third-party ones."""
 
 from collections.abc import Callable, Mapping, Sequence
 from pkgutil import resolve_name
@@ -21,7 +21,7 @@ def _with_state(name: str) -> Callable[[Mapping[str, Any]], Any]:
 
 @hookimpl
 def register_volume_drivers() -> Sequence[DriverRegistration]:
-    """Hand out the drivers of volumes that live as long as their pod, of the node's own paths, and of persistent volumes."""
+    """Register the drivers of ephemeral volumes, host paths and persistent volumes."""
     drivers = (
         ("empty-dir", _stateless("emptydir:EmptyDirDriver"), "emptyDir: a temporary directory on disk or in memory"),
         ("host-path", _stateless("hostpath:HostPathDriver"), "hostPath: a file or directory on the node"),

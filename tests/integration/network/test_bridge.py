@@ -158,7 +158,7 @@ def _answers(path, target):
 async def test_a_machine_without_a_way_out(tmp_path, netns):
     """Where the default route only refuses, it is on the loopback link, whose MTU would be too much for a bridge."""
     driver = _InNamespace(netns())
-    driver._asked_mtu = 0
+    driver._configured_mtu = 0
     _run(driver._path, "ip link set lo up")
     _run(driver._path, "ip -6 route add unreachable default")
     await driver.setup(NodeNetworkConfig("node-1", "127.0.0.1", [POD_CIDR], ["10.201.0.0/16"], [], str(tmp_path)))

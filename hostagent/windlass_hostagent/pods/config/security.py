@@ -1,4 +1,4 @@
-"""Who a container runs as and what it may: the pod's and its own security context, merged as kubelet does. Pure."""
+"""Merges the security contexts of a pod and its container, as the kubelet does. Pure."""
 
 from collections.abc import Sequence
 from dataclasses import dataclass
@@ -20,7 +20,7 @@ class SecurityError(Exception):
 
 @dataclass(frozen=True)
 class ContainerSecurity:
-    """What the runtime has to be told, in the words of ContainerConfig."""
+    """The security fields of ContainerConfig, under the same names."""
 
     user: str = ""
     supplemental_groups: Sequence[int] = ()
@@ -36,7 +36,7 @@ class ContainerSecurity:
 
 @dataclass(frozen=True, slots=True)
 class SecurityDefaults:
-    """What a node decides where nobody says anything. `profiles` holds the node's own seccomp profiles."""
+    """The node's defaults. `profiles` is the directory of its seccomp profiles."""
 
     profiles: Path = Path("/var/lib/windlass/seccomp")
     seccomp: str = UNCONFINED
@@ -55,7 +55,7 @@ def _named(pod: ObjView, container: ObjView) -> str:
 
 
 def check_non_root(pod: ObjView, container: ObjView, context: ObjView, image_user: str) -> None:
-    """Refuse root where `runAsNonRoot` is set. Raises SecurityError; an image's user name cannot be judged."""
+    """Reject root if `runAsNonRoot` is set, and a user name, which cannot be verified. Raises SecurityError."""
     if not context.get("runAsNonRoot"):
         return
     uid = context.get("runAsUser")

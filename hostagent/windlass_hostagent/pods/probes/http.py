@@ -1,7 +1,7 @@
-"""HTTP GET as a probe or hook sends it: one connection, bounded response, no other host, no certificate check.
+"""HTTP GET for probes and hooks: one connection, a limited response, no redirects to other hosts, no certificate check.
 
-Why not an HTTP client library: two hundred pods are asked all the time, and nothing here may keep state, follow a
-redirect elsewhere, or read without bound.
+An HTTP client library is not used: hundreds of pods are probed continuously, and a probe must not keep state, follow a
+redirect to another host, or read without a limit.
 """
 
 import asyncio
@@ -96,7 +96,7 @@ def request_bytes(target: HttpTarget) -> bytes:
 
 @cache
 def _tls() -> ssl.SSLContext:
-    """Return a context that takes any certificate: a probe asks whether somebody answers, not who."""
+    """Return a context that accepts any certificate: a probe checks that a server responds, not its identity."""
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
     context.check_hostname = False
     context.verify_mode = ssl.CERT_NONE
@@ -156,7 +156,7 @@ async def _probe(target: HttpTarget) -> Outcome:
 
 
 async def probe_http(target: HttpTarget, timeout_seconds: float) -> Outcome:
-    """Ask once. Never raises for what the other side does; never takes longer than the timeout."""
+    """Probe once, within the timeout. Errors of the server are returned, not raised."""
     try:
         async with asyncio.timeout(timeout_seconds):
             return await _probe(target)

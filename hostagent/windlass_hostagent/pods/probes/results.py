@@ -1,4 +1,4 @@
-"""What a row of probe outcomes means: thresholds, as kubelet counts them. Pure."""
+"""Applies the success and failure thresholds to probe outcomes, as the kubelet does. Pure."""
 
 from dataclasses import dataclass, replace
 from enum import StrEnum
@@ -8,7 +8,7 @@ from windlass_hostagent.pods.probes.spec import ProbeSpec
 
 
 class Result(StrEnum):
-    """How one try went. UNKNOWN (the prober itself failed) counts as if the try had not been."""
+    """The result of one attempt. UNKNOWN means that the prober failed, and is not counted."""
 
     SUCCESS = "success"
     WARNING = "warning"
@@ -18,7 +18,7 @@ class Result(StrEnum):
 
 @dataclass(frozen=True, slots=True)
 class Outcome:
-    """One try and what users read about it."""
+    """The result of one attempt, with its message."""
 
     result: Result
     message: str = ""
@@ -41,7 +41,7 @@ def count(tally: Tally, outcome: Outcome) -> Tally:
 
 
 def verdict(tally: Tally, spec: ProbeSpec) -> bool | None:
-    """Return what the row has proved: passed, failed, or (None) nothing yet."""
+    """Return True or False once the success or failure threshold is reached, otherwise None."""
     if tally.passed is None:
         return None
     threshold = spec.success_threshold if tally.passed else spec.failure_threshold
@@ -49,7 +49,7 @@ def verdict(tally: Tally, spec: ProbeSpec) -> bool | None:
 
 
 def judge(health: Health, spec: ProbeSpec, *, proved: bool | None) -> Health:
-    """Return a container's health after a probe has proved something."""
+    """Return a container's health after a probe has reached a threshold, or not (None)."""
     if proved is None:
         return health
     if spec.kind == "readiness":
@@ -69,10 +69,10 @@ EARLY_RETRY_SECONDS = 0.5
 
 
 def next_delay(spec: ProbeSpec, health: Health, age_seconds: float) -> float:
-    """Return the pause before the next try.
+    """Return the time until the next attempt.
 
-    A container that is not ready yet is asked again soon in its first moments, so that a server that takes 50 ms to
-    listen is not kept waiting a whole period (kubelet asks again at each of its status updates).
+    A new container that is not ready is probed again soon, so that a server that needs 50 ms to listen does not wait a whole
+    period. The kubelet probes again at each of its status updates.
     """
     early = spec.kind == "readiness" and not health.ready and age_seconds < EARLY_SECONDS
     return min(EARLY_RETRY_SECONDS, spec.period_seconds) if early else spec.period_seconds

@@ -1,7 +1,7 @@
-"""All probes of the node: one heap of due times, one task that sleeps, a task only while a probe is under way.
+"""Runs all probes of the node, with one heap of due times and a task only for each probe in progress.
 
-Workers say which containers run (`watch`), the table says what their probes have proved (`health`) and wakes the
-worker when that changes. A probe never overlaps itself. Due times are on the monotonic clock.
+Workers pass their running containers to `watch` and read the results with `health`. The table wakes a worker when a result
+changes. A probe never overlaps itself. Due times are on the monotonic clock.
 """
 
 import asyncio
@@ -35,7 +35,7 @@ CONCURRENT_CONNECTIONS = 128
 GRAIN_SECONDS = 0.05
 """Probes that fall due this close together share one wake-up."""
 SPREAD_SECONDS = 10.0
-"""Over how long the first probes are spread of containers that an earlier agent started."""
+"""The first probes of containers that an earlier agent started are spread over this time."""
 log = get_logger(__name__)
 
 
@@ -61,7 +61,7 @@ class _Probe:
 
 
 class ProbeTable:
-    """`on_change(uid)` tells that a container's health is another; it must not block."""
+    """`on_change(uid)` is called when a container's health changes. It must not block."""
 
     def __init__(
         self,
@@ -83,10 +83,9 @@ class ProbeTable:
         self._connections = asyncio.Semaphore(CONCURRENT_CONNECTIONS)
 
     def watch(self, pod: Obj, containers: Sequence[ContainerStatus], ip: str) -> None:
-        """Take a pod's containers; those that do not run, or are not named, are no longer probed.
+        """Set a pod's containers. Those that are missing or not running are no longer probed. Cheap and safe to repeat.
 
-        A container that an earlier agent proved ready, by the pod's status, stays so until a probe says otherwise.
-        Safe to repeat, and cheap.
+        A container that an earlier agent reported as ready stays ready until a probe fails.
         """
         uid = pod["metadata"]["uid"]
         known = self._watched.get(uid, {})
@@ -140,11 +139,11 @@ class ProbeTable:
         return watched
 
     def health(self, pod_uid: str) -> dict[str, Health]:
-        """Return what is proved of a pod's containers, by container id."""
+        """Return the probe results of a pod's containers, by container id."""
         return {i: w.health for i, w in self._watched.get(pod_uid, {}).items()}
 
     def quiet(self, pod_uid: str) -> None:
-        """Ask no more whether a pod that is ending lives; whether it is ready is still asked."""
+        """Stop the liveness and startup probes of a terminating pod. Readiness probes continue."""
         self._quiet.add(pod_uid)
 
     def forget(self, pod_uid: str) -> None:
@@ -154,7 +153,7 @@ class ProbeTable:
             watched.gone = True
 
     def statistics(self) -> dict[str, int]:
-        """Return how many containers are probed and how many tries wait for their time."""
+        """Return the number of probed containers and of scheduled probes."""
         return {"containers": sum(map(len, self._watched.values())), "waiting": len(self._heap)}
 
     def _push(self, probe: _Probe, delay: float) -> None:
@@ -199,11 +198,11 @@ class ProbeTable:
                 log.warning("probe_broke", container=watched.container_id, exc_info=error)
                 outcome = Outcome(Result.UNKNOWN, str(error) or type(error).__name__)
         if self._wanted(probe):
-            self._take(probe, outcome)
+            self._record_outcome(probe, outcome)
 
-    def _take(self, probe: _Probe, outcome: Outcome) -> None:
+    def _record_outcome(self, probe: _Probe, outcome: Outcome) -> None:
         watched, spec = probe.watched, probe.spec
-        self._tell(probe, outcome)
+        self._record_event(probe, outcome)
         probe.tally = count(probe.tally, outcome)
         before = watched.health
         watched.health = judge(before, spec, proved=verdict(probe.tally, spec))
@@ -222,13 +221,13 @@ class ProbeTable:
             if spec.kind != "startup":
                 self._push(_Probe(watched, spec), first_delay(spec, age))
 
-    def _tell(self, probe: _Probe, outcome: Outcome) -> None:
-        """Record what users should know."""
+    def _record_event(self, probe: _Probe, outcome: Outcome) -> None:
+        """Record an Event for a failure or a warning."""
         kind, watched = probe.spec.kind.capitalize(), probe.watched
-        told = {
+        event_text = {
             Result.FAILURE: ("Unhealthy", f"{kind} probe failed: {outcome.message}"),
             Result.UNKNOWN: ("Unhealthy", f"{kind} probe errored and resulted in unknown state: {outcome.message}"),
             Result.WARNING: ("ProbeWarning", f"{kind} probe warning: {outcome.message}"),
         }.get(outcome.result)
-        if told is not None:
-            self._context.event(watched.pod, "Warning", told[0], told[1], watched.container["name"])
+        if event_text is not None:
+            self._context.event(watched.pod, "Warning", event_text[0], event_text[1], watched.container["name"])

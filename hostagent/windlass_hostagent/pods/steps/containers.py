@@ -58,7 +58,7 @@ async def service_variables(context: AgentContext, pod: Obj) -> dict[str, str]:
 
 
 async def image_user(context: AgentContext, pod: Obj, container: Obj) -> str:
-    """Return the user that the image names, asked for only where it decides something."""
+    """Return the image's user. The runtime is queried only if the security context depends on it."""
     context_of = effective(pod, container)
     strict = (pod["spec"].get("securityContext") or {}).get("supplementalGroupsPolicy") == "Strict"
     if not (strict or context_of.get("runAsNonRoot") or context_of.get("runAsGroup") is not None):
@@ -152,7 +152,7 @@ async def start_container(
 
 
 def _as(error: RuntimeDriverError | OSError, reason: str) -> RuntimeDriverError:
-    """Give a nameless error the reason of the step in which it happened."""
+    """Give an error without a specific reason the reason of the step that failed."""
     if isinstance(error, RuntimeDriverError) and error.reason != "RuntimeError":
         reason = error.reason
     return RuntimeDriverError(str(error), reason=reason)

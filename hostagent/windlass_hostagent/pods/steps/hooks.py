@@ -21,7 +21,7 @@ class HookError(Exception):
 
 
 async def run_hook(context: AgentContext, hook: Obj, container: Obj, container_id: str, ip: str) -> None:
-    """Run one hook to its end; the caller bounds it by cancelling. Raises HookError."""
+    """Run one hook to completion. The caller cancels it at its deadline. Raises HookError."""
     if hook.get("exec"):
         command = hook["exec"].get("command") or ()
         try:
@@ -49,7 +49,7 @@ def _hook_of(container: Obj, name: str) -> Obj | None:
 
 
 async def post_start(context: AgentContext, pod: Obj, container: Obj, container_id: str, ip: str) -> bool:
-    """Run postStart, if there is one; return False when it failed and the container has to go."""
+    """Run the postStart hook, if there is one. Return False if it failed, and the container must be stopped."""
     hook = _hook_of(container, "postStart")
     if hook is None:
         return True
@@ -64,7 +64,7 @@ async def post_start(context: AgentContext, pod: Obj, container: Obj, container_
 
 
 async def pre_stop(context: AgentContext, pod: Obj, container: Obj, container_id: str, ip: str) -> None:
-    """Run preStop, if there is one; a failure is told and changes nothing."""
+    """Run the preStop hook, if there is one. A failure causes an Event and has no other effect."""
     hook = _hook_of(container, "preStop")
     if hook is None:
         return

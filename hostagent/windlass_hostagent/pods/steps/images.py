@@ -1,4 +1,4 @@
-"""Step: make a container's image local, as its pull policy says. Pods that want the same image share one pull."""
+"""Step: pull a container's image according to its pull policy. Pods that need the same image share one pull."""
 
 import asyncio
 from collections.abc import Sequence
@@ -22,9 +22,9 @@ def _as_pull_error(error: Exception) -> RuntimeDriverError:
 
 
 class ImagePuller:
-    """Pulls each image once at a time. `run` owns the pulls, so that a pod that goes away only stops waiting.
+    """Deduplicates pulls. `run` owns them, so deleting a pod does not cancel a pull.
 
-    Pods share a pull only when they bring the same credentials: nobody gets an image by another's right.
+    Pods share a pull only if their credentials are equal, so that no pod gets an image with another pod's credentials.
     """
 
     def __init__(self, runtime: RuntimeDriver, clock: Clock) -> None:
@@ -47,7 +47,7 @@ class ImagePuller:
                 await self._pull(*wanted)
             except Exception as error:  # noqa: BLE001 - isolation: a driver's bug must not end the agent
                 future.set_exception(_as_pull_error(error))
-                future.exception()  # nobody may be waiting any more: that is no lost error
+                future.exception()  # mark it as retrieved, in case no pod is waiting
             else:
                 future.set_result(self._clock.monotonic() - started)
             finally:
@@ -118,7 +118,7 @@ async def pull_credentials(context: AgentContext, pod: Obj, image: str) -> list[
 
 
 async def ensure_image(context: AgentContext, pod: Obj, container: Obj) -> None:
-    """Make the image local. Raises RuntimeDriverError: ErrImageNeverPull, ErrImagePull, InvalidImageName."""
+    """Pull the image if needed. Raises RuntimeDriverError: ErrImageNeverPull, ErrImagePull, InvalidImageName."""
     image, name = container["image"], container["name"]
     policy = pull_policy(container)
     if policy != "Always":

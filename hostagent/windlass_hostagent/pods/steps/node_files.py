@@ -1,9 +1,7 @@
-"""Step: the files that the node gives every container: /etc/hosts, /etc/hostname and /etc/resolv.conf.
+"""Step: the files that the node mounts into every container: /etc/hosts, /etc/hostname and /etc/resolv.conf.
 
-Containers may write to them, on the node's own disk: what they take counts as the pod's storage.
-
-One of each per pod, in the pod's directory. They are written before each container's start, in place: containers that
-run already see the change.
+Each pod has one of each in its directory. They are rewritten in place before a container starts, so running containers see
+changes. Containers may write to them, and their size counts as the pod's ephemeral storage.
 """
 
 import os
@@ -27,8 +25,8 @@ SIMULATED = "hollow"
 """A runtime that runs nothing needs no files: a simulation of thousands of pods would only wear the disk."""
 
 
-def _holds(path: Path, text: str) -> bool:
-    """Say whether a file is as it should be, reading no more than that: containers may have filled it."""
+def _has_content(path: Path, text: str) -> bool:
+    """Return whether a file has this content. The read is limited, because a container may have filled the file."""
     wanted = text.encode()
     try:
         with path.open("rb") as file:
@@ -38,7 +36,7 @@ def _holds(path: Path, text: str) -> bool:
 
 
 def resolver(context: AgentContext, pod: Obj) -> tuple[str, list[Warned]]:
-    """Return the pod's resolv.conf and what users should know about it."""
+    """Return the pod's resolv.conf and the warnings about it."""
     options = context.options
     config, warned = pod_dns(pod, options.dns, HostDns(options.resolv_conf).config())
     return config.text(), warned
@@ -67,7 +65,7 @@ def node_files(context: AgentContext, pod: Obj, container: Obj, ips: Sequence[st
         if place in own or (name == HOSTNAME and host_network):
             continue
         path = folder / name
-        if not _holds(path, texts[name]):
+        if not _has_content(path, texts[name]):
             path.write_text(texts[name], encoding="utf-8")
             path.chmod(0o644)
         mounts.append(Mount(str(path), place))
@@ -75,10 +73,7 @@ def node_files(context: AgentContext, pod: Obj, container: Obj, ips: Sequence[st
 
 
 def written_bytes(folder: Path) -> int:
-    """Return what the files take that the node gave a pod's containers, their termination logs too.
-
-    `folder` is the pod's. Blocking, a few small calls.
-    """
+    """Return the disk usage of these files and the termination logs in a pod's `folder`. Blocks briefly."""
     paths = [f"{folder}/{name}" for name in PLACES]
     for where, _, names in os.walk(f"{folder}/containers"):
         paths += [f"{where}/{name}" for name in names]

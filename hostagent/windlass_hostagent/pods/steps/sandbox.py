@@ -65,7 +65,7 @@ async def runtime_handler_of(context: AgentContext, pod: Obj) -> str:
 
 
 async def _config(context: AgentContext, pod: Obj, attempt: int) -> SandboxConfig:
-    """Find out what the sandbox depends on. Raises RuntimeDriverError."""
+    """Resolve the sandbox's configuration. Raises RuntimeDriverError."""
     if pod["spec"].get("hostUsers") is False:
         message = f"the runtime {context.runtime_name} does not support user namespaces"
         raise RuntimeDriverError(message, reason="CreatePodSandboxError")

@@ -1,7 +1,7 @@
-"""How containers are stopped: preStop, TERM, KILL, within one deadline that may move closer; sidecars last.
+"""Stops containers: preStop, SIGTERM, then SIGKILL, within one deadline that may be shortened.
 
-A sidecar is asked to end once everything that may still need it has ended: the containers, then the sidecars that
-started after it, the last one first. All preStop hooks begin at once, as kubelet has it.
+A sidecar is signalled after all that may need it have exited: the regular containers, and then the later sidecars in reverse
+order. All preStop hooks start at once, as in the kubelet.
 """
 
 import asyncio
@@ -18,9 +18,9 @@ from windlass_hostagent.pods.steps.hooks import pre_stop
 
 DEFAULT_GRACE_SECONDS = 30.0
 MINIMUM_SECONDS = 2.0
-"""What a container gets after TERM even when its hook or its turn has used the grace up."""
+"""The time between SIGTERM and SIGKILL, even if a hook or other containers have used up the grace period."""
 GONE_GRACE_SECONDS = 1.0
-"""What the containers get of a pod that was taken out of the API by force."""
+"""The grace period of a pod that was force-deleted."""
 
 
 def pod_grace(pod: Obj) -> float:
@@ -39,7 +39,7 @@ def deletion_grace(pod: Obj) -> float:
 
 
 def stop_after(pod: Obj) -> dict[str, set[str]]:
-    """Return, for each sidecar, the containers that have to have ended before it is asked to. Pure."""
+    """Return, for each sidecar, the containers that must exit before it is stopped. Pure."""
     spec = pod["spec"]
     sidecars = [c["name"] for c in spec.get("initContainers") or () if is_sidecar(c)]
     others = {c["name"] for c in spec.get("containers") or ()}

@@ -16,7 +16,7 @@ from windlass_hostagent.pods.steps.node_files import SIMULATED, remove_node_file
 DEFAULT_PATH = "/dev/termination-log"
 MAX_FILE_BYTES = 4096
 MAX_POD_BYTES = 12 * 1024
-"""All containers of a pod share this much: twenty chatty ones must not fill its status."""
+"""All containers of a pod share this much: the pod's status must stay small."""
 MAX_LOG_BYTES = 2048
 MAX_LOG_LINES = 80
 log = get_logger(__name__)
@@ -75,7 +75,7 @@ async def _log_tail(context: AgentContext, container_id: str, limit: int) -> str
 
 
 async def read_message(context: AgentContext, pod: Obj, container: Obj, ended: ContainerStatus) -> str:
-    """Return what an ended container has to say: the runtime's own words, then its file, else (if asked) its log."""
+    """Return an exited container's message: the runtime's error, then its file or, if the policy allows, its log."""
     limit = min(MAX_FILE_BYTES, MAX_POD_BYTES // max(1, len(spec_containers(pod))))
     folder = attempt_dir(context, pod["metadata"]["uid"], ended.name, ended.attempt)
     text = _read_file(folder / "termination-log", limit)

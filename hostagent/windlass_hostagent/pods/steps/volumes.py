@@ -11,7 +11,7 @@ READY = Mounted(ready=True)
 
 
 async def mount(context: AgentContext, pod: Obj, ips: Sequence[str], wake: Callable[[], None]) -> Mounted:
-    """Bring the pod's volumes. Not ready: an event has said why, the containers have to wait."""
+    """Mount the pod's volumes. If they are not ready, an Event gives the reason and the containers must wait."""
     if context.volumes is None or not pod["spec"].get("volumes"):
         return READY
     return await context.volumes.mount(pod, ips, wake)

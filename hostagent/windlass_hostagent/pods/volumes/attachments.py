@@ -1,8 +1,8 @@
-"""Volumes that are attached to this node before they are staged: by whoever their VolumeAttachment names, not by the agent.
+"""Waits for volumes that an external attacher attaches to this node before they are staged.
 
-The Node's status is where both sides meet. `volumesInUse` is the agent's: a volume is on it from before it is staged until
-after it is unstaged. `volumesAttached` is the controller's, who takes a volume off only while the agent does not use it. Both
-are one object, so whoever writes first is seen by the other, and nothing is detached under a pod.
+The agent and the controller coordinate through the Node's status. The agent lists a volume in `volumesInUse` from before it is
+staged until after it is unstaged. The controller removes a volume from `volumesAttached` only while it is not in use. Both lists
+are in one object, so each writer sees the other's update, and no volume is detached while a pod uses it.
 """
 
 import asyncio
@@ -62,14 +62,14 @@ class NodeAttachments:
         return {**volume, "status": {**status, METADATA: noted}}
 
     async def release(self, volume: Obj) -> None:
-        """Take that nothing of a volume is left on this node, nor written down. Safe for those that nobody attaches."""
+        """Note that a volume is no longer used or recorded on this node. Safe for volumes without an attacher."""
         in_use = await self._load()
         if driver_of(volume) and unique_name(volume) in in_use:
             in_use.discard(unique_name(volume))
             self._stale.set()
 
     async def run(self) -> None:
-        """Keep the Node's list true until cancelled."""
+        """Keep the Node's `volumesInUse` up to date until cancelled."""
         while True:
             self._stale.clear()
             try:
@@ -91,7 +91,7 @@ class NodeAttachments:
             return self._in_use
 
     async def _report(self) -> Obj:
-        """Write what is in use, if the Node says otherwise; return the Node as it is now."""
+        """Update `volumesInUse` if it differs, and return the current Node."""
         in_use = await self._load()
         async with self._writing:
             known = self._current()

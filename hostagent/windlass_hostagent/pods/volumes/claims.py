@@ -1,4 +1,4 @@
-"""Whether a pod may have the volume behind its claim, and if not why, in the kubelet's words. Pure."""
+"""Checks that a pod may use the volume behind its claim, with the kubelet's error messages. Pure."""
 
 from collections.abc import Mapping
 from typing import Any
@@ -60,7 +60,7 @@ def _is_listed(pod: Obj, field: str, name: str) -> bool:
 
 
 def check_node(volume: Obj, node: Obj | None) -> None:
-    """Refuse a volume that this node does not reach; `node` None while it is unknown. Raises VolumeDriverError."""
+    """Reject a volume that this node cannot reach. `node` is None while it is unknown. Raises VolumeDriverError."""
     if node is not None and not fits_node(volume, node):
         name = volume["metadata"]["name"]
         raise VolumeDriverError(f'no matching NodeSelectorTerms: volume "{name}" cannot be used on this node')

@@ -37,7 +37,7 @@ log = get_logger(__name__)
 
 @dataclass(frozen=True, slots=True)
 class VolumeNode:
-    """What volumes need to know of their node. `tell(pod, type, reason, message)` records an event.
+    """What volumes need of their node. `tell(pod, type, reason, message)` records an Event.
 
     `current` returns the Node object, None while it is unknown.
     """
@@ -81,7 +81,7 @@ class VolumeManager:
     # -- called by the pod's worker
 
     async def mount(self, pod: Obj, ips: Sequence[str], wake: Callable[[], None]) -> Mounted:
-        """Publish what is not there yet. An event tells what fails; other volumes and pods are not held up."""
+        """Publish the missing volumes. A failure causes an Event, and does not delay other volumes or pods."""
         entry = self._entry(pod)
         entry.ips, entry.wake = ips, wake
         if entry.take(pod):
@@ -98,7 +98,7 @@ class VolumeManager:
         return Mounted(ready=False, retry_seconds=max(0.0, min(waits)))
 
     def note(self, pod: Obj) -> None:
-        """Take a newer version of a pod: never blocks."""
+        """Accept a newer version of a pod. Never blocks."""
         entry = self._pods.get(pod["metadata"]["uid"])
         if entry is not None and entry.take(pod):
             self._due.set()
@@ -141,7 +141,7 @@ class VolumeManager:
                 raise
 
     def _forget(self, uid: str) -> None:
-        """Let go of what a pod's volumes read."""
+        """Stop watching the objects and renewing the tokens of a pod's volumes."""
         self._objects.drop(uid)
         self._tokens.forget(uid)
         for key, readers in list(self._readers.items()):
@@ -197,7 +197,7 @@ class VolumeManager:
         return found
 
     def statistics(self) -> dict[str, int]:
-        """Return how much is being looked after."""
+        """Return the number of pods, volumes and watched objects."""
         return {
             "pods": len(self._pods),
             "volumes": sum(len(e.volumes) for e in self._pods.values()),
@@ -234,28 +234,28 @@ class VolumeManager:
                 group.create_task(self._publish(entry, volume))
 
     async def _publish(self, entry: PodVolumes, volume: PodVolume) -> None:
-        """Publish one volume; a failure is told and backed off, content that is there stays."""
+        """Publish one volume. A failure causes an Event and a back-off, and keeps the existing content."""
         name = volume.spec["name"]
         volume.stale = False
         try:
             async with asyncio.timeout(MOUNT_SECONDS):
-                published = await self._ask_driver(entry, volume)
+                published = await self._call_publish(entry, volume)
         except Exception as error:
             if not isinstance(error, VolumeDriverError | ApiError | OSError):
                 log.exception("volume_driver_failed", volume=name, source=volume.source)
             text = str(error) or ("timed out" if isinstance(error, TimeoutError) else type(error).__name__)
             volume.failed(text, self._clock.monotonic())
-            self._node.tell(entry.pod, "Warning", "FailedMount", _told(name, error, text))
+            self._node.tell(entry.pod, "Warning", "FailedMount", _failure_message(name, error, text))
             return
         stale = volume.stale
         volume.succeeded(published, self._clock.monotonic())
         volume.stale = stale
 
-    async def _ask_driver(self, entry: PodVolumes, volume: PodVolume) -> Published:
+    async def _call_publish(self, entry: PodVolumes, volume: PodVolume) -> Published:
         pod = entry.pod
         fetch = partial(self._fetch, pod["metadata"]["uid"], volume.spec["name"])
         claim = claim_of(pod, volume.spec)
-        persistent_volume, staging = await self._bring(pod, volume, claim, fetch) if claim else (None, "")
+        persistent_volume, staging = await self._stage_claim(pod, volume, claim, fetch) if claim else (None, "")
         if volume.driver is None:
             raise VolumeDriverError(
                 f"no volume plugin matched: no driver on this node supports {volume.source} volumes"
@@ -276,7 +276,7 @@ class VolumeManager:
         access = VolumeAccess(fetch, self._tokens.get, self._node.memory_bytes)
         return await volume.driver.node_publish_volume(request, access)
 
-    async def _bring(self, pod: Obj, volume: PodVolume, claim: str, fetch: Fetch) -> tuple[Obj, str]:
+    async def _stage_claim(self, pod: Obj, volume: PodVolume, claim: str, fetch: Fetch) -> tuple[Obj, str]:
         """Find and stage what is behind a claim; return the PersistentVolume and where it is staged."""
         uid, name = pod["metadata"]["uid"], volume.spec["name"]
         use = await self.uses.recorded(uid, name) or await self._find(pod, volume.spec, claim, fetch)
@@ -285,7 +285,7 @@ class VolumeManager:
         return await self.uses.begin(uid, name, use)
 
     async def _find(self, pod: Obj, volume: Obj, claim_name: str, fetch: Fetch) -> Use:
-        """Follow a claim to its volume and who serves it. The claim is watched: it may be bound later."""
+        """Resolve a claim to its volume and driver. The claim is watched, because it may be bound later."""
         claim = await fetch("PersistentVolumeClaim", pod["metadata"]["namespace"], claim_name)
         name = check_claim(pod, volume, claim_name, claim)
         found = check_volume(pod, volume, claim or {}, await self._read("PersistentVolume", "", name))
@@ -320,7 +320,7 @@ class VolumeManager:
                 wait = IDLE_SECONDS
                 for entry in list(self._pods.values()):
                     at = entry.due_at()
-                    # Pods that have never been mounted are their workers' affair.
+                    # Pods that have never been mounted are left to their workers.
                     if at is None or entry.refreshing or not entry.ready:
                         continue
                     if at <= now:
@@ -349,7 +349,7 @@ class VolumeManager:
                 ) from error
 
     async def _remove(self, uid: str) -> None:
-        """Undo everything of a pod, by what is on the disk: nothing need be remembered."""
+        """Remove all volumes of a pod, using only the records on disk."""
         folder = self._pod_dir(uid)
         if not any((folder / part).exists() for part in (VOLUMES, SUBPATHS, CLAIMS)):
             return
@@ -381,8 +381,8 @@ class VolumeManager:
         await call_driver(driver.node_unpublish_volume(target), MOUNT_SECONDS)
 
 
-def _told(name: str, error: Exception, text: str) -> str:
-    """Word the event of a volume that could not be published as kubelets do. Pure."""
+def _failure_message(name: str, error: Exception, text: str) -> str:
+    """Return the kubelet's Event message for a volume that could not be published. Pure."""
     if isinstance(error, ClaimError):
         return (
             f"Unable to attach or mount volumes: unmounted volumes=[{name}], unattached volumes=[], "

@@ -1,4 +1,4 @@
-"""What the agent remembers of a pod's volumes while the pod is on this node. All of it can be made again."""
+"""The in-memory state of a pod's volumes. All of it can be rebuilt."""
 
 import asyncio
 from collections.abc import Callable, Sequence
@@ -98,7 +98,7 @@ class PodVolumes:
     refreshing: bool = False
 
     def take(self, pod: Obj) -> bool:
-        """Take a newer version of the pod; say whether volumes that show its labels or annotations are stale now."""
+        """Accept a newer version of the pod. Return whether volumes that show its labels or annotations became stale."""
         old, self.pod = self.pod, pod
         if _shown(old) == _shown(pod):
             return False

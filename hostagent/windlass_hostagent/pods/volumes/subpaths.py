@@ -31,7 +31,7 @@ def bind_subpath(volume: str, subpath: str, target: Path) -> None:
 def _bind(volume: str, subpath: str, target: Path) -> None:
     with beneath.opened(volume, subpath) as descriptor:
         found = os.fstat(descriptor)
-        if _shown(found, target):
+        if _is_mounted(found, target):
             return
         mounts.unmount_all(str(target))
         target.parent.mkdir(parents=True, exist_ok=True, mode=0o750)
@@ -39,8 +39,8 @@ def _bind(volume: str, subpath: str, target: Path) -> None:
         mounts.bind(f"/proc/self/fd/{descriptor}", str(target))
 
 
-def _shown(wanted: os.stat_result, target: Path) -> bool:
-    """Say whether the very same file or directory is mounted there already."""
+def _is_mounted(wanted: os.stat_result, target: Path) -> bool:
+    """Return whether the same file or directory is already mounted at the target."""
     try:
         there = target.stat(follow_symlinks=False)
     except FileNotFoundError:

@@ -1,8 +1,8 @@
-"""Which pods of this node use which persistent volumes, on the disk, and the volumes' staging.
+"""Records on disk which pods use which persistent volumes, and stages those volumes.
 
-Before anything is mounted for a pod, a file in the pod's directory says what: `pods/UID/claims/VOLUME` holds the driver's
-name and the PersistentVolume as it was. So a new agent takes a volume over, or undoes what is left of it, without the API
-and whatever became of claim and volume meanwhile. A volume is staged (`staging/PV`) from its first use to its last.
+Before anything is mounted for a pod, `pods/UID/claims/VOLUME` gets the driver's name and a copy of the PersistentVolume. So a new
+agent can adopt or clean up a volume without the API server, even if the claim or volume has changed. A volume is staged at
+`staging/PV` from its first use until its last.
 """
 
 import asyncio
@@ -51,11 +51,11 @@ class VolumeUses:
         self._locks: WeakValueDictionary[str, asyncio.Lock] = WeakValueDictionary()
 
     async def recorded(self, uid: str, volume: str) -> Use | None:
-        """Return what was written down for an entry of a pod's volumes, None for nothing."""
+        """Return the record for one of a pod's volumes, or None."""
         return await asyncio.to_thread(_read, self._pods / uid / CLAIMS / volume)
 
     async def begin(self, uid: str, volume: str, use: Use) -> tuple[Obj, str]:
-        """Write a use down and stage its volume; return the volume, and where it is staged, '' without. Safe to repeat.
+        """Record a use and stage its volume. Return the volume and its staging path, or ''. Safe to repeat.
 
         Raises VolumeDriverError.
         """
@@ -78,7 +78,7 @@ class VolumeUses:
         return attached, str(staging)
 
     async def end(self, uid: str) -> None:
-        """Let go of all that a pod used, after it was unpublished. Safe to repeat. Raises VolumeDriverError."""
+        """Release a pod's volumes after they were unpublished. Safe to repeat. Raises VolumeDriverError."""
         for path, use in await asyncio.to_thread(lambda: list(_uses(self._pods / uid))):
             async with self._lock(use):
                 is_last = not await self._others(uid, use)
@@ -100,7 +100,7 @@ class VolumeUses:
         return sorted(path.parent.name for path in self._pods.glob(f"*/{CLAIMS}"))
 
     def volumes(self) -> list[Obj]:
-        """Return the PersistentVolumes that are written down. Blocking."""
+        """Return the recorded PersistentVolumes. Blocks."""
         return [use.persistent_volume for pod in self._pods.glob("*") for _, use in _uses(pod)]
 
     def staging_of(self, name: str) -> str | None:

@@ -1,6 +1,6 @@
-"""The `bridge` network: one bridge per node, a veth pair per sandbox, addresses from the node's pod range, a tunnel to others.
+"""The `bridge` network: one bridge per node, a veth pair per sandbox, addresses from the pod CIDR, and a tunnel to other nodes.
 
-Netlink calls block, so that they run in threads of their own; one lock per sandbox keeps its verbs in order.
+Netlink calls block, so they run in a thread pool. One lock per sandbox orders its operations.
 """
 
 import asyncio
@@ -64,7 +64,7 @@ class BridgeDriver:
         pod_links: re.Pattern[str] | None = None,
     ) -> None:
         self._bridge = bridge
-        self._asked_mtu = mtu
+        self._configured_mtu = mtu
         self._mtu = 0
         self._mode = mode
         self._namespace = namespace
@@ -125,7 +125,7 @@ class BridgeDriver:
             self._overlay = tunnel
         else:
             links.remove_link(netlink, overlay_interface(self._bridge))
-        self._mtu = choose_mtu(self._asked_mtu, path_mtu, overlay=self._overlay)
+        self._mtu = choose_mtu(self._configured_mtu, path_mtu, overlay=self._overlay)
         self._host.sync(netlink, config, self._underlay, self._peers, force=True)
         return links.ensure_bridge(netlink, plan, self._mtu, config.state_dir)
 
@@ -151,7 +151,7 @@ class BridgeDriver:
         await self._run(work)
 
     async def degradations(self) -> Sequence[Degradation]:
-        """Return what the host keeps from working."""
+        """Return the features that the host's configuration breaks."""
         return self._host.degradations
 
     def node_addresses(self) -> Sequence[str]:

@@ -1,4 +1,4 @@
-"""The kernel's side over netlink: bridge, veth pairs, addresses, routes.
+"""Manages the bridge, veth pairs, addresses and routes over netlink.
 
 Every function blocks and is safe to repeat.
 """
@@ -72,7 +72,7 @@ def index_of(netlink: Any, name: str) -> int | None:
 
 
 def add_address(netlink: Any, index: int, address: str) -> None:
-    """Add an address, usable at once: IPAM gives none twice, so that the kernel need not ask the neighbours for a second."""
+    """Add an address without duplicate address detection, which takes a second. IPAM never assigns one twice."""
     ip, _, prefix = address.partition("/")
     flags = {"flags": IFA_F_NODAD} if ":" in ip else {}
     with ignoring(errno.EEXIST):
@@ -90,7 +90,7 @@ def remove_former_addresses(netlink: Any, name: str, plan: NodePlan, cluster_cid
 
 
 def check_owner(netlink: Any, bridge: str, state_dir: str) -> None:
-    """Refuse a bridge that a node with another directory has made: its pods' links would be taken for leftovers."""
+    """Reject a bridge of a node with another data directory, whose pods' links would be collected as leftovers."""
     index = index_of(netlink, bridge)
     alias = str(netlink.get_links(index)[0].get_attr("IFLA_IFALIAS") or "") if index is not None else ""
     holder = alias.removeprefix(NODE_MARK)
@@ -196,10 +196,9 @@ def find_underlay(netlink: Any, address: str) -> tuple[str, int]:
 
 
 def find_damage(netlink: Any, plan: NodePlan) -> str:
-    """Say what of a node's part is missing; '' when all of it is there.
+    """Return what is missing of the node's network, or ''.
 
-    Asked every few seconds, and reading a link takes half a millisecond: so only for what is not as it should be, and
-    only in the families that the node has.
+    This runs every few seconds, and reading a link takes 0.5 ms. So it reads only detached links, and only the node's IP families.
     """
     index = index_of(netlink, plan.bridge)
     if index is None:
@@ -228,7 +227,7 @@ def default_mtu(netlink: Any) -> int:
 
 
 def attach(netlink: Any, plan: SandboxPlan, *, bridge: int, netns_path: str, mtu: int) -> None:
-    """Make the veth pair, one end in the sandbox as eth0, the other a port of the bridge."""
+    """Create the veth pair: eth0 in the sandbox, and a port of the bridge on the host."""
     with inside(netns_path) as sandbox:
         if index_of(sandbox, SANDBOX_INTERFACE) is None:
             _make_veth(netlink, plan, netns_path, mtu)
@@ -253,7 +252,7 @@ def finish_sandbox(netns_path: str, ips: Sequence[str]) -> None:
 
 
 def _make_veth(netlink: Any, plan: SandboxPlan, netns_path: str, mtu: int) -> None:
-    """Make the pair with its far end born in the sandbox; a half of an interrupted attempt goes first."""
+    """Create the pair with one end in the sandbox, after removing the leftover of an interrupted attempt."""
     remove_link(netlink, plan.host_interface)
     with Path(netns_path).open("rb", 0) as namespace:
         peer = {"ifname": SANDBOX_INTERFACE, "net_ns_fd": namespace.fileno(), "address": plan.mac, "mtu": mtu}

@@ -1,6 +1,6 @@
-"""The kernel's side of the ways to other nodes: the tunnel interface, its forwarding and neighbour entries, routes.
+"""Manages the path to other nodes over netlink: the tunnel interface, its forwarding and neighbour entries, and routes.
 
-Every function blocks and is safe to repeat. Routes of ours carry a protocol number of their own; others are not touched.
+Every function blocks and is safe to repeat. Windlass's routes have their own protocol number, and no others are changed.
 """
 
 import socket
@@ -21,7 +21,7 @@ _FAMILIES = (socket.AF_INET, socket.AF_INET6)
 
 
 def ensure_overlay(netlink: Any, plan: OverlayPlan) -> int:
-    """Make the tunnel interface as planned, anew if it is another one; return its index."""
+    """Create the tunnel interface, or replace one that differs from the plan. Return its index."""
     index = index_of(netlink, plan.interface)
     if index is not None and not _as_planned(netlink, index, plan):
         remove_link(netlink, plan.interface)
@@ -60,7 +60,7 @@ def _as_planned(netlink: Any, index: int, plan: OverlayPlan) -> bool:
 
 
 def sync_peers(netlink: Any, routes: Sequence[PeerRoute], overlay: int | None) -> None:
-    """Make exactly these ways: entries before the routes that need them, and gone after them."""
+    """Install exactly these routes. Entries are added before the routes that need them, and removed after them."""
     if overlay is not None:
         _add_entries(netlink, overlay, routes)
     for route in routes:

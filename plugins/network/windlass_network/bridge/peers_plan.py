@@ -60,8 +60,10 @@ class PeersPlan:
 
 def overlay_interface(bridge: str) -> str:
     """Name the tunnel interface that belongs to a bridge; long names that begin alike lead to different ones."""
-    room = MAX_INTERFACE_NAME - len(_SUFFIX)
-    short = bridge if len(bridge) <= room else bridge[: room - 4] + hashlib.sha256(bridge.encode()).hexdigest()[:4]
+    longest = MAX_INTERFACE_NAME - len(_SUFFIX)
+    short = (
+        bridge if len(bridge) <= longest else bridge[: longest - 4] + hashlib.sha256(bridge.encode()).hexdigest()[:4]
+    )
     return short + _SUFFIX
 
 
@@ -93,7 +95,7 @@ def plan_overlay(bridge: str, node_name: str, node_ip: str, ranges: Sequence[Net
 
 
 def spans_hosts(node_ip: str) -> bool:
-    """Say whether other nodes could reach this address at all."""
+    """Return whether other nodes could reach this address."""
     try:
         address = ipaddress.ip_address(node_ip)
     except ValueError:
@@ -108,7 +110,7 @@ def _reachable(address: Address) -> bool:
 def plan_peers(
     mode: str, node_ip: str, own: Sequence[Network], peers: Sequence[NodePeer], host: HostRoutes | None = None
 ) -> PeersPlan:
-    """Plan the ways to every peer that can have one; of two that claim the same addresses the first has them."""
+    """Plan the routes to all reachable peers. If two claim the same range, the first one gets it."""
     routes: list[PeerRoute] = []
     skipped: list[str] = []
     routed: list[NodePeer] = []

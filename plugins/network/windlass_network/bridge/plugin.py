@@ -59,11 +59,11 @@ def _build(config: Mapping[str, Any]) -> Any:
 
 @hookimpl
 def register_network_drivers() -> Sequence[DriverRegistration]:
-    """Hand out the bridge network."""
+    """Register the bridge network."""
     return [DriverRegistration("bridge", _build, "one bridge per node, a veth pair per pod, VXLAN between nodes")]
 
 
 @hookimpl
 def register_config_schema() -> Mapping[str, Any]:
-    """Hand out the schema of the plugin's section."""
+    """Register the schema of the plugin's section."""
     return {"section": "windlass-network-bridge", "schema": BridgeSchema}

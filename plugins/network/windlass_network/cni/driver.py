@@ -127,7 +127,7 @@ class CniDriver:
         return self._node.node_addresses() if self._node is not None else ()
 
     async def degradations(self) -> Sequence[Degradation]:
-        """Return what the host keeps from working."""
+        """Return the features that the host's configuration breaks."""
         return await self._node.degradations() if self._node is not None else ()
 
     async def add(self, sandbox_id: str, netns_path: str) -> Attachment:

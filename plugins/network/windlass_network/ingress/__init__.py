@@ -1,1 +1,1 @@
-"""Ingress through nginx: `plan` decides (pure), `nginx_config` writes, `nginx` runs it, `controller` watches and tells."""
+"""Ingress through nginx: `plan` decides (pure), `nginx_config` renders, `nginx` runs it, `controller` watches and reports."""

@@ -16,7 +16,7 @@ log = get_logger(__name__)
 
 @dataclass(frozen=True, slots=True)
 class IngressOptions:
-    """Everything that `windlass ingress` can be told."""
+    """The options of `windlass ingress`."""
 
     kubeconfig: Path
     data_dir: Path

@@ -43,5 +43,5 @@ def ingress(log_level: str, **options: Any) -> None:
 
 @hookimpl
 def register_commands() -> Sequence[click.Command]:
-    """Hand out the command."""
+    """Register the command."""
     return [ingress]

@@ -35,7 +35,7 @@ class LoadBalancerSchema(Schema):
 
     @validates("pools")
     def check_pools(self, value: Sequence[str], **_: Any) -> None:
-        """Refuse what is no range."""
+        """Reject an invalid address range."""
         for text in value:
             try:
                 parse_pool(text)
@@ -45,7 +45,7 @@ class LoadBalancerSchema(Schema):
 
 @hookimpl
 def register_controllers() -> Sequence[ControllerRegistration]:
-    """Hand out the controller."""
+    """Register the controller."""
     from windlass_network.loadbalancer.controller import NAME, LoadBalancerController  # noqa: PLC0415 - only where it runs
 
     return [ControllerRegistration(NAME, LoadBalancerController)]
@@ -53,5 +53,5 @@ def register_controllers() -> Sequence[ControllerRegistration]:
 
 @hookimpl
 def register_config_schema() -> Mapping[str, Any]:
-    """Hand out the schema of the plugin's section."""
+    """Register the schema of the plugin's section."""
     return {"section": "windlass-network-loadbalancer", "schema": LoadBalancerSchema}

@@ -1,7 +1,7 @@
 """The `nftables` proxy: one table, `inet windlass`, changed by one transaction at a time.
 
-What it applies stays when the agent goes. A start replaces the whole table in one transaction, so that a kill at any
-moment leaves either the former rules or the new ones.
+The rules outlive the agent. A start replaces the whole table in one transaction, so a crash at any moment leaves either the old
+rules or the new ones.
 """
 
 import asyncio
@@ -99,7 +99,7 @@ class NftablesProxy:
         self._config = config
 
     async def sync(self, services: Mapping[ServiceKey, Served]) -> Sequence[ProxyProblem]:
-        """Replace the table. Of two Services that claim one place, the older one has it."""
+        """Replace the table. If two Services claim one address and port, the older one gets it."""
         async with self._lock:
             self._ready()
             ordered = sorted(services, key=lambda key: age_of(services[key], key))
@@ -173,7 +173,7 @@ class NftablesProxy:
             return read_listeners()
 
     async def _commit(self, lines: Sequence[str], state: TableState) -> None:
-        """Commit; when that fails, what `state` says is no longer true, and only a `sync` helps."""
+        """Commit a transaction. After a failure the state is unknown, and only a `sync` restores it."""
         self._state = None
         await self._nft.commit(lines)
         self._state = state
@@ -181,7 +181,7 @@ class NftablesProxy:
     async def _forget(
         self, before: Mapping[ServiceKey, list[Frontend]], now: Mapping[ServiceKey, list[Frontend]]
     ) -> None:
-        """Drop what still leads to endpoints that have left, and UDP flows that began before there was any."""
+        """Delete the conntrack entries of removed endpoints, and of UDP flows that began without an endpoint."""
         flows = {flow for key in before for flow in stale_flows(before[key], now.get(key, []))}
         if not flows:
             return
@@ -191,7 +191,7 @@ class NftablesProxy:
             log.warning("flows_not_forgotten", error=str(error))
 
     async def announce(self, addresses: Sequence[str], seconds: float) -> None:
-        """Have the kernel answer for these addresses on the node's link."""
+        """Make the kernel respond for these addresses on the node's link."""
         node_ip = self._ready().node_ips[0]
         await self._run(lambda netlink: self._announced.announce(netlink, node_ip, addresses, seconds))
 
@@ -250,7 +250,7 @@ def _route_services(netlink: Any, config: NodeProxyConfig) -> HostRoutes:
 
 @contextmanager
 def _no_collections() -> Iterator[None]:
-    """Keep Python from looking for cycles. A plan makes a million small objects and none, and each look costs them all."""
+    """Pause the cycle collector. A plan creates a million small objects without cycles, and each collection visits all."""
     was_on = gc.isenabled()
     gc.disable()
     try:
@@ -261,7 +261,7 @@ def _no_collections() -> Iterator[None]:
 
 
 def stale_flows(before: Sequence[Frontend], now: Sequence[Frontend]) -> set[Flow]:
-    """Return the flows that must not go on as they are. Pure."""
+    """Return the flows whose conntrack entries are outdated. Pure."""
     after = {(one.family, one.protocol, one.address, one.port): one for one in now}
     flows: set[Flow] = set()
     for one in before:

@@ -44,10 +44,9 @@ class FlowTable:
             self._sockets.popitem()[1].close()
 
     def forget(self, flows: Collection[Flow]) -> None:
-        """Make the kernel forget UDP flows, and connections that nobody has answered.
+        """Delete the entries of UDP flows and of connections without a reply.
 
-        It remembers those for two minutes: who tries again, or gets the same source port for another connection, would be
-        led to the endpoint that has left.
+        The kernel keeps those for two minutes. A client that retries, or reuses the source port, would reach the removed endpoint.
         """
         if self._filters and len(flows) <= FEW and not any(":" in address + end for _, address, _, end in flows):
             try:

@@ -1,4 +1,4 @@
-"""nft, as a command and as a library: one call, one transaction."""
+"""Runs nft transactions, with the command or the library."""
 
 import asyncio
 import json
@@ -48,7 +48,7 @@ class Nft:
         return process.returncode or 0, out.decode(errors="replace"), err.decode(errors="replace")
 
     async def commit(self, lines: Sequence[str]) -> None:
-        """Apply all commands or none. Raises NetworkDriverError with nft's own words."""
+        """Apply all commands or none. Raises NetworkDriverError with nft's message."""
         text = "\n".join(lines) + "\n"
         if self._session is not None and len(text) <= SMALL:
             code, err = await self._run_small(self._session, text)

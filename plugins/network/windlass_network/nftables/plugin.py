@@ -16,5 +16,5 @@ def _build(_config: Mapping[str, Any]) -> Any:
 
 @hookimpl
 def register_service_proxies() -> Sequence[DriverRegistration]:
-    """Hand out the nftables proxy."""
+    """Register the nftables proxy."""
     return [DriverRegistration("nftables", _build, "Service proxy that uses nftables maps in a dedicated table")]

@@ -1,4 +1,4 @@
-"""What is in the table, and the transactions that lead from there to what should be. Pure; costs what changed."""
+"""Tracks the table's content, and computes the transactions that update it. Pure; the cost depends only on the change."""
 
 from collections import Counter, defaultdict
 from collections.abc import Collection, Iterable, Mapping
@@ -26,7 +26,7 @@ class _Delta:
 
 
 class TableState:
-    """All Services as applied, or about to be. A transaction that fails makes it worthless: begin anew with `sync`.
+    """The Services that are applied, or about to be. A failed transaction invalidates it; start again with `sync`.
 
     `picks`: the chains that the table has from the start.
     """
@@ -35,7 +35,7 @@ class TableState:
         self._services: dict[ServiceKey, Rendered] = {}
         self._owners: dict[str, ServiceKey] = {}
         self._losers: dict[str, dict[ServiceKey, None]] = {}
-        """Who was refused a place, the oldest claim first."""
+        """The Services that wait for each place, the oldest claim first."""
         self._members: Counter[Element] = Counter()
         self._picks = frozenset(picks)
 
@@ -44,9 +44,9 @@ class TableState:
         self._owners, self._losers = former._owners, former._losers  # noqa: SLF001 - of this class
 
     def change(self, changes: Mapping[ServiceKey, Rendered | None]) -> tuple[list[str], list[ProxyProblem]]:
-        """Take these over; return the commands, and the places that another Service has already.
+        """Apply changes. Return the commands, and a problem for each place that another Service already has.
 
-        A place that is freed goes to a Service that was refused it; the older claim always wins.
+        A freed place goes to the oldest claim that waits for it.
         """
         delta, problems = _Delta(), list[ProxyProblem]()
         freed: set[str] = set()

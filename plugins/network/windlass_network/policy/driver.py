@@ -79,7 +79,7 @@ class NftablesPolicies:
             await self._commit(self._content, [])
 
     async def _commit(self, before: Content, first: list[str]) -> None:
-        """Commit; when that fails, nobody knows what the table has, and only a `sync` helps."""
+        """Commit a transaction. After a failure the table's content is unknown, and only a `sync` restores it."""
         wanted = union([render_gates(self._policies), *self._rendered.values()])
         lines = [*first, *plan_changes(self._table, before, wanted)]
         self._content = None

@@ -16,5 +16,5 @@ def _build(config: Mapping[str, Any]) -> Any:
 
 @hookimpl
 def register_policy_drivers() -> Sequence[DriverRegistration]:
-    """Hand out the nftables enforcement."""
+    """Register the nftables driver for NetworkPolicies."""
     return [DriverRegistration("nftables", _build, "enforces NetworkPolicies with nftables sets in a dedicated table")]

@@ -1,10 +1,9 @@
-"""NetworkPolicies as an nftables table. Pure.
+"""Renders NetworkPolicies as an nftables table. Pure.
 
-Two base chains look at forwarded packets, one for what a pod sends and one for what it gets: what the first lets through
-the second still sees. Each looks its pod up in a map, which leads to the *gate* of the pod's policies: pods that the same
-policies close share one. A gate asks the chains of its policies in turn, and drops what none of them lets through. Whoever
-is on the other side is a member of a named set. So pods that come, go and change are elements, and rules are written only
-when a policy's own text changes. A packet costs two lookups and the rules of its own pods' policies, however many there are.
+Two base chains see forwarded packets: one for egress and one for ingress. A packet must pass both. Each looks its pod up in a map,
+which leads to a *gate*: one chain for all pods that the same policies select. A gate jumps to the chains of those policies, and drops
+what none accepts. Peers are members of named sets. So pod changes only update elements, and rules are written only when a policy
+changes. A packet costs two lookups and the rules of its own pods' policies.
 """
 
 from collections.abc import Iterable, Mapping, Sequence

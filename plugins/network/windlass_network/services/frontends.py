@@ -1,4 +1,4 @@
-"""What a Service means on one node: the places where it is reached, and the endpoints behind each. Pure."""
+"""Computes a Service's frontends on one node: the addresses and ports where it is reached, and their endpoints. Pure."""
 
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, replace
@@ -77,12 +77,12 @@ def age_of(state: Served, key: ServiceKey) -> tuple[str, ServiceKey]:
 
 
 def plan_frontends(state: Served, node: NodeProxyConfig) -> tuple[list[Frontend], list[ProxyProblem]]:
-    """Return all frontends of a Service or of a pod's ports, and what of it is refused."""
+    """Return the frontends of a Service or of a pod's host ports, and the problems of rejected addresses."""
     return plan_pod_ports(state.pod, node) if isinstance(state, PodPorts) else plan_service(state, node)
 
 
 def plan_pod_ports(pod: ObjView, node: NodeProxyConfig) -> tuple[list[Frontend], list[ProxyProblem]]:
-    """Return the ports of the node that lead to a pod. Whoever comes keeps its address."""
+    """Return the frontends of a pod's host ports. Clients keep their source address."""
     meta, spec = pod["metadata"], pod["spec"]
     checker = _Checker(node, (meta["namespace"], POD_PREFIX + meta["name"]))
     ips = {family_of(one["ip"]): canonical_ip(one["ip"]) for one in (pod.get("status") or {}).get("podIPs") or ()}
@@ -105,7 +105,7 @@ def plan_pod_ports(pod: ObjView, node: NodeProxyConfig) -> tuple[list[Frontend],
 
 
 def plan_service(state: ServiceState, node: NodeProxyConfig) -> tuple[list[Frontend], list[ProxyProblem]]:
-    """Return all frontends of a Service, and what of it is refused."""
+    """Return the frontends of a Service, and the problems of rejected addresses."""
     spec = state.service.get("spec") or {}
     if spec.get("type") == "ExternalName" or spec.get("clusterIP") in (HEADLESS, "", None):
         return [], []
@@ -190,7 +190,7 @@ class _Reach:
 
 
 def usable(candidates: Sequence[_Candidate], *, local: bool) -> list[_Candidate]:
-    """Return the endpoints that get connections: the ready ones; where none is, those that still serve while ending."""
+    """Return the ready endpoints, or if there are none, those that are terminating but still serving."""
     allowed = [one for one in candidates if one.local] if local else candidates
     return [one for one in allowed if one.ready] or [one for one in allowed if one.serving]
 
@@ -227,7 +227,7 @@ def _of_entry(entry: ObjView, numbers: Sequence[int], node_name: str, checker: "
 
 
 class _Checker:
-    """Refuses addresses that nobody may send other people's connections to."""
+    """Rejects addresses that would let a Service intercept or misdirect other traffic."""
 
     def __init__(self, node: NodeProxyConfig, service: ServiceKey) -> None:
         self._node = node

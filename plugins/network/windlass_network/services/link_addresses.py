@@ -1,7 +1,7 @@
-"""Addresses that the kernel answers for on the node's own link, for a while.
+"""Adds load balancer addresses to the node's link for a limited time.
 
-They have a lifetime in the kernel: with nobody left to renew them they vanish by themselves, so that a node whose agent is
-dead or cut off from the API does not go on answering for an address that another node has taken over.
+The kernel removes them unless they are renewed. So a node whose agent is dead, or cannot reach the API server, stops responding
+for an address that another node has taken over.
 """
 
 import ipaddress
@@ -27,7 +27,7 @@ class LinkAddresses:
         self._held: set[str] = set()
 
     def announce(self, netlink: Any, node_ip: str, addresses: Collection[str], seconds: float) -> None:
-        """Answer for exactly these addresses, for so long. The host's own addresses are not touched."""
+        """Respond for exactly these addresses, for `seconds`. The host's own addresses are not changed."""
         wanted = set(addresses) - _host_addresses(netlink) - {node_ip}
         gone, self._held = self._held - wanted, wanted
         _release(netlink, node_ip, gone)
@@ -61,7 +61,7 @@ def _hold(netlink: Any, node_ip: str, addresses: Collection[str], seconds: float
             preferred_lft=0, valid_lft=int(seconds), **flags,
         )  # fmt: skip
         if any(mac):
-            _tell_neighbours(index, name, mac, address)
+            _notify_neighbours(index, name, mac, address)
 
 
 def _release(netlink: Any, node_ip: str, addresses: Iterable[str]) -> None:
@@ -85,8 +85,8 @@ def _link_of(netlink: Any, node_ip: str) -> tuple[int, str, bytes] | None:
     return None
 
 
-def _tell_neighbours(index: int, name: str, mac: bytes, address: str) -> None:
-    """Have everybody on the link forget who had the address before."""
+def _notify_neighbours(index: int, name: str, mac: bytes, address: str) -> None:
+    """Update the neighbours' caches with a gratuitous ARP or an unsolicited advertisement."""
     packed = ipaddress.ip_address(address).packed
     if len(packed) == 4:
         with socket.socket(socket.AF_PACKET, socket.SOCK_RAW, socket.htons(ARP)) as link:

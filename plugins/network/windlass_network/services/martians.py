@@ -44,7 +44,7 @@ def _packed(text: str) -> bytes:
 
 
 def martian(text: str) -> str:
-    """Say what is wrong with an address, '' when nothing is."""
+    """Return why an address is not a valid target, or ''."""
     if ":" in text:
         return _martian6(ipaddress.IPv6Address(text)) if is_address(text) else "not an IP address"
     try:

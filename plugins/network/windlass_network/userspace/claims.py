@@ -1,4 +1,4 @@
-"""Who has which place, and which endpoint a client of it gets. Pure but for chance."""
+"""Tracks which Service has each address and port, and selects an endpoint for a client."""
 
 import random
 from collections.abc import Mapping, Sequence

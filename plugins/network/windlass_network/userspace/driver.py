@@ -62,13 +62,13 @@ class UserspaceProxy:
         return self._config
 
     async def sync(self, services: Mapping[ServiceKey, Served]) -> Sequence[ProxyProblem]:
-        """Take over all Services. Of two that claim one place, the older one has it."""
+        """Replace all Services. If two claim one address and port, the older one gets it."""
         ordered = sorted(services, key=lambda key: age_of(services[key], key))
         wanted, problems = self._plan({key: services[key] for key in ordered})
         return [*problems, *await self._listeners.replace(wanted)]
 
     async def apply(self, changes: Mapping[ServiceKey, Served | None]) -> Sequence[ProxyProblem]:
-        """Take over changes."""
+        """Apply changes."""
         wanted, problems = self._plan(changes)
         return [*problems, *await self._listeners.change(wanted)]
 
@@ -89,12 +89,12 @@ class UserspaceProxy:
         return not frontend.on_node
 
     async def announce(self, addresses: Sequence[str], seconds: float) -> None:
-        """Have the kernel answer for these addresses on the node's link. Raises NetworkDriverError without the right to."""
+        """Make the kernel respond for these addresses on the node's link. Raises NetworkDriverError without permission."""
         node_ip = self._ready().node_ips[0]
         await with_netlink(lambda netlink: self._announced.announce(netlink, node_ip, addresses, seconds))
 
     async def check(self) -> None:
-        """Look whether the ranges still lead here, end idle flows, and try again for places that somebody else had."""
+        """Verify the routes, expire idle flows, and retry the ports that were in use."""
         await self._listeners.retry()
         if self._routed and not await asyncio.to_thread(_is_routed, self._ready().service_cidrs):
             raise NetworkDriverError("a route of the Service range was removed, or the host's routes have changed")

@@ -16,5 +16,5 @@ def _build(_config: Mapping[str, Any]) -> Any:
 
 @hookimpl
 def register_service_proxies() -> Sequence[DriverRegistration]:
-    """Hand out the userspace proxy."""
+    """Register the userspace proxy."""
     return [DriverRegistration("userspace", _build, "userspace Service proxy, for nodes without nftables")]

@@ -73,7 +73,7 @@ class DockerDriver:
         self._prepared = False
 
     async def start(self) -> None:
-        """Connect and make the sandbox image if it is not there."""
+        """Connect, and build the sandbox image if it is missing."""
         info = await self._engine.request("GET", "/info")
         self._root_dir = str(info.get("DockerRootDir") or "")
         self._limits = PodLimits(info, Slices())
@@ -92,12 +92,12 @@ class DockerDriver:
         await self._limits.teardown()
 
     async def close(self) -> None:
-        """Close connections; containers run on."""
+        """Close the connections. Containers keep running."""
         await self._stats.close()
         await self._engine.close()
 
     async def status(self) -> RuntimeStatus:
-        """Ask whether Docker answers. Its version is that of the start: to ask again makes the daemon run two programs."""
+        """Ping the daemon. The version is cached from the start, because each query makes the daemon run two programs."""
         await self._engine.request("HEAD", "/_ping")
         return RuntimeStatus(
             ready=self._prepared,
@@ -171,7 +171,7 @@ class DockerDriver:
             await self.remove_pod_sandbox(sandbox_id)
 
     async def stop_pod_sandbox(self, sandbox_id: str) -> None:
-        """Kill the containers, then the sandbox; all stay to be looked at."""
+        """Kill the containers and the sandbox. They are kept for inspection."""
         running = [c.id for c in await self.list_containers(sandbox_id) if c.state == "running"]
         await asyncio.gather(*(self._kill(i, "SIGKILL") for i in [*running, sandbox_id]))
         for container_id in [*running, sandbox_id]:
@@ -218,7 +218,7 @@ class DockerDriver:
             await self._start(container_id, "RunContainerError")
 
     async def _kill(self, container_id: str, signal: str) -> None:
-        """Send a signal; a container that is gone or has ended is fine."""
+        """Send a signal, unless the container has exited or was removed."""
         self._inventory.touch(container_id)
         try:
             await self._engine.request("POST", f"/containers/{container_id}/kill", params={"signal": signal})
@@ -283,7 +283,7 @@ class DockerDriver:
         )
 
     async def exec(self, container_id: str, command: Sequence[str], *, stdin: bool, tty: bool) -> ContainerStream:
-        """Begin a command and connect to it."""
+        """Start a command and connect to it."""
         return await self._processes.exec(container_id, command, stdin=stdin, tty=tty)
 
     async def attach(self, container_id: str, *, stdin: bool) -> ContainerStream:
@@ -315,7 +315,7 @@ class DockerDriver:
         return await self._images.load(archive)
 
     async def image_status(self, image: str) -> Image | None:
-        """Look for a local image."""
+        """Describe a local image, or return None."""
         return await self._images.status(image)
 
     async def list_images(self) -> Sequence[Image]:
@@ -327,7 +327,7 @@ class DockerDriver:
         await self._images.remove(image)
 
     async def events(self) -> AsyncIterator[RuntimeEvent]:
-        """Yield what happens to our containers, and keep the inventory right."""
+        """Yield the events of this node's containers, and keep the inventory up to date."""
         filters = {
             "type": ["container"],
             "event": list(EVENTS),

@@ -1,7 +1,7 @@
 """A cache of Windlass's Docker containers, updated from the event stream, so that most reads need no request.
 
-While the stream is up, an entry holds until an event names its container. Without the stream nothing is kept. A full
-listing compares every entry with what Docker says and so repairs whatever an event may have missed.
+While the stream is connected, an entry is valid until an event names its container. Without the stream nothing is cached. A full
+listing compares every entry with the daemon's state, which corrects missed events.
 """
 
 import asyncio
@@ -20,7 +20,7 @@ UNREAD = frozenset(
     {"NetworkSettings", "MaskedPaths", "ReadonlyPaths", "ResolvConfPath", "HostnamePath", "HostsPath", "LogConfig"}
 )
 INSPECTS = 16
-"""So many containers are asked about at a time: each takes a connection of its own."""
+"""The number of concurrent inspect requests. Each needs a connection."""
 
 
 def _worth_keeping(attrs: Attrs) -> Attrs:
@@ -46,11 +46,11 @@ class Inventory:
         self._exits: dict[str, asyncio.Event] = {}
         self.live = False
         self._changes = 0
-        """How often events have begun or ceased to arrive: an answer to what was asked before is not kept right by them."""
+        """How often the event stream has connected or disconnected. Events do not cover a response to an earlier request."""
         self._complete = False
 
     def set_live(self, *, live: bool) -> None:
-        """Tell whether events arrive; a change forgets everything."""
+        """Note whether the event stream is connected, and clear the cache."""
         self.live = live
         self._changes += 1
         self._attrs.clear()
@@ -63,7 +63,7 @@ class Inventory:
             self._members[sandbox_id or container_id].update({container_id} if sandbox_id else ())
 
     def changed(self, container_id: str, action: str) -> bool:
-        """Take an event; return False when it tells nothing new."""
+        """Apply an event. Return False if it reports nothing new."""
         known = self._attrs.get(container_id)
         if action == "start" and known is not None and known["State"].get("Running"):
             return False
@@ -81,7 +81,7 @@ class Inventory:
             members.discard(container_id)
 
     def touch(self, container_id: str) -> None:
-        """Forget what is known of one container: something is being done to it."""
+        """Invalidate a container's entry."""
         self._versions[container_id] += 1
         self._attrs.pop(container_id, None)
 
@@ -127,13 +127,13 @@ class Inventory:
         return await self._inspect_all(row["Id"] for row in rows)
 
     async def containers(self) -> list[Attrs]:
-        """Return all our containers; asks for a listing only where events have not kept an earlier one right."""
+        """Return all of this node's containers. The daemon is queried only if events have not kept a listing current."""
         if not (self.live and self._complete):
             return await self.look("container")
         return await self._inspect_all({i for members in self._members.values() for i in members})
 
     async def _inspect_all(self, ids: Iterable[str]) -> list[Attrs]:
-        """Inspect side by side; one that hangs fails this look only for whoever asked for it."""
+        """Inspect containers concurrently. One that hangs fails only this call."""
         slots = asyncio.Semaphore(INSPECTS)
 
         async def inspect(container_id: str) -> Attrs | None:
@@ -146,7 +146,7 @@ class Inventory:
         return [attrs for attrs in found.values() if attrs is not None]
 
     async def wait_exit(self, container_id: str, seconds: float) -> bool:
-        """Wait until a container has ended; return False when the time is over first."""
+        """Wait until a container has exited. Return False after the timeout."""
         event = self._exits.setdefault(container_id, asyncio.Event())
         step = 1.0 if self.live else 0.1
         try:

@@ -46,11 +46,11 @@ def _build(config: Mapping[str, Any]) -> Any:
 
 @hookimpl
 def register_runtimes() -> Sequence[DriverRegistration]:
-    """Hand out the docker runtime."""
+    """Register the Docker runtime."""
     return [DriverRegistration("docker", _build, "Containers on a local Docker daemon")]
 
 
 @hookimpl
 def register_config_schema() -> Mapping[str, Any]:
-    """Hand out the schema of the plugin's section."""
+    """Register the schema of the plugin's section."""
     return {"section": "windlass-runtime-docker", "schema": DockerSchema}

@@ -1,4 +1,4 @@
-"""Commands in Docker's containers: run to their end, or connected to; and connections to containers themselves."""
+"""Runs commands in Docker containers, and attaches to commands and containers."""
 
 import asyncio
 import contextlib
@@ -96,7 +96,7 @@ class LastingInputStream(DockerStream):
     """The streams of a container whose stdin outlives its clients (no `stdin_once`)."""
 
     async def close_stdin(self) -> None:
-        """Tell Docker nothing: it would end the client's output together with its input."""
+        """Do nothing: Docker would close the client's output together with its input."""
 
 
 class Processes:
@@ -113,7 +113,7 @@ class Processes:
         return exec_id, await open_stream(self._engine, f"/exec/{exec_id}/start", {"Detach": False, "Tty": tty})
 
     async def exec(self, container_id: str, command: Sequence[str], *, stdin: bool, tty: bool) -> DockerStream:
-        """Begin a command and connect to it."""
+        """Start a command and connect to it."""
         exec_id, connection = await self._begin(container_id, command, stdin=stdin, tty=tty)
         return DockerStream(
             connection,
@@ -126,7 +126,7 @@ class Processes:
     async def attach(
         self, container_id: str, config: Mapping[str, Any], *, stdin: bool, exit_code: Callable[[], Awaitable[int]]
     ) -> DockerStream:
-        """Connect to a container's own streams. `config`: how Docker says that it was made."""
+        """Connect to a container's own streams. `config` is the `Config` of its inspect result."""
         query = f"stream=1&stdout=1&stderr=1&stdin={int(stdin)}"
         connection = await open_stream(self._engine, f"/containers/{container_id}/attach?{query}")
         kind = DockerStream if config.get("StdinOnce") else LastingInputStream
@@ -225,7 +225,7 @@ class Processes:
             await self._signal(exec_id, signal.SIGKILL)
 
     async def _resize(self, path: str, width: int, height: int) -> None:
-        """Set a terminal's size; a command that is only just starting is asked again."""
+        """Set a terminal's size, and retry while the command is still starting."""
         pause = FIRST_POLL_SECONDS
         for _ in range(RESIZE_TRIES):
             try:

@@ -1,4 +1,4 @@
-"""Between CRI's words and Docker's: configurations out, statuses in. Pure."""
+"""Translates CRI configurations to Docker request bodies, and inspect results to CRI statuses. Pure."""
 
 from collections.abc import Mapping
 from dataclasses import dataclass, field, replace

@@ -1,8 +1,7 @@
 """A simulated runtime that keeps records but starts no processes. For tests and simulations of thousands of nodes.
 
-Containers "run" at once and "exit" when their behaviour or a `stop_container` says so. Time comes from the injected
-clock, and an exit that is due is noticed when somebody looks or when the event stream wakes for it, so that ten
-thousand pods cost ten thousand records and no task each.
+Containers run at once, and exit according to their behaviour or on `stop_container`. Time comes from the injected clock. A due
+exit is applied by the next read or by the event stream, so a pod costs a record and no task.
 """
 
 import asyncio
@@ -78,7 +77,7 @@ class HollowDriver:
         return self._clock.now().timestamp()
 
     async def _act(self, verb: str, annotations: Mapping[str, str] | None = None) -> None:
-        """Wait and fail as told, before a verb does its work."""
+        """Apply the configured delay and failure of a method."""
         delay = self._config.delays.get(verb, 0.0)
         if delay > 0:
             await self._clock.sleep(delay)
@@ -86,9 +85,9 @@ class HollowDriver:
         if fault is not None and fault.times != 0:
             fault.times -= fault.times > 0
             raise RuntimeDriverError(fault.message, reason=fault.reason)
-        told = fault_of(annotations, verb) if annotations else None
-        if told is not None:
-            raise RuntimeDriverError(told.message, reason=told.reason)
+        configured = fault_of(annotations, verb) if annotations else None
+        if configured is not None:
+            raise RuntimeDriverError(configured.message, reason=configured.reason)
 
     def _emit(self, kind: str, sandbox_id: str, container_id: str) -> None:
         for queue in self._subscribers:
@@ -107,7 +106,7 @@ class HollowDriver:
         """Forget nothing: the records live as long as the driver."""
 
     async def status(self) -> RuntimeStatus:
-        """Say ready, unless told to fail."""
+        """Return ready, unless a failure is configured."""
         await self._act("status")
         return RuntimeStatus(ready=True, name="hollow", version="1")
 
@@ -303,17 +302,17 @@ class HollowDriver:
     async def exec_sync(
         self, container_id: str, command: Sequence[str], *, timeout_seconds: float, max_output_bytes: int = 16_384
     ) -> ExecResult:
-        """Answer what the annotations say; a command that would take longer than the timeout takes the timeout."""
+        """Return the result that the annotations specify, or time out if the command would take too long."""
         container = self._running(container_id)
         await self._act("exec_sync", container.annotations)
-        told = exec_behaviour(container.annotations, command[0])
-        if told.seconds > timeout_seconds > 0:
+        configured = exec_behaviour(container.annotations, command[0])
+        if configured.seconds > timeout_seconds > 0:
             await self._clock.sleep(timeout_seconds)
             raise ExecTimeoutError(
                 f"command {command[0]!r} timed out after {timeout_seconds:g} s", reason="ExecTimeout"
             )
-        await after(self._clock, told.seconds, 0)
-        return ExecResult(told.exit_code, told.output.encode()[:max_output_bytes])
+        await after(self._clock, configured.seconds, 0)
+        return ExecResult(configured.exit_code, configured.output.encode()[:max_output_bytes])
 
     async def simulate_connection(self, container_id: str, purpose: str) -> str:
         """Return the value of the annotation `fail-PURPOSE`, or an empty string."""
@@ -325,10 +324,10 @@ class HollowDriver:
         """Connect to a command that prints what the annotations say, then what is sent to it."""
         container = self._running(container_id)
         await self._act("exec", container.annotations)
-        told = exec_behaviour(container.annotations, command[0])
-        output = told.output.encode()
+        configured = exec_behaviour(container.annotations, command[0])
+        output = configured.output.encode()
         pieces = [("stdout", output.replace(b"\n", b"\r\n") if tty else output)] if output else []
-        return HollowStream(pieces, lambda: after(self._clock, told.seconds, told.exit_code), stdin=stdin)
+        return HollowStream(pieces, lambda: after(self._clock, configured.seconds, configured.exit_code), stdin=stdin)
 
     async def attach(self, container_id: str, *, stdin: bool) -> HollowStream:
         """Connect to a container: it prints nothing more and ends when it ends."""
@@ -351,7 +350,7 @@ class HollowDriver:
         return [made_up_stats(c.status, c.annotations, self._now()) for c in running]
 
     async def import_images(self, archive: str) -> Sequence[str]:
-        """Take the names out of an archive and pretend to have the rest."""
+        """Register the image names in an archive, without unpacking it."""
         await self._act("import_images")
 
         def read() -> list[str]:
@@ -363,7 +362,7 @@ class HollowDriver:
         return names
 
     async def pull_image(self, image: str, auth: RegistryAuth | None = None) -> str:  # noqa: ARG002 - no registry here
-        """Pretend to pull; images in `missing_images` do not exist."""
+        """Simulate a pull. Images in `missing_images` do not exist."""
         await self._act("pull_image")
         if image in self._config.missing_images:
             raise RuntimeDriverError(f'failed to resolve reference "{image}": not found', reason="ErrImagePull")

@@ -1,4 +1,4 @@
-"""What a hollow runtime shall do wrong, or slowly: read from its configuration and from pod annotations. Pure."""
+"""The failures and delays of a hollow runtime, from its configuration and from pod annotations. Pure."""
 
 from collections.abc import Mapping
 from dataclasses import dataclass, field
@@ -122,22 +122,22 @@ def exec_behaviour(annotations: Mapping[str, str], program: str) -> ExecBehaviou
 
 
 def made_up_stats(status: ContainerStatus, annotations: Mapping[str, str], now: float) -> ContainerStats:
-    """Return what the annotations say that a container uses; 0 without one."""
+    """Return a container's usage from its annotations. Without them it is 0."""
 
-    def figure(key: str) -> int:
+    def amount(key: str) -> int:
         return int(_number(annotations, key, 0.0))
 
-    memory = figure("memory-bytes")
+    memory = amount("memory-bytes")
     return ContainerStats(
         container_id=status.id,
         name=status.name,
         labels=status.labels,
         timestamp=now,
-        cpu_usage_nanoseconds=int((now - status.started_at) * figure("cpu-millis") * 1_000_000),
+        cpu_usage_nanoseconds=int((now - status.started_at) * amount("cpu-millis") * 1_000_000),
         memory_usage_bytes=memory,
         memory_working_set_bytes=memory,
         memory_rss_bytes=memory,
-        rootfs_bytes=figure("rootfs-bytes"),
-        log_bytes=figure("log-bytes"),
-        pids=figure("pids") or 1,
+        rootfs_bytes=amount("rootfs-bytes"),
+        log_bytes=amount("log-bytes"),
+        pids=amount("pids") or 1,
     )

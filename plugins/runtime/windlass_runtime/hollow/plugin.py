@@ -58,11 +58,11 @@ def _build(config: Mapping[str, Any]) -> Any:
 
 @hookimpl
 def register_runtimes() -> Sequence[DriverRegistration]:
-    """Hand out the hollow runtime."""
+    """Register the hollow runtime."""
     return [DriverRegistration("hollow", _build, "simulates containers, with configurable failures and delays")]
 
 
 @hookimpl
 def register_config_schema() -> Mapping[str, Any]:
-    """Hand out the schema of the section `windlass-runtime-hollow`."""
+    """Register the schema of the plugin's section."""
     return {"section": "windlass-runtime-hollow", "schema": HollowSchema}

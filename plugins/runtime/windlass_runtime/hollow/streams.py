@@ -8,7 +8,7 @@ from windlass.aio import first
 
 
 class HollowStream:
-    """Prints what it is told, echoes its input when it has one, and ends.
+    """Yields the given output, and then echoes its input if it has one.
 
     `ended` is awaited for the exit code: an exec's is there at once or after its delay, an attached container's when it
     ends.

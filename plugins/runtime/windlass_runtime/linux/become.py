@@ -1,4 +1,4 @@
-"""The last steps from a forked process to a container's program: who it is, what it may, then exec."""
+"""The last steps from a forked process to a container's program: set the user and privileges, then exec."""
 
 import base64
 import errno
@@ -52,7 +52,7 @@ def reset_signals() -> None:
 
 
 def become(config: Config, argv: Sequence[str], *, terminal: int = -1, new_directory: bool = False) -> None:
-    """Turn into the program. Never returns; raises OSError with what users know when it cannot."""
+    """Execute the program. Never returns. Raises OSError with runc's message if that fails."""
     isolated = bool(config["namespaces"])
     if isolated:
         capabilities.confine(config["capabilities"])  # before any path that the pod has a say in
@@ -94,7 +94,7 @@ def _exec(argv: Sequence[str], env: Mapping[str, str]) -> None:
 
 
 def failure(error: BaseException) -> bytes:
-    """Return what an error says to users."""
+    """Return an error's message for users."""
     text = (error.strerror if isinstance(error, OSError) and error.strerror else str(error)) or type(error).__name__
     return text.encode(errors="replace")
 

@@ -38,7 +38,7 @@ def allowed(add: Sequence[str], drop: Sequence[str], *, privileged: bool = False
 
 
 def is_held(name: str) -> bool:
-    """Say whether this process has a capability."""
+    """Return whether this process has a capability."""
     return bool(sys_.permitted_capabilities() & 1 << NAMES.index(name))
 
 

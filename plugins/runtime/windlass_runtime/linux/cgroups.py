@@ -29,7 +29,7 @@ DEVICES = ("c *:* m", "b *:* m", "c 1:3 rwm", "c 1:5 rwm", "c 1:7 rwm", "c 1:8 r
 
 
 def is_unified(root: Path = ROOT) -> bool:
-    """Say whether this machine has only version 2."""
+    """Return whether this machine has only cgroup version 2."""
     return (root / "cgroup.controllers").exists()
 
 
@@ -266,7 +266,7 @@ def leave(own: Path) -> None:
 
 
 def oom_kills(group: str, root: Path = ROOT) -> int:
-    """Return how many processes of the group the kernel has killed for memory."""
+    """Return the number of OOM kills in the group."""
     directory = folder(group, "memory", root)
     for file in ("memory.events", "memory.oom_control"):
         with contextlib.suppress(OSError):
@@ -315,7 +315,7 @@ def prune(group: str, root: Path = ROOT) -> None:
 
 
 def _remove_tree(directory: Path) -> bool:
-    """Say whether the tree is gone; the kernel may hold a group for a moment after its last process."""
+    """Remove a tree and return whether that succeeded. The kernel may keep a group briefly after its last process."""
     for place, _, _ in os.walk(directory, topdown=False):
         with contextlib.suppress(OSError):
             Path(place).rmdir()

@@ -32,22 +32,22 @@ def _entries(file: Path, fields: int) -> Iterator[list[str]]:
             yield parts
 
 
-def _means(name: str, entry: Sequence[str]) -> bool:
-    """Say whether an entry is meant. A number is never a name: an image could call root 1000."""
+def _matches(name: str, entry: Sequence[str]) -> bool:
+    """Return whether an entry matches a name or id. A number is never a name, because an image could name root 1000."""
     return name == entry[2 if name.isdigit() else 0]
 
 
 def resolve(user: str, supplemental: Sequence[int], root: Path = Path("/")) -> Identity:
     """Look `user[:group]` up in the container's files; numbers need no entry. Raises OSError for unknown names."""
     name, _, group = (user or "0").partition(":")
-    entry = next((e for e in _entries(root / "etc/passwd", 6) if _means(name, e)), None)
+    entry = next((e for e in _entries(root / "etc/passwd", 6) if _matches(name, e)), None)
     if entry is None and not name.isdigit():
         raise OSError(f"unable to find user {name}: no matching entries in passwd file")
     uid = int(entry[2] if entry else name)
     gid = int(entry[3]) if entry and entry[3].isdigit() else 0
     listed = list(_entries(root / "etc/group", 3))
     if group:
-        found = next((int(e[2]) for e in listed if _means(group, e)), None)
+        found = next((int(e[2]) for e in listed if _matches(group, e)), None)
         if found is None and not group.isdigit():
             raise OSError(f"unable to find group {group}: no matching entries in group file")
         gid = int(group) if found is None else found

@@ -32,7 +32,7 @@ def enter(directory: Path, config: Mapping[str, Any]) -> None:
     for mount in mounts:
         if mount.get("propagation") == "rshared" and not is_shared(mount["host_path"]):
             raise OSError(f"path {mount['host_path']} is mounted on a file system that is not shared")
-    copies = [sys_.clone_mount(mount["host_path"]) for mount in mounts]  # while they still hear of the host's mounts
+    copies = [sys_.clone_mount(mount["host_path"]) for mount in mounts]  # while the host's mounts still propagate
     sys_.mount("none", "/", flags=sys_.MS_REC | sys_.MS_PRIVATE)
     root = directory / "root"
     root.mkdir(exist_ok=True)
@@ -51,7 +51,7 @@ def enter(directory: Path, config: Mapping[str, Any]) -> None:
 
 
 def is_shared(path: str, table: Path = Path("/proc/self/mountinfo")) -> bool:
-    """Say whether mounts below a path travel to its other copies: the mount that it lies on is a shared one."""
+    """Return whether the mount that contains a path has shared propagation."""
     real = os.path.realpath(path)
     best, shared = "", False
     for line in table.read_text().splitlines():
@@ -191,7 +191,7 @@ def _make_directory(parent: int, name: str) -> None:
 
 
 def _mask(root: Path) -> None:
-    """Hide what tells of the host, and make what changes it read-only."""
+    """Hide the paths that reveal the host, and make those that change it read-only."""
     for path in (f"{root}{inside}" for inside in MASKED):
         found = Path(path)
         if found.is_dir():

@@ -26,7 +26,7 @@ class Commands:
             raise RuntimeDriverError(f"container {container_id[:12]} is not running", reason="NotRunning")
 
     async def start(self, container_id: str, command: Sequence[str], *, stdin: bool, tty: bool) -> ExecStream:
-        """Begin a command. Raises RuntimeDriverError with why it does not run."""
+        """Start a command. Raises RuntimeDriverError with the reason if that fails."""
         self._check_running(container_id)
         if not command:
             raise RuntimeDriverError("no command specified", reason="ExecFailed")

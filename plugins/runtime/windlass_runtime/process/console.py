@@ -158,13 +158,13 @@ class Console:
             self._update(client)
 
     def cut_stalled(self) -> None:
-        """Cut off clients that have not read for long."""
+        """Disconnect the clients that have stopped reading."""
         for client in list(self._clients):
             if client.pending and time.monotonic() - client.progress > STALL_SECONDS:
                 self._drop(client)
 
     def finish(self, code: int) -> None:
-        """Tell every client how the container ended, and hang up. May wait for slow ones."""
+        """Send the exit code to every client, and disconnect. May wait for slow clients."""
         self._listener.close()
         with selectors.DefaultSelector() as selector:
             for client in self._clients:

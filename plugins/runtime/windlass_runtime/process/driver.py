@@ -1,8 +1,7 @@
-"""The `process` runtime: no daemon. Namespaces and an overlay of a root file system; without root, plain processes.
+"""The `process` runtime needs no daemon. It uses namespaces and an overlay file system, or plain processes without root.
 
-Every container has a shim (`shim.py`) that outlives the agent; everything known is in files (`records.py`), so that a
-new agent finds all of it. Images come from archives (`images.py`); the image `host` is this machine's own file system,
-copy-on-write.
+Each container has a shim (`shim.py`) that outlives the agent. All state is in files (`records.py`), so a new agent finds it.
+Images come from archives (`images/`). The image `host` is a copy-on-write view of this machine's file system.
 """
 
 import asyncio
@@ -68,7 +67,7 @@ class ProcessDriver:
         self._adoptions: list[asyncio.Task[Any]] = []
 
     async def start(self) -> None:
-        """Make the directories and the pause program, and watch what an earlier agent left running."""
+        """Create the directories and the pause program, and watch what an earlier agent left running."""
         if self._settings.isolated and not capabilities.is_held("SYS_PTRACE"):  # see `pausing.py`
             raise RuntimeDriverError(
                 "the process runtime needs CAP_SYS_PTRACE to enter its sandboxes: run the agent as root with that "
@@ -109,7 +108,7 @@ class ProcessDriver:
         pausing.install(self._records.root, pause.pause_program(platform.machine()), isolated=self._settings.isolated)
 
     async def close(self) -> None:
-        """Stop watching; every container runs on."""
+        """Stop watching. All containers keep running."""
         for task in self._adoptions:
             task.cancel()
         await asyncio.gather(*self._adoptions, return_exceptions=True)
@@ -118,13 +117,13 @@ class ProcessDriver:
         self._launcher.close()
 
     async def status(self) -> RuntimeStatus:
-        """Say whether pods can be taken: always."""
+        """Return the status, which is always ready."""
         message = "" if self._settings.isolated else "not isolated"
         place = str(self._records.root)
         return RuntimeStatus(ready=True, name="process", version="1", message=message, image_filesystem=place)
 
     async def run_pod_sandbox(self, config: SandboxConfig) -> str:
-        """Make the sandbox's namespaces, held by one tiny process."""
+        """Create the sandbox's namespaces, and the pause process that keeps them alive."""
         sandbox_id = digest(config.namespace, config.name, config.uid, config.attempt)
         directory = self._records.sandbox_dir(sandbox_id)
         record = sandbox_record(config, isolated=self._settings.isolated)
@@ -141,7 +140,7 @@ class ProcessDriver:
         return sandbox_id
 
     async def _limit(self, config: SandboxConfig) -> None:
-        """Make the pod's cgroup with its limits."""
+        """Create the pod's cgroup with its limits."""
         if not (self._settings.isolated and config.cgroup_parent):
             return
         try:
@@ -193,7 +192,7 @@ class ProcessDriver:
         return await asyncio.to_thread(lambda: list(self._records.sandboxes()))
 
     async def create_container(self, sandbox_id: str, config: ContainerConfig) -> str:
-        """Record what shall run."""
+        """Write the container's record."""
         sandbox = self._records.sandbox(sandbox_id)
         if sandbox is None or not sandbox.ready:
             raise RuntimeDriverError(f"sandbox {sandbox_id[:12]} is not running", reason="CreateContainerError")
@@ -231,7 +230,7 @@ class ProcessDriver:
         return int(run.get("pid", 0)) if shared and self._settings.isolated else 0
 
     async def start_container(self, container_id: str) -> None:
-        """Start it with its shim, to the end even when the caller gives up: what runs has to be watched."""
+        """Start the container with its shim. This finishes even if the caller is cancelled, so that it is watched."""
         await asyncio.shield(self._start(container_id))
 
     async def _start(self, container_id: str) -> None:
@@ -247,7 +246,7 @@ class ProcessDriver:
             self._watch_container(container_id, found.sandbox_id)
 
     def _watch_container(self, container_id: str, sandbox_id: str) -> None:
-        """Hear of a container's end through its shim's pidfd, and of kills for memory."""
+        """Watch for the exit of a container's shim, and for OOM kills."""
         directory = self._records.container_dir(container_id)
         run, config = read_json(directory / "run.json"), read_json(directory / "config.json")
         if run is None or config is None:
@@ -275,7 +274,7 @@ class ProcessDriver:
             )
 
     async def _until_ended(self, key: str, seconds: float) -> bool:
-        """Wait for a watched process; return False when the time is over."""
+        """Wait for a watched process to exit. Return False after the timeout."""
         try:
             await within(self._clock, seconds, self._watch.wait(key))
         except TimeoutError:
@@ -320,11 +319,11 @@ class ProcessDriver:
     async def exec_sync(
         self, container_id: str, command: Sequence[str], *, timeout_seconds: float, max_output_bytes: int = 16_384
     ) -> ExecResult:
-        """Run a command to its end; at the timeout it is killed with all that it started."""
+        """Run a command to completion. At the timeout, it is killed with all its descendants."""
         return await self._commands.run(container_id, command, timeout_seconds, max_output_bytes)
 
     async def exec(self, container_id: str, command: Sequence[str], *, stdin: bool, tty: bool) -> ExecStream:
-        """Begin a command in a running container and connect to it."""
+        """Start a command in a running container and connect to it."""
         return await self._commands.start(container_id, command, stdin=stdin, tty=tty)
 
     async def attach(self, container_id: str, *, stdin: bool) -> AttachStream:
@@ -366,7 +365,7 @@ class ProcessDriver:
         return found.id
 
     async def image_status(self, image: str) -> Image | None:
-        """Look for a local image."""
+        """Describe a local image, or return None."""
         found = await asyncio.to_thread(self._images.find, image)
         return Image(found.id, (found.name,), found.size) if found else None
 
@@ -375,7 +374,7 @@ class ProcessDriver:
         return await asyncio.to_thread(self._images.describe)
 
     async def remove_image(self, image: str) -> None:
-        """Remove an image; never the host's own file system, nor layers that containers stand on."""
+        """Remove an image, but not the image `host` or layers that containers use."""
         await asyncio.to_thread(lambda: self._images.remove(image, self._records.layers_in_use()))
 
     def events(self) -> AsyncIterator[RuntimeEvent]:
@@ -384,7 +383,7 @@ class ProcessDriver:
 
 
 def _signal(pid: int, number: int, *, group: bool = False) -> None:
-    """Signal a process or its group; one that has gone is fine."""
+    """Signal a process or its group, unless it has exited."""
     if pid > 0:
         with contextlib.suppress(ProcessLookupError):
             (os.killpg if group else os.kill)(pid, number)

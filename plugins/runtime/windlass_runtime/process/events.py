@@ -1,4 +1,4 @@
-"""The driver's ears: who has ended (pidfds), who ran out of memory, which directories changed (inotify). No polling."""
+"""Detects process exits (pidfds), OOM kills and directory changes (inotify) without polling."""
 
 import asyncio
 import contextlib
@@ -14,13 +14,13 @@ _INOTIFY = struct.Struct("=iIII")
 
 
 class EventHub:
-    """Hands events to everybody who listens."""
+    """Delivers events to all subscribers."""
 
     def __init__(self) -> None:
         self._subscribers: set[asyncio.Queue[RuntimeEvent]] = set()
 
     def emit(self, kind: str, sandbox_id: str, container_id: str = "") -> None:
-        """Tell everybody."""
+        """Queue an event for each subscriber."""
         for queue in self._subscribers:
             queue.put_nowait(RuntimeEvent(kind, sandbox_id, container_id))
 
@@ -36,7 +36,7 @@ class EventHub:
 
 
 class ProcessWatch:
-    """Knows when processes end. `key` is the id of what the process stands for."""
+    """Watches processes for their exit. `key` is the id of the sandbox or container."""
 
     def __init__(self) -> None:
         self._descriptors: dict[str, int] = {}
@@ -49,7 +49,7 @@ class ProcessWatch:
         return key in self._descriptors
 
     def watch(self, key: str, pid: int, on_end: Callable[[], None]) -> None:
-        """Call `on_end` when the process has ended; at once when it is gone already."""
+        """Call `on_end` when the process exits, or at once if it already has."""
         if key in self._descriptors:
             return
         event = self._ended.setdefault(key, asyncio.Event())
@@ -64,7 +64,7 @@ class ProcessWatch:
         def ended() -> None:
             self._release(self._descriptors, key)
             if key in self._on_oom:
-                self._on_oom[key]()  # its news may not have been read yet
+                self._on_oom[key]()  # its notification may still be unread
             self._release_memory(key)
             event.set()
             on_end()
@@ -72,7 +72,7 @@ class ProcessWatch:
         asyncio.get_running_loop().add_reader(descriptor, ended)
 
     def watch_memory(self, key: str, group: str, on_oom: Callable[[], None]) -> None:
-        """Call `on_oom` whenever the kernel kills for memory in a container's group."""
+        """Call `on_oom` for each OOM kill in a container's cgroup."""
         if key in self._memory:
             return
         with contextlib.suppress(OSError):
@@ -82,14 +82,14 @@ class ProcessWatch:
             def killed() -> None:
                 with contextlib.suppress(BlockingIOError):
                     os.read(descriptor, 4096)
-                    # Version 1 tells before the kill is counted, and once more when the group is removed.
+                    # Version 1 notifies before the kill is counted, and once more when the group is removed.
                     version_1 = not cgroups.is_unified() and cgroups.folder(group, "memory").is_dir()
                     if version_1 or cgroups.oom_kills(group) > 0:
                         on_oom()
 
             self._on_oom[key] = killed
             asyncio.get_running_loop().add_reader(descriptor, killed)
-            if cgroups.oom_kills(group) > 0:  # before anybody listened
+            if cgroups.oom_kills(group) > 0:  # before the watch began
                 on_oom()
 
     async def wait(self, key: str) -> None:
@@ -99,7 +99,7 @@ class ProcessWatch:
             await event.wait()
 
     def forget(self, key: str) -> None:
-        """Let go of an ended process."""
+        """Stop watching a process."""
         self._release(self._descriptors, key)
         self._release_memory(key)
         event = self._ended.pop(key, None)
@@ -124,7 +124,7 @@ class ProcessWatch:
 
 
 class DirectoryWatch:
-    """Wakes those who wait for a change in a directory. One inotify descriptor for all of them."""
+    """Notifies waiters of changes in directories, with one inotify descriptor for all of them."""
 
     def __init__(self) -> None:
         self._descriptor = -1
@@ -132,7 +132,7 @@ class DirectoryWatch:
 
     @contextlib.contextmanager
     def changes(self, path: str) -> Iterator[asyncio.Event]:
-        """Give an event that is set at every change; the caller clears it before it looks."""
+        """Yield an event that is set at each change. Clear it before reading the directory."""
         if self._descriptor < 0:
             self._descriptor = sys_.inotify_open()
             asyncio.get_running_loop().add_reader(self._descriptor, self._read)
@@ -160,7 +160,7 @@ class DirectoryWatch:
                     event.set()
 
     def close(self) -> None:
-        """Wake everybody and stop."""
+        """Wake all waiters and stop."""
         if self._descriptor >= 0:
             asyncio.get_running_loop().remove_reader(self._descriptor)
             os.close(self._descriptor)

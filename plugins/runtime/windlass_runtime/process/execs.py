@@ -1,4 +1,4 @@
-"""A command in a running container: enters its namespaces, groups and root, and waits for the command. Standard library only."""
+"""Runs a command in a container's namespaces, cgroups and root, and waits for it. Standard library only."""
 
 import contextlib
 import os
@@ -23,10 +23,10 @@ Config = Mapping[str, Any]
 def run_exec(
     directory: Path, config: Config, request: Mapping[str, Any], report: socket.socket, streams: Sequence[int]
 ) -> None:
-    """Start the command and report over the socket until it has ended.
+    """Start the command, and report over the socket until it has exited.
 
-    Sent: `T` with the terminal's descriptor, `E<why>` when it could not start, `S` when it runs, `X<code>` at its end.
-    Heard: `H` or the end of the connection hangs it up, `K` kills it with all that it started.
+    Sends `T` with the terminal's descriptor, `E<reason>` if the start failed, `S` once it runs, and `X<code>` at its exit.
+    `H` or a closed connection hangs the command up, and `K` kills it with all its descendants.
     """
     run = read_json(directory / "run.json") or {}
     pid = int(run.get("pid") or 0)
@@ -67,7 +67,7 @@ def run_exec(
 
 
 def _wait(child: int, report: socket.socket, own: Path | None) -> None:
-    """Return when the command has ended, by itself or because the driver wants it to."""
+    """Wait until the command has exited, and signal it when the driver requests that."""
     ended = os.pidfd_open(child)
     hung_up = False
     with selectors.DefaultSelector() as selector:

@@ -1,4 +1,4 @@
-"""Records on disk and who a process is. Standard library only: the shim imports this."""
+"""State files, process identity and descriptor passing. Standard library only: the shim imports this."""
 
 import array
 import json
@@ -9,7 +9,7 @@ from typing import Any
 
 
 def write_json(path: Path, value: Any) -> None:
-    """Write a file whole or not at all."""
+    """Write a file atomically."""
     temporary = path.with_name(f".{path.name}.{os.getpid()}")
     temporary.write_text(json.dumps(value))
     temporary.replace(path)
@@ -29,7 +29,7 @@ def boot_id() -> str:
 
 
 def start_time(pid: int) -> int:
-    """Return a process's start time in clock ticks, which with its pid names it for good; 0 when it is gone."""
+    """Return a process's start time in clock ticks, or 0 if it has exited. With the pid, it identifies the process."""
     try:
         text = Path(f"/proc/{pid}/stat").read_text()
     except OSError:

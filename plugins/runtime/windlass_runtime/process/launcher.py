@@ -1,10 +1,10 @@
-"""The launcher: one small process from which sandboxes, shims and commands are forked. Standard library only.
+"""The launcher: one small process that forks sandboxes, shims and commands. Standard library only.
 
-Starting an interpreter for each container would cost 30 to 50 ms of CPU; a fork of this one costs less than one. It
-lives as long as the driver; what it has forked lives on. Requests come as JSON over a SEQPACKET socket (descriptor
-number in `argv[1]`), each with a socket for the response, and then the launch lock or a command's three standard streams.
+Starting an interpreter for each container would cost 30 to 50 ms of CPU time, and a fork costs less than 1 ms. The launcher exits
+with the driver, and its children keep running. Requests are JSON on a SEQPACKET socket (descriptor number in `argv[1]`). Each
+carries a socket for the response, and then the launch lock or a command's three standard streams.
 
-Run by path with an interpreter that loads no site packages: `python -I -S launcher.py FD [isolated]`.
+It is run by path, without site packages: `python -I -S launcher.py FD [isolated]`.
 """
 
 import contextlib
@@ -30,8 +30,8 @@ MAX_REQUEST = 128 * 1024
 
 
 def serve(requests: socket.socket) -> None:
-    """Fork for every request until the driver has gone."""
-    signal.signal(signal.SIGCHLD, signal.SIG_IGN)  # the kernel buries the children
+    """Fork for each request until the driver closes the socket."""
+    signal.signal(signal.SIGCHLD, signal.SIG_IGN)  # the kernel reaps the children
     signal.signal(signal.SIGINT, signal.SIG_IGN)
     defaults.apply()
     gc.collect()
@@ -48,7 +48,7 @@ def serve(requests: socket.socket) -> None:
 
 
 def _run(request: Mapping[str, Any], descriptors: Sequence[int]) -> None:
-    """Do one request in a process of its own. Never returns."""
+    """Handle one request in its own process. Never returns."""
     signal.signal(signal.SIGCHLD, signal.SIG_DFL)
     os.setsid()
     report = socket.socket(fileno=descriptors[0])
@@ -61,7 +61,7 @@ def _run(request: Mapping[str, Any], descriptors: Sequence[int]) -> None:
             shim.run_container(directory, config, report, descriptors[1])
         else:
             execs.run_exec(directory, config, request, report, descriptors[1:])
-    except BaseException as error:  # noqa: BLE001 - the driver has to hear of it
+    except BaseException as error:  # noqa: BLE001 - any failure is reported to the driver
         if report.fileno() >= 0:
             with contextlib.suppress(OSError):
                 report.send((b"E" if request["kind"] == "exec" else b"") + become.failure(error)[:4000])
@@ -70,7 +70,7 @@ def _run(request: Mapping[str, Any], descriptors: Sequence[int]) -> None:
 
 
 def _restart_read_only() -> None:
-    """Start anew from a read-only mount of the interpreter: a container can run /proc/self/exe, and so reach that file.
+    """Re-execute from a read-only mount of the interpreter, which a container could reach through /proc/self/exe.
 
     The mount is made in a namespace of its own, which `_come_back` leaves. Raises OSError.
     """
@@ -78,7 +78,7 @@ def _restart_read_only() -> None:
     try:
         sys_.unshare(sys_.CLONE_NEWNS)
     except PermissionError:
-        return  # no container will start either, and each says why
+        return  # no container can start either, and each will report the error
     for descriptor in back:
         os.set_inheritable(descriptor, True)
     sys_.mount("none", "/", flags=sys_.MS_REC | sys_.MS_SLAVE)

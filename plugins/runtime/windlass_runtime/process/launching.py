@@ -78,11 +78,11 @@ class Launcher:
 
     @property
     def pid(self) -> int:
-        """Return its process id, 0 when it does not run."""
+        """The launcher's process id, or 0 if it is not running."""
         return self._process.pid if self._process else 0
 
     def _start(self) -> socket.socket:
-        """Start the program: quick, as it waits for nothing."""
+        """Start the launcher without waiting for it."""
         self.close()
         mine, its = socket.socketpair(socket.AF_UNIX, socket.SOCK_SEQPACKET)
         with its:
@@ -96,7 +96,7 @@ class Launcher:
         return mine
 
     async def send(self, request: Mapping[str, Any], streams: Sequence[int] = ()) -> socket.socket:
-        """Send a request and return the socket of its answers. Raises RuntimeDriverError when nobody takes it."""
+        """Send a request and return the socket for its responses. Raises RuntimeDriverError if the launcher cannot start."""
         mine, its = socket.socketpair(socket.AF_UNIX, socket.SOCK_SEQPACKET)
         mine.setblocking(False)
         with its:
@@ -104,7 +104,7 @@ class Launcher:
                 try:
                     await self._deliver(json.dumps(request).encode(), [its.fileno(), *streams])
                 except OSError:
-                    self.close()  # it has died: once more with a new one
+                    self.close()  # it has died, so retry with a new one
                 else:
                     return mine
         mine.close()
@@ -125,24 +125,24 @@ class Launcher:
         """Start a sandbox or container under its `launch_lock`. Raises RuntimeDriverError if it does not start."""
         (directory / "run.json").unlink(missing_ok=True)  # of an earlier boot of the machine
         for _ in range(2):
-            answers = await self.send({"kind": kind, "directory": str(directory)}, [lock])
-            with answers:
-                problem, _ = await receive(answers)
+            responses = await self.send({"kind": kind, "directory": str(directory)}, [lock])
+            with responses:
+                problem, _ = await receive(responses)
             if problem:
                 raise RuntimeDriverError(problem.decode(errors="replace"), reason=reason)
             if (directory / "run.json").exists():
                 return
-            # Nobody holds the other end any more, so nothing of it lives: the launcher has died with the request.
+            # The socket was closed without a result, so the launcher died before it forked.
         raise RuntimeDriverError(f"the {kind}'s helper process exited unexpectedly", reason=reason)
 
     def close(self) -> None:
-        """End it; whatever it has started runs on."""
+        """Stop the launcher. Its children keep running."""
         if self._socket is not None:
             self._socket.close()
             self._socket = None
         if self._process is not None:
             try:
-                self._process.wait(CLOSE_SECONDS)  # it does what it was asked and ends
+                self._process.wait(CLOSE_SECONDS)  # it handles the queued requests and exits
             except subprocess.TimeoutExpired:
                 self._process.kill()
                 self._process.wait()

@@ -48,11 +48,11 @@ def _build(config: Mapping[str, Any]) -> Any:
 
 @hookimpl
 def register_runtimes() -> Sequence[DriverRegistration]:
-    """Hand out the process runtime."""
+    """Register the process runtime."""
     return [DriverRegistration("process", _build, "Linux namespaces without a daemon, or plain processes without root")]
 
 
 @hookimpl
 def register_config_schema() -> Mapping[str, Any]:
-    """Hand out the schema of the plugin's section."""
+    """Register the schema of the plugin's section."""
     return {"section": "windlass-runtime-process", "schema": ProcessSchema}

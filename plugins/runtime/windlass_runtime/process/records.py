@@ -1,4 +1,4 @@
-"""The process runtime's records: one directory per sandbox and per container, files written whole. Blocking, quick."""
+"""The process runtime's records: one directory per sandbox and container, with atomically written files. Blocks briefly."""
 
 import contextlib
 from collections.abc import Iterator, Mapping
@@ -17,7 +17,7 @@ LOST_EXIT_CODE = 137
 
 
 def alive(run: Mapping[str, Any] | None, pid: str, start: str) -> bool:
-    """Say whether the very process of a record lives: its pid may have been given to another one."""
+    """Return whether a record's process is still running. Its pid alone may have been reused."""
     if run is None or run.get(start, 0) == 0 or run.get("boot") != boot_id():
         return False
     return start_time(int(run[pid])) == int(run[start])
@@ -31,7 +31,7 @@ class Records:
     _members: dict[str, str] = field(default_factory=dict, repr=False, compare=False)
 
     def prepare(self) -> None:
-        """Make the directories."""
+        """Create the directories."""
         for name in ("sandboxes", "containers"):
             (self.root / name).mkdir(parents=True, exist_ok=True, mode=0o700)
 
@@ -108,7 +108,7 @@ class Records:
                 yield found
 
     def _sandbox_of(self, container_id: str) -> str:
-        """Return the sandbox of a container, which never changes: read once, or each look at a pod would read all records."""
+        """Return the sandbox of a container, which never changes: read once, or each sync would read all records."""
         if container_id not in self._members:
             config = read_json(self.container_dir(container_id) / "config.json")
             if config is None:
@@ -117,7 +117,7 @@ class Records:
         return self._members[container_id]
 
     def remove(self, directory: Path) -> None:
-        """Remove a record with what the kernel holds for it, its name first, so that a half-removed one is none."""
+        """Remove a record with its cgroup and mounts. `config.json` is deleted first, so a partly removed record is ignored."""
         config = read_json(directory / "config.json") or {}
         (directory / "config.json").unlink(missing_ok=True)
         self._members.pop(directory.name, None)
@@ -130,7 +130,7 @@ class Records:
             trees.remove(str(directory))
 
     def layers_in_use(self) -> set[str]:
-        """Return the layers that containers stand on."""
+        """Return the layers that containers use."""
         configs = (read_json(entry / "config.json") for entry in (self.root / "containers").iterdir())
         return {layer for config in configs if config for layer in config.get("layers") or ()}
 
@@ -142,7 +142,7 @@ def _checked(identifier: str) -> str:
 def _state(
     run: Mapping[str, Any] | None, ended: Mapping[str, Any] | None, *, living: bool
 ) -> tuple[ContainerState, Mapping[str, Any]]:
-    """Return the state and how it ended; a shim that died without a word means that nobody knows."""
+    """Return the state and the exit status. The status is unknown if the shim died without recording it."""
     if ended is not None:
         return ContainerState.EXITED, ended
     if run is None:

@@ -1,8 +1,7 @@
-"""What stands between the agent and a container: starts it, keeps its log, records how it ended, outlives the agent.
+"""A container's shim starts it, writes its log, records its exit status, and outlives the agent. Standard library only.
 
-A shim is a fork of the launcher (`launcher.py`), so that it costs no start of an interpreter. It reports to the driver
-over a socket when the container runs or could not start, and stays with the container. All state is in files of its
-directory, written whole: `config.json` by the driver, `run.json` and `exit.json` by the shim. Standard library only.
+A shim is a fork of the launcher (`launcher.py`). It reports to the driver over a socket whether the container started. All state
+is in atomically written files in its directory: `config.json` from the driver, `run.json` and `exit.json` from the shim.
 """
 
 import contextlib
@@ -32,7 +31,7 @@ Config = Mapping[str, Any]
 
 @dataclass(slots=True)
 class Streams:
-    """A container's streams as the shim holds them; -1 for none. With a terminal, all are the terminal."""
+    """The shim's ends of a container's streams; -1 for none. With a terminal, all of them are the terminal."""
 
     stdin: int = -1
     stdout: int = -1
@@ -110,7 +109,7 @@ def _spawn(directory: Path, config: Config, lock: int) -> tuple[Child, Streams]:
 
 
 class Pump:
-    """Moves a container's output to its log and to who is attached, until it has ended."""
+    """Copies a container's output to its log and to attached clients, until it exits."""
 
     def __init__(self, directory: Path, config: Config, child: Child, streams: Streams) -> None:
         self._selector = selectors.DefaultSelector()
@@ -153,7 +152,7 @@ class Pump:
         return self._child.wait()
 
     def finish(self, code: int) -> None:
-        """Tell who is attached. A process of its own waits for them: the end of this one is the driver's news."""
+        """Send the exit code to attached clients from a child process, because the driver waits for this one to exit."""
         if not self._console.attached:
             return
         if self._isolated:  # children would go into the container's pid namespace, which is gone
@@ -163,7 +162,7 @@ class Pump:
             os._exit(0)
 
     def _listen(self, *, reading: bool) -> None:
-        """Begin or stop to read the container's output."""
+        """Start or stop reading the container's output."""
         for descriptor in self._sources:
             if reading:
                 os.set_blocking(descriptor, False)
@@ -180,7 +179,7 @@ class Pump:
         return read
 
     def _copy(self, descriptor: int, *, last: bool = False) -> bool:
-        """Copy what is there; return False at the end, or when there is nothing and no more is awaited."""
+        """Copy the available output. Return False at its end, or if there is none and this is the `last` call."""
         stream = self._sources[descriptor]
         try:
             data = os.read(descriptor, READ_BYTES)

@@ -26,8 +26,8 @@ CONTROL_BYTE = b"\x04"
 class ExecStream:
     """A command that the launcher has started. Bytes pass through pipes or a terminal, never through another process."""
 
-    def __init__(self, answers: socket.socket, outputs: Mapping[int, str], stdin: int, *, terminal: bool) -> None:
-        self._answers = answers
+    def __init__(self, responses: socket.socket, outputs: Mapping[int, str], stdin: int, *, terminal: bool) -> None:
+        self._responses = responses
         self._outputs = dict(outputs)
         self._stdin = stdin
         self._terminal = terminal
@@ -36,17 +36,17 @@ class ExecStream:
         self._wake = asyncio.Event()
         for descriptor in {*outputs, stdin} - {-1}:
             os.set_blocking(descriptor, False)
-        asyncio.get_running_loop().add_reader(answers.fileno(), self._on_answer)
+        asyncio.get_running_loop().add_reader(responses.fileno(), self._on_response)
 
-    def _on_answer(self) -> None:
+    def _on_response(self) -> None:
         try:
-            message = self._answers.recv(4096)
+            message = self._responses.recv(4096)
         except BlockingIOError:
             return
         except OSError:
             message = b""
         if message[:1] in (b"X", b""):
-            asyncio.get_running_loop().remove_reader(self._answers.fileno())
+            asyncio.get_running_loop().remove_reader(self._responses.fileno())
             self._code = int(message[1:]) if message else LOST
             self._ended.set()
             self._wake.set()
@@ -129,17 +129,17 @@ class ExecStream:
     async def kill(self) -> None:
         """Kill the command with all that it started, and wait for its end."""
         with contextlib.suppress(OSError):
-            self._answers.send(KILL)
+            self._responses.send(KILL)
         await self._ended.wait()
 
     async def close(self) -> None:
         """Hang up. The command is killed a second later."""
-        if self._answers.fileno() < 0:
+        if self._responses.fileno() < 0:
             return
         with contextlib.suppress(OSError):
-            self._answers.send(HANGUP)
-        asyncio.get_running_loop().remove_reader(self._answers.fileno())
-        self._answers.close()
+            self._responses.send(HANGUP)
+        asyncio.get_running_loop().remove_reader(self._responses.fileno())
+        self._responses.close()
         self._ended.set()
         self._wake.set()
         for descriptor in self._outputs:
@@ -153,7 +153,7 @@ class ExecStream:
 async def start_exec(
     launcher: Launcher, directory: Path, command: Sequence[str], *, stdin: bool, tty: bool
 ) -> ExecStream:
-    """Begin a command in a container. Raises RuntimeDriverError with why it does not run."""
+    """Start a command in a container. Raises RuntimeDriverError with the reason if that fails."""
     ours: dict[int, str] = {}
     theirs: Sequence[int] = ()
     our_stdin = -1
@@ -162,22 +162,22 @@ async def start_exec(
         ours = {stdout: "stdout", stderr: "stderr"}
     request = {"kind": "exec", "directory": str(directory), "command": list(command)}
     try:
-        answers = await launcher.send(request, theirs)
+        responses = await launcher.send(request, theirs)
     finally:
         for descriptor in theirs:
             os.close(descriptor)
     problem = b"the command's helper process exited unexpectedly"
-    while (answer := await receive(answers))[0]:
+    while (answer := await receive(responses))[0]:
         message, descriptors = answer
         if descriptors:
             ours = {descriptors[0]: "stdout"}
             our_stdin = descriptors[0]
         elif message == b"S":
-            return ExecStream(answers, ours, our_stdin if stdin or tty else -1, terminal=tty)
+            return ExecStream(responses, ours, our_stdin if stdin or tty else -1, terminal=tty)
         elif message[:1] == b"E":
             problem = message[1:]
             break
-    answers.close()
+    responses.close()
     for descriptor in {*ours, our_stdin} - {-1}:
         os.close(descriptor)
     raise RuntimeDriverError(problem.decode(errors="replace"), reason="ExecFailed")
@@ -254,7 +254,7 @@ class AttachStream:
         return self._lost() if self._code is None else self._code
 
     async def close(self) -> None:
-        """Let go; the container runs on."""
+        """Disconnect. The container keeps running."""
         self._ended.set()
         self._wake.set()
         if self._socket.fileno() >= 0:

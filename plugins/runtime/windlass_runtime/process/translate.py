@@ -58,7 +58,7 @@ def sandbox_record(config: SandboxConfig, *, isolated: bool) -> Record:
 
 
 def check_sysctl(name: str, config: SandboxConfig) -> None:
-    """Refuse a kernel setting that has no namespace, or whose namespace is the node's. Pure."""
+    """Reject a sysctl that has no namespace, or whose namespace is shared with the node. Pure."""
     plain = name.replace("/", ".")
     if plain.startswith("net."):
         host = config.host_network
@@ -85,7 +85,7 @@ def _limits(config: ContainerConfig, settings: Settings) -> dict[str, int]:
 
 
 def _security(config: ContainerConfig) -> Record:
-    """Return what the container may do. Raises RuntimeDriverError for what this machine cannot give."""
+    """Return the container's capabilities, devices and seccomp filter. Raises RuntimeDriverError if one is unsupported."""
     try:
         kept = capabilities.allowed(config.add_capabilities, config.drop_capabilities, privileged=config.privileged)
         rules = cgroups.device_rules([asdict(device) for device in config.devices])
@@ -102,7 +102,7 @@ def _security(config: ContainerConfig) -> Record:
 
 
 def _check_unisolated(config: ContainerConfig, image: LocalImage) -> None:
-    """Without root nothing of this can be given, and is refused rather than left out in silence."""
+    """Reject the features that need root, instead of silently omitting them."""
     if image.lower != "/":
         raise RuntimeDriverError("without root, the process runtime runs only the image `host`", reason=FAILED)
     if any(mount.container_path not in AGENT_FILES for mount in config.mounts):

@@ -33,7 +33,7 @@ MAX_IMAGE_BYTES = 20 << 30
 
 @dataclass(frozen=True, slots=True)
 class LocalImage:
-    """An image as it lies here. `lower` is overlayfs' lowerdir, its parts relative to `directory` unless absolute."""
+    """A local image. `lower` is overlayfs' lowerdir, whose relative parts are in the layers' directory."""
 
     id: str
     name: str
@@ -57,7 +57,7 @@ class ImageStore:
         return self.root / "layers"
 
     def prepare(self) -> None:
-        """Make the directories, and remove what an import that was cut off has left."""
+        """Create the directories, and remove the leftovers of interrupted imports."""
         for name in ("images", "layers"):
             (self.root / name).mkdir(parents=True, exist_ok=True, mode=0o700)
         for entry in [*self.layers_dir.glob(".*"), *(self.root / "images").glob(".*")]:

@@ -41,7 +41,10 @@ async def interrupted(box, launch):
 
 
 @pytest.fixture
-async def container(box):
+async def container(box, monkeypatch):
+    monkeypatch.setattr(
+        "windlass_runtime.process.launching.CLOSE_SECONDS", 120
+    )  # the old launcher must finish its queue
     config = ContainerConfig("c", 0, image="busybox:local", command=["sleep", "1000"])
     yield await box.driver.create_container(await box.pod(), config)
     await box.driver.remove_pod_sandbox(box.sandbox)

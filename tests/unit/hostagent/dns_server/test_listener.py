@@ -3,6 +3,7 @@
 import asyncio
 import socket
 from collections import Counter
+from contextlib import suppress
 
 import pytest
 from dnslib import DNSRecord
@@ -30,8 +31,12 @@ class EmptyUpstream:
 @pytest.fixture
 async def listening(resolver):
     async with asyncio.TaskGroup() as group:
-        listener = Listener(DnsServer(resolver, EmptyUpstream(), []), ["127.0.0.1"], port=0)
-        yield await listener.open(group), group
+        for _ in range(10):
+            listener = Listener(DnsServer(resolver, EmptyUpstream(), []), ["127.0.0.1"], port=0)
+            with suppress(OSError):  # the free TCP port may be in use for UDP
+                port = await listener.open(group)
+                break
+        yield port, group
         listener.close()
 
 

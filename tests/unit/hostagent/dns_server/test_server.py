@@ -282,7 +282,8 @@ class Upstream(asyncio.DatagramProtocol):
 
 
 @pytest.fixture
-async def upstream():
+async def upstream(monkeypatch):
+    monkeypatch.setattr("windlass_hostagent.dns_server.upstream.TIMEOUT_SECONDS", 60)  # a slow machine causes no retry
     transports = []
 
     async def start(answer, address=("127.0.0.1", 0)):

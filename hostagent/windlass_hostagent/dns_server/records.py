@@ -83,7 +83,7 @@ def reverse_address(labels: Labels) -> Address | None:
 
 def dashed(address: str) -> str:
     """Write an address as a label: 10-0-0-1, or fd00--1."""
-    if ":" in address and "." in address:  # ::ffff:10.0.0.1, whose dots could not be told from colons afterwards
+    if ":" in address and "." in address:  # ::ffff:10.0.0.1, whose dots and colons would both become dashes
         address = ipaddress.IPv6Address(address).packed.hex(":", 2)
     text = address.replace(".", "-").replace(":", "-")
     return ("0" if text.startswith("-") else "") + text + ("0" if text.endswith("-") else "")

@@ -36,7 +36,7 @@ SRV_WEIGHTS = 100
 
 
 class Resolver:
-    """Answers for one zone and the reverse names of its ranges."""
+    """Resolves the names of one zone, and the reverse names of its ranges."""
 
     def __init__(self, view: ServiceView, zone: Zone) -> None:
         self.zone = zone
@@ -48,7 +48,7 @@ class Resolver:
         return labels[-len(self._origin) :] == self._origin
 
     def service_of(self, labels: Labels) -> ServiceKey | None:
-        """Return the only Service that can change the answer about a name, there or not; None when others can."""
+        """Return the only Service that a name's records depend on, even if it does not exist; None if any may matter."""
         match labels[: -len(self._origin)] if self.is_ours(labels) else ():
             case (*_, name, namespace, "svc"):
                 return namespace, name
@@ -92,7 +92,7 @@ class Resolver:
         return None
 
     def soa(self) -> Record:
-        """Return the zone's SOA record. Its serial does not count: nobody may transfer the zone."""
+        """Return the zone's SOA record. Its serial is constant, because zone transfers are rejected."""
         domain, ttl = self.zone.domain, self.zone.ttl
         return Record(self._origin, "SOA", (f"ns.dns.{domain}", f"hostmaster.{domain}", 1, 7200, 1800, 86400, ttl))
 

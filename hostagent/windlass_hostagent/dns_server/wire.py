@@ -18,7 +18,7 @@ PLAIN_SIZE = 512
 LARGEST_UDP = 1232
 """The maximum size of a UDP response, whatever the client accepts. A larger one could be fragmented."""
 LARGEST_QUESTION = 1024
-"""A name has 255 bytes at most. Questions are parsed in the agent's loop, and answers are remembered by their bytes."""
+"""A name has at most 255 bytes. Queries are parsed on the agent's event loop, and are keys of the response cache."""
 LARGEST_TCP = 0xFFFF
 LARGEST_POINTER = 0x3FFF
 CLASS_IN = 1
@@ -69,7 +69,7 @@ def parse_question(data: bytes) -> Question:
         request = DNSRecord.parse(data)
         asked = request.q
         labels = tuple(label.decode("ascii", "backslashreplace").lower() for label in asked.qname.label)
-    except Exception as error:  # whatever a hostile message makes the parser raise, the answer is the same
+    except Exception as error:  # any parser error results in FORMERR
         raise RefusedQuestionError(header_reply(data, FORMERR)) from error
     options = next((rr for rr in request.ar if rr.rtype == OPT), None)
     if options is not None and (options.ttl >> 16) & 0xFF:
@@ -107,7 +107,7 @@ def _data(record: Record) -> Any:
 
 
 def resource_record(record: Record, ttl: int, asked: Any, labels: Labels) -> Any:
-    """Write a record; the name that was asked for keeps the letters' case of the question."""
+    """Build a resource record. The queried name keeps the case that it has in the question."""
     name = asked if record.name == labels else ".".join(record.name)
     return RR(name, getattr(QTYPE, record.type), rdata=_data(record), ttl=ttl)
 

@@ -114,7 +114,7 @@ def parse_soft_thresholds(text: str, grace_periods: str) -> list[Threshold]:
 
 
 def signals(sample: NodeSample) -> dict[str, tuple[int, int]]:
-    """Return (available, capacity) of every signal that this node can tell."""
+    """Return (available, capacity) of every signal that this node can measure."""
     found = {
         "memory.available": (sample.memory.available, sample.memory.total),
         "nodefs.available": (sample.nodefs.available, sample.nodefs.capacity),

@@ -26,7 +26,7 @@ def pod_cidrs(node: Obj) -> list[str]:
 
 
 def remember_pod_cidrs(data_dir: Path, cidrs: Sequence[str]) -> None:
-    """Keep the ranges for a later `--cleanup`, which has no API to ask."""
+    """Store the ranges for a later `--cleanup`, which runs without the API server."""
     (data_dir / MEMORY).write_text("\n".join(cidrs))
 
 

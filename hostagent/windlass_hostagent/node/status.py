@@ -103,7 +103,7 @@ class NodeStatusReporter:
         self._measure = measure
         self._written: Obj = {}
         self._reported: Obj = {}
-        """What was written last, and what the Node said then: amounts come back in their shortest form."""
+        """The last status that was sent, and as the API server returned it, with quantities in canonical form."""
         self._reported_at = float("-inf")
         self._checked_at = float("-inf")
 

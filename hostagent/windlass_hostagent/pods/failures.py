@@ -7,7 +7,7 @@ from windlass_hostagent.pods.restart import INITIAL_SECONDS, MAX_SECONDS
 
 CONFIG_RETRY_SECONDS = 5.0
 SHOW_SECONDS = 1.0
-"""How long the error itself is shown before the state says that it is being backed off."""
+"""How long the error itself is shown before the waiting reason becomes ImagePullBackOff."""
 IMAGE_REASONS = frozenset({"ErrImagePull", "ErrImageInspect", "RegistryUnavailable"})
 CONFIG_REASONS = frozenset({"CreateContainerConfigError", "ErrImageNeverPull", "InvalidImageName"})
 

@@ -24,7 +24,7 @@ PENDING_MESSAGE = "Waiting for user to (re-)start a pod to finish file system re
 
 
 class Growth(Enum):
-    """What is left to do for a claim that asks for more."""
+    """The next step for a claim whose request has grown."""
 
     NOTHING = "nothing"
     VOLUME = "volume"

@@ -98,7 +98,7 @@ def _phase(volume: Obj) -> str:
 def volume_request(
     claim: Mapping[str, Any], storage_class: Mapping[str, Any], content: Content | None = None
 ) -> CreateVolumeRequest:
-    """Return what the driver is asked for."""
+    """Return the request for the driver."""
     spec = claim["spec"]
     return CreateVolumeRequest(
         name=volume_name(claim),

@@ -30,7 +30,7 @@ def peer_subject(scope: Mapping[str, Any]) -> tuple[str, Sequence[str]]:
 
 
 def check_peer(scope: Mapping[str, Any]) -> None:
-    """Let in whoever has a client certificate of the API server. Raises 401 without a certificate, 403 with another."""
+    """Require the API server's client certificate. Raises 401 without a certificate, and 403 with another one."""
     name, groups = peer_subject(scope)
     if not name:
         raise UnauthorizedError("a client certificate is required")

@@ -18,7 +18,7 @@ Taken = Callable[[int], Awaitable[None]]
 
 
 class ForwardedConnection:
-    """One connection to a port of the pod. `send_data`/`send_error` go to the client, `taken` says what was passed on.
+    """One connection to a pod's port. `send_data` and `send_error` write to the client; `taken` acknowledges its data.
 
     `ends_halves`: the client can end its own half and go on reading; otherwise the pod's end is the end.
     """
@@ -51,19 +51,19 @@ class ForwardedConnection:
             await self._incoming.put(None)
 
     async def run(self, connect: Connect) -> None:
-        """Connect, copy both ways until both have ended, and say on the error stream what went wrong."""
+        """Connect, and copy in both directions until both are closed. Failures are reported on the error stream."""
         try:
             reader, writer = await connect(self.port)
             try:
                 await self._copy(reader, writer)
             finally:
-                writer.transport.abort()  # after a clean end nothing is left to send; else nobody will take it
+                writer.transport.abort()  # after a clean close nothing is buffered, and after an error it cannot be sent
         except (OSError, RuntimeDriverError, TimeoutError) as error:
             await self._send_error(f"the connection to port {self.port} of the pod failed: {_words(error)}")
             await self._send_data(b"", True)
         finally:
             self._ended = True
-            while not self._incoming.empty():  # whoever waits to put goes on
+            while not self._incoming.empty():  # unblock a waiting `put`
                 self._incoming.get_nowait()
 
     async def _copy(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
@@ -80,7 +80,7 @@ class ForwardedConnection:
             await asyncio.gather(uploads, return_exceptions=True)
 
     async def _upload(self, writer: asyncio.StreamWriter) -> None:
-        """Pass the client's data on; what a pod no longer reads is dropped, its end is told by the other direction."""
+        """Forward the client's data. Data that the pod no longer reads is dropped; the other direction reports the close."""
         broken = False
         while (data := await self._incoming.get()) is not None:
             if not broken:

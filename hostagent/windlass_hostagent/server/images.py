@@ -33,7 +33,7 @@ class Images:
         self._runtime = runtime
 
     async def on_get(self, _req: falcon.asgi.Request, resp: falcon.asgi.Response) -> None:
-        """Answer with the list."""
+        """Respond with the list."""
         try:
             found = await self._runtime.list_images()
         except RuntimeDriverError as error:
@@ -58,7 +58,7 @@ class ImageImport:
         self._one = asyncio.Lock()
 
     async def on_post(self, req: falcon.asgi.Request, resp: falcon.asgi.Response) -> None:
-        """Take the archive, then answer while it is imported."""
+        """Receive the archive, and stream the response while it is imported."""
         self._check_size(req.content_length or 0)
         path = await asyncio.to_thread(self._new_file)
         try:
@@ -113,7 +113,7 @@ class ImageImport:
         pending.clear()
 
     async def _import(self, path: Path) -> AsyncIterator[bytes]:
-        """Yield the answer's lines. The archive is removed at the end, also when the client has gone."""
+        """Yield the response's lines. The archive is removed afterwards, even if the client has disconnected."""
         try:
             async with self._one:
                 work = asyncio.ensure_future(self._runtime.import_images(str(path)))

@@ -13,7 +13,7 @@ FLUSH_BYTES = 32 * 1024
 
 @dataclass(frozen=True, slots=True)
 class LogOptions:
-    """What a request asks for. `since` in UNIX seconds; `limit_bytes` below 0 means no limit; `tail` below 0: all."""
+    """The options of a request. `since` is in Unix seconds. A negative `limit_bytes` or `tail` means no limit."""
 
     follow: bool = False
     previous: bool = False

@@ -228,7 +228,7 @@ class SpdyForward:
         return ForwardedConnection(pair.port, send_data=send_data, send_error=send_error, taken=taken, ends_halves=True)
 
     async def _flush(self) -> None:
-        """Send what the session has to say, in its order; waits while the client does not take it."""
+        """Send the session's pending frames in order. Waits while the client does not read."""
         async with self._sending:
             if out := self._session.to_send():
                 await self._peer.send(out)

@@ -131,7 +131,7 @@ class RemoteCommand:
                 raise ChannelError(f"received a message on unknown channel {channel}")
 
     async def _write(self, data: bytes) -> bool:
-        """Write to stdin; return whether the process still reads it. Its exit is told by the output's end."""
+        """Write to stdin, and return whether the process still reads it. The end of its output signals its exit."""
         try:
             if data:
                 await self._stream.write(data)

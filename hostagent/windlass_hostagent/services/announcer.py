@@ -16,7 +16,7 @@ if TYPE_CHECKING:
 RENEW_SECONDS = 8.0
 RETRY_SECONDS = 1.0
 HOLD_SECONDS = 20.0
-"""An address is gone this long after the last renewal, before another node is told to take it (40 s of silence)."""
+"""An address expires this long after its last renewal, before it moves to another node (after 40 s without a heartbeat)."""
 IN_TOUCH_SECONDS = 15.0
 """How old the node's last heartbeat may be for a renewal."""
 log = get_logger(__name__)

@@ -1,4 +1,4 @@
-"""What a node does for Services of type LoadBalancer: answers for their addresses, and for their health."""
+"""A node's part of LoadBalancer Services: announces their addresses and serves their health checks."""
 
 import asyncio
 from collections.abc import Mapping

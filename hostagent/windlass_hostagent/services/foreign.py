@@ -19,7 +19,7 @@ class ForeignAddresses(Container[str]):
     """Nodes' addresses and those behind the Service `kubernetes`, as they are now."""
 
     def __init__(self, nodes: "Informer", slices: "Informer") -> None:
-        """`slices` has the index `service` by the time somebody asks."""
+        """`slices` must have the index `service` before the first lookup."""
         nodes.add_index("address", node_addresses)
         self._nodes, self._slices = nodes, slices
 

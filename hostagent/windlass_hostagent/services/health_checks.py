@@ -13,7 +13,7 @@ if TYPE_CHECKING:  # aiohttp is imported where there is something to serve
     from windlass.client import Informer
 
 Report = Callable[[ObjView, str], None]
-"""Tells on a Service, as a warning, that its port cannot be served."""
+"""Records a Warning event on a Service whose health check port cannot be served."""
 RETRY_SECONDS = 15.0
 ANSWER = """{{
 \t"service": {{
@@ -43,7 +43,7 @@ def count_local(slices: Sequence[ObjView], node_name: str) -> int:
 
 
 class HealthChecks:
-    """Listens at the ports that Services name, and answers as kube-proxy does."""
+    """Listens on the Services' health check ports, and responds as kube-proxy does."""
 
     def __init__(
         self, informers: "tuple[Informer, Informer]", node_name: str, *, is_healthy: Callable[[], bool], report: Report

@@ -26,7 +26,7 @@ MATCH = f"type='signal',interface='{MANAGER.interface}',member='PrepareForShutdo
 
 
 class LogindUnavailableError(Exception):
-    """There is no logind to ask: a machine without systemd, or one whose bus is away."""
+    """logind is unavailable: the machine has no systemd, or its bus is down."""
 
 
 class Logind:

@@ -64,7 +64,7 @@ class StaticPodDirectory:
             self._replace(name, pod)
 
     def _stat(self) -> dict[str, tuple[int, int, int]]:
-        """Return what tells one version of each file from another; a directory that is not there is empty."""
+        """Return each file's modification time, size and inode. A missing directory counts as empty."""
         found = {}
         try:
             entries = sorted(self._directory.iterdir())

@@ -51,7 +51,7 @@ class StatsCollector:
         return self._now
 
     async def run(self) -> None:
-        """Sample until cancelled; a runtime that does not answer costs one sample."""
+        """Sample until cancelled. A sample is skipped if the runtime does not respond."""
         while True:
             try:
                 await self.sample()

@@ -336,7 +336,7 @@ class BoundedMember(tarfile.TarInfo):
     """Rejects a long header by its declared size, because tarfile would read all of it into memory."""
 
     def _proc_member(self, tar: tarfile.TarFile) -> Any:
-        # What tarfile's source tells subclasses to override.
+        # tarfile's source names this as the method to override.
         if self.type in LONG_HEADERS and not 0 <= self.size <= MAX_PIECE:
             raise ArchiveError(f"a tar header of {self.size} bytes exceeds the limit of {MAX_PIECE}")
         return super()._proc_member(tar)  # type: ignore[misc]

@@ -112,7 +112,7 @@ def _fill(version: Path, payload: Payload) -> None:
             raise VolumeDriverError(f"path {path!r} conflicts with another path in this volume") from error
         with os.fdopen(descriptor, "wb") as file:
             file.write(content.data)
-            # The umask had its say at creation; the mode asked for is set on what was opened.
+            # The umask applied at creation, so set the requested mode on the open file.
             os.fchmod(file.fileno(), content.mode)
 
 

@@ -13,7 +13,7 @@ from windlass.plugin.hostfs.threads import in_own_thread
 from windlass.plugin.interfaces.volume import CreateVolumeRequest, Published, PublishRequest, VolumeUsage
 
 MODE = 0o777
-"""Of a new volume's top: whoever the containers run as may write, as with emptyDir."""
+"""The mode of a new volume's root. Any user may write, as in an emptyDir."""
 
 
 ONE_NODE = ("ReadWriteOnce", "ReadWriteOncePod")

@@ -28,7 +28,7 @@ class HostPathDriver(EphemeralDriver):
     sources = ("hostPath",)
 
     async def node_publish_volume(self, request: PublishRequest, access: VolumeAccess) -> Published:  # noqa: ARG002
-        """Check the path, and make it where its type says so; without a type an absent path becomes a directory."""
+        """Check the path, and create it if its type requires that. Without a type, a missing path becomes a directory."""
         behind = (request.persistent_volume or {}).get("spec") or request.volume
         source = behind["hostPath"]
         path, kind = source["path"], source.get("type") or ""
@@ -49,7 +49,7 @@ class HostPathDriver(EphemeralDriver):
 
 
 def check(path: str, kind: str) -> None:
-    """Check what is at a path, making it first where the type says so. Blocking. Raises VolumeDriverError, OSError."""
+    """Check a path against its type, after creating it if the type requires that. Blocks. Raises VolumeDriverError, OSError."""
     found = Path(path)
     if not found.exists():
         if kind in ("", "DirectoryOrCreate"):

@@ -78,7 +78,7 @@ def _is_address(text: str) -> bool:
 
 
 def is_loopback(server: str) -> bool:
-    """Return whether a server's address means the network namespace of whoever uses it."""
+    """Return whether a server's address refers to the client's own network namespace."""
     address = ipaddress.ip_address(server)
     address = getattr(address, "ipv4_mapped", None) or address
     return address.is_loopback or address.is_unspecified

@@ -11,11 +11,11 @@ from windlass_hostagent.pod_fields import log_name
 UNCONFINED = "unconfined"
 RUNTIME_DEFAULT = "runtime/default"
 SHARED = ("runAsUser", "runAsGroup", "runAsNonRoot", "seccompProfile", "appArmorProfile", "seLinuxOptions")
-"""What a container takes from its pod when it does not say it itself."""
+"""The fields that a container inherits from its pod unless it sets them."""
 
 
 class SecurityError(Exception):
-    """A container may not run as it asks: users see CreateContainerConfigError with this message."""
+    """A container violates its security context. Users see the message with CreateContainerConfigError."""
 
 
 @dataclass(frozen=True)
@@ -95,7 +95,7 @@ def groups_of(pod: ObjView) -> tuple[int, ...]:
 
 
 def seccomp_of(context: ObjView, defaults: SecurityDefaults) -> str:
-    """Return the seccomp profile in the words of ContainerConfig."""
+    """Return the seccomp profile for ContainerConfig."""
     profile = context.get("seccompProfile") or {}
     kind = profile.get("type")
     if context.get("privileged"):
@@ -106,7 +106,7 @@ def seccomp_of(context: ObjView, defaults: SecurityDefaults) -> str:
 
 
 def apparmor_of(context: ObjView) -> str:
-    """Return the AppArmor profile in the words of ContainerConfig, empty for the runtime's choice."""
+    """Return the AppArmor profile for ContainerConfig; '' for the runtime's default."""
     profile = context.get("appArmorProfile") or {}
     if profile.get("type") == "Localhost":
         return f"localhost/{profile.get('localhostProfile') or ''}"

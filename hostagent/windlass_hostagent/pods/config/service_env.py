@@ -1,4 +1,4 @@
-"""Variables that tell a container where Services are, as kubelet and Docker's links named them. Pure."""
+"""The environment variables with Services' addresses, named as by the kubelet and Docker links. Pure."""
 
 from collections.abc import Iterable
 

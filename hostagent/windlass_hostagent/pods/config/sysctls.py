@@ -28,7 +28,7 @@ def sysctls_of(pod: ObjView) -> dict[str, str]:
 
 
 def forbidden(pod: ObjView, allowed_unsafe: Sequence[str] = ()) -> str:
-    """Return why the pod's sysctls are refused, empty when they are not. A pattern may end with `*`."""
+    """Return why the pod's sysctls are rejected, or ''. A pattern may end with `*`."""
     spec = pod["spec"]
     for name in sysctls_of(pod):
         ipc, net = name.startswith(IPC), name.startswith("net.")

@@ -22,7 +22,7 @@ def host_text(host: str) -> str:
 
 
 def dial_failure(error: BaseException, host: str, port: int) -> str:
-    """Return kubelet's words for a failed connection. Pure."""
+    """Return the kubelet's message for a failed connection. Pure."""
     if isinstance(error, TimeoutError) and not getattr(error, "errno", None):
         return "context deadline exceeded"
     number = getattr(error, "errno", None)

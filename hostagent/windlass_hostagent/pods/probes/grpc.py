@@ -1,4 +1,4 @@
-"""The gRPC health protocol (grpc.health.v1.Health/Check) over HTTP/2, plain text. One connection, bounded answer."""
+"""The gRPC health protocol (grpc.health.v1.Health/Check) over plain-text HTTP/2. One connection, limited response."""
 
 import asyncio
 import struct
@@ -43,7 +43,7 @@ def _varint(number: int) -> bytes:
 
 
 def decode_status(body: bytes) -> int:
-    """Read the status out of a HealthCheckResponse with its prefix; 0 when it says none. Raises ProbeError. Pure."""
+    """Return the status in a length-prefixed HealthCheckResponse; 0 if it has none. Raises ProbeError. Pure."""
     if len(body) < 5 or body[0] != 0 or len(body) < 5 + int.from_bytes(body[1:5], "big"):
         raise ProbeError("malformed gRPC response")
     message = body[5 : 5 + int.from_bytes(body[1:5], "big")]

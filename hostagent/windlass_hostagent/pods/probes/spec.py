@@ -1,4 +1,4 @@
-"""A probe as the pod asks for it, with the API's defaults, and where it goes. Pure."""
+"""Parses a container's probes, with the API's defaults, and resolves their ports. Pure."""
 
 from collections.abc import Sequence
 from dataclasses import dataclass
@@ -16,7 +16,7 @@ class ProbeError(Exception):
 
 @dataclass(frozen=True, slots=True)
 class ProbeSpec:
-    """One probe. `handler` is the API's own object: exec, httpGet, tcpSocket or grpc in it says which."""
+    """One probe. `handler` is the API object, which has one of exec, httpGet, tcpSocket and grpc."""
 
     kind: str
     handler: ObjView
@@ -61,5 +61,5 @@ def resolve_port(container: ObjView, port: Any) -> int:
 
 
 def http_headers(action: ObjView) -> Sequence[tuple[str, str]]:
-    """Return the headers that an HTTP action asks for, in order."""
+    """Return the headers of an HTTP action, in order."""
     return [(str(h.get("name", "")), str(h.get("value", ""))) for h in action.get("httpHeaders") or ()]

@@ -89,7 +89,7 @@ class Terminator:
                 return
 
     async def stop_all(self, pod: Obj, running: Sequence[ContainerStatus], deadline: Deadline, *, ip: str) -> None:
-        """Stop all, in the order that the pod's sidecars ask for. Raises RuntimeDriverError."""
+        """Stop all containers, and the sidecars last. Raises RuntimeDriverError."""
         ended = {c.name: asyncio.Event() for c in running}
         after = stop_after(pod)
 

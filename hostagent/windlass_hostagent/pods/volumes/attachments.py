@@ -41,7 +41,7 @@ class NodeAttachments:
         self._loading, self._writing = asyncio.Lock(), asyncio.Lock()
 
     async def attach(self, volume: Obj) -> Obj:
-        """Return a PersistentVolume with what its attacher noted (`status.attachmentMetadata`), None where nobody attaches.
+        """Return a PersistentVolume with its attacher's `status.attachmentMetadata`, which is None without an attacher.
 
         One that has it is returned as it is: an agent saw it attached, and has not released it since. Raises
         VolumeDriverError while the volume is not attached, and ApiError.

@@ -132,7 +132,7 @@ class VolumeManager:
             await self._remove(uid)
             return
         async with entry.lock:
-            self._forget(uid)  # once more: a publication that was under way may have asked for objects
+            self._forget(uid)  # again, because a publication in progress may have fetched objects
             try:
                 await self._remove(uid)
             except VolumeDriverError as error:

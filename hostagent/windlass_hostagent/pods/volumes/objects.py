@@ -15,7 +15,7 @@ from windlass_hostagent.fetch import RESOURCES, Key, ObjectFetcher
 
 
 class WatchedObjects:
-    """Reads objects, and tells `on_change` the key of one that is no longer what was read last."""
+    """Reads objects, and calls `on_change` with the key of one that has changed since it was last read."""
 
     def __init__(self, client: Any, clock: Clock, on_change: Callable[[Key], None]) -> None:
         self._client = client
@@ -84,7 +84,7 @@ class WatchedObjects:
         async with asyncio.TaskGroup() as group:
             group.create_task(informer.run())
             await informer.wait_synced()
-            # It may have gone between the first read and the list, which tells of no deletion.
+            # A deletion between the first read and the list causes no event.
             self._compare(key, informer.get(key[1], key[2]))
 
     def _compare(self, key: Key, obj: Obj | None) -> None:
@@ -101,5 +101,5 @@ class WatchedObjects:
 
 
 def _version(obj: Obj | None) -> str:
-    """Return what tells two states of an object apart; '' when there is none."""
+    """Return an object's uid and resource version; '' if it does not exist."""
     return f"{obj['metadata'].get('uid', '')}/{obj['metadata'].get('resourceVersion', '')}" if obj else ""

@@ -36,7 +36,7 @@ class PodVolume:
     measuring: asyncio.Task[VolumeUsage] | None = None
 
     def due_at(self) -> float | None:
-        """Return when to publish (again), None when nothing asks for it."""
+        """Return when to publish the volume next; None if it is up to date."""
         if self.stale:
             return self.retry_at
         return self.refresh_at
@@ -73,7 +73,7 @@ class PodVolume:
         return task.result()
 
     async def _measure(self) -> VolumeUsage:
-        """Ask the driver, which walks the files."""
+        """Call the driver, which walks the files."""
         published, driver = self.published, self.driver
         if published is None or driver is None:
             return VolumeUsage()

@@ -13,7 +13,7 @@ RENEW_SHARE = 0.8
 MAX_AGE_SECONDS = 24 * 3600.0
 JITTER_SECONDS = 10.0
 TOLERANCE_SECONDS = 0.5
-"""Who comes back when told to comes in time: two clocks may differ by a rounding."""
+"""A token is renewed this much early, because the caller's timer and the wall clock may differ slightly."""
 Key = tuple[str, str, int]
 
 
@@ -33,7 +33,7 @@ class PodTokens:
         self._locks: dict[str, asyncio.Lock] = {}
 
     async def get(self, pod: Obj, audience: str, seconds: int) -> tuple[str, float]:
-        """Return a token and after how many seconds to ask again. Raises ApiError."""
+        """Return a token and the seconds until its renewal. Raises ApiError."""
         uid = pod["metadata"]["uid"]
         key = (str(pod["spec"].get("serviceAccountName") or "default"), audience, seconds)
         async with self._locks.setdefault(uid, asyncio.Lock()):

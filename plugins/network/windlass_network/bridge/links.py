@@ -36,7 +36,7 @@ IFF_UP = 1
 UNREACHABLE, UNREACHABLE_METRIC = 7, 4_278_198_272
 """The type and metric of the routes that earlier releases added for the cluster's ranges."""
 NO_MASTER = 0xFFFFFFFF
-"""Asks the kernel (Linux 5.15) for links that are no ports; an older one names none."""
+"""Filters a dump to links without a master, since Linux 5.15. An older kernel returns none."""
 NODE_MARK = "windlass-node:"
 """A bridge's alias is this and the directory of the node that made it, as far as the kernel keeps it."""
 ALIAS_LENGTH = 255

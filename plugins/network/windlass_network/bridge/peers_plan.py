@@ -68,7 +68,7 @@ def overlay_interface(bridge: str) -> str:
 
 
 def choose_mtu(asked: int, beneath: int, *, overlay: OverlayPlan | None) -> int:
-    """Return the pods' MTU: as asked (0: as large as fits). Raises ValueError when it does not fit the link beneath."""
+    """Return the pods' MTU: the configured one, or for 0 the largest that fits. Raises ValueError if it does not fit."""
     most = overlay.mtu if overlay else beneath
     if asked > most:
         taken = f", of which the tunnel uses {beneath - most}" if overlay else ""

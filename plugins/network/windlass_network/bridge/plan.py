@@ -23,7 +23,7 @@ class NodePlan:
 
 @dataclass(frozen=True, slots=True)
 class SandboxPlan:
-    """A sandbox's part. `addresses` carry their prefix length; `alias` tells whose link it is."""
+    """A sandbox's part. `addresses` have their prefix length. `alias` identifies the link's owner."""
 
     host_interface: str
     mac: str
@@ -71,5 +71,5 @@ def plan_sandbox(node: NodePlan, sandbox_id: str, ips: Sequence[str]) -> Sandbox
 
 
 def link_alias(bridge: str, sandbox_id: str) -> str:
-    """Mark a link as ours, so that collection never touches another node's or a foreign one."""
+    """Return the alias that marks a link as this node's. Garbage collection removes no other links."""
     return f"windlass:{bridge}:{sandbox_id}"

@@ -94,7 +94,7 @@ def _is_pooled(address: str, pools: Iterable[Pool]) -> bool:
 
 
 def _first_free(pools: Iterable[Pool], is_taken: Callable[[str], bool]) -> str:
-    """Return the lowest address that nobody has. It looks at no more of them than are taken, and one."""
+    """Return the lowest free address. It checks at most one address more than are taken."""
     for pool in pools:
         kind = ipaddress.IPv4Address if pool.version == 4 else ipaddress.IPv6Address
         for number in range(pool.first, pool.last + 1):

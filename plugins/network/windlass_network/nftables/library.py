@@ -47,7 +47,7 @@ class Session:
         self._context: int | None = None
 
     async def run(self, text: str) -> tuple[int, str]:
-        """Carry commands out, all or nothing; return 0, or another number and what is wrong in nft's words.
+        """Run commands as one transaction. Return 0, or an error code and nft's message.
 
         Raises OSError where the library is not installed.
         """

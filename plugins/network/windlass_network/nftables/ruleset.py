@@ -19,7 +19,7 @@ from windlass_network.services.frontends import DROP, Endpoint, Frontend
 
 TABLE = "inet windlass"
 MARK = 0x4000
-"""The bit of the packet mark that asks for masquerade on the way out; the one that Kubernetes uses, too."""
+"""The bit of the packet mark that requests masquerading. Kubernetes uses the same one."""
 
 MARK_CONNECTION = f"ct mark set ct mark or {SERVICE_CONNECTION_MARK:#x}"
 """Lets the host firewall recognise the connections that this table translates."""
@@ -316,7 +316,7 @@ def _refusal_rules(family: int) -> list[str]:
 
 
 def _masquerade_rules(masqueraded: Sequence[str]) -> list[str]:
-    """Pods that reach themselves, whoever is marked, and pods beside each other where the kernel cannot see answers."""
+    """Masquerade marked packets, hairpin connections, and those between pods whose replies bypass connection tracking."""
     rules = [
         f"meta mark & {MARK:#x} == {MARK:#x} meta mark set meta mark xor {MARK:#x} masquerade fully-random",
         "ct status dnat ip saddr . ip daddr @hairpin4 masquerade fully-random",

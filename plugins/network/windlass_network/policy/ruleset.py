@@ -140,7 +140,7 @@ def render_gates(policies: Mapping[PolicyKey, PolicyState]) -> Content:
 
 
 def skeleton(table: str) -> list[str]:
-    """Return the commands that make the table anew: it lets everything through."""
+    """Return the commands that replace the table with one that accepts everything."""
     lines = [f"add table {table}", f"delete table {table}", f"add table {table}"]
     for family in FAMILIES:
         lines.append(f"add set {table} self{family} {{ type {ADDRESS[family]} . {ADDRESS[family]}; }}")

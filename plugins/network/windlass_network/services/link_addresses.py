@@ -49,7 +49,7 @@ def _is_announced(address: Any) -> bool:
 
 
 def _hold(netlink: Any, node_ip: str, addresses: Collection[str], seconds: float) -> None:
-    """Add addresses to the link that has the node's own, or renew them, and tell the neighbours. Needs CAP_NET_ADMIN."""
+    """Add or renew addresses on the link of the node's address, and notify the neighbours. Needs CAP_NET_ADMIN."""
     found = _link_of(netlink, node_ip)
     if found is None:
         return

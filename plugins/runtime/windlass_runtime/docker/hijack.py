@@ -25,7 +25,7 @@ async def _connect(endpoint: str) -> Connection:
 
 
 def request_head(path: str, host: str, body: bytes) -> bytes:
-    """Build the request that asks for the upgrade. Pure. A body that Docker does not expect would become stdin."""
+    """Build the upgrade request. Pure. A body that Docker does not expect would become stdin."""
     lines = [
         f"POST {path} HTTP/1.1",
         f"Host: {host}",
@@ -38,7 +38,7 @@ def request_head(path: str, host: str, body: bytes) -> bytes:
 
 
 def status_of(head: bytes) -> int:
-    """Return the status code of an answer's head. Pure; raises ValueError for what is not HTTP."""
+    """Return the status code of a response head. Pure. Raises ValueError if it is not HTTP."""
     version, code, *_ = head.split(b"\r\n", 1)[0].split(b" ", 2)
     if not version.startswith(b"HTTP/"):
         raise ValueError("the response is not HTTP")
@@ -46,7 +46,7 @@ def status_of(head: bytes) -> int:
 
 
 async def open_stream(engine: DockerEngine, path: str, body: dict[str, Any] | None = None) -> Connection:
-    """Ask for the upgrade and hand over the connection. Raises as `DockerEngine.request` does."""
+    """Request the upgrade and return the connection. Raises as `DockerEngine.request` does."""
     url = urlsplit(await engine.url(path))
     data = json.dumps(body).encode() if body is not None else b""
     try:

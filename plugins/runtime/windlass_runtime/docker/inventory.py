@@ -24,7 +24,7 @@ INSPECTS = 16
 
 
 def _worth_keeping(attrs: Attrs) -> Attrs:
-    """Return an inspect result without what nobody here reads and without empty settings: half of its memory."""
+    """Return an inspect result without unused fields and empty settings, which halves its memory."""
     return {
         key: {name: field for name, field in value.items() if field and name not in UNREAD}
         if key in ("HostConfig", "Config")

@@ -62,7 +62,7 @@ class DockerStream:
         self._ended = True
 
     async def write(self, data: bytes) -> None:
-        """Send to stdin. What is sent after the process has gone is lost, as with a pipe nobody reads."""
+        """Write to stdin. Data is discarded after the process has exited."""
         with contextlib.suppress(ConnectionError):
             self._writer.write(data)
             await self._writer.drain()

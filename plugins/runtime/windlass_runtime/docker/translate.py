@@ -124,10 +124,10 @@ def place_in(attrs: Mapping[str, Any], place: Place) -> Place:
 
 
 def _mount(mount: Mount) -> dict[str, Any]:
-    # Private is Docker's own choice, but for sources around its data, where it takes rslave and refuses to be told.
+    # Private is Docker's default, except for sources that contain its data directory. There it uses rslave and rejects private.
     options: dict[str, Any] = {} if mount.propagation == "private" else {"Propagation": mount.propagation}
     if mount.recursive_readonly:
-        # Docker makes what lies below read-only where the kernel can; this has it refuse where it cannot.
+        # Docker makes submounts read-only if the kernel supports that. This option makes it fail otherwise.
         options["ReadOnlyForceRecursive"] = True
     return {
         "Type": "bind",

@@ -99,7 +99,7 @@ class HollowDriver:
         self._config.faults[verb] = Fault(reason, times=times)
 
     async def start(self) -> None:
-        """Do nothing but what the configuration asks for."""
+        """Apply the configured delay and failure."""
         await self._act("start")
 
     async def close(self) -> None:
@@ -245,7 +245,7 @@ class HollowDriver:
         return None
 
     async def stop_container(self, container_id: str, timeout_seconds: float) -> None:
-        """Take as long as the behaviour says, at most the timeout (then it was killed)."""
+        """Wait for the container's stop time. If that exceeds the timeout, it counts as killed."""
         container = self._containers.get(container_id)
         if container is None or container.status.state is not ContainerState.RUNNING:
             return
@@ -321,7 +321,7 @@ class HollowDriver:
         return fault.reason if fault else ""
 
     async def exec(self, container_id: str, command: Sequence[str], *, stdin: bool, tty: bool) -> HollowStream:
-        """Connect to a command that prints what the annotations say, then what is sent to it."""
+        """Connect to a command that prints the output from the annotations, and then echoes its input."""
         container = self._running(container_id)
         await self._act("exec", container.annotations)
         configured = exec_behaviour(container.annotations, command[0])
@@ -343,7 +343,7 @@ class HollowDriver:
         return HollowStream([], ended, stdin=stdin)
 
     async def container_stats(self) -> Sequence[ContainerStats]:
-        """Return what the annotations say about every running container."""
+        """Return the usage of every running container, from its annotations."""
         self._settle()
         await self._act("container_stats")
         running = [c for c in self._containers.values() if c.status.state is ContainerState.RUNNING]

@@ -94,7 +94,7 @@ def behaviour_of(annotations: Mapping[str, str], default: Behaviour) -> Behaviou
 
 
 def fault_of(annotations: Mapping[str, str], verb: str) -> Fault | None:
-    """Return the fault that a pod asks for in a verb, if any."""
+    """Return the failure that a pod's annotations inject into a method, if any."""
     reason = annotations.get(f"{PREFIX}fail-{verb.replace('_', '-')}")
     return Fault(reason, f"{verb} failed: failure injected by a pod annotation") if reason else None
 

@@ -37,7 +37,7 @@ class HollowStream:
                 yield "stdout", data
 
     async def write(self, data: bytes) -> None:
-        """Take input; waits while nobody reads the output."""
+        """Queue input. Waits while the output is not being read."""
         if not self._closed.is_set():
             await self._input.put(data)
             self._written.set()

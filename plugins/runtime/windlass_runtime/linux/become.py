@@ -55,7 +55,7 @@ def become(config: Config, argv: Sequence[str], *, terminal: int = -1, new_direc
     """Execute the program. Never returns. Raises OSError with runc's message if that fails."""
     isolated = bool(config["namespaces"])
     if isolated:
-        capabilities.confine(config["capabilities"])  # before any path that the pod has a say in
+        capabilities.confine(config["capabilities"])  # before opening any path that the pod controls
     who = identity.resolve(config.get("user") or "", config.get("supplemental_groups") or ())
     working_dir = config.get("working_dir") or "/"
     if new_directory and isolated:

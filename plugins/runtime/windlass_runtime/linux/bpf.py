@@ -34,7 +34,7 @@ class Program:
         return self._labels
 
     def place(self, label: int) -> None:
-        """Say that a label is here."""
+        """Place a label at the next instruction."""
         self._places[label] = len(self.code)
 
     def emit(self, operation: int, value: int, yes: int = 0, no: int = 0) -> None:
@@ -84,7 +84,7 @@ class Program:
 
 
 def ranges(actions: dict[int, int]) -> list[tuple[int, int, int]]:
-    """Join system calls with the same answer whose numbers follow each other: (first, last, action). Pure."""
+    """Merge consecutive system call numbers with the same action into (first, last, action). Pure."""
     out: list[tuple[int, int, int]] = []
     for number in sorted(actions):
         if out and out[-1][1] == number - 1 and out[-1][2] == actions[number]:

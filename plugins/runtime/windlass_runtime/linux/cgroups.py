@@ -199,7 +199,7 @@ def _confine_devices(group: Path, devices: Sequence[str]) -> None:
 
 
 def device_rules(devices: Sequence[Mapping[str, str]]) -> list[str]:
-    """Return the rules of the devices asked for. Raises OSError for a path without one."""
+    """Return the cgroup rules for the requested devices. Raises OSError for a missing path."""
     rules = []
     for device in devices:
         found = Path(device["host_path"]).stat()
@@ -257,7 +257,7 @@ def kill(directory: Path) -> None:
 
 
 def leave(own: Path) -> None:
-    """Remove a group of `join_child`; what still runs in it (a daemon that somebody started) moves up."""
+    """Remove a group of `join_child`. Its remaining processes, such as daemons, move to the parent."""
     with contextlib.suppress(OSError):
         for pid in members(own):
             with contextlib.suppress(OSError):

@@ -38,6 +38,6 @@ def _confine(folder: Path) -> None:
     os.fchdir(root)
     os.chroot(".")
     capabilities.confine(())
-    # Held until the exec, so that nobody traces us before; not used, so that the program cannot be read.
+    # Permitted until the exec, so that no container can trace us. Not effective, so that the program is unreadable.
     sys_.set_capabilities(sys_.permitted_capabilities(), 0)
     sys_.no_new_privileges()

@@ -39,7 +39,7 @@ def enter(directory: Path, config: Mapping[str, Any]) -> None:
     _overlay(directory, root, config["lower"], Path(config.get("layers_dir") or "/"))
     _kernel_file_systems(root, config)
     if not (config.get("privileged") or config.get("unmasked_proc")):
-        _mask(root)  # before the volumes, whose links would have a say in it
+        _mask(root)  # before the volumes, whose symlinks could redirect it
     top = os.open(root, os.O_PATH | os.O_DIRECTORY | os.O_CLOEXEC)
     for mount, copy in sorted(zip(mounts, copies, strict=True), key=lambda m: m[0]["container_path"].count("/")):
         _bind(top, mount, copy)

@@ -59,7 +59,7 @@ REFUSED: Mapping[str, tuple[str, ...]] = {
     "SYSLOG|SYS_ADMIN": ("syslog",),
     "!": ("io_uring_setup", "io_uring_enter", "io_uring_register"),
 }  # fmt: skip
-"""What is refused without the capability (any of them); "" and "!" always, the latter with ENOSYS."""
+"""The calls that are denied without one of these capabilities. "" and "!" are always denied, the latter with ENOSYS."""
 
 
 @functools.cache

@@ -69,7 +69,7 @@ def mount(source: str, target: str, kind: str = "", flags: int = 0, data: str = 
 
 
 def unmount(target: str) -> None:
-    """Unmount, at the latest when nobody uses it any more. Raises OSError."""
+    """Unmount lazily. Raises OSError."""
     _check(_libc.umount2(target.encode(), MNT_DETACH), f"umount {target}")
 
 
@@ -102,7 +102,7 @@ def open_in_root(root: int, path: str) -> int:
         try:
             return _call("openat2", root, os.fsencode(path), how, ctypes.c_size_t(len(how)), what=path)
         except BlockingIOError:
-            continue  # a rename or mount somewhere on the machine while `..` was resolved: the kernel says try again
+            continue  # EAGAIN: a rename or mount raced with the resolution of `..`
 
 
 def pivot_root() -> None:

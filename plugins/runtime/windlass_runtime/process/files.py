@@ -24,7 +24,7 @@ def read_json(path: Path) -> dict[str, Any] | None:
 
 
 def boot_id() -> str:
-    """Return what names this boot of the machine: process ids and start times begin anew with each."""
+    """Return the id of this boot. Process ids and start times are unique only within one."""
     return Path("/proc/sys/kernel/random/boot_id").read_text().strip()
 
 

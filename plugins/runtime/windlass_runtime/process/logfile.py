@@ -113,7 +113,7 @@ def _history(path: Path, reader: LogReader, most: int) -> Iterator[LogLine]:
 async def read_log(
     path: Path, wanted: Wanted, *, watch: DirectoryWatch | None, ended: Callable[[], Awaitable[bool]]
 ) -> AsyncIterator[LogLine]:
-    """Yield the log, rotated parts first; with a `watch` of its directory, go on until `ended` says so."""
+    """Yield the log, rotated files first. With a `watch` of its directory, follow it until `ended` returns True."""
     most = TAIL_BYTES if wanted.tail >= 0 else -1
     reader = LogReader(path, most)
     try:

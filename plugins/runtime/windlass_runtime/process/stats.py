@@ -65,10 +65,10 @@ class StatsReader:
         )
 
     def _written(self, found: ContainerStatus, config: Mapping[str, Any], directory: Path, now: float) -> int:
-        """Return what the container wrote; -1 where nobody can tell, as it writes on the host itself."""
+        """Return the size of the container's writable layer; -1 if it is unknown, or the container writes to the host."""
         if not config["namespaces"]:
             return -1
-        if config["lower"] == "/":  # its layer is in memory, in its own mount namespace: ask through its root
+        if config["lower"] == "/":  # its layer is a tmpfs in its own mount namespace, reachable through its root
             with contextlib.suppress(OSError):
                 held = os.statvfs(f"/proc/{found.pid}/root/")
                 return (held.f_blocks - held.f_bfree) * held.f_frsize

@@ -88,7 +88,9 @@ class ExecStream:
         try:
             await self._wake.wait()
         finally:
-            for descriptor in self._outputs:  # `close` may have been here, and their numbers be somebody else's
+            for (
+                descriptor
+            ) in self._outputs:  # not `watched`: `close` may have closed them, and the numbers may be reused
                 loop.remove_reader(descriptor)
 
     async def write(self, data: bytes) -> None:

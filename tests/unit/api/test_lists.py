@@ -4,7 +4,7 @@ import gzip
 
 import pytest
 
-from windlass.registry.generic.continuation import SNAPSHOT_SECONDS
+from windlass.registry.generic.continuation import MAX_FINISHED, SNAPSHOT_SECONDS
 
 CMS = "/api/v1/namespaces/default/configmaps"
 PODS = "/api/v1/namespaces/default/pods"
@@ -256,3 +256,19 @@ async def test_a_list_that_goes_on_in_the_present_takes_nothing_from_another(api
     gone = await api.call("GET", f"{CMS}?limit=2&continue={old['metadata']['continue']}")
     assert names(await api.get(f"{CMS}?limit=2&continue={gone.json['metadata']['continue']}")) == ["c006", "c007"]
     assert names(await api.get(f"{CMS}?limit=2&continue={other['metadata']['continue']}")) == ["c002", "c003"]
+
+
+async def test_finished_lists_are_evicted_before_one_that_is_still_read(api, make):
+    async def next_page(page):
+        return await api.call("GET", f"{CMS}?continue={page['metadata']['continue']}")
+
+    await fill(api, make, 2)
+    slow, finished = await api.get(f"{CMS}?limit=1"), []
+    for number in range(5 * MAX_FINISHED):
+        finished.append(await api.get(f"{CMS}?limit=1"))
+        await api.ok("POST", CMS, make.config_map(f"new{number}"))
+        assert (await next_page(finished[-1])).status == 200
+    await api.get(CMS)
+    assert (await next_page(finished[1])).status == 410
+    assert (await next_page(finished[-1])).status == 200
+    assert names((await next_page(slow)).json) == ["c001"]

@@ -21,7 +21,9 @@ if TYPE_CHECKING:
     from windlass.store.cache.watchcache import CachedObject
 
 SNAPSHOT_SECONDS = 300.0
-MAX_SNAPSHOTS = 64
+MAX_SNAPSHOTS = 512
+MAX_FINISHED = 16
+"""A list that was read to its end is needed only if a client repeats a request."""
 TOKEN_VERSION = "meta.k8s.io/v1"  # noqa: S105 - the format's name, not a secret
 INCONSISTENT = -1
 MAX_TOKEN_LENGTH = 4096
@@ -58,37 +60,40 @@ SnapshotKey = tuple[str, str, str, str, int]
 """Kind's storage prefix, namespace, label selector, field selector, revision."""
 
 
-@dataclass(frozen=True, slots=True)
-class Snapshot:
-    """A whole list, in order, as of a revision."""
+@dataclass(slots=True)
+class _Kept:
+    """A whole list at one revision. `readers` have received its first page and not yet its last."""
 
     items: "Sequence[CachedObject]"
     expires: float
+    readers: int
 
 
 class Snapshots:
-    """The snapshots of paginated lists. Their number and age are limited, and the oldest is evicted first."""
+    """The snapshots of paginated lists. Each keeps old versions of objects in memory, so their number and age are limited."""
 
     def __init__(self, clock: Clock) -> None:
         self._clock = clock
-        self._snapshots: OrderedDict[SnapshotKey, Snapshot] = OrderedDict()
+        self._kept: OrderedDict[SnapshotKey, _Kept] = OrderedDict()
 
-    def keep(self, key: SnapshotKey, items: "Sequence[CachedObject]") -> Snapshot:
+    def keep(self, key: SnapshotKey, items: "Sequence[CachedObject]") -> None:
         """Keep a list for its later pages."""
-        snapshot = Snapshot(items, self._clock.monotonic() + SNAPSHOT_SECONDS)
-        self._snapshots[key] = snapshot
-        self._snapshots.move_to_end(key)
-        while len(self._snapshots) > MAX_SNAPSHOTS:
-            self._snapshots.popitem(last=False)
-        return snapshot
+        readers = self._kept.pop(key).readers if key in self._kept else 0
+        self._kept[key] = _Kept(items, self._clock.monotonic() + SNAPSHOT_SECONDS, readers + 1)
+        self._evict()
 
-    def find(self, key: SnapshotKey) -> Snapshot | None:
-        """Return the list as it was then, or None when it is no longer kept."""
-        self.expire()
-        return self._snapshots.get(key)
+    def find(self, key: SnapshotKey) -> "Sequence[CachedObject] | None":
+        """Return a list, or None if it is no longer kept."""
+        self._evict()
+        return self._kept[key].items if key in self._kept else None
 
-    def expire(self) -> None:
-        """Drop what is too old. Called on every look-up, and by the server's ticker so that memory comes back."""
+    def finish(self, key: SnapshotKey) -> None:
+        """Note that a client has received the last page of a kept list."""
+        self._kept[key].readers = max(0, self._kept[key].readers - 1)
+        for finished in [key for key, kept in self._kept.items() if not kept.readers][:-MAX_FINISHED]:
+            del self._kept[finished]
+
+    def _evict(self) -> None:
         now = self._clock.monotonic()
-        for key in [key for key, snapshot in self._snapshots.items() if snapshot.expires <= now]:
-            del self._snapshots[key]
+        while self._kept and (len(self._kept) > MAX_SNAPSHOTS or next(iter(self._kept.values())).expires <= now):
+            self._kept.popitem(last=False)

@@ -135,14 +135,12 @@ class Lister:
         if token.revision == INCONSISTENT:
             await wait_for_version(self._backend, "")
             return await self._first(selection, options, after=token.start)
-        snapshot = self._snapshots.find(self._key(selection, options, token.revision))
-        if snapshot is not None:
-            return self._page(
-                snapshot.items,
-                bisect.bisect_right(snapshot.items, token.start, key=position_of),
-                token.revision,
-                options,
-            )
+        key = self._key(selection, options, token.revision)
+        if (items := self._snapshots.find(key)) is not None:
+            page = self._page(items, bisect.bisect_right(items, token.start, key=position_of), token.revision, options)
+            if not page.continue_:
+                self._snapshots.finish(key)
+            return page
         if not self._unchanged_since(token.revision):
             raise expired(COMPACTED, Token(INCONSISTENT, token.start).encode())
         return await self._first(selection, options, after=token.start)

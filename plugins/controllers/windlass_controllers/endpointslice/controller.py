@@ -75,7 +75,9 @@ class EndpointSliceController(KeyedController):
         async for pod in each(pods, ZONE_COST):
             if node := self._nodes.get("", pod["spec"].get("nodeName") or ""):
                 zones[node["metadata"]["name"]] = (node["metadata"].get("labels") or {}).get(ZONE, "")
-        await self._writer.write(key, namespace, await compute(_plan, service, pods, zones, existing))
+        plan = await compute(_plan, service, pods, zones, existing)
+        del pods, existing  # so that the informers free replaced objects one by one
+        await self._writer.write(key, namespace, plan)
         return None
 
 

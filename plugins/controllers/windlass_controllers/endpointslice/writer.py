@@ -16,11 +16,14 @@ class SliceWriter:
         self.expected = Expectations(slices, clock)
 
     async def write(self, key: str, namespace: str, plan: SlicePlan) -> None:
-        """Carry a plan out. Raises ApiError; a slice that is gone meanwhile brings the key back by its event."""
-        for made in plan.create:
-            self.expected.wrote(key, await self._client.create(ENDPOINTSLICES, made, namespace))
-        for changed in plan.update:
-            self.expected.wrote(key, await update_existing(self._client, ENDPOINTSLICES, changed))
-        for gone in plan.delete:
-            if await delete_existing(self._client, ENDPOINTSLICES, gone):
+        """Apply a plan. Raises ApiError. A slice that was deleted meanwhile enqueues the key by its event.
+
+        The plan is emptied step by step: freeing the endpoints of a large Service at once would block the event loop.
+        """
+        while plan.create:
+            self.expected.wrote(key, await self._client.create(ENDPOINTSLICES, plan.create.pop(0), namespace))
+        while plan.update:
+            self.expected.wrote(key, await update_existing(self._client, ENDPOINTSLICES, plan.update.pop(0)))
+        while plan.delete:
+            if await delete_existing(self._client, ENDPOINTSLICES, gone := plan.delete.pop(0)):
                 self.expected.deleted(key, gone)

@@ -114,5 +114,6 @@ class NetworkPolicyController(KeyedController):
         ]
         pods, namespaces = await self._candidates(policy)
         plan = await compute(plan_policy, policy, pods, self._labels(namespaces), existing)
+        del pods, existing  # so that the informers free replaced objects one by one
         await self._writer.write(key, namespace, plan)
         return None

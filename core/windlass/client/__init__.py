@@ -1,6 +1,6 @@
 """The asyncio client for the Kubernetes API, used by controllers, the scheduler, agents and plugins."""
 
-from windlass.client.client import Client, Fence, WatchEvent, error_of
+from windlass.client.client import Client, Fence, WatchEvent, error_of, list_pages
 from windlass.client.discovery import DiscoveredResource, ServedResources, discover
 from windlass.client.failover import Failover
 from windlass.client.informer import Informer, InformerFactory
@@ -38,6 +38,7 @@ __all__ = [
     "WorkQueue",
     "discover",
     "error_of",
+    "list_pages",
     "load_kubeconfig",
     "own_key",
     "reconcile_loop",

@@ -111,31 +111,6 @@ class Client:
         headers = {"Accept": METADATA_ONLY_LIST} if metadata_only else None
         return await self._object("GET", path_of(resource, namespace), params=params, headers=headers)
 
-    async def pages(
-        self,
-        resource: Resource,
-        namespace: str = "",
-        *,
-        label_selector: str = "",
-        field_selector: str = "",
-        metadata_only: bool = False,
-    ) -> AsyncIterator[Obj]:
-        """Yield the pages of one consistent list, so that a large one cannot block the loop. May raise GoneError."""
-        continue_ = ""
-        while True:
-            page = await self.list(
-                resource,
-                namespace,
-                label_selector=label_selector,
-                field_selector=field_selector,
-                limit=PAGE_SIZE,
-                continue_=continue_,
-                metadata_only=metadata_only,
-            )
-            yield page
-            if not (continue_ := (page.get("metadata") or {}).get("continue") or ""):
-                return
-
     async def watch(  # noqa: PLR0913 - the options of the API's watch, each by keyword
         self,
         resource: Resource,
@@ -308,6 +283,19 @@ class Client:
         if writes and self.fence is not None:
             headers[FENCE_HEADER] = self.fence.header()
         return {**headers, **(extra or {})}
+
+
+async def list_pages(client: Client, resource: Resource, namespace: str = "", **options: Any) -> AsyncIterator[Obj]:
+    """Yield the pages of one consistent list, so that a large one cannot block the event loop.
+
+    `options` are those of `Client.list`. Raises GoneError if the list expires between two pages.
+    """
+    continue_ = ""
+    while True:
+        page = await client.list(resource, namespace, limit=PAGE_SIZE, continue_=continue_, **options)
+        yield page
+        if not (continue_ := (page.get("metadata") or {}).get("continue") or ""):
+            return
 
 
 _PODS = Resource("", "v1", "pods")

@@ -18,7 +18,7 @@ from windlass.apimachinery.apply.envelope import SharingParser
 from windlass.apimachinery.label_index import Selection
 from windlass.apimachinery.scheme import Resource
 from windlass.apimachinery.types import Obj
-from windlass.client.client import Client, WatchEvent
+from windlass.client.client import Client, WatchEvent, list_pages
 from windlass.client.indexer import Indexer, IndexFunction, Key, Objects, SelectionsFunction, key_of
 from windlass.client.sharing import SharedParts
 from windlass.clock import Clock
@@ -250,7 +250,7 @@ class Informer:
         """Return the list's resource version, and the objects that differ from the cache. A deleted one is None."""
         changed: dict[Key, Obj | None] = {}
         gone, version = self._indexer.copy(), ""
-        async for page in self._client.pages(self.resource, self._namespace, **self._options):
+        async for page in list_pages(self._client, self.resource, self._namespace, **self._options):
             version = str((page.get("metadata") or {}).get("resourceVersion") or "")
             async for obj in each(_typed_items(page), OBJECT_COST):
                 key = key_of(obj)

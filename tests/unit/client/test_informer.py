@@ -272,3 +272,19 @@ async def test_a_backlog_of_events_is_delivered_in_slices(client, api, monkeypat
     monkeypatch.setattr(api, "_lines", buffered)
     assert await most_per_iteration(watch(), seen) <= 100
     assert await watch() == 2000
+
+
+async def test_a_client_needs_only_list_and_watch(clock, background):
+    class TwoPages:
+        async def list(self, _resource, _namespace, *, continue_, **_):
+            metadata = {"resourceVersion": "7", "continue": "" if continue_ else "second"}
+            return {"metadata": metadata, "items": [pod(continue_ or "first")]}
+
+        async def watch(self, *_, **__):
+            yield await asyncio.Event().wait()
+
+    informer = Informer(TwoPages(), PODS, clock=clock)
+    background(informer.run())
+    await clock.settle()
+    assert informer.has_synced
+    assert sorted(informer.keys) == [("default", "first"), ("default", "second")]

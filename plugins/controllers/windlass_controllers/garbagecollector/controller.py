@@ -12,7 +12,7 @@ from typing import Any
 from windlass import ApiError, ConflictError, NotFoundError, Obj, Resource
 from windlass.aio import each, within
 from windlass.apis.resources import CUSTOMRESOURCEDEFINITIONS
-from windlass.client import Informer, ServedResources, WorkQueue, reconcile_loop
+from windlass.client import Informer, ServedResources, WorkQueue, list_pages, reconcile_loop
 from windlass.logs import get_logger
 from windlass.plugin.interfaces.controller import ControllerContext
 from windlass_controllers.batches import POD_COST
@@ -285,7 +285,7 @@ class GarbageCollector:
             if resource in current or resource not in self._followed or (node.namespace and not resource.namespaced):
                 continue
             with suppress(NotFoundError):
-                async for page in self._client.pages(resource, node.namespace, metadata_only=True):
+                async for page in list_pages(self._client, resource, node.namespace, metadata_only=True):
                     nodes = (node_of(obj, resource.api_version, kind) for obj in page.get("items") or ())
                     found |= {one.uid: one for one in nodes if any(owner.uid == node.uid for owner in one.owners)}
         return list((found | {one.uid: one for one in self.graph.dependents(node.uid)}).values())

@@ -16,7 +16,7 @@ from prometheus_client.parser import text_string_to_metric_families
 
 from windlass import ApiError, Clock, NotFoundError
 from windlass.apis.resources import PODS, SERVICES
-from windlass.client import Client
+from windlass.client import Client, list_pages
 from windlass.objects import from_label_selector, from_labels
 from windlass.plugin.interfaces.metrics import MetricQuery
 
@@ -53,7 +53,7 @@ class PublishedMetrics:
         except NotFoundError:
             return None
         selector = from_labels(service["spec"].get("selector") or {})
-        pages = self._client.pages(PODS, query.namespace, label_selector=str(selector))
+        pages = list_pages(self._client, PODS, query.namespace, label_selector=str(selector))
         found = await self.pods_metric(query, [pod async for page in pages for pod in page["items"]])
         return None if found is None else sum(found.values())
 

@@ -5,7 +5,7 @@ from typing import Any
 
 from windlass import Obj, Resource
 from windlass.apis.resources import PERSISTENTVOLUMECLAIMS, PERSISTENTVOLUMES, PODS
-from windlass.client import Client, own_key, split_key
+from windlass.client import Client, list_pages, own_key, split_key
 from windlass.objects.volumes import claims_of
 from windlass.plugin.interfaces.controller import ControllerContext
 from windlass_controllers.keyed import KeyedController, update_existing
@@ -55,7 +55,7 @@ class ClaimProtection(KeyedController):
 
     async def _is_used_after_all(self, claim: Obj) -> bool:
         """Ask the API server: a pod may be bound that our copy does not show yet."""
-        async for page in self._client.pages(PODS, claim["metadata"]["namespace"]):
+        async for page in list_pages(self._client, PODS, claim["metadata"]["namespace"]):
             if is_used(claim, page["items"]):
                 return True
         return False

@@ -35,10 +35,9 @@ class Pods:
     async def get(self, resource, name, namespace):
         return {"spec": {"selector": {"app": "web"}}}
 
-    async def pages(self, resource, namespace, *, label_selector):
+    async def list(self, resource, namespace, *, label_selector, **_):
         assert label_selector == "app=web"
-        for name in self.texts:
-            yield {"items": [pod(name)]}
+        return {"items": [pod(name) for name in self.texts]}
 
 
 def pod(name, **annotations):

@@ -5,6 +5,7 @@ search, so a selector without any costs as much as its namespaces have objects.
 """
 
 from collections.abc import Collection, Hashable, Iterable, Iterator, Mapping, Sequence
+from itertools import chain
 from typing import Generic, NamedTuple, TypeVar
 
 from windlass.apimachinery.selectors import LabelSelector
@@ -50,8 +51,7 @@ class _Postings(Generic[T]):
                     del self._items[pair]
 
     def under(self, pairs: Iterable[_Pair]) -> Iterator[T]:
-        for pair in pairs:
-            yield from self._items.get(pair, ())
+        return chain.from_iterable(self._items.get(pair, ()) for pair in pairs)
 
     def rarest(self, selection: Selection) -> Sequence[_Pair]:
         """Return pairs of which every selected object has exactly one: of all such lists, that with the fewest items."""

@@ -34,6 +34,8 @@ FENCE_HEADER = "Windlass-Fence"
 _EVENT = re.compile(rb'\{"type":"(ADDED|MODIFIED|DELETED|BOOKMARK)","object":')
 PAGE_SIZE = 100
 """A page is parsed in one step, which takes about 50 µs for each pod."""
+_PAGE_SIZES = {"endpointslices": 10}
+"""Smaller pages for large objects: an EndpointSlice has up to 100 endpoints."""
 TURN_BYTES = 64 * 1024
 """How much of a watch's backlog is handled before other tasks run."""
 MAX_LINE_BYTES = 8 * 1024 * 1024
@@ -290,9 +292,9 @@ async def list_pages(client: Client, resource: Resource, namespace: str = "", **
 
     `options` are those of `Client.list`. Raises GoneError if the list expires between two pages.
     """
-    continue_ = ""
+    continue_, limit = "", _PAGE_SIZES.get(resource.plural, PAGE_SIZE)
     while True:
-        page = await client.list(resource, namespace, limit=PAGE_SIZE, continue_=continue_, **options)
+        page = await client.list(resource, namespace, limit=limit, continue_=continue_, **options)
         yield page
         if not (continue_ := (page.get("metadata") or {}).get("continue") or ""):
             return

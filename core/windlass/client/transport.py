@@ -25,6 +25,8 @@ from windlass.errors import RequestTimeoutError, UnavailableError
 CONNECT_SECONDS = 10.0
 REQUEST_SECONDS = 60.0
 MAX_HANDSHAKES = 4
+REQUESTS_PER_TURN = 8
+"""How many requests start in one iteration of the event loop. Each costs about 0.3 ms."""
 ASK_AFTER_SECONDS, ASK_EVERY_SECONDS, ASK_TIMES = 15, 5, 3
 """When the kernel asks a silent server whether it is there, and how often in vain before the connection counts as broken."""
 
@@ -83,7 +85,13 @@ class _Connector(aiohttp.TCPConnector):
     def __init__(self, socket_factory: Callable[[Any], socket.socket]) -> None:
         super().__init__(limit=0, limit_per_host=0, socket_factory=socket_factory)
         self._handshakes = asyncio.Semaphore(MAX_HANDSHAKES)
+        self._starts = asyncio.Semaphore(REQUESTS_PER_TURN)
         self.switches = 0
+
+    async def wait_for_turn(self) -> None:
+        """Return at once, or in a later iteration of the event loop if this one has started enough requests."""
+        await self._starts.acquire()
+        asyncio.get_running_loop().call_soon(self._starts.release)
 
     async def connect(self, *args: Any, **kwargs: Any) -> Connection:
         """Return an idle connection or a new one."""
@@ -114,6 +122,8 @@ class HttpTransport:
 
     async def request(self, request: HttpRequest) -> HttpResponse:
         """Send a request and read the whole response."""
+        if self._connector is not None:
+            await self._connector.wait_for_turn()
         timeout = aiohttp.ClientTimeout(total=REQUEST_SECONDS, connect=CONNECT_SECONDS)
         with _translated(self.on_failure):
             async with self._open(request, timeout) as response:
@@ -158,7 +168,7 @@ class HttpTransport:
         """Close the connections."""
         if self._session is not None:
             await self._session.close()
-            self._session = None
+            self._session = self._connector = None
         if self._reserved is not None:
             await self._reserved.close()
 

@@ -8,13 +8,15 @@ import heapq
 import itertools
 from collections import deque
 
-from windlass.aio import wait_event
+from windlass.aio import wait_event, yield_to_loop
 from windlass.clock import Clock
 
 BASE_DELAY_SECONDS = 0.005
 MAX_DELAY_SECONDS = 60.0
 TICK_SECONDS = 0.0001
 """Less than this is no time: a wait for a rounding error would be repeated forever."""
+DUE_PER_TURN = 200
+"""How many delayed keys are queued in one iteration of the event loop."""
 
 
 class WorkQueue:
@@ -108,19 +110,24 @@ class WorkQueue:
         """Deliver delayed keys until cancelled."""
         while True:
             self._has_sooner.clear()
-            self._bring_up()
-            if self._delayed:
+            if self._enqueue_due():
+                await yield_to_loop()
+            elif self._delayed:
                 await wait_event(self._has_sooner, self._clock, self._delayed[0][0] - self._clock.monotonic())
             else:
                 await self._has_sooner.wait()
 
-    def _bring_up(self) -> None:
+    def _enqueue_due(self) -> bool:
+        """Queue delayed keys that are due, and return whether there may be more."""
         now = self._clock.monotonic()
-        while self._delayed and self._delayed[0][0] <= now + TICK_SECONDS:
+        for _ in range(DUE_PER_TURN):
+            if not self._delayed or self._delayed[0][0] > now + TICK_SECONDS:
+                return False
             due, _, key = heapq.heappop(self._delayed)
             if self._due.get(key) == due:
                 del self._due[key]
                 self.add(key)
+        return True
 
     def active_seconds(self) -> list[float]:
         """Return how long each active key has been worked on."""

@@ -7,11 +7,12 @@ import pytest
 import yaml
 from aiohttp import web
 
+from tests.support.waiting import most_per_iteration
 from windlass.apimachinery.scheme import Resource
 from windlass.client.client import Client
 from windlass.client.election import LeaderElector
 from windlass.client.kubeconfig import load_kubeconfig
-from windlass.client.transport import MAX_HANDSHAKES, HttpRequest, HttpTransport, InProcessTransport
+from windlass.client.transport import MAX_HANDSHAKES, REQUESTS_PER_TURN, HttpRequest, HttpTransport, InProcessTransport
 from windlass.errors import ApiError, ConfigError, UnavailableError
 
 PODS = Resource("", "v1", "pods")
@@ -184,7 +185,7 @@ async def test_handshakes_are_limited_and_a_lease_does_not_wait_for_them(silent_
     url, accepted = silent_server
     transport = HttpTransport(url)
     try:
-        requests = [background(transport.request(HttpRequest("GET", "/get"))) for _ in range(20)]
+        requests = [background(transport.request(HttpRequest("GET", "/get"))) for _ in range(REQUESTS_PER_TURN)]
         for _ in range(MAX_HANDSHAKES):
             await accepted.get()
         assert len(transport._sockets) == MAX_HANDSHAKES
@@ -196,5 +197,21 @@ async def test_handshakes_are_limited_and_a_lease_does_not_wait_for_them(silent_
         for one in (transport, transport.reserved()):
             assert (await one.request(HttpRequest("GET", "/get"))).status == 200
         election.cancel()
+    finally:
+        await transport.close()
+
+
+async def test_a_burst_of_requests_starts_over_several_iterations(server, monkeypatch):
+    transport, started, request = HttpTransport(server), [], HttpRequest("GET", "/get")
+    try:
+        await transport.request(request)
+        start = transport._open
+        monkeypatch.setattr(transport, "_open", lambda *args: started.append(args) or start(*args))
+
+        async def burst():
+            responses = await asyncio.gather(*(transport.request(request) for _ in range(5 * REQUESTS_PER_TURN)))
+            assert {response.status for response in responses} == {200}
+
+        assert await most_per_iteration(burst(), started) == REQUESTS_PER_TURN
     finally:
         await transport.close()

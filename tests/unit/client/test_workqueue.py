@@ -4,8 +4,9 @@ from hypothesis import given
 from hypothesis import strategies as st
 from prometheus_client import REGISTRY
 
+from tests.support.waiting import most_per_iteration
 from windlass.client.reconcile import reconcile_loop, reconcile_once
-from windlass.client.workqueue import WorkQueue
+from windlass.client.workqueue import DUE_PER_TURN, WorkQueue
 from windlass.errors import (
     NAMESPACE_TERMINATING,
     ConflictError,
@@ -132,3 +133,18 @@ async def test_a_served_queue_exports_the_metrics_of_client_go():
     task.cancel()
     await asyncio.wait({task})
     assert REGISTRY.get_sample_value("workqueue_depth", labels) is None
+
+
+async def test_many_due_keys_are_queued_over_several_iterations(clock, background, monkeypatch):
+    queue, keys, added = WorkQueue(clock), [str(number) for number in range(3 * DUE_PER_TURN)], []
+    for key in keys:
+        queue.add_after(key, 1)
+    clock.move(1)
+    add = queue.add
+    monkeypatch.setattr(queue, "add", lambda key: added.append(key) or add(key))
+
+    async def drain():
+        background(queue.run())
+        assert [await queue.get() for _ in keys] == keys
+
+    assert await most_per_iteration(drain(), added) == DUE_PER_TURN

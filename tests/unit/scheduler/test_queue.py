@@ -173,3 +173,14 @@ async def test_a_large_class_is_moved_in_steps_that_survive_deletions(fixture, c
     fixture.queue.delete(pods[-1].pod.uid)
     list(rest) if cause == "event" else await rest
     assert len(fixture.pop(1000)) == 999
+
+
+async def test_flush_counts_pods_by_their_new_place(fixture):
+    due, parked = fixture.add("due"), fixture.add("parked")
+    fixture.pop()
+    fixture.queue.retry(due)
+    fixture.queue.park(parked)
+    fixture.clock.move(1)
+    counts = await fixture.queue.flush()
+    assert counts == fixture.queue.statistics()
+    assert (counts["active"], counts["backoff"], counts["unschedulable"]) == (1, 0, 1)

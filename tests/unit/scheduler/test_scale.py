@@ -10,6 +10,7 @@ from tests.support.scheduler_cluster import running, settle
 from windlass_scheduler import default_preemption
 from windlass_scheduler.framework import loop
 from windlass_scheduler.framework.batch import TIE_SPAN, BatchPlanner
+from windlass_scheduler.framework.cache import labels
 from windlass_scheduler.framework.cache.images import ImageColumns
 from windlass_scheduler.framework.cache.view import TableView
 from windlass_scheduler.node_resources import NodeResourcesFit
@@ -163,3 +164,16 @@ async def test_a_slow_batch_is_split_and_loses_no_pod(cluster, monkeypatch):
         assert scheduler.queue.statistics()["active"] == 7
         await settle(scheduler)
         assert len(cluster.bound) == 10
+
+
+def test_a_new_label_column_is_not_built_row_by_row(monkeypatch):
+    columns = labels.LabelColumns()
+    for row, value in enumerate(["7", None, "x", "7"]):
+        columns.set_row(row, {"rack": value} if value else {})
+    puts, parsed = record(monkeypatch, labels._KeyColumn, "put"), record(monkeypatch, labels, "_number")
+    assert (list(columns.codes("rack")), list(columns.sizes("rack"))) == ([0, -1, 1, 0], [2, 1, 0, 0])
+    assert puts == parsed == []
+    for row, value in ((1, 8), (2, 9)):
+        columns.set_row(row, {"rack": str(value)})
+        assert columns.numbers("rack", columns.codes("rack"))[row] == value
+    assert (list(columns.sizes("rack")[:4]), columns.sizes("rack")[-1], len(parsed)) == ([2, 0, 1, 1], 0, 4)

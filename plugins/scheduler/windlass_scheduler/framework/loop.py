@@ -218,10 +218,10 @@ class Scheduler:
     async def _tick(self) -> None:
         while True:
             await self._clock.sleep(FLUSH_SECONDS)
-            await self.queue.flush()
+            pending = await self.queue.flush()
             self._prune_nominations()
             self._report_waiting()
-            for place, count in self.queue.statistics().items():
+            for place, count in pending.items():
                 metrics.PENDING_PODS.labels(place).set(count)
             metrics.PENDING_PODS.labels("unserved").set(self._tracker.unserved())
 

@@ -234,8 +234,12 @@ class SchedulingQueue:
         """Return whether any pod waits for something to change, or may come to."""
         return bool(self._unschedulable or self._held)
 
-    async def flush(self) -> None:
-        """Activate pods whose back-off has ended, and those that nothing has woken for long. Call once a second."""
+    async def flush(self) -> dict[str, int]:
+        """Activate pods whose back-off has ended, and those that nothing has woken for long. Call once a second.
+
+        Return what `statistics` does, without a second pass over all pods.
+        """
+        counts = dict.fromkeys((str(place) for place in Place), 0)
         now = self._clock.monotonic()
         async for queued in each(list(self._pods.values()), MOVE_COST):
             if self._pods.get(queued.pod.uid) is not queued:
@@ -244,6 +248,8 @@ class SchedulingQueue:
                 self._enter(queued)
             elif queued.place is Place.UNSCHEDULABLE and now - queued.since >= self._timeout_seconds(queued):
                 self._move(queued)
+            counts[queued.place] += 1
+        return counts
 
     @property
     def has_active(self) -> bool:

@@ -1,6 +1,7 @@
 """Interned node labels: one column of small integers for each label key that has been queried."""
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Mapping, Sequence
+from itertools import islice
 
 import numpy as np
 
@@ -20,11 +21,12 @@ class _KeyColumn:
     `version` grows whenever a row's code changes. The last entry of `sizes` is that of -1, always 0.
     """
 
-    def __init__(self, capacity: int) -> None:
-        self.codes: Counts = np.full(capacity, -1, dtype=np.int64)
-        self.sizes: Counts = np.zeros(2, dtype=np.int64)
-        self.values: dict[str, int] = {}
+    def __init__(self, values: Sequence[str | None]) -> None:
+        self.values = {value: code for code, value in enumerate(dict.fromkeys(v for v in values if v is not None))}
+        self.codes: Counts = np.array([-1 if value is None else self.values[value] for value in values], dtype=np.int64)
+        self.sizes: Counts = np.bincount(self.codes[self.codes >= 0], minlength=len(self.values) + 2)
         self.numbers: list[float] = []
+        """The values as numbers, by code. They are parsed on demand."""
         self.version = 0
 
     def _code(self, value: str | None) -> int:
@@ -33,7 +35,6 @@ class _KeyColumn:
         code = self.values.get(value)
         if code is None:
             code = self.values[value] = len(self.values)
-            self.numbers.append(_number(value))
             if code >= len(self.sizes) - 1:
                 self.sizes = np.concatenate([self.sizes, np.zeros(len(self.sizes), dtype=np.int64)])
         return code
@@ -77,9 +78,7 @@ class LabelColumns:
     def _column(self, key: str) -> _KeyColumn:
         column = self._columns.get(key)
         if column is None:
-            column = self._columns[key] = _KeyColumn(max(1, len(self._rows)))
-            for row, labels in enumerate(self._rows):
-                column.put(row, labels, key)
+            column = self._columns[key] = _KeyColumn([labels.get(key) for labels in self._rows] or [None])
         return column
 
     def codes(self, key: str) -> Counts:
@@ -105,6 +104,8 @@ class LabelColumns:
 
     def numbers(self, key: str, codes: Counts) -> Scores:
         """Read the values behind codes as integers, NaN where absent or not one."""
-        table = np.array([*self._column(key).numbers, np.nan])
+        column = self._column(key)
+        column.numbers += map(_number, islice(column.values, len(column.numbers), None))
+        table = np.array([*column.numbers, np.nan])
         numbers: Scores = table[codes]
         return numbers

@@ -2,6 +2,7 @@
 
 import asyncio
 import threading
+from types import SimpleNamespace
 
 import pytest
 
@@ -15,14 +16,17 @@ from windlass.apis.resources import (
     LEASES,
     NETWORKPOLICIES,
     NODES,
+    PERSISTENTVOLUMECLAIMS,
+    PERSISTENTVOLUMES,
     PODDISRUPTIONBUDGETS,
     PODS,
     REPLICASETS,
     SERVICES,
     STATEFULSETS,
 )
-from windlass.client import EventRecorder, InformerFactory
+from windlass.client import EventRecorder, InformerFactory, list_pages
 from windlass.objects import find_condition, new_controller_ref
+from windlass.objects.quota import Pending
 from windlass.plugin.interfaces.controller import ControllerContext
 from windlass.testing.clock import FakeClock
 from windlass_controllers import batches
@@ -34,12 +38,15 @@ from windlass_controllers.endpoints.controller import EndpointsController
 from windlass_controllers.endpointslice import controller as endpointslice
 from windlass_controllers.garbagecollector.controller import GarbageCollector
 from windlass_controllers.garbagecollector.graph import FOREGROUND, node_of
+from windlass_controllers.horizontalpodautoscaler.controller import HorizontalPodAutoscalerController, Memory
 from windlass_controllers.job.controller import JobController
 from windlass_controllers.networkpolicy.controller import NetworkPolicyController
 from windlass_controllers.nodelifecycle.controller import LEASE_NAMESPACE, NodeLifecycleController
 from windlass_controllers.nodelifecycle.plan import ready_status
 from windlass_controllers.ownership import FEW_ORPHANS
+from windlass_controllers.persistentvolume.controller import PersistentVolumeBinder
 from windlass_controllers.replicaset.controller import ReplicaSetController
+from windlass_controllers.resourcequota.monitors import Monitors
 from windlass_controllers.statefulset.controller import StatefulSetController
 
 
@@ -239,3 +246,105 @@ async def test_the_dependents_of_an_owner_are_enqueued_in_slices(cluster, monkey
     monkeypatch.setattr(collector.queue, "add", lambda key: added.append(key) or add(key))
     assert await most_per_iteration(asyncio.gather(*map(collector.reconcile, keys)), added) <= MOST
     assert collector.queue.statistics()["ready"] == SIZE
+
+
+def recording(read):
+    """Return a dict type that adds to `read` each instance that is read in the current thread."""
+    loop_thread = threading.get_ident()
+
+    class Recording(dict):
+        def __getitem__(self, key):
+            if threading.get_ident() == loop_thread:
+                read.add(id(self))
+            return super().__getitem__(key)
+
+    return Recording
+
+
+OWNER = {"apiVersion": "apps/v1", "kind": "ReplicaSet", "metadata": {"name": "web", "uid": "web"}}
+
+
+async def test_an_autoscaler_reads_few_pods_per_iteration():
+    async def list_metrics(*_, **__):
+        return {"items": samples}
+
+    context, read, samples = context_of(SimpleNamespace(client=SimpleNamespace(list=list_metrics))), set(), []
+    controller, recorded = HorizontalPodAutoscalerController(context), recording(read)
+    usage = {
+        "window": "15s",
+        "timestamp": "2026-01-01T00:00:00Z",
+        "containers": [{"name": "a", "usage": {"memory": "2"}}],
+    }
+    for number in range(SIZE):
+        pod = pod_of(OWNER, number) | {
+            "spec": {"containers": [{"name": "a", "resources": {"requests": {"memory": "4"}}}]}
+        }
+        context.informers.informer(PODS)._set(recorded(pod))
+        samples.append(recorded(usage, metadata=pod["metadata"]))
+
+    async def evaluate():
+        metric = {"type": "Resource", "resource": {"name": "memory", "target": {"averageUtilization": 50}}}
+        autoscaler = named(minReplicas=1, maxReplicas=2 * SIZE, metrics=[metric])
+        scale = {"spec": {"replicas": SIZE}, "status": {"replicas": SIZE, "selector": "app=web"}}
+        decision = await controller._judge("default/web", autoscaler, scale, Memory("web"))
+        assert decision.metrics[0]["resource"]["current"]["averageUtilization"] == 50
+
+    assert await most_per_iteration(evaluate(), read) <= MOST
+
+
+async def test_quota_charges_are_looked_up_in_slices(cluster):
+    context, read, sort = context_of(cluster), set(), ("", "pods")
+    monitors, recorded = Monitors(context.client, context.informers, context.clock, print), recording(read)
+    pods = [recorded(pod_of(OWNER, number)) for number in range(SIZE)]
+    stored, unchanged, absent = f"web-{SIZE - 1}/0/", "web-0/1/", "other/0/"
+    charges = [Pending(key, sort, {}, context.clock.now().timestamp()) for key in (stored, unchanged, absent)]
+
+    async def look_up():
+        assert await monitors.settled(charges, {sort: pods}) == {stored}
+
+    assert await most_per_iteration(look_up(), read) <= MOST
+
+
+def claim(number):
+    metadata = {"name": f"c{number}", "namespace": "default", "uid": f"c{number}", "resourceVersion": "1"}
+    spec = {"storageClassName": "disk", "accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1"}}}
+    return {"apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": metadata, "spec": spec}
+
+
+def volume(number):
+    spec = {"storageClassName": "disk", "accessModes": ["ReadWriteOnce"], "capacity": {"storage": str(SIZE - number)}}
+    return {"metadata": {"name": f"v{number}", "uid": f"v{number}"}, "spec": spec, "status": {"phase": "Available"}}
+
+
+async def test_a_free_volume_enqueues_waiting_claims_in_slices(cluster):
+    context, read = context_of(cluster), set()
+    binder, recorded = PersistentVolumeBinder(context), recording(read)
+    for number in range(SIZE):
+        context.informers.informer(PERSISTENTVOLUMECLAIMS)._set(recorded(claim(number)))
+    _, waiting = binder._keys_of_volume(volume(0))
+    assert await most_per_iteration(binder.reconcile(waiting), read) <= MOST
+    assert binder.loop.queue.statistics()["ready"] == SIZE
+
+
+async def test_a_claim_chooses_among_many_volumes_in_a_thread(cluster, monkeypatch):
+    context, read, chosen = context_of(cluster), set(), []
+    binder, recorded = PersistentVolumeBinder(context), recording(read)
+    context.informers.informer(PERSISTENTVOLUMECLAIMS)._set(claim(0))
+    for number in range(SIZE):
+        context.informers.informer(PERSISTENTVOLUMES)._set(recorded(volume(number)))
+
+    async def take(_key, _claim, step):
+        chosen.append(step.obj["metadata"]["name"])
+
+    monkeypatch.setattr(binder, "_take", take)
+    assert await most_per_iteration(binder.reconcile("claim:default/c0"), read) <= MOST
+    assert chosen == [f"v{SIZE - 1}"]
+
+
+async def test_endpoint_slices_are_listed_in_small_pages(cluster):
+    for number in range(11):
+        await cluster.client.create(
+            ENDPOINTSLICES, {"metadata": {"name": f"s{number}"}, "addressType": "IPv4", "endpoints": []}, "default"
+        )
+    pages = [len(page["items"]) async for page in list_pages(cluster.client, ENDPOINTSLICES, "default")]
+    assert max(pages) == 10 < sum(pages)

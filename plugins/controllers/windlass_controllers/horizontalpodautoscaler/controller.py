@@ -5,10 +5,12 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from windlass import ApiError, Obj
+from windlass.aio import each
 from windlass.apis.resources import HORIZONTALPODAUTOSCALERS, PODS
 from windlass.client import own_key, split_key
 from windlass.objects import Selection, SelectorIndex, normal_status, parse_label_selector
 from windlass.plugin.interfaces.controller import ControllerContext
+from windlass_controllers.batches import POD_COST
 from windlass_controllers.horizontalpodautoscaler.pace import History
 from windlass_controllers.horizontalpodautoscaler.plan import (
     Condition,
@@ -99,8 +101,8 @@ class HorizontalPodAutoscalerController(KeyedController):
         namespace, selector = autoscaler["metadata"]["namespace"], (scale.get("status") or {}).get("selector") or ""
         wanted = Selection(parse_label_selector(selector), (namespace,))
         self._targets.put(key, [wanted] if selector else ())
-        pods = self._pods.select(wanted)
-        problem = self._why_not_selected(key, selector, pods)
+        pods = await self._pods.select_in_slices(wanted)
+        problem = await self._why_not_selected(key, selector, pods)
         if problem is not None:
             reason, message = problem
             self._recorder.event(autoscaler, "Warning", reason, message)
@@ -120,12 +122,14 @@ class HorizontalPodAutoscalerController(KeyedController):
             self._recorder.event(autoscaler, "Warning", "FailedComputeMetricsReplicas", text)
         return verdict
 
-    def _why_not_selected(self, key: str, selector: str, pods: list[Obj]) -> tuple[str, str] | None:
+    async def _why_not_selected(self, key: str, selector: str, pods: list[Obj]) -> tuple[str, str] | None:
         """Return reason and message when it is not clear whose pods these are."""
         if not selector:
             return "InvalidSelector", "the HPA target's scale is missing a selector"
         namespace = split_key(key)[0]
-        rivals = {other for pod in pods for other in self._targets.selecting(namespace, pod["metadata"].get("labels"))}
+        rivals: set[str] = set()
+        async for pod in each(pods, POD_COST):
+            rivals.update(self._targets.selecting(namespace, pod["metadata"].get("labels")))
         if len(rivals) <= 1:
             return None
         return "AmbiguousSelector", f"pods by selector {selector} are controlled by multiple HPAs: {sorted(rivals)}"

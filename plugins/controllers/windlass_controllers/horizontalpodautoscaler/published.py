@@ -15,12 +15,14 @@ from typing import Any
 from prometheus_client.parser import text_string_to_metric_families
 
 from windlass import ApiError, Clock, NotFoundError
+from windlass.aio import each, every
 from windlass.apis.resources import PODS, SERVICES
 from windlass.client import Client, list_pages
 from windlass.objects import from_label_selector, from_labels
 from windlass.plugin.interfaces.metrics import MetricQuery
 
 ANNOTATION = "prometheus.io/"
+ANNOTATION_COST = 3
 CONCURRENT_PODS = 16
 FORGET_SECONDS = 600.0
 """A counter that nobody has asked for so long is probably that of a pod that has gone."""
@@ -37,11 +39,15 @@ class PublishedMetrics:
 
     async def pods_metric(self, query: MetricQuery, pods: Sequence[Pod]) -> Mapping[str, float] | None:
         """Return the figure of each pod that publishes it; None when none of them does."""
-        publishing = [pod for pod in pods if _annotation(pod, "scrape") == "true"]
-        values = await asyncio.gather(*(self._value(query, pod) for pod in publishing))
-        found = {
-            pod["metadata"]["name"]: value for pod, value in zip(publishing, values, strict=True) if value is not None
-        }
+        publishing = iter([pod async for pod in each(pods, ANNOTATION_COST) if _annotation(pod, "scrape") == "true"])
+        found: dict[str, float] = {}
+
+        async def scrape() -> None:
+            for pod in publishing:
+                if (value := await self._value(query, pod)) is not None:
+                    found[pod["metadata"]["name"]] = value
+
+        await every(*(scrape() for _ in range(CONCURRENT_PODS)))
         return found or None
 
     async def object_metric(self, query: MetricQuery, described: Mapping[str, Any]) -> float | None:

@@ -4,15 +4,18 @@ import asyncio
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 from dataclasses import dataclass
 from datetime import timedelta
+from functools import partial
 from typing import Any, TypeVar
 
 from windlass import ApiError, Clock, Obj, Resource
+from windlass.aio import each
 from windlass.client import Client
 from windlass.clock import parse_rfc3339
 from windlass.objects import cpu_millis as thousandths
 from windlass.objects import format_label_selector, parse_duration
 from windlass.objects.workloads import METRIC_SOURCE_FIELDS
 from windlass.plugin.interfaces.metrics import MetricQuery, MetricsSource
+from windlass_controllers.batches import POD_COST, compute
 from windlass_controllers.horizontalpodautoscaler.figures import (
     Amount,
     Sample,
@@ -30,6 +33,7 @@ Part = Mapping[str, Any]
 T = TypeVar("T")
 POD_METRICS = Resource("metrics.k8s.io", "v1beta1", "pods")
 ANSWER_SECONDS = 10.0
+SAMPLE_COST = 2
 
 
 @dataclass(frozen=True, slots=True)
@@ -68,10 +72,13 @@ class FigureReader:
             yardstick = (
                 Amount(thousandths(wanted["averageValue"]))
                 if is_amount
-                else Utilization(wanted["averageUtilization"], requests_of(target.pods, resource, container))
+                else Utilization(
+                    wanted["averageUtilization"], await compute(requests_of, target.pods, resource, container)
+                )
             )
-            replicas, current = replicas_by_pods(
-                target.pods, samples, yardstick, target.replicas, self._clock.now(), is_cpu=resource == "cpu"
+            propose = partial(replicas_by_pods, is_cpu=resource == "cpu")
+            replicas, current = await compute(
+                propose, target.pods, samples, yardstick, target.replicas, self._clock.now()
             )
         except (ApiError, UncountableError) as error:
             raise UncountableError(
@@ -90,7 +97,7 @@ class FigureReader:
             text = "no metrics returned from resource metrics API"
             raise UncountableError(f"unable to get metrics for resource {resource}: {text}")
         found = {}
-        for item in listed["items"]:
+        async for item in each(listed["items"], POD_COST):
             used = [one["usage"].get(resource) for one in item["containers"] if container in ("", one["name"])]
             if used and None not in used:
                 window = timedelta(seconds=parse_duration(item["window"]))
@@ -101,21 +108,23 @@ class FigureReader:
     async def _pods(self, source: Part, target: Target) -> tuple[int, str, Obj]:
         query = _query(source, target)
         found = await self._ask(query, lambda one: one.pods_metric(query, target.pods))
-        samples = {name: Sample(round(value * 1000)) for name, value in found.items()}
+        samples = {name: Sample(round(value * 1000)) async for name, value in each(list(found.items()), SAMPLE_COST)}
         yardstick = Amount(thousandths(source["target"]["averageValue"]))
-        replicas, current = replicas_by_pods(target.pods, samples, yardstick, target.replicas, self._clock.now())
+        replicas, current = await compute(
+            replicas_by_pods, target.pods, samples, yardstick, target.replicas, self._clock.now()
+        )
         return replicas, f"pods metric {query.name}", current
 
     async def _object(self, source: Part, target: Target) -> tuple[int, str, Obj]:
         query, described = _query(source, target), source["describedObject"]
         value = await self._ask(query, lambda one: one.object_metric(query, described))
-        replicas, current = _by_value(source["target"], round(value * 1000), target)
+        replicas, current = await _by_value(source["target"], round(value * 1000), target)
         return replicas, f"{described['kind']} metric {query.name}", current
 
     async def _external(self, source: Part, target: Target) -> tuple[int, str, Obj]:
         query = _query(source, target)
         value = await self._ask(query, lambda one: one.external_metric(query))
-        replicas, current = _by_value(source["target"], round(value * 1000), target)
+        replicas, current = await _by_value(source["target"], round(value * 1000), target)
         return replicas, f"external metric {query.name}({format_label_selector(query.selector) or 'nil'})", current
 
     async def _ask(self, query: MetricQuery, ask: Callable[[MetricsSource], Awaitable[T | None]]) -> T:
@@ -145,10 +154,10 @@ def _query(source: Part, target: Target) -> MetricQuery:
     return MetricQuery(target.namespace, source["metric"]["name"], source["metric"].get("selector"))
 
 
-def _by_value(wanted: Part, value: int, target: Target) -> tuple[int, Obj]:
+async def _by_value(wanted: Part, value: int, target: Target) -> tuple[int, Obj]:
     """Hold a figure about everything against what is wanted altogether, or of each pod."""
     if wanted.get("averageValue") is None:
-        replicas = replicas_by_total(target.pods, value, thousandths(wanted["value"]), target.replicas)
+        replicas = await compute(replicas_by_total, target.pods, value, thousandths(wanted["value"]), target.replicas)
         return replicas, {"value": quantity(value)}
     replicas, share = replicas_by_share(value, thousandths(wanted["averageValue"]), target.observed)
     return replicas, {"averageValue": quantity(share)}

@@ -1,10 +1,12 @@
 """Binds claims and volumes to each other."""
 
 from collections import OrderedDict
-from collections.abc import Mapping
-from typing import Any
+from collections.abc import Callable, Mapping
+from typing import Any, TypeVar, TypeVarTuple
 
 from windlass import NotFoundError, Obj
+from windlass.aio import each
+from windlass.aio.fairness import offload_if_costly, on_loop, spend
 from windlass.apis.resources import (
     NODES,
     PERSISTENTVOLUMECLAIMS,
@@ -33,11 +35,14 @@ from windlass_controllers.persistentvolume.placement import source_of_content
 from windlass_controllers.persistentvolume.plan import View, plan_claim, plan_volume
 from windlass_controllers.persistentvolume.steps import Step, Telling, class_key, phase_of
 
-CLAIM, VOLUME = "claim:", "volume:"
+CLAIM, VOLUME, WAITING = "claim:", "volume:", "waiting:"
 CLAIM_INDEX, WAITING_INDEX, COPY_INDEX, MAKER_INDEX = "claim", "waiting", "copy", "maker"
 NO_CLASS_KEY = "no class"
 TELL_AGAIN_SECONDS = 900.0
 REMEMBERED = 4096
+ENQUEUE_COST, CANDIDATE_COST = 5, 10
+T = TypeVar("T")
+Args = TypeVarTuple("Args")
 
 
 def _claim_key(volume: Mapping[str, Any]) -> list[str]:
@@ -68,8 +73,19 @@ def _provisioners(node: Mapping[str, Any]) -> list[str]:
     return [key for key, value in (node["metadata"].get("labels") or {}).items() if value == PROVISIONER_NODE]
 
 
+def _metered(lookup: Callable[[*Args], T]) -> Callable[[*Args], T]:
+    """Wrap a cache lookup for `offload_if_costly`: a plan that compares many volumes or nodes moves to a thread."""
+
+    def call(*args: *Args) -> T:
+        found = on_loop(lookup, *args)
+        spend(len(found) * CANDIDATE_COST if isinstance(found, list) else 0)
+        return found
+
+    return call
+
+
 class PersistentVolumeBinder(KeyedController):
-    """One key is one claim or one volume."""
+    """A key is a claim, a volume, or all claims that wait for a volume of one class."""
 
     def __init__(self, context: ControllerContext) -> None:
         super().__init__("persistentvolume-binder", context)
@@ -91,14 +107,14 @@ class PersistentVolumeBinder(KeyedController):
         }
         self._told: OrderedDict[str, tuple[Telling, float]] = OrderedDict()
         self._view = View(
-            volume=lambda name: self._volumes.get("", name),
-            candidates=self._candidates,
-            classes=self._classes.list,
-            storage_class=lambda name: self._classes.get("", name),
-            node=lambda name: self._nodes.get("", name),
-            makers=lambda provisioner: self._nodes.by_index(MAKER_INDEX, provisioner),
-            origin=self._origin,
-            snapshot_content=self._snapshot_content,
+            volume=_metered(lambda name: self._volumes.get("", name)),
+            candidates=_metered(self._candidates),
+            classes=_metered(self._classes.list),
+            storage_class=_metered(lambda name: self._classes.get("", name)),
+            node=_metered(lambda name: self._nodes.get("", name)),
+            makers=_metered(lambda provisioner: self._nodes.by_index(MAKER_INDEX, provisioner)),
+            origin=_metered(self._origin),
+            snapshot_content=_metered(self._snapshot_content),
         )
         self._lookups.append(self._nodes)
         self.loop.feed(self._claims, self._keys_of_claim)
@@ -125,15 +141,11 @@ class PersistentVolumeBinder(KeyedController):
         keys = [f"{VOLUME}{volume['metadata']['name']}", *(f"{CLAIM}{key}" for key in _claim_key(volume))]
         waiting = self._claims.by_index(WAITING_INDEX, f"volume/{volume['metadata']['name']}")
         if is_free(volume):
-            waiting += self._claims.by_index(WAITING_INDEX, class_key(volume))
+            keys.append(f"{WAITING}{class_key(volume)}")
         return keys + [f"{CLAIM}{key}" for claim in waiting for key in own_key(claim)]
 
     def _keys_of_class(self, storage_class: Obj) -> list[str]:
-        waiting = [
-            *self._claims.by_index(WAITING_INDEX, f"class/{storage_class['metadata']['name']}"),
-            *self._claims.by_index(WAITING_INDEX, NO_CLASS_KEY),
-        ]
-        return [f"{CLAIM}{key}" for claim in waiting for key in own_key(claim)]
+        return [f"{WAITING}class/{storage_class['metadata']['name']}", f"{WAITING}{NO_CLASS_KEY}"]
 
     def _candidates(self, claim: Any) -> list[Obj]:
         (key,) = own_key(claim)
@@ -173,6 +185,10 @@ class PersistentVolumeBinder(KeyedController):
 
     async def reconcile(self, key: str) -> float | None:
         """Bring one claim or volume a step on. What was written comes back as an event and calls for the next."""
+        if key.startswith(WAITING):
+            async for waiting in each(self._claims.by_index(WAITING_INDEX, key.removeprefix(WAITING)), ENQUEUE_COST):
+                self.loop.queue.add(f"{CLAIM}{own_key(waiting)[0]}")
+            return None
         if not all(written.are_met(key) for written in self._written.values()):
             return 1.0
         name = key.removeprefix(CLAIM)
@@ -182,7 +198,7 @@ class PersistentVolumeBinder(KeyedController):
         if claim is None:
             self._forget(key)
             return None
-        return await self._take(key, claim, plan_claim(claim, self._view, self._now()))
+        return await self._take(key, claim, await offload_if_costly(plan_claim, claim, self._view, self._now()))
 
     async def _reconcile_volume(self, key: str) -> float | None:
         volume = self._volumes.get("", key.removeprefix(VOLUME))

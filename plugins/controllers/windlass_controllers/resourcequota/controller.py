@@ -70,11 +70,9 @@ class ResourceQuotaController(KeyedController):
         return SOON_SECONDS if pending_charges(new) else RESYNC_SECONDS
 
     async def _recount(self, key: str, quota: Obj, informers: Mapping[Sort, Informer]) -> Obj:
-        # The objects and the settled charges are read together: a charge may be dropped only if its object is counted.
-        namespace, charges = quota["metadata"]["namespace"], pending_charges(quota)
-        listed = {sort: informer.list(namespace) for sort, informer in informers.items()}
-        seen = {sort: self._monitors.seen(namespace, sort) for sort in {one.sort for one in charges}}
-        settled = {one.key for one in charges if self._monitors.is_settled(one, seen[one.sort])}
+        # Charges and usage are checked against one snapshot: a charge may be dropped only if its object is counted.
+        listed = {sort: informer.list(quota["metadata"]["namespace"]) for sort, informer in informers.items()}
+        settled = await self._monitors.settled(pending_charges(quota), listed)
         size = self._sizes[key] = sum(map(len, listed.values()))
         usages = {sort: await self._monitors.usages(quota, sort, objects) for sort, objects in listed.items()}
         return await offload(recount, quota, usages, lambda one: one.key in settled, when=size > MANY_OBJECTS)

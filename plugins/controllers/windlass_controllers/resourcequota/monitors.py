@@ -4,13 +4,13 @@ from collections import OrderedDict
 from collections.abc import Callable, Iterable, Mapping, Sequence
 
 from windlass import Clock, Obj, Resource
-from windlass.aio import slices
+from windlass.aio import each, slices
 from windlass.client import Client, Informer, InformerFactory, ServedResources
 from windlass.objects.quota import DETAILED, Pending, Sort, concerned, counts, usage_of
 
 Tell = Callable[[str, str], None]
 REMEMBERED = 10_000
-USAGE_COST = 10
+USAGE_COST, LOOKUP_COST = 10, 2
 GONE, CAME = "gone", "came"
 
 
@@ -78,13 +78,15 @@ class Monitors:
             self._usages[uid] = (version, usage)
         return usage
 
-    def seen(self, namespace: str, sort: Sort) -> dict[str, int]:
-        """Return the revisions of a resource's objects by uid."""
-        informer = self._watched.get(sort)
-        listed = informer.list(namespace) if informer is not None else ()
-        return {obj["metadata"]["uid"]: int(obj["metadata"]["resourceVersion"]) for obj in listed}
-
-    def is_settled(self, charge: Pending, seen: Mapping[str, int]) -> bool:
-        """Say whether a charge's write shows, or never will: the object has gone, or the time for it is over."""
-        shown = seen.get(charge.uid, -1)
-        return shown > charge.after or charge.uid in self._gone or charge.is_over(self._clock.now())
+    async def settled(self, charges: Sequence[Pending], listed: Mapping[Sort, Sequence[Obj]]) -> set[str]:
+        """Return the keys of the charges whose write is in `listed`, or whose object was deleted, or that have expired."""
+        uids, revisions, now = {one.uid for one in charges}, {}, self._clock.now()
+        for sort in {one.sort for one in charges}:
+            async for obj in each(listed.get(sort, ()), LOOKUP_COST):
+                if (uid := obj["metadata"]["uid"]) in uids:
+                    revisions[uid] = int(obj["metadata"]["resourceVersion"])
+        return {
+            one.key
+            for one in charges
+            if revisions.get(one.uid, -1) > one.after or one.uid in self._gone or one.is_over(now)
+        }

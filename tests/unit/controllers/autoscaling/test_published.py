@@ -1,5 +1,6 @@
 """Figures that pods publish of themselves."""
 
+import asyncio
 from types import SimpleNamespace
 
 import pytest
@@ -8,7 +9,12 @@ from tests.support.pods import build_pod
 from windlass.errors import UnavailableError
 from windlass.plugin.interfaces.metrics import MetricQuery
 from windlass.testing.clock import FakeClock
-from windlass_controllers.horizontalpodautoscaler.published import FORGET_SECONDS, PublishedMetrics, parse_figure
+from windlass_controllers.horizontalpodautoscaler.published import (
+    CONCURRENT_PODS,
+    FORGET_SECONDS,
+    PublishedMetrics,
+    parse_figure,
+)
 
 TEXT = """
 # TYPE queue_length gauge
@@ -84,3 +90,12 @@ async def test_a_service_has_the_sum_of_its_pods():
 )
 def test_what_a_text_says(name, expected):
     assert parse_figure(TEXT % 5, query(name)) == expected
+
+
+async def test_many_pods_are_scraped_by_few_tasks(monkeypatch):
+    pods, tasks = Pods({f"p{number}": TEXT % 1 for number in range(3 * CONCURRENT_PODS)}), set()
+    raw = pods.raw
+    monkeypatch.setattr(pods, "raw", lambda *args: tasks.add(asyncio.current_task()) or raw(*args))
+    found = await PublishedMetrics(pods, FakeClock()).pods_metric(query("queue_length"), [*map(pod, pods.texts)])
+    assert found == dict.fromkeys(pods.texts, 7)
+    assert len(tasks) <= CONCURRENT_PODS

@@ -1,4 +1,4 @@
-"""One request driven through an ASGI application in this process: its answer whole, or as it comes."""
+"""Sends one request through an ASGI application in this process, and returns the response whole or as a stream."""
 
 import asyncio
 from collections.abc import AsyncIterator, Mapping
@@ -44,7 +44,7 @@ async def whole_answer(app: Any, scope: dict[str, Any], body: bytes) -> tuple[in
 
     async def receive() -> dict[str, Any]:
         if not requests:
-            await asyncio.get_running_loop().create_future()  # a client that waits for its answer sends nothing more
+            await asyncio.get_running_loop().create_future()  # a client that waits for its response sends nothing more
         return requests.pop()
 
     async def send(message: Mapping[str, Any]) -> None:
@@ -66,7 +66,7 @@ async def whole_answer(app: Any, scope: dict[str, Any], body: bytes) -> tuple[in
 
 
 def _decoded(start: Mapping[str, Any]) -> dict[str, str]:
-    """Return the headers of an answer's start, their names in lower case."""
+    """Return the headers of a response's start message, with lower-case names."""
     return {name.decode("latin-1").lower(): value.decode("latin-1") for name, value in start.get("headers", ())}
 
 
@@ -97,7 +97,7 @@ class AsgiExchange:
             yield chunk
 
     async def close(self) -> None:
-        """Tell the application that the client has gone, and wait until it is done."""
+        """Notify the application that the client has disconnected, and wait until it returns."""
         self._gone.set()
         if self._task is None:
             return
@@ -107,7 +107,7 @@ class AsgiExchange:
     async def _run(self, scope: dict[str, Any]) -> None:
         try:
             await self._app(scope, self._receive, self._send)
-        except Exception as error:  # noqa: BLE001 - handed to whoever reads the answer
+        except Exception as error:  # noqa: BLE001 - raised to the reader of the response
             self._fail(error)
             return
         if not self._started.done():

@@ -3,7 +3,7 @@
     client = Client(load_kubeconfig(path))
     pod = await client.get(PODS, "web-1", "default")
 
-Every refusal is raised as the `windlass.errors.ApiError` subclass that its Status names.
+Every error response is raised as the `windlass.errors.ApiError` subclass that its Status names.
 """
 
 import re
@@ -330,7 +330,7 @@ def path_of(resource: Resource, namespace: str = "", name: str = "", subresource
 def delete_options(
     grace_period_seconds: int | None, propagation_policy: str, uid: str, resource_version: str
 ) -> dict[str, Any]:
-    """Return the DeleteOptions body that says this."""
+    """Return the DeleteOptions body for these options."""
     options: Obj = {"apiVersion": "v1", "kind": "DeleteOptions"}
     if grace_period_seconds is not None:
         options["gracePeriodSeconds"] = grace_period_seconds
@@ -379,7 +379,7 @@ async def _lines(chunks: AsyncIterator[bytes]) -> AsyncIterator[list[bytes]]:
 
 
 def _events(lines: Sequence[bytes], parser: envelope.SharingParser | None) -> Iterator[WatchEvent]:
-    """Read all lines before any event is handed out (see `windlass.aio.yield_to_loop`). An error is raised in its place among them."""
+    """Parse all lines before yielding any event (see `windlass.aio.yield_to_loop`). Errors are raised in order."""
     events: list[WatchEvent] = []
     try:
         events += (_event(line) if parser is None else _bare_event(line, parser) for line in lines)

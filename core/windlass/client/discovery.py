@@ -30,7 +30,7 @@ class DiscoveredResource:
 
 @dataclass(frozen=True, slots=True)
 class Discovery:
-    """All collections, in the preferred version of each group; `failures` tells which group versions did not answer."""
+    """All resources, in the preferred version of each group. `failures` lists the group versions that did not respond."""
 
     resources: Sequence[DiscoveredResource]
     failures: Mapping[str, str]

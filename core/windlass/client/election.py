@@ -1,9 +1,9 @@
-"""Leader election on a Lease, with a fence for what the leader writes.
+"""Leader election on a Lease, with a fence for the leader's writes.
 
-Who holds the Lease leads. A holder that does not renew for `lease_seconds`, by the *watcher's* clock, is replaced, and
-`leaseTransitions` grows: it is the number of the term. The leader stops before that: when it could not renew for
-`renew_deadline_seconds` its work is cancelled. Should it be late all the same (a stopped process, a blocked loop), the
-API server refuses its writes by the fence (see `windlass.client.client.Fence`).
+The holder of the Lease is the leader. A holder that does not renew for `lease_seconds`, by the *observer's* clock, is
+replaced. That increments `leaseTransitions`, the number of the term. The leader stops earlier: its work is cancelled
+when it has failed to renew for `renew_deadline_seconds`. If it still writes later (a suspended process, a blocked
+loop), the fence causes the API server to reject the write (see `windlass.client.client.Fence`).
 """
 
 import asyncio
@@ -33,7 +33,7 @@ log = get_logger(__name__)
 
 @dataclass(frozen=True, slots=True)
 class ElectionTiming:
-    """How long a Lease holds, when its holder gives up, and how often everybody tries."""
+    """The Lease's duration, the leader's renewal deadline, and the interval between attempts."""
 
     lease_seconds: float = 15.0
     renew_deadline_seconds: float = 10.0
@@ -77,7 +77,7 @@ class LeaderElector:
         self._predecessor = ""
 
     def succeed(self, identity: str) -> None:
-        """Take the Lease at once if that candidate holds it: its process is known to have ended. '' is nobody."""
+        """Acquire the Lease at once if this candidate, whose process has exited, holds it. '' matches no candidate."""
         self._predecessor = identity
 
     @property
@@ -125,7 +125,7 @@ class LeaderElector:
             await self._clock.sleep(self._retry * random.uniform(1.0, 1.2))  # noqa: S311 - jitter
 
     async def _try_acquire(self) -> Obj | None:
-        """Take the Lease if nobody holds it; None when somebody does or was quicker."""
+        """Acquire the Lease if it is free. Return None if another candidate holds it or acquires it first."""
         try:
             lease = await self._client.get(LEASES, self._name, self._namespace)
         except NotFoundError:
@@ -159,7 +159,7 @@ class LeaderElector:
             return None
 
     def _is_free(self, spec: Mapping[str, Any]) -> bool:
-        """Say whether the Lease may be taken: given back, its holder dead, or not renewed for its duration while we watched."""
+        """Return whether the Lease is free: it was released, its holder exited, or it expired while we observed it."""
         holder = spec.get("holderIdentity")
         if not holder or holder == self._predecessor:
             return True
@@ -208,7 +208,7 @@ class LeaderElector:
         except NotFoundError:
             return False
         except ConflictError:
-            # Ours with an answer lost on the way, or somebody labelled it, or it has been taken.
+            # Our own write lost its response, the Lease's metadata was edited, or another candidate acquired it.
             current = await self._client.get(LEASES, self._name, self._namespace)
             if not self._is_ours(current):
                 return False

@@ -1,8 +1,8 @@
-"""A local, always current copy of a collection: list once, then watch, and again from where it broke off.
+"""A local cache of a collection, kept current with one list and a resumable watch.
 
-What can break and what happens then: the watch ends or the connection breaks: watch again from the last version seen;
-the server says 410: list again and tell handlers the differences; the watch falls silent for longer than bookmarks
-allow: the connection is taken for dead. Waiting between attempts grows and is jittered.
+If the watch ends or the connection breaks, the informer resumes from the last resource version. After a 410 response it
+lists again and passes the differences to its handlers. A watch that is silent for longer than the bookmark interval
+allows is treated as broken. Retries use exponential back-off with jitter.
 """
 
 import asyncio
@@ -76,7 +76,7 @@ class Informer:
         self._handlers: list[Handler] = []
         self._synced = asyncio.Event()
         self._version = ""
-        self._heard = 0.0
+        self._last_event_at = 0.0
         self._failures = 0
         self._counts = {"lists": 0, "watches": 0, "events": 0, "errors": 0}
         self._counters: dict[str, Counter] = {}
@@ -139,7 +139,7 @@ class Informer:
         self._handlers.append(handler)
         if replay:
             for obj in self.list():
-                self._tell((handler,), "ADDED", None, obj)
+                self._notify((handler,), "ADDED", None, obj)
 
         def stop() -> None:
             if handler in self._handlers:
@@ -164,7 +164,7 @@ class Informer:
                 for key in part:
                     del pending[key]
                     if (obj := self._indexer.get(key)) is not None:
-                        self._tell((handler,), "ADDED", None, obj)
+                        self._notify((handler,), "ADDED", None, obj)
         except BaseException:
             stop()
             raise
@@ -182,8 +182,8 @@ class Informer:
 
     def has_seen(self, resource_version: str) -> bool:
         """Return whether the cache includes the write that produced this resource version."""
-        mine, asked = self._version, resource_version
-        return mine.isdecimal() and asked.isdecimal() and int(mine) >= int(asked)
+        mine, wanted = self._version, resource_version
+        return mine.isdecimal() and wanted.isdecimal() and int(mine) >= int(wanted)
 
     def statistics(self) -> dict[str, int | str]:
         """Return the number of objects, the resource version and activity counters."""
@@ -206,7 +206,7 @@ class Informer:
             except NotFoundError as error:
                 self._failures += 1
                 self._forget(str(error))
-            except Exception as error:  # noqa: BLE001 - aggregated APIs' servers may answer anything, and others go on
+            except Exception as error:  # noqa: BLE001 - an aggregated API may return anything; other informers must continue
                 self._failures += 1
                 self._counts["errors"] += 1
                 log.warning("informer_interrupted", resource=self.resource.qualified, error=repr(error))
@@ -228,7 +228,7 @@ class Informer:
         return random.uniform(longest / 2, longest)  # noqa: S311 - jitter
 
     async def _relist(self) -> None:
-        """List all pages and tell handlers what differs from what was known."""
+        """List all pages and notify handlers of the differences from the cache."""
         self._counts["lists"] += 1
         LISTS.labels(self.resource.qualified).inc()
         version, changes = await self._list_changes()
@@ -264,7 +264,7 @@ class Informer:
         """Watch once. Raises UnavailableError when the watch is silent for too long."""
         self._counts["watches"] += 1
         WATCHES.labels(self.resource.qualified).inc()
-        self._heard = self._clock.monotonic()
+        self._last_event_at = self._clock.monotonic()
         await first(self._follow(), self._guard_liveness())
 
     async def _follow(self) -> None:
@@ -279,13 +279,13 @@ class Informer:
         )
         async with aclosing(watch) as events:
             async for event in events:
-                self._heard = self._clock.monotonic()
+                self._last_event_at = self._clock.monotonic()
                 self._failures = 0
                 self._take(event)
 
     async def _guard_liveness(self) -> None:
         while True:
-            silent = self._clock.monotonic() - self._heard
+            silent = self._clock.monotonic() - self._last_event_at
             if silent >= self._liveness - TICK_SECONDS:
                 raise UnavailableError(f"the watch of {self.resource.qualified} was silent for {silent:.0f} s")
             await self._clock.sleep(self._liveness - silent)
@@ -313,14 +313,14 @@ class Informer:
         if old is not None and old["metadata"].get("resourceVersion") == obj["metadata"].get("resourceVersion"):
             return
         self._indexer.put(key, obj)
-        self._tell(self._handlers, "ADDED" if old is None else "MODIFIED", old, obj)
+        self._notify(self._handlers, "ADDED" if old is None else "MODIFIED", old, obj)
 
     def _drop(self, key: tuple[str, str], last: Obj | None) -> None:
         old = self._indexer.remove(key)
         if old is not None:
-            self._tell(self._handlers, "DELETED", last or old, None)
+            self._notify(self._handlers, "DELETED", last or old, None)
 
-    def _tell(self, handlers: Iterable[Handler], event_type: str, old: Obj | None, new: Obj | None) -> None:
+    def _notify(self, handlers: Iterable[Handler], event_type: str, old: Obj | None, new: Obj | None) -> None:
         for handler in tuple(handlers):
             try:
                 handler(event_type, old, new)

@@ -20,7 +20,7 @@ KEYS_PER_TURN = 4
 log = get_logger(__name__)
 
 Reconcile = Callable[[str], Awaitable[float | None]]
-"""Makes the world fit one key; a number asks to be called again after that many seconds."""
+"""Reconciles one key. Returns None, or the seconds after which to reconcile it again."""
 
 
 async def reconcile_loop(queue: WorkQueue, reconcile: Reconcile, *, controller: str, workers: int = 4) -> None:
@@ -81,7 +81,7 @@ def _failed(queue: WorkQueue, key: str, controller: str, error: Exception) -> No
     RECONCILES.labels(controller, "error").inc()
     wait = float(error.details.retry_after_seconds) if isinstance(error, ApiError) else 0.0
     delay = queue.retry(key, at_least_seconds=wait)
-    told = None if isinstance(error, ApiError) else error
+    unexpected = None if isinstance(error, ApiError) else error
     log.warning(
-        "reconcile_failed", controller=controller, key=key, error=repr(error), retry_seconds=delay, exc_info=told
+        "reconcile_failed", controller=controller, key=key, error=repr(error), retry_seconds=delay, exc_info=unexpected
     )

@@ -1,8 +1,8 @@
-"""Events: what users should know about their objects, written beside the work and never in its way.
+"""Records Events in the background, so that callers never wait for them.
 
-The same news again raises the count of the Event that told it first. One object may tell 25 different things at once
-and one more every five minutes after that, and the count of one thing is written as often; what does not fit the queue is
-dropped and counted.
+A repeated event increments the count of the existing Event. Each object may have a burst of 25 different events, and
+then one more every five minutes. The same rate applies to updates of one Event's count. Events that do not fit in the
+queue are dropped and counted.
 """
 
 import asyncio
@@ -51,8 +51,8 @@ class _Bucket:
 
 
 @dataclass(slots=True)
-class _News:
-    """What was told. Its `event` is made when it is first written: in a burst most are dropped before that."""
+class _Record:
+    """A recorded event. `event` is built at the first write, because most events of a burst are dropped earlier."""
 
     key: Key
     reference: dict[str, Any]
@@ -74,10 +74,10 @@ class EventRecorder:
         self._component = component
         self._clock = clock
         self._host = host or socket.gethostname()
-        self._news: OrderedDict[Key, _News] = OrderedDict()
+        self._records: OrderedDict[Key, _Record] = OrderedDict()
         self._buckets: OrderedDict[Key, _Bucket] = OrderedDict()
-        self._queue: deque[_News] = deque()
-        self._has_news = asyncio.Event()
+        self._queue: deque[_Record] = deque()
+        self._has_pending = asyncio.Event()
         self._counts = {"recorded": 0, "written": 0, "dropped": 0}
         self._dropped = cache(partial(DROPPED.labels, component))
 
@@ -87,34 +87,34 @@ class EventRecorder:
         about = (reference.get("uid") or "", reference.get("namespace") or "", reference.get("name") or "")
         key = (*about, reference.get("fieldPath") or "", event_type, reason, message)
         self._counts["recorded"] += 1
-        news = self._news.get(key)
-        if news is None and len(self._queue) >= QUEUE:
+        record = self._records.get(key)
+        if record is None and len(self._queue) >= QUEUE:
             self._drop("queue")
             return
         now, wall = self._clock.monotonic(), self._clock.now()
-        if news is None:
+        if record is None:
             if not self._bucket(about, now).take(now):
                 self._drop("rate")
                 return
-            news = self._news[key] = _News(
+            record = self._records[key] = _Record(
                 key, reference, self._counts["recorded"], wall, wall, _Bucket(now, BURST - 1)
             )
-            if len(self._news) > KNOWN:
-                self._news.popitem(last=False)
-            self._enqueue(news)
+            if len(self._records) > KNOWN:
+                self._records.popitem(last=False)
+            self._enqueue(record)
             return
-        self._news.move_to_end(key)
-        news.count += 1
-        news.last = wall
-        if not news.queued and news.writes.take(now):
-            self._enqueue(news)
+        self._records.move_to_end(key)
+        record.count += 1
+        record.last = wall
+        if not record.queued and record.writes.take(now):
+            self._enqueue(record)
 
     async def run(self) -> None:
         """Write queued Events until cancelled."""
         while True:
             while not self._queue:
-                self._has_news.clear()
-                await self._has_news.wait()
+                self._has_pending.clear()
+                await self._has_pending.wait()
             begun = self._clock.monotonic()
             await self._write(self._dequeue())
             took = self._clock.monotonic() - begun
@@ -140,23 +140,23 @@ class EventRecorder:
             self._buckets.popitem(last=False)
         return bucket
 
-    def _enqueue(self, news: _News) -> None:
+    def _enqueue(self, record: _Record) -> None:
         if len(self._queue) >= QUEUE:
             self._drop("queue")
             return
-        news.queued = True
-        self._queue.append(news)
-        self._has_news.set()
+        record.queued = True
+        self._queue.append(record)
+        self._has_pending.set()
 
-    def _dequeue(self) -> _News:
-        news = self._queue.popleft()
-        news.queued = False
-        return news
+    def _dequeue(self) -> _Record:
+        record = self._queue.popleft()
+        record.queued = False
+        return record
 
-    def _new_event(self, news: _News) -> dict[str, Any]:
-        reference = {key: value for key, value in news.reference.items() if value}
-        event_type, reason, message = news.key[-3:]
-        stamp = f"{int(news.first.timestamp() * 1e6) * 1000 + news.number % 1000:x}"
+    def _new_event(self, record: _Record) -> dict[str, Any]:
+        reference = {key: value for key, value in record.reference.items() if value}
+        event_type, reason, message = record.key[-3:]
+        stamp = f"{int(record.first.timestamp() * 1e6) * 1000 + record.number % 1000:x}"
         return {
             "apiVersion": "v1",
             "kind": "Event",
@@ -171,45 +171,45 @@ class EventRecorder:
             "source": {"component": self._component, "host": self._host},
             "reportingComponent": self._component,
             "reportingInstance": self._host,
-            "firstTimestamp": rfc3339(news.first),
+            "firstTimestamp": rfc3339(record.first),
         }
 
-    async def _write(self, news: _News) -> None:
+    async def _write(self, record: _Record) -> None:
         for attempt in range(ATTEMPTS):
             try:
-                await self._write_once(news)
+                await self._write_once(record)
             except ApiError as error:
-                if error.namespace_is_going:  # nobody will look for news there
+                if error.namespace_is_going:  # its Events are about to be deleted
                     self._drop("namespace_going")
                     return
                 last = attempt == ATTEMPTS - 1
                 if last or (error.code < 500 and error.code != 429):
                     self._drop("refused")
-                    log.warning("event_not_written", reason=news.key[-2], error=str(error))
+                    log.warning("event_not_written", reason=record.key[-2], error=str(error))
                     return
                 await self._clock.sleep(2.0**attempt)
             else:
                 self._counts["written"] += 1
                 return
 
-    async def _write_once(self, news: _News) -> None:
-        news.event = news.event or self._new_event(news)
-        event, count = news.event, news.count
+    async def _write_once(self, record: _Record) -> None:
+        record.event = record.event or self._new_event(record)
+        event, count = record.event, record.count
         namespace, name = event["metadata"]["namespace"], event["metadata"]["name"]
-        counts = {"count": count, "lastTimestamp": rfc3339(news.last)}
+        counts = {"count": count, "lastTimestamp": rfc3339(record.last)}
         if count > 1:
             counts["series"] = {"count": count, "lastObservedTime": rfc3339_micro(self._clock.now())}
-        if news.written:
+        if record.written:
             try:
                 await self._client.patch(EVENTS, name, counts, namespace)
             except NotFoundError:
-                news.written = 0  # expired meanwhile: tell it anew
-        if not news.written:
+                record.written = 0  # the Event has expired: create it again
+        if not record.written:
             await self._create({**event, **counts}, event["metadata"])
-        news.written = count
+        record.written = count
 
     async def _create(self, event: dict[str, Any], metadata: dict[str, str]) -> None:
-        """Create an Event. Another component may have told of the object at the same moment: then the server finds a name."""
+        """Create an Event. If another component has just used the same name, the server generates one."""
         try:
             await self._client.create(EVENTS, event, metadata["namespace"])
         except AlreadyExistsError:

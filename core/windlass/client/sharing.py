@@ -19,7 +19,7 @@ class SharedParts:
         self._known: dict[str, Any] = {}
 
     def share(self, obj: dict[str, Any]) -> dict[str, Any]:
-        """Let an object that nobody else has yet refer to parts that are known; return it."""
+        """Replace parts of an object with equal cached parts, and return it. The caller must own the object."""
         if len(self._known) > KNOWN:
             self._known.clear()
         for section in obj.values():

@@ -27,8 +27,8 @@ REQUEST_SECONDS = 60.0
 MAX_HANDSHAKES = 4
 REQUESTS_PER_TURN = 8
 """How many requests start in one iteration of the event loop. Each costs about 0.3 ms."""
-ASK_AFTER_SECONDS, ASK_EVERY_SECONDS, ASK_TIMES = 15, 5, 3
-"""When the kernel asks a silent server whether it is there, and how often in vain before the connection counts as broken."""
+KEEPALIVE_IDLE_SECONDS, KEEPALIVE_INTERVAL_SECONDS, KEEPALIVE_PROBES = 15, 5, 3
+"""TCP keep-alive: the idle time before the first probe, the probe interval, and the number of probes."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -220,7 +220,7 @@ class HttpTransport:
         return url.with_query(list(request.params)) if request.params else url
 
     def _open(self, request: HttpRequest, timeout: aiohttp.ClientTimeout) -> Any:
-        # aiohttp verifies with the default certificates when it gets True; a context says whom to trust and who we are.
+        # aiohttp verifies with the default certificates when it gets True; a context has our CAs and client certificate.
         return self._current_session().request(
             request.method,
             self._url(request),
@@ -283,13 +283,13 @@ def peer_certificate(user: str, groups: Sequence[str]) -> dict[str, Any]:
 
 
 def _open_socket(address: tuple[Any, ...]) -> socket.socket:
-    """Make a socket that notices a vanished server. A watch has nothing to send, and would wait for an event for minutes."""
+    """Create a socket with TCP keep-alive. A watch sends nothing, so it would not notice a dead server for minutes."""
     family, kind, protocol, *_ = address
     opened = socket.socket(family, kind, protocol)
     opened.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1)
-    opened.setsockopt(socket.IPPROTO_TCP, socket.TCP_KEEPIDLE, ASK_AFTER_SECONDS)
-    opened.setsockopt(socket.IPPROTO_TCP, socket.TCP_KEEPINTVL, ASK_EVERY_SECONDS)
-    opened.setsockopt(socket.IPPROTO_TCP, socket.TCP_KEEPCNT, ASK_TIMES)
+    opened.setsockopt(socket.IPPROTO_TCP, socket.TCP_KEEPIDLE, KEEPALIVE_IDLE_SECONDS)
+    opened.setsockopt(socket.IPPROTO_TCP, socket.TCP_KEEPINTVL, KEEPALIVE_INTERVAL_SECONDS)
+    opened.setsockopt(socket.IPPROTO_TCP, socket.TCP_KEEPCNT, KEEPALIVE_PROBES)
     return opened
 
 

@@ -15,7 +15,7 @@ EXPIRES_SECONDS = 300.0
 
 
 class Expectations:
-    """Writes of one collection, by the key on whose behalf they were made."""
+    """The writes to one collection that the cache does not show yet, by reconcile key."""
 
     def __init__(self, informer: Informer, clock: Clock) -> None:
         self._informer = informer
@@ -31,14 +31,14 @@ class Expectations:
             self._versions[key] = (max(before, int(version)), self._clock.monotonic() + EXPIRES_SECONDS)
 
     def deleted(self, key: str, obj: Mapping[str, Any]) -> None:
-        """Expect an object, as it was before, to be gone or on its way."""
+        """Expect an object to be deleted or terminating."""
         metadata = obj["metadata"]
         expires = self._clock.monotonic() + EXPIRES_SECONDS
         entry = (str(metadata.get("namespace") or ""), metadata["name"], expires)
         self._gone.setdefault(key, {})[metadata["uid"]] = entry
 
     def are_met(self, key: str) -> bool:
-        """Say whether the cache shows all of the key's writes. One that never shows is given up after 5 minutes."""
+        """Return whether the cache shows all of the key's writes. An expectation expires after 5 minutes."""
         now = self._clock.monotonic()
         version, expires = self._versions.get(key, (0, 0.0))
         if version and not self._informer.has_seen(str(version)) and now < expires:

@@ -1,4 +1,4 @@
-"""Who controls what: claiming objects by controller reference and selector, as every workload controller does."""
+"""Claims objects by controller reference and selector, for all workload controllers."""
 
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
@@ -29,9 +29,9 @@ def orphans_of(namespace: str) -> str:
 
 
 def gather_seconds(pods: int) -> float:
-    """Return how long changes of a workload with so many pods may gather.
+    """Return how long to batch the changes of a workload with this many pods.
 
-    Each look at it reads all of them. So it gets the fewer looks the more there are, and a pod costs the same in any.
+    Each sync reads all its pods. Larger workloads sync less often, so that the cost per pod stays constant.
     """
     return min(MAX_GATHER_SECONDS, max(0, pods - FEW_PODS) * GATHER_SECONDS_PER_POD)
 
@@ -83,7 +83,7 @@ async def claim_dependents(
 
 
 async def _still_lives(client: Client, resource: Resource, owner: Mapping[str, Any]) -> bool:
-    """Ask the API server, not the cache: an owner that is being deleted must not take anything any more."""
+    """Read the owner from the API server, not the cache, because a terminating owner must not adopt objects."""
     metadata = owner["metadata"]
     try:
         live = await client.get(resource, metadata["name"], metadata.get("namespace", ""))
@@ -108,7 +108,7 @@ async def _set_owners(client: Client, resource: Resource, obj: Obj, references: 
 
 
 def keys_of_owner(kind: str, owners_of_orphan: Callable[[Obj], Iterable[str]]) -> Callable[[Obj], Iterable[str]]:
-    """Return what to reconcile when a dependent changes: its controller, or whoever might adopt it."""
+    """Return the keys to reconcile when a dependent changes: its controller, or the owners that might adopt it."""
 
     def keys(obj: Obj) -> Iterable[str]:
         reference = get_controller_of(obj)

@@ -31,7 +31,7 @@ class ControllersSchema(Schema):
 
     @validates("cluster_cidrs")
     def check_cluster_cidrs(self, value: Sequence[str], **_: Any) -> None:
-        """Refuse what nodes could get nothing from."""
+        """Reject a configuration from which no node range could be allocated."""
         try:
             networks = [ipaddress.ip_network(cidr) for cidr in value]
         except ValueError as error:
@@ -45,7 +45,7 @@ class ControllersSchema(Schema):
 
 @hookimpl
 def register_config_schema() -> Mapping[str, Any]:
-    """Hand out the schema of the controllers' section."""
+    """Register the schema of the controllers' configuration section."""
     return {"section": "windlass-controllers", "schema": ControllersSchema}
 
 

@@ -27,7 +27,7 @@ class PodWriter:
         self._recorder.event(owner, kind, reason, message)
 
     async def create(self, key: str, owner: Obj, build: Build) -> Obj:
-        """Create one pod and return it. Raises ApiError after telling."""
+        """Create one pod and return it. On failure, records an event and raises ApiError."""
         try:
             pod = await self._create_once(owner, build)
         except ApiError as error:
@@ -39,7 +39,7 @@ class PodWriter:
         return pod
 
     async def _create_once(self, owner: Obj, build: Build) -> Obj:
-        """Create exactly one pod, also when an answer is lost: the same name again finds what the first try made."""
+        """Create exactly one pod, even if a response is lost: a retry uses the same name and finds the first pod."""
         namespace = owner["metadata"]["namespace"]
         pod, uncertain = build(random_suffix()), False
         for attempt in range(CREATE_ATTEMPTS):
@@ -61,7 +61,7 @@ class PodWriter:
         return await self._client.create(PODS, pod, namespace)
 
     async def delete(self, key: str, owner: Obj, pod: Obj) -> None:
-        """Delete one pod; one that is gone is fine. Raises ApiError after telling."""
+        """Delete one pod, ignoring NotFound. On failure, records an event and raises ApiError."""
         try:
             if not await delete_existing(self._client, PODS, pod):
                 return

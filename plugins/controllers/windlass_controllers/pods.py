@@ -12,7 +12,7 @@ Pod = Mapping[str, Any]
 
 
 def is_active(pod: Pod) -> bool:
-    """Say whether a pod runs or may yet run."""
+    """Return whether a pod runs or may yet run."""
     return phase_of(pod) not in {"Succeeded", "Failed"} and not is_being_deleted(pod)
 
 
@@ -22,7 +22,7 @@ def phase_of(pod: Pod) -> str:
 
 
 def is_ready(pod: Pod) -> bool:
-    """Say whether the Ready condition is true."""
+    """Return whether the Ready condition is true."""
     return is_condition_true((pod.get("status") or {}).get("conditions"), "Ready")
 
 

@@ -1,4 +1,4 @@
-"""Writes ControllerRevisions as their plan says."""
+"""Applies a plan for ControllerRevisions."""
 
 from collections.abc import Sequence
 
@@ -33,9 +33,9 @@ class RevisionHistory:
         return list(self.informer.by_index(CONTROLLER_INDEX, owner["metadata"]["uid"]))
 
     async def settle(self, key: str, owner: Obj, pods: Sequence[Obj], keep: Sequence[str] = ()) -> Obj | None:
-        """Return the present template's snapshot, made if need be; None when its name was taken and is counted up.
+        """Return the current template's revision, creating it if needed. None after a name collision, which is counted.
 
-        `keep` are hashes in use beside those of the pods.
+        `keep` are the hashes in use besides those of the pods.
         """
         used = {*keep, *await compute(_hashes, pods)}
         collisions = int((owner.get("status") or {}).get("collisionCount") or 0)

@@ -43,7 +43,7 @@ def is_snapshot_of(revision: Mapping[str, Any], owner: Mapping[str, Any]) -> boo
 
 
 def template_hash(owner: Mapping[str, Any], collisions: int) -> str:
-    """Return a short name for the present template; `collisions` makes another one when it is taken."""
+    """Return a short hash of the current template. `collisions` changes it after a name collision."""
     text = orjson.dumps([snapshot(owner), collisions], option=orjson.OPT_SORT_KEYS)
     number = int.from_bytes(hashlib.sha256(text).digest()[:8], "big")
     letters = ""
@@ -85,9 +85,10 @@ def hash_of(revision: Mapping[str, Any]) -> str:
 def plan_revisions(
     owner: Mapping[str, Any], existing: Sequence[Obj], used: set[str], collisions: int, limit: int
 ) -> RevisionPlan:
-    """Find or make the present template's revision, and drop old ones that no pod uses beyond the limit.
+    """Find or create the current template's revision, and drop unused revisions beyond the history limit.
 
-    `used` are the hashes or revision names that pods carry. A template that comes back gets its old snapshot with a new number.
+    `used` are the hashes or revision names on pods. A template that is used again gets its old revision with a new
+    number.
     """
     history = sorted(existing, key=lambda r: (int(r.get("revision") or 0), r["metadata"]["name"]))
     highest = int(history[-1].get("revision") or 0) if history else 0

@@ -12,17 +12,17 @@ class Scales:
     def __init__(self, client: Client, clock: Clock) -> None:
         self._client, self._clock = client, clock
         self._resources: dict[tuple[str, str], Resource] = {}
-        self._asked_at = float("-inf")
+        self._queried_at = float("-inf")
 
     async def resource(self, api_version: str, kind: str) -> Resource:
-        """Return the collection of a kind. Raises NotFoundError for a kind that nobody serves.
+        """Return the resource of a kind. Raises NotFoundError if the kind is not served.
 
-        Any version of the group will do, as a reference may be older than what is served.
+        Any version of the group is accepted, because a reference may name a version that is no longer served.
         """
         group = api_version.rpartition("/")[0]
-        if (group, kind) not in self._resources and self._clock.monotonic() - self._asked_at >= DISCOVERY_SECONDS:
+        if (group, kind) not in self._resources and self._clock.monotonic() - self._queried_at >= DISCOVERY_SECONDS:
             found = await discover(self._client)
-            self._asked_at = self._clock.monotonic()
+            self._queried_at = self._clock.monotonic()
             for item in found.resources:
                 self._resources.setdefault((item.resource.group, item.kind), item.resource)
         if (group, kind) not in self._resources:
@@ -40,7 +40,7 @@ class Scales:
             raise NotFoundError(f"{resource.qualified} does not implement the scale subresource") from error
 
     async def set_replicas(self, api_version: str, kind: str, scale: Obj, replicas: int) -> Obj:
-        """Ask for that many replicas, if the object is still as its Scale was read. Raises ApiError."""
+        """Set the replicas, unless the object has changed since its Scale was read. Raises ApiError."""
         resource = await self.resource(api_version, kind)
         wanted = {**scale, "spec": {**(scale.get("spec") or {}), "replicas": replicas}}
         return await self._client.update(resource, wanted, subresource="scale")

@@ -11,7 +11,7 @@ SELECTING = "selecting"
 
 
 def selects_pods(service: Mapping[str, Any]) -> bool:
-    """Say whether a Service has endpoints of its own making."""
+    """Return whether a Service's endpoints are computed from its selector."""
     spec = service.get("spec") or {}
     return bool(spec.get("selector")) and spec.get("type") != "ExternalName"
 

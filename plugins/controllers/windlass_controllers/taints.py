@@ -14,7 +14,7 @@ OUT_OF_SERVICE = "node.kubernetes.io/out-of-service"
 
 
 def is_tolerated(taint: Taint, toleration: Mapping[str, Any]) -> bool:
-    """Say whether one toleration covers one taint."""
+    """Return whether one toleration covers one taint."""
     if toleration.get("effect") and toleration["effect"] != taint.get("effect"):
         return False
     if toleration.get("key") and toleration["key"] != taint["key"]:
@@ -58,7 +58,7 @@ def taint_time(taint: Taint, first_seen: Mapping[tuple[str, str], datetime]) -> 
 
 
 def is_out_of_service(node: Mapping[str, Any]) -> bool:
-    """Say whether an operator has vouched that a silent node does not run: its pods' volumes may be used elsewhere."""
+    """Return whether an operator has confirmed that an unreachable node is shut down, which frees its volumes."""
     taints = (node.get("spec") or {}).get("taints") or ()
     conditions = (node.get("status") or {}).get("conditions") or ()
     ready = any(one["type"] == "Ready" and one["status"] == "True" for one in conditions)

@@ -23,7 +23,7 @@ WORKERS = 16
 
 
 class WorkloadController(KeyedController):
-    """One key is one workload. Pods are counted only in caches that show all of its writes, so it never overshoots.
+    """A key is one workload. Pods are counted only in caches that show all of its writes, so it never overshoots.
 
     `view` returns a workload with its selector in the form of a ReplicaSet's.
     """

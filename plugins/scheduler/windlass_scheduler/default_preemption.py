@@ -13,7 +13,7 @@ MAX_CANDIDATES = 32
 """How many nodes are tried at a time, until half as many are found: enough for a good choice, bounded in big clusters."""
 MAX_NODES_PER_CALL = 128
 UNFINISHED = PostFilterResult(message="preemption: the search continues.")
-"""Tells the scheduler to let other tasks run, and then to try the same pod again."""
+"""Requests that the scheduler yield to the event loop and then retry the same pod."""
 
 
 def _is_terminating(pod: PodInfo) -> bool:
@@ -21,7 +21,7 @@ def _is_terminating(pod: PodInfo) -> bool:
 
 
 def _waits_for_victims(pod: PodInfo, cluster: Preview) -> bool:
-    """Say whether the pod has preempted already and its victims have not gone yet."""
+    """Return whether the pod has already preempted others that are still terminating."""
     nominated = str((pod.obj.get("status") or {}).get("nominatedNodeName", ""))
     return (
         bool(nominated)
@@ -74,9 +74,9 @@ class Budgets:
 
 
 def choose_victims(pod: PodInfo, node_names: Sequence[str], cluster: Preview, budgets: Budgets) -> dict[str, Victims]:
-    """Return for each node the fewest, least important pods whose going lets the pod fit; nodes without are left out.
+    """Return each node's fewest, lowest-priority victims whose removal lets the pod fit. Other nodes are omitted.
 
-    All nodes take the same steps at once: first everybody of lower priority goes, then one after the other is reprieved.
+    All nodes are processed together: every lower-priority pod is removed, and then they are reprieved one by one.
     """
     lower = {name: [other for other in cluster.pods(name) if other.priority < pod.priority] for name in node_names}
     trials = [(name, others) for name, others in lower.items() if others]
@@ -110,10 +110,10 @@ def _rank(victims: Victims) -> tuple[int, int, int, int]:
 
 
 class DefaultPreemption:
-    """Post-filter: the node where fewest budgets break, whose most important victim matters least, then fewest victims.
+    """PostFilter: prefer the fewest violated budgets, then the lowest top victim priority, then the fewest victims.
 
-    Preemptors come in crowds of equal pods, and what was found for one is good for the next: nodes that were as good as the
-    best are kept until they change. Each search goes on where the last one ended.
+    Preemptors often arrive as many equal pods, so nodes that tied with the best are cached until they change. Each
+    search resumes where the previous one stopped.
     """
 
     def __init__(self) -> None:

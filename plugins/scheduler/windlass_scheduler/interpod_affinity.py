@@ -1,7 +1,7 @@
-"""Pods that want, or do not want, to be near other pods.
+"""Inter-pod affinity and anti-affinity.
 
-Everything is asked as a tally of pods near each node, which the framework keeps up to date: a decision costs the same
-however many pods there are.
+Every term is evaluated as a tally of the pods in each node's topology domain. The framework keeps tallies current, so
+the cost of a decision does not depend on the number of pods.
 """
 
 from collections.abc import Mapping, Sequence
@@ -87,7 +87,7 @@ class InterPodAffinity:
     row_local = False
 
     def pre_filter(self, pod: PodInfo, nodes: NodeColumns) -> PluginStatus:
-        """See `PreFilterPlugin`. Skips pods that neither have such terms nor are meant by a placed pod's."""
+        """See `PreFilterPlugin`. Skips pods that have no such terms and match no term of a placed pod."""
         neighbour = pod.requirements.neighbour
         if neighbour.pod_affinity or neighbour.pod_anti_affinity:
             return SUCCESS

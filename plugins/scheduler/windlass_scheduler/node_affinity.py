@@ -46,7 +46,7 @@ def _field(nodes: NodeColumns, expression: Mapping[str, Any]) -> Mask:
 
 
 def matches_term(nodes: NodeColumns, term: Mapping[str, Any]) -> Mask:
-    """Say which nodes a node selector term matches: all of its expressions and fields; an empty term matches none."""
+    """Return which nodes match all expressions and fields of a node selector term. An empty term matches none."""
     expressions, fields = term.get("matchExpressions") or (), term.get("matchFields") or ()
     if not expressions and not fields:
         return np.zeros(nodes.size, dtype=np.bool_)
@@ -59,7 +59,7 @@ def matches_term(nodes: NodeColumns, term: Mapping[str, Any]) -> Mask:
 
 
 def matches_required(pod: PodInfo, nodes: NodeColumns) -> Mask | None:
-    """Say which nodes the pod's nodeSelector and required affinity allow; None when it has neither."""
+    """Return which nodes the pod's nodeSelector and required affinity allow; None when it has neither."""
     requirements = pod.requirements
     required = requirements.node_affinity.get("requiredDuringSchedulingIgnoredDuringExecution")
     if not requirements.node_selector and required is None:

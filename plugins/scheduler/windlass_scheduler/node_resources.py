@@ -24,7 +24,7 @@ class NodeResourcesFit:
     Options: `scoring_strategy` is `LeastAllocated` (default: spread), `MostAllocated` (fill nodes up) or
     `RequestedToCapacityRatio` with a `shape`, a list of {utilization: 0-100, score: 0-10} between which scores rise or
     fall evenly. `resources` has the weight of each resource in that; cpu and memory count alike without it.
-    `ignored_resources`: extended resources that somebody else looks after.
+    `ignored_resources`: extended resources that another component manages.
     """
 
     sharing = Sharing.PER_SHAPE

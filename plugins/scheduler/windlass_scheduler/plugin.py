@@ -10,7 +10,7 @@ windlass_hookspec_versions = (1,)
 
 @hookimpl
 def register_scheduler_plugins() -> Sequence[SchedulerPluginRegistration]:
-    """Hand out kube-scheduler's default plugins that Windlass has, with its weights."""
+    """Register the default kube-scheduler plugins that Windlass implements, with their default weights."""
     # NumPy comes with these modules, so they are imported only in the process that schedules.
     from windlass_scheduler import registrations  # noqa: PLC0415
 

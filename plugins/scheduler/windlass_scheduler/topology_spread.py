@@ -27,7 +27,7 @@ def _constraints(pod: PodInfo, what: str) -> list[tuple[int, Constraint]]:
 
 
 def _counted_nodes(pod: PodInfo, nodes: NodeColumns, constraint: Constraint) -> Mask | None:
-    """Say which nodes' pods count and whose domains exist, by the constraint's inclusion policies; None: all."""
+    """Return the nodes that the constraint's inclusion policies select, or None for all nodes."""
     counted: Mask | None = None
     if constraint.get("nodeAffinityPolicy", "Honor") == "Honor":
         counted = matches_required(pod, nodes)
@@ -64,7 +64,7 @@ def _global_minimum(constraint: Constraint, sums: Counts, there: Mask) -> int:
 
 
 class PodTopologySpread:
-    """Filter: constraints that say DoNotSchedule. Score: those that say ScheduleAnyway."""
+    """Filter applies the DoNotSchedule constraints, and Score the ScheduleAnyway constraints."""
 
     row_local = False
 

@@ -286,7 +286,7 @@ async def test_an_autoscaler_reads_few_pods_per_iteration():
         metric = {"type": "Resource", "resource": {"name": "memory", "target": {"averageUtilization": 50}}}
         autoscaler = named(minReplicas=1, maxReplicas=2 * SIZE, metrics=[metric])
         scale = {"spec": {"replicas": SIZE}, "status": {"replicas": SIZE, "selector": "app=web"}}
-        decision = await controller._judge("default/web", autoscaler, scale, Memory("web"))
+        decision = await controller._recommend("default/web", autoscaler, scale, Memory("web"))
         assert decision.metrics[0]["resource"]["current"]["averageUtilization"] == 50
 
     assert await most_per_iteration(evaluate(), read) <= MOST

@@ -33,10 +33,10 @@ async def test_nodes_that_have_gone_are_forgotten(cluster):
     await cluster.client.create(LEASES, lease, "kube-node-lease")
 
     async def are_known():
-        return collector._missing and "n2" in eviction._seen and "n2" in lifecycle._heard
+        return collector._missing and "n2" in eviction._seen and "n2" in lifecycle._heartbeats
 
     async def are_forgotten():
-        return not collector._missing and "n2" not in eviction._seen and "n2" not in lifecycle._heard
+        return not collector._missing and "n2" not in eviction._seen and "n2" not in lifecycle._heartbeats
 
     await cluster.eventually(are_known)
     await cluster.client.delete(PODS, "p", "default", grace_period_seconds=0)

@@ -1,4 +1,4 @@
-"""Find the pods of a workload, and tell those of its current template from those that it is replacing."""
+"""Finds the pods of a workload, and separates those of its current template from those being replaced."""
 
 from typing import NamedTuple
 

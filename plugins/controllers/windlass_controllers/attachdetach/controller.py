@@ -1,8 +1,8 @@
-"""Has volumes attached to the nodes of their pods, and detached when that is safe.
+"""Attaches volumes to the nodes of their pods, and detaches them when that is safe.
 
-For each volume of a driver whose CSIDriver says `attachRequired`, a VolumeAttachment asks the driver's attacher: a controller
-that its plugin brings, or Kubernetes' external-attacher. A volume is taken off a node by one write to the Node, which
-fails if the node has begun to use it meanwhile; only then is the VolumeAttachment deleted.
+If a CSIDriver sets `attachRequired`, each volume gets a VolumeAttachment for the driver's attacher: a controller of its
+plugin, or Kubernetes' external-attacher. Detaching starts with one write to the Node, which fails if the node has begun
+to use the volume. Only then is the VolumeAttachment deleted.
 """
 
 from collections.abc import Iterable, Mapping
@@ -40,7 +40,7 @@ def _volume_of_claim(claim: Mapping[str, Any]) -> list[str]:
 
 
 class AttachDetachController(KeyedController):
-    """One key is one PersistentVolume."""
+    """A key is one PersistentVolume."""
 
     def __init__(self, context: ControllerContext) -> None:
         super().__init__("attachdetach", context)
@@ -125,10 +125,10 @@ class AttachDetachController(KeyedController):
             except AlreadyExistsError:
                 continue  # our copy is older
             self._written[VOLUMEATTACHMENTS].wrote(name, made)
-        self._tell(name, plan.blocked)
+        self._record_event(name, plan.blocked)
 
-    def _tell(self, name: str, blocked: list[Obj]) -> None:
-        """Tell each pod that waits for another node to let go, once."""
+    def _record_event(self, name: str, blocked: list[Obj]) -> None:
+        """Record one event for each pod that waits for another node to release the volume."""
         told = self._blocked.get(name, set())
         for pod in blocked:
             if pod["metadata"]["uid"] not in told:

@@ -48,9 +48,9 @@ def is_managed(attachment: Obj, volume: Obj | None) -> bool:
 def plan_attachments(
     volume: Obj | None, pods: Sequence[Obj], attachments: Sequence[Obj], node_of: Callable[[str], Obj | None]
 ) -> AttachPlan:
-    """Return the next steps for a volume that is attached to nodes.
+    """Return the next steps for an attachable volume.
 
-    `volume` is None when it is gone; `pods` use its claim, `attachments` are all that name it.
+    `volume` is None if it was deleted. `pods` use its claim, and `attachments` refer to it.
     """
     plan = AttachPlan()
     users = [
@@ -79,7 +79,7 @@ def _list(plan: AttachPlan, node: Obj, name: str) -> None:
 
 
 def _take_off(plan: AttachPlan, node: Obj, attachment: Obj) -> bool:
-    """Take a volume off a node's list if it may go; say whether nobody there can begin to use it any more."""
+    """Remove a volume from a node's list if it may be detached. Return whether the node can no longer mount it."""
     node_name, listed = node["metadata"]["name"], _attached(node)
 
     def is_it(name: str) -> bool:
@@ -97,7 +97,7 @@ def _attached(node: Obj) -> list[Obj]:
 
 
 def _attach(plan: AttachPlan, volume: Obj, users: Sequence[Obj], held: Mapping[str, Obj]) -> None:
-    """Ask for attachments: to every node where pods may share the volume, else to the one whose pod came first."""
+    """Request attachments: to all pods' nodes if the volume can be shared, or else to the node of the first pod."""
     shared = bool(SHARED_MODES & set(volume["spec"].get("accessModes") or ()))
     taken = set(held)
     for pod in sorted(

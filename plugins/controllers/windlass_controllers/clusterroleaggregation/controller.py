@@ -1,4 +1,4 @@
-"""Puts together the ClusterRoles that are made of others, such as `admin`, `edit` and `view`."""
+"""Computes the rules of aggregated ClusterRoles, such as `admin`, `edit` and `view`."""
 
 from collections.abc import Mapping
 from contextlib import suppress
@@ -18,7 +18,7 @@ def _is_whole(role: Mapping[str, Any]) -> list[str]:
 
 
 class ClusterRoleAggregationController(KeyedController):
-    """One key is one role that is made of others; whichever role changes may be a part of each."""
+    """A key is an aggregated role. A change of any role enqueues all of them."""
 
     def __init__(self, context: ControllerContext) -> None:
         super().__init__("clusterrole-aggregation", context)

@@ -15,7 +15,7 @@ from windlass_controllers.ownership import CONTROLLER_INDEX, controller_index, k
 
 
 class CronJobController(KeyedController):
-    """One key is one CronJob. It wakes for the next moment that is due; what was missed meanwhile is made up for once."""
+    """A key is a CronJob, requeued for its next scheduled time. Missed runs start one Job in total."""
 
     def __init__(self, context: ControllerContext) -> None:
         super().__init__("cronjob", context)

@@ -27,18 +27,18 @@ class CronPlan:
 
 
 def finished_as(job: Mapping[str, Any]) -> str:
-    """Return Complete or Failed, '' while the Job goes on."""
+    """Return Complete or Failed, or '' if the Job has not finished."""
     conditions = (job.get("status") or {}).get("conditions")
     return next((kind for kind in ("Complete", "Failed") if is_condition_true(conditions, kind)), "")
 
 
 def job_name(cron_job: Mapping[str, Any], due: datetime) -> str:
-    """Name the Job of a moment: the same moment gives the same name, so that it is made once."""
+    """Return the Job's name for a scheduled time. It is deterministic, so that the Job is created only once."""
     return f"{cron_job['metadata']['name']}-{int(due.timestamp()) // 60}"
 
 
 def is_scheduled(cron_job: Mapping[str, Any], job: Mapping[str, Any]) -> bool:
-    """Say whether the clock began a Job, and not somebody by hand (`kubectl create job --from`)."""
+    """Return whether the schedule started a Job, and not a user (`kubectl create job --from`)."""
     moment = (job["metadata"].get("annotations") or {}).get(SCHEDULED)
     try:
         return moment is not None and job["metadata"]["name"] == job_name(cron_job, parse_rfc3339(moment))
@@ -92,7 +92,7 @@ def plan_cron(cron_job: Mapping[str, Any], jobs: Sequence[Obj], now: datetime) -
     owned = [j for j in jobs if (get_controller_of(j) or {}).get("uid") == cron_job["metadata"]["uid"]]
     listed = {a.get("uid"): a.get("name") for a in status.get("active") or ()}
     running = [j for j in owned if not is_finished(j) and (j["metadata"]["uid"] in listed or is_scheduled(cron_job, j))]
-    plan = CronPlan(status=_status(status, owned, running), events=_news(owned, running, listed))
+    plan = CronPlan(status=_status(status, owned, running), events=_job_events(owned, running, listed))
     plan.delete = _expired(spec, owned)
     if spec.get("suspend") or is_being_deleted(cron_job):
         return plan
@@ -138,10 +138,10 @@ def _status(before: Mapping[str, Any], owned: Sequence[Obj], running: Sequence[O
     return status
 
 
-def _news(owned: Sequence[Obj], running: Sequence[Obj], listed: Mapping[Any, Any]) -> list[tuple[str, str, str]]:
-    """Tell what became of the Jobs that were active, and which run without having been begun here.
+def _job_events(owned: Sequence[Obj], running: Sequence[Obj], listed: Mapping[Any, Any]) -> list[tuple[str, str, str]]:
+    """Report the outcome of previously active Jobs, and running Jobs that this controller did not start.
 
-    A Job begun by hand is no active one, as in Kubernetes: no concurrency policy looks at it.
+    As in Kubernetes, a manually created Job is not active, so the concurrency policy ignores it.
     """
     uids, active = {j["metadata"]["uid"] for j in owned}, {j["metadata"]["uid"] for j in running}
     news = [
@@ -158,7 +158,7 @@ def _news(owned: Sequence[Obj], running: Sequence[Obj], listed: Mapping[Any, Any
 
 
 def reference(job: Mapping[str, Any]) -> Obj:
-    """Return what `status.active` says of a Job."""
+    """Return a Job's entry in `status.active`."""
     metadata = job["metadata"]
     return {
         "kind": "Job",

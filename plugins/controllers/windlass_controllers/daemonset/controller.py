@@ -19,7 +19,7 @@ from windlass_controllers.workloads import WorkloadController
 
 
 class DaemonSetController(WorkloadController):
-    """One key is one DaemonSet."""
+    """A key is one DaemonSet."""
 
     def __init__(self, context: ControllerContext) -> None:
         super().__init__(context, "DaemonSet", DAEMONSETS)

@@ -46,7 +46,7 @@ def node_verdict(spec: Mapping[str, Any], node: Mapping[str, Any]) -> tuple[bool
 
 
 def node_of(pod: Mapping[str, Any]) -> str:
-    """Return the node that a pod is bound to, or meant for."""
+    """Return the node that a pod is bound to, or that its affinity targets."""
     spec = pod["spec"]
     if spec.get("nodeName"):
         return str(spec["nodeName"])
@@ -60,7 +60,7 @@ def node_of(pod: Mapping[str, Any]) -> str:
 
 
 def _tied(affinity: Mapping[str, Any] | None, node_name: str) -> Obj:
-    """Return an affinity that means one node: the template's own node terms hold for it already."""
+    """Return an affinity for exactly one node, which already satisfies the template's node terms."""
     field = {"key": NODE_NAME, "operator": "In", "values": [node_name]}
     required = {"nodeSelectorTerms": [{"matchFields": [field]}]}
     made = dict(affinity or {})
@@ -69,7 +69,7 @@ def _tied(affinity: Mapping[str, Any] | None, node_name: str) -> Obj:
 
 
 def new_pod(daemon_set: Mapping[str, Any], node_name: str, revision_hash: str, suffix: str) -> Obj:
-    """Build a pod for a node; the scheduler binds it, so that it waits where there is no room."""
+    """Build a pod for a node. The scheduler binds it, so it stays pending if the node lacks capacity."""
     template = daemon_set["spec"]["template"]
     prefix, spec = f"{daemon_set['metadata']['name'][:57]}-", template.get("spec") or {}
     tied = {"affinity": _tied(spec.get("affinity"), node_name), "tolerations": daemon_tolerations(spec)}

@@ -37,7 +37,7 @@ class NodeView:
 def view_nodes(
     daemon_set: Mapping[str, Any], nodes: Iterable[Mapping[str, Any]], pods: Iterable[Obj]
 ) -> list[NodeView]:
-    """Sort the set's pods by node. Pods of nodes that are gone belong to a view that wants none."""
+    """Group the DaemonSet's pods by node. A deleted node gets a view that wants no pod."""
     by_node: dict[str, list[Obj]] = defaultdict(list)
     for pod in pods:
         by_node[node_of(pod)].append(pod)
@@ -63,7 +63,7 @@ def bounds(daemon_set: Mapping[str, Any], desired: int) -> tuple[int, int]:
 
 
 def is_new(pod: Mapping[str, Any], revision_hash: str) -> bool:
-    """Say whether a pod is of the present template."""
+    """Return whether a pod has the current template."""
     return bool((pod["metadata"].get("labels") or {}).get(HASH_LABEL) == revision_hash)
 
 
@@ -92,7 +92,7 @@ def _live(view: NodeView) -> list[Obj]:
 
 @dataclass(frozen=True, slots=True)
 class _Round:
-    """One look at all nodes."""
+    """One pass over all nodes."""
 
     daemon_set: Mapping[str, Any]
     revision_hash: str
@@ -103,10 +103,10 @@ class _Round:
         return seconds_until_available(pod, seconds, self.now) == 0
 
     def place(self, view: NodeView, plan: DaemonPlan, *, surging: bool) -> None:
-        """One pod where one belongs, none elsewhere; a failed one goes and is made anew.
+        """Keep one pod on an eligible node and none on others. A failed pod is deleted and created again.
 
-        Of several, one that works stays, of these the newest template's, of these the oldest. While a surge runs one
-        of each template may be there.
+        Among duplicates, keep a working pod, then one of the newest template, then the oldest. During a surge, a node
+        may have one pod of each template.
         """
         alive = _live(view)
         failed = [pod for pod in alive if phase_of(pod) == "Failed"]
@@ -144,7 +144,7 @@ class _Round:
         plan.delete += working[: max(0, max_unavailable - missing)]
 
     def with_surge(self, views: Sequence[NodeView], max_surge: int, plan: DaemonPlan) -> None:
-        """Make the new pod beside the old one; the old one goes when the new one is available."""
+        """Create the new pod next to the old one, and delete the old one when the new one is available."""
         surging = 0
         waiting: list[str] = []
         for view in views:

@@ -37,7 +37,7 @@ def _recreating(deployment: Mapping[str, Any]) -> list[str]:
 
 
 class DeploymentController(KeyedController):
-    """One key is one Deployment. Waits until its cache shows its own writes before it takes the next step."""
+    """A key is one Deployment. Waits until its cache shows its own writes before it takes the next step."""
 
     def __init__(self, context: ControllerContext) -> None:
         super().__init__("deployment", context)

@@ -136,7 +136,7 @@ def _first_progress(deployment: Obj, new: Obj) -> Obj | None:
 
 
 def _bring_up_new(plan: DeploymentPlan, deployment: Obj, new: Obj | None, old: Sequence[Obj]) -> bool:
-    """Create the new ReplicaSet or bring it up to date; say whether pods will come or go by that."""
+    """Create or update the new ReplicaSet. Return whether that creates or deletes pods."""
     surge, _ = surge_and_unavailable(deployment)
     size = size_of_new(deployment, new, old)
     sizes = size_annotations(wanted_replicas(deployment), surge)

@@ -32,9 +32,9 @@ def by_age(replica_sets: Iterable[Obj]) -> list[Obj]:
 
 
 def find_new(deployment: Mapping[str, Any], replica_sets: Iterable[Obj]) -> Obj | None:
-    """Return the ReplicaSet whose template is the Deployment's; None when there is none yet.
+    """Return the ReplicaSet with the Deployment's template, or None.
 
-    Several match if an earlier release told their templates apart. Then it is the one that was rolled out last.
+    Several match if an earlier release treated their templates as different. The most recently rolled out one wins.
     """
     wanted = deployment["spec"]["template"]
     templates = [(rs, rs["spec"].get("template") or {}) for rs in by_age(replica_sets)]

@@ -16,7 +16,7 @@ Sizes = dict[str, int]
 
 
 def is_rolling(deployment: Mapping[str, Any]) -> bool:
-    """Say whether the strategy is RollingUpdate."""
+    """Return whether the strategy is RollingUpdate."""
     return bool((deployment["spec"].get("strategy") or {}).get("type", "RollingUpdate") == "RollingUpdate")
 
 
@@ -67,7 +67,7 @@ def sizes_of_old(deployment: Mapping[str, Any], new: Mapping[str, Any], old: Seq
 
 
 def is_resize(deployment: Mapping[str, Any], replica_sets: Sequence[Obj]) -> bool:
-    """Say whether spec.replicas has changed since the ReplicaSets that have pods were sized."""
+    """Return whether spec.replicas has changed since the ReplicaSets that have pods were sized."""
     wanted = wanted_replicas(deployment)
     active = [rs for rs in replica_sets if wanted_replicas(rs)]
     return any(DESIRED in (rs["metadata"].get("annotations") or {}) and number(rs, DESIRED) != wanted for rs in active)
@@ -99,7 +99,7 @@ def _changes(sizes: Sizes, replica_sets: Sequence[Obj]) -> Sizes:
 
 
 def _proportional(deployment: Mapping[str, Any], active: Sequence[Obj]) -> Sizes:
-    """Spread the difference over the ReplicaSets by their share; what rounding leaves goes to the largest."""
+    """Distribute the difference proportionally over the ReplicaSets. The largest gets the rounding remainder."""
     wanted = wanted_replicas(deployment)
     surge, _ = surge_and_unavailable(deployment)
     allowed = wanted + surge if wanted else 0

@@ -34,7 +34,7 @@ def counts(deployment: Mapping[str, Any], new: Obj | None, everyone: Sequence[Ob
 
 
 def is_complete(deployment: Mapping[str, Any], status: Mapping[str, Any]) -> bool:
-    """Say whether all wanted pods are of the new template and available, and no others are left."""
+    """Return whether all wanted pods are of the new template and available, and no others are left."""
     wanted = wanted_replicas(deployment)
     numbers = [int(status.get(key) or 0) for key in ("updatedReplicas", "replicas", "availableReplicas")]
     seen = int(status.get("observedGeneration") or 0) >= int(deployment["metadata"].get("generation") or 0)
@@ -92,7 +92,7 @@ def _available(deployment: Mapping[str, Any], status: Mapping[str, Any]) -> Obj:
 
 
 def _with(conditions: Sequence[Mapping[str, Any]], told: Mapping[str, Any] | None, moment: str) -> list[Obj]:
-    """Set a condition; `lastUpdateTime` moves when its status or reason does, or when told so by `refresh`."""
+    """Set a condition. `lastUpdateTime` changes with its status or reason, or if `refresh` is true."""
     if told is None:
         return [dict(condition) for condition in conditions]
     wanted = {key: value for key, value in told.items() if key != "refresh"}
@@ -125,16 +125,16 @@ def _progressing(
         return None
     if is_complete(deployment, status):
         message = f"{whose} has successfully progressed."
-        return _news("True", NEW_AVAILABLE, message)
+        return _refreshed("True", NEW_AVAILABLE, message)
     if has_progressed(deployment.get("status") or {}, status):
         message = f"{whose} is progressing."
-        return _news("True", "ReplicaSetUpdated", message)
+        return _refreshed("True", "ReplicaSetUpdated", message)
     if _is_late(deployment, before, now):
-        return {**_news("False", TIMED_OUT, f"{whose} has timed out progressing."), "refresh": False}
+        return {**_refreshed("False", TIMED_OUT, f"{whose} has timed out progressing."), "refresh": False}
     return None
 
 
-def _news(status: str, reason: str, message: str) -> Obj:
+def _refreshed(status: str, reason: str, message: str) -> Obj:
     return {"type": PROGRESSING, "status": status, "reason": reason, "message": message, "refresh": True}
 
 
@@ -151,7 +151,7 @@ def _paused(deployment: Mapping[str, Any], before: Mapping[str, Any] | None) -> 
 
 
 def has_progressed(before: Mapping[str, Any], after: Mapping[str, Any]) -> bool:
-    """Say whether more pods are new, fewer are old, or more are ready or available than in the last status."""
+    """Return whether more pods are new, fewer are old, or more are ready or available than in the last status."""
 
     def grew(key: str) -> bool:
         return int(after.get(key) or 0) > int(before.get(key) or 0)

@@ -38,11 +38,11 @@ UNMANAGED = (
 
 
 class UncountableError(Exception):
-    """How many pods there should be cannot be told; the message says why."""
+    """The expected number of pods cannot be determined."""
 
 
 class DisruptionController(KeyedController):
-    """One key is one PodDisruptionBudget."""
+    """A key is one PodDisruptionBudget."""
 
     def __init__(self, context: ControllerContext) -> None:
         super().__init__("disruption", context)
@@ -80,10 +80,10 @@ class DisruptionController(KeyedController):
             message = f"Pod was expected by PDB {key} to be deleted but it wasn't"
             self._recorder.event(pod, "Warning", "NotDeleted", message)
         if await self._report(budget, plan.status):
-            await self._tell(budget, pods)
+            await self._record_event(budget, pods)
         return plan.again_seconds
 
-    async def _tell(self, budget: Obj, pods: Sequence[Obj]) -> None:
+    async def _record_event(self, budget: Obj, pods: Sequence[Obj]) -> None:
         if not pods:
             self._recorder.event(budget, "Normal", "NoPods", "No matching pods found")
         elif needs_scale(budget) and len(await compute(without_controller, pods)) > 0:
@@ -128,7 +128,7 @@ class DisruptionController(KeyedController):
         return owner if owner is not None and owner["metadata"]["uid"] == reference["uid"] else None
 
     async def _report(self, budget: Obj, status: Obj) -> bool:
-        """Write the status if it is another, and say whether it was. An eviction in between makes this a conflict."""
+        """Write the status if it changed, and return whether it did. A concurrent eviction causes a conflict."""
         if is_same_status(budget.get("status"), status):
             return False
         return await self._update_status(PODDISRUPTIONBUDGETS, budget, status) is not None

@@ -12,7 +12,7 @@ from windlass.objects.workloads import DISRUPTION_ALLOWED, SYNC_FAILED, disrupti
 from windlass_controllers.pods import is_ready, pod_count
 
 DELETION_SECONDS = 120.0
-"""How long after its eviction was granted a pod counts as gone although it is not."""
+"""How long a pod whose eviction was granted counts as disrupted while it still exists."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -25,7 +25,7 @@ class BudgetPlan:
 
 
 def needs_scale(budget: Mapping[str, Any]) -> bool:
-    """Say whether it matters how many pods their controllers want, and not only how many there are."""
+    """Return whether the budget depends on the controllers' desired replicas, and not only on existing pods."""
     spec = budget["spec"]
     return spec.get("maxUnavailable") is not None or isinstance(spec.get("minAvailable"), str)
 
@@ -64,7 +64,7 @@ def _expected_and_desired(spec: Mapping[str, Any], count: int, scale: int) -> tu
 def _disrupted(
     before: Mapping[str, str], pods: Sequence[Obj], now: datetime
 ) -> tuple[dict[str, str], float | None, list[Obj]]:
-    """Return the granted evictions that still hold, in how many seconds the first runs out, and whose has run out."""
+    """Return the unexpired evictions, the seconds until the first expires, and the pods whose eviction expired."""
     kept: dict[str, str] = {}
     late: list[Obj] = []
     left: list[float] = []
@@ -82,7 +82,7 @@ def _disrupted(
 
 
 def failed_status(budget: Mapping[str, Any], why: str, now: datetime) -> Obj:
-    """Return a status that allows nothing, because nobody knows how many pods there should be."""
+    """Return a status that allows no disruption, because the expected number of pods is unknown."""
     before, generation = budget.get("status") or {}, budget["metadata"].get("generation") or 0
     told = {"type": DISRUPTION_ALLOWED, "status": "False", "reason": SYNC_FAILED, "message": why,
             "observedGeneration": generation}  # fmt: skip

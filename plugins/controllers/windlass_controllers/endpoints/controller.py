@@ -11,7 +11,7 @@ from windlass_controllers.service_selection import ServiceSelection, selects_pod
 
 
 class EndpointsController(KeyedController):
-    """One key is one Service. The object has the Service's name; a conflict brings the key back."""
+    """A key is one Service. The object has the Service's name; a conflict brings the key back."""
 
     def __init__(self, context: ControllerContext) -> None:
         super().__init__("endpoints", context)
@@ -24,7 +24,7 @@ class EndpointsController(KeyedController):
         self.loop.feed(self._endpoints, own_key)
 
     async def reconcile(self, key: str) -> float | None:
-        """Bring one Service's Endpoints in line; those of a Service without a selector are somebody else's."""
+        """Reconcile one Service's Endpoints. Those of a Service without a selector are left unchanged."""
         namespace, name = split_key(key)
         service = self._services.get(namespace, name)
         existing = self._endpoints.get(namespace, name)

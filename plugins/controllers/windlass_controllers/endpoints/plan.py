@@ -1,7 +1,7 @@
-"""A Service's Endpoints object, the older form of its slices. Pure.
+"""Plans a Service's Endpoints object, the predecessor of EndpointSlices. Pure.
 
-Addresses that have the same ports share a subset, as the API server's own repacking has it; more than 1,000 addresses
-are cut and said so in an annotation.
+Addresses with the same ports share a subset, as the API server would repack them. More than 1,000 addresses are
+truncated, and an annotation records that.
 """
 
 import heapq
@@ -74,7 +74,7 @@ def desired_object(service: Mapping[str, Any], pods: Iterable[Mapping[str, Any]]
 
 
 def is_same(new: Mapping[str, Any], old: Mapping[str, Any] | None) -> bool:
-    """Say whether nothing is to be written."""
+    """Return whether no write is needed."""
     if old is None:
         return False
     return (

@@ -29,7 +29,7 @@ ZONE_COST = 4
 
 
 def slices_of(manager: str) -> Callable[[Mapping[str, Any]], list[str]]:
-    """Return an index of the slices that a controller made, by the key of their Service."""
+    """Return a function that indexes one controller's slices by the key of their Service."""
 
     def index(obj: Mapping[str, Any]) -> list[str]:
         labels = obj["metadata"].get("labels") or {}
@@ -40,7 +40,7 @@ def slices_of(manager: str) -> Callable[[Mapping[str, Any]], list[str]]:
 
 
 class EndpointSliceController(KeyedController):
-    """One key is one Service. Never plans on slices that do not show its own last writes."""
+    """A key is one Service. Never plans on slices that do not show its own last writes."""
 
     def __init__(self, context: ControllerContext) -> None:
         super().__init__("endpointslice", context)

@@ -1,7 +1,7 @@
-"""How slices get from what they hold to what they should hold with the fewest writes. Pure.
+"""Plans the fewest writes that bring EndpointSlices to their desired state. Pure.
 
-Endpoints stay in the slice that they are in. What is left over fills slices that are written anyway, then those with
-room, then new ones. A slice that became empty goes, but for one: a Service with a selector always shows that it has none.
+Endpoints stay in their slice. New endpoints fill slices that are written anyway, then those with free space, then new
+ones. Empty slices are deleted, except that a Service with a selector keeps one as a placeholder.
 """
 
 from collections.abc import Mapping, Sequence
@@ -29,7 +29,7 @@ class SlicePlan:
 
 
 def identity(endpoint: Mapping[str, Any]) -> str:
-    """Return what makes an endpoint the same one: its pod, or its addresses."""
+    """Return an endpoint's identity: its pod, or else its addresses."""
     reference = endpoint.get("targetRef") or {}
     return str(reference.get("uid") or ",".join(endpoint["addresses"]))
 
@@ -72,7 +72,7 @@ class SliceOwner:
 
 
 def service_owner(service: Mapping[str, Any]) -> SliceOwner:
-    """Return a Service as the owner of its slices: they have its labels, and those that tell whose they are."""
+    """Return a Service as the owner of its slices, which get its labels and the ownership labels."""
     labels = {k: v for k, v in (service["metadata"].get("labels") or {}).items() if k != HEADLESS}
     labels |= {SERVICE_NAME: service["metadata"]["name"], MANAGED_BY: MANAGER}
     if (service.get("spec") or {}).get("clusterIP") == "None":
@@ -86,9 +86,9 @@ def plan_slices(
     existing: Sequence[Obj],
     families: Sequence[str],
 ) -> SlicePlan:
-    """Return what to write. `existing` are the slices that this controller made for the owner.
+    """Return the writes. `existing` are the slices that this controller created for the owner.
 
-    `families` are those of which there is always a slice, if only an empty one.
+    Each address family in `families` has at least one slice, which may be empty.
     """
     plan = SlicePlan()
     groups: dict[tuple[str, PortSet], list[Obj]] = {}

@@ -1,4 +1,4 @@
-"""Writes a slice plan, and remembers what the cache has to show before the next one is made."""
+"""Writes a slice plan, and records what the cache must show before the next plan."""
 
 from windlass import Clock
 from windlass.apis.resources import ENDPOINTSLICES

@@ -1,4 +1,4 @@
-"""Mirrors hand-made Endpoints of Services without a selector into EndpointSlices, which is all that proxies read."""
+"""Mirrors the Endpoints of Services without a selector into EndpointSlices, because proxies read only those."""
 
 from windlass.apis.resources import ENDPOINTS, ENDPOINTSLICES, SERVICES
 from windlass.client import own_key, split_key
@@ -14,7 +14,7 @@ MIRROR_INDEX = f"mirror-{SERVICE_INDEX}"
 
 
 class EndpointSliceMirroringController(KeyedController):
-    """One key is one Endpoints object, which has its Service's name."""
+    """A key is one Endpoints object, which has its Service's name."""
 
     def __init__(self, context: ControllerContext) -> None:
         super().__init__("endpointslicemirroring", context)

@@ -14,7 +14,7 @@ MAX_ADDRESSES = 1000
 
 
 def is_mirrored(endpoints: Mapping[str, Any], service: Mapping[str, Any] | None) -> bool:
-    """Say whether Endpoints have slices of this controller: those of a Service that selects no pods itself."""
+    """Return whether Endpoints are mirrored, which requires a Service without a selector."""
     metadata = endpoints["metadata"]
     if (metadata.get("labels") or {}).get(SKIP) == "true" or LEADER in (metadata.get("annotations") or {}):
         return False

@@ -12,7 +12,7 @@ BLOCKED_SECONDS = 60.0
 
 
 class EphemeralVolumeController(KeyedController):
-    """One key is one pod."""
+    """A key is one pod."""
 
     def __init__(self, context: ControllerContext) -> None:
         super().__init__("ephemeral-volume", context)
@@ -30,7 +30,7 @@ class EphemeralVolumeController(KeyedController):
         return [name for pod in self._pods.by_index(USED_CLAIMS, key) if needs_claims(pod) for name in own_key(pod)]
 
     async def reconcile(self, key: str) -> float | None:
-        """Make the claims that a pod lacks; a name that somebody else has is told, and tried again later."""
+        """Create a pod's missing claims. If another owner's claim has the name, record an event and retry later."""
         pod = self._pods.get(*split_key(key))
         if pod is None or not needs_claims(pod):
             return None
@@ -41,16 +41,16 @@ class EphemeralVolumeController(KeyedController):
                 if claim is not None:
                     await self._client.create(PERSISTENTVOLUMECLAIMS, claim, namespace)
             except AlreadyExistsError:
-                again = 1.0  # made a moment ago, or somebody else's: our copy will show
+                again = 1.0  # just created, or another owner's: the cache will show which
             except NotOursError as error:
-                self._tell(pod, volume, error)
+                self._record_event(pod, volume, error)
                 again = BLOCKED_SECONDS
             except ApiError as error:
                 if not error.namespace_is_going:
-                    self._tell(pod, volume, error)
+                    self._record_event(pod, volume, error)
                 raise
         return again
 
-    def _tell(self, pod: Obj, volume: Obj, error: Exception) -> None:
+    def _record_event(self, pod: Obj, volume: Obj, error: Exception) -> None:
         text = f"ephemeral volume {volume['name']}: {error}"
         self._recorder.event(pod, "Warning", "FailedBinding", text)

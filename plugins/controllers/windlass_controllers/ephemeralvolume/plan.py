@@ -20,7 +20,7 @@ def ephemeral_volumes(pod: Mapping[str, Any]) -> Iterator[Obj]:
 
 
 def missing_claim(pod: Mapping[str, Any], volume: Obj, claim: Callable[[str], Obj | None]) -> Obj | None:
-    """Return the claim to make for a volume, None when it is there. Raises NotOursError."""
+    """Return the claim to create for a volume, or None if it exists. Raises NotOursError."""
     name = claim_of(pod, volume)
     there = claim(name)
     if there is None:
@@ -34,7 +34,7 @@ def missing_claim(pod: Mapping[str, Any], volume: Obj, claim: Callable[[str], Ob
 
 
 def new_claim(pod: Mapping[str, Any], volume: Obj) -> Obj:
-    """Build the claim of a volume; the pod owns it, so it goes with the pod."""
+    """Build the claim of a volume. The pod owns it, so it is deleted with the pod."""
     template = volume["ephemeral"]["volumeClaimTemplate"]
     pattern = template.get("metadata") or {}
     metadata: Obj = {
@@ -47,5 +47,5 @@ def new_claim(pod: Mapping[str, Any], volume: Obj) -> Obj:
 
 
 def needs_claims(pod: Mapping[str, Any]) -> bool:
-    """Say whether a pod is one whose claims are to be there."""
+    """Return whether a pod's claims should exist."""
     return not is_being_deleted(pod) and any(True for _ in ephemeral_volumes(pod))

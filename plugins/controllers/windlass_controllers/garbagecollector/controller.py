@@ -1,7 +1,7 @@
-"""Deletes what its owners left behind, and carries out foreground and orphan deletion.
+"""Deletes the dependents of deleted owners, and implements foreground and orphan deletion.
 
-The graph comes from one informer per served kind, of metadata alone. It says where to look; what is done rests on live
-reads: an owner counts as absent only when the API server says so, by uid.
+The graph is built from one metadata-only informer per served kind. It only selects the objects to check. Actions rely
+on live reads: an owner is absent only if the API server confirms that for its UID.
 """
 
 import asyncio
@@ -36,7 +36,7 @@ log = get_logger(__name__)
 
 
 class GarbageCollector:
-    """One key is one uid, or all of its dependents."""
+    """A key is one uid, or all of its dependents."""
 
     def __init__(self, context: ControllerContext) -> None:
         self._client, self._clock, self._recorder = context.client, context.clock, context.recorder
@@ -52,7 +52,7 @@ class GarbageCollector:
         self._versions: dict[tuple[str, str], dict[Resource, Informer]] = {}
         """By group and kind, the versions that are followed: all that were ever preferred."""
         self._absent: dict[tuple[str, str], None] = {}
-        self._told: dict[tuple[str, str], None] = {}
+        self._reported: dict[tuple[str, str], None] = {}
 
     async def run(self) -> None:
         """Work until cancelled."""
@@ -96,7 +96,7 @@ class GarbageCollector:
             if ignored or is_followed or not {"list", "watch", "delete"} <= item.verbs:
                 continue
             if stop := self._followed.get(resource):
-                stop()  # back at an earlier version: the replay makes up for what was asked in vain of the one between
+                stop()  # back at an earlier version: the replay repeats the requests that failed meanwhile
             versions = self._versions.setdefault(key, {})
             if resource not in versions:
                 versions[resource] = self._informers.informer(resource, metadata_only=True)
@@ -110,7 +110,7 @@ class GarbageCollector:
                 if kind == "CustomResourceDefinition":
                     self._definitions.add(new["metadata"]["name"])
                 uid = new["metadata"]["uid"]
-                if old is not None and is_same_node(old, new) and self.graph.get(uid) and not self._needs_look(uid):
+                if old is not None and is_same_node(old, new) and self.graph.get(uid) and not self._needs_sync(uid):
                     return
                 node = node_of(new, api_version, kind)
                 before = self.graph.put(node)
@@ -120,19 +120,19 @@ class GarbageCollector:
                 uid = old["metadata"]["uid"]
                 known = self.graph.get(uid)
                 if known is not None and known.api_version != api_version:
-                    return  # only this version of the kind has gone
+                    return  # only this version of the kind was removed
                 if known is not None and (other := self._in_another_version(known)):
                     uids = plan_event(self.graph.put(other), other, self.graph)
                 else:
                     uids = plan_event(self.graph.remove(uid) or node_of(old, api_version, kind), None, self.graph)
             for uid in uids:
-                if uid.startswith(DEPENDENTS_OF) or self._needs_look(uid):
+                if uid.startswith(DEPENDENTS_OF) or self._needs_sync(uid):
                     self.queue.add(uid)
 
         return handle
 
     def _in_another_version(self, node: Node) -> Node | None:
-        """Return an object that one informer has dropped as another still shows it. If it is gone, that one will tell too."""
+        """Return an object that one informer has dropped but another still has. That one will report a deletion too."""
         for resource, informer in self._versions[_group_kind(node)].items():
             found = informer.get(node.namespace, node.name)
             if found is not None and found["metadata"]["uid"] == node.uid:
@@ -142,12 +142,12 @@ class GarbageCollector:
     # -- judging one object
 
     async def reconcile(self, uid: str) -> float | None:
-        """Look at one object: carry out its own deletion policy, or judge it by its owners."""
+        """Reconcile one object: apply its own deletion policy, or check its owners."""
         if uid.startswith(DEPENDENTS_OF):
             async for dependent in each(list(self.graph.dependent_uids(uid.removeprefix(DEPENDENTS_OF))), POD_COST):
                 self.queue.add(dependent)
         node = self.graph.get(uid)
-        if node is None or not self._needs_look(uid):
+        if node is None or not self._needs_sync(uid):
             return None
         if node.waits_for_dependents and not node.orphans_dependents and is_blocked(node, self.graph):
             return None  # each deleted dependent enqueues it again
@@ -162,12 +162,12 @@ class GarbageCollector:
                 await self._remove_finalizer(seen, live, FOREGROUND)
             if seen.deleting or not seen.owners:
                 return None
-            return await self._judge(seen, live)
+            return await self._check_owners(seen, live)
         except NotFoundError:
             return None
 
-    def _needs_look(self, uid: str) -> bool:
-        """Say whether there may be something to do. For nearly all objects the graph alone shows that there is not."""
+    def _needs_sync(self, uid: str) -> bool:
+        """Return whether the object may need an action. For nearly all objects, the graph alone rules that out."""
         node = self.graph.get(uid)
         if node is None:
             return False
@@ -176,7 +176,7 @@ class GarbageCollector:
         return any(self._known_state(owner, node) is not OwnerState.SOLID for owner in node.owners)
 
     def _known_state(self, owner: Owner, node: Node) -> OwnerState:
-        """Return an owner's state as the graph shows it; UNKNOWN when it must be asked for."""
+        """Return an owner's state according to the graph, or UNKNOWN if it must be read from the API server."""
         known = self.graph.get(owner.uid)
         if known is None or known.namespace not in {"", node.namespace} or known.kind != owner.kind:
             return OwnerState.UNKNOWN
@@ -187,7 +187,7 @@ class GarbageCollector:
         live = await self._client.get(self._kinds[_group_kind(node)], node.name, node.namespace)
         return live if live["metadata"]["uid"] == node.uid else None
 
-    async def _judge(self, node: Node, live: Obj) -> float | None:
+    async def _check_owners(self, node: Node, live: Obj) -> float | None:
         states = {owner: await self._state_of(owner, node) for owner in node.owners}
         verdict = plan_dependent(node, states, self.graph)
         if verdict.drop:
@@ -219,13 +219,13 @@ class GarbageCollector:
         if resource is None:
             return OwnerState.UNKNOWN
         if resource.namespaced and not node.namespace:
-            self._tell_wrong_namespace(node, owner, "cluster-scoped objects cannot have namespaced owners")
+            self._report_wrong_namespace(node, owner, "cluster-scoped objects cannot have namespaced owners")
             return OwnerState.UNKNOWN
         if known is not None:
-            self._tell_wrong_namespace(node, owner, f'the owner is in namespace "{known.namespace}"')
-        return await self._ask_for_owner(resource, owner, node)
+            self._report_wrong_namespace(node, owner, f'the owner is in namespace "{known.namespace}"')
+        return await self._fetch_owner(resource, owner, node)
 
-    async def _ask_for_owner(self, resource: Resource, owner: Owner, node: Node) -> OwnerState:
+    async def _fetch_owner(self, resource: Resource, owner: Owner, node: Node) -> OwnerState:
         try:
             live = await self._client.get(resource, owner.name, node.namespace if resource.namespaced else "")
         except NotFoundError as error:
@@ -239,18 +239,18 @@ class GarbageCollector:
         return OwnerState.WAITING if waiting else OwnerState.SOLID
 
     async def _has_lost_definition(self, resource: Resource) -> bool:
-        """Say whether this was a custom kind whose definition has been deleted, and all its objects with it."""
+        """Return whether this was a custom resource whose CRD was deleted, together with all its objects."""
         try:
             await self._client.get(CUSTOMRESOURCEDEFINITIONS, resource.qualified)
         except NotFoundError:
             return resource.qualified in self._definitions
         return False
 
-    def _tell_wrong_namespace(self, node: Node, owner: Owner, why: str) -> None:
-        """Tell it once: the object is looked at again every few seconds."""
-        if (node.uid, owner.uid) in self._told:
+    def _report_wrong_namespace(self, node: Node, owner: Owner, why: str) -> None:
+        """Record the event only once, because the object is reconciled every few seconds."""
+        if (node.uid, owner.uid) in self._reported:
             return
-        _remember(self._told, (node.uid, owner.uid))
+        _remember(self._reported, (node.uid, owner.uid))
         named = f"{owner.api_version}/{owner.kind}, name: {owner.name}, uid: {owner.uid}"
         message = f"ownerRef [{named}] is not valid: {why}"
         reference = {
@@ -273,12 +273,12 @@ class GarbageCollector:
                     await self._patch(dependent, current, {"ownerReferences": references})
             except NotFoundError as error:
                 if error.details.name != dependent.name:
-                    return RETRY_SECONDS  # only its version has gone: left with the reference, it would be collected
+                    return RETRY_SECONDS  # only its version was removed: with the reference, it would be collected
         await self._remove_finalizer(node, live, ORPHAN)
         return None
 
     async def _all_dependents(self, node: Node, version: str) -> list[Node]:
-        """Ask for the kinds whose copies may be older than that version: a dependent that is missed would be collected."""
+        """List the kinds whose caches may be older than that version, because a missed dependent would be collected."""
         found: dict[str, Node] = {}
         current = {informer.resource for informer in self._synced if informer.has_seen(version)}
         for (_, kind), resource in list(self._kinds.items()):
@@ -305,7 +305,7 @@ class GarbageCollector:
 
 
 def _group_kind(of: Node | Owner) -> tuple[str, str]:
-    """Leave the version out: objects are asked for in the one that is served now."""
+    """Omit the version, because objects are requested in the version that is currently served."""
     return of.api_version.rpartition("/")[0], of.kind
 
 

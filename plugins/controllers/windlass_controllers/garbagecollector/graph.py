@@ -1,4 +1,4 @@
-"""The graph of owner references: who depends on whom. Pure data."""
+"""The graph of owner references. Pure data."""
 
 from collections.abc import Collection, Iterable, Iterator, Mapping
 from typing import Any, NamedTuple
@@ -58,7 +58,7 @@ def node_of(obj: Mapping[str, Any], api_version: str, kind: str) -> Node:
 
 
 def is_same_node(old: Mapping[str, Any], new: Mapping[str, Any]) -> bool:
-    """Say whether a change of an object leaves its node as it was, as nearly all do."""
+    """Return whether an object's update leaves its node unchanged, as nearly all updates do."""
     return [*map(old["metadata"].get, _CHANGING)] == [*map(new["metadata"].get, _CHANGING)]
 
 
@@ -100,7 +100,7 @@ class Graph:
         return old
 
     def remove(self, uid: str) -> Node | None:
-        """Drop an object; its dependents stay, to be asked about."""
+        """Remove an object. Its dependents stay in the graph, to be checked."""
         old = self._nodes.pop(uid, None)
         if old is not None:
             self._link(old.owners, (), uid)

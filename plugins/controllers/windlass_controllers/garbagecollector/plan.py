@@ -1,7 +1,8 @@
 """Decides what to do with an object whose owners may be deleted or terminating. Pure.
 
-Kubernetes' rules: an object with at least one solid owner stays and loses references to absent or waiting ones; one
-whose owners are all absent goes; one whose last owners wait in foreground deletion goes in the foreground itself.
+The rules are those of Kubernetes. An object with at least one solid owner is kept, and loses its references to absent
+or waiting owners. An object whose owners are all absent is deleted. If its last owners are in foreground deletion, it
+is deleted in the foreground too.
 """
 
 from collections.abc import Iterable, Mapping, Sequence
@@ -16,7 +17,7 @@ DEPENDENTS_OF = "dependents/"
 
 
 class OwnerState(StrEnum):
-    """What has become of an owner. UNKNOWN: nobody can tell now; nothing is deleted on its account."""
+    """An owner's state. UNKNOWN means that it cannot be determined now, and never causes a deletion."""
 
     SOLID = "solid"
     ABSENT = "absent"
@@ -35,7 +36,7 @@ class Verdict:
 
 
 def plan_dependent(node: Node, owners: Mapping[Owner, OwnerState], graph: Graph) -> Verdict:
-    """Judge an object by the state of each of its owners."""
+    """Decide an object's outcome from the states of its owners."""
     by_state = {state: {o.uid for o, s in owners.items() if s is state} for state in OwnerState}
     unknown = bool(by_state[OwnerState.UNKNOWN])
     if not owners:
@@ -50,7 +51,7 @@ def plan_dependent(node: Node, owners: Mapping[Owner, OwnerState], graph: Graph)
 
 
 def own_policy(finalizers: Iterable[str]) -> str:
-    """Return the propagation policy that an object's finalizers ask for."""
+    """Return the propagation policy that an object's finalizers specify."""
     names = set(finalizers)
     if ORPHAN in names:
         return "Orphan"

@@ -38,7 +38,7 @@ class Memory:
 
 
 class HorizontalPodAutoscalerController(KeyedController):
-    """One key is one autoscaler: looked at every fifteen seconds, and at once when its spec changes."""
+    """A key is an autoscaler, evaluated every fifteen seconds and whenever its spec changes."""
 
     def __init__(self, context: ControllerContext) -> None:
         super().__init__("horizontalpodautoscaler", context)
@@ -53,7 +53,7 @@ class HorizontalPodAutoscalerController(KeyedController):
         self.loop.feed(self._autoscalers, own_key)
 
     async def reconcile(self, key: str) -> float | None:
-        """Look at one autoscaler if it is time, and say when to look again."""
+        """Evaluate one autoscaler if it is due, and return the seconds until the next evaluation."""
         autoscaler = self._autoscalers.get(*split_key(key))
         if autoscaler is None:
             self._memories.pop(key, None)
@@ -65,12 +65,12 @@ class HorizontalPodAutoscalerController(KeyedController):
             self._targets.put(key, ())
         wait = memory.due - self._clock.monotonic()
         if wait > 0 and memory.spec == autoscaler["spec"]:
-            return wait  # its own status came back, or somebody labelled it
+            return wait  # only its status or metadata changed
         memory.spec, memory.due = autoscaler["spec"], self._clock.monotonic() + PERIOD_SECONDS
-        await self._look(key, autoscaler, memory)
+        await self._evaluate(key, autoscaler, memory)
         return PERIOD_SECONDS
 
-    async def _look(self, key: str, autoscaler: Obj, memory: Memory) -> None:
+    async def _evaluate(self, key: str, autoscaler: Obj, memory: Memory) -> None:
         spec, namespace = autoscaler["spec"], autoscaler["metadata"]["namespace"]
         target = spec["scaleTargetRef"]
         kind = target.get("apiVersion", ""), target["kind"]
@@ -88,7 +88,7 @@ class HorizontalPodAutoscalerController(KeyedController):
         memory.history.forget(now)
         if not memory.history.recommendations:
             memory.history.recommendations.append((now, replicas))
-        verdict = judge_bounds(spec, replicas) or await self._judge(key, autoscaler, scale, memory)
+        verdict = judge_bounds(spec, replicas) or await self._recommend(key, autoscaler, scale, memory)
         has_scaled = verdict.replicas not in (None, replicas)
         if has_scaled:
             verdict, has_scaled = await self._scale(autoscaler, kind, scale, verdict)
@@ -96,8 +96,8 @@ class HorizontalPodAutoscalerController(KeyedController):
             memory.history.changes.append((now, verdict.replicas - replicas))
         await self._report(autoscaler, replicas, verdict, has_scaled=has_scaled)
 
-    async def _judge(self, key: str, autoscaler: Obj, scale: Obj, memory: Memory) -> Verdict:
-        """Read the figures and decide by them."""
+    async def _recommend(self, key: str, autoscaler: Obj, scale: Obj, memory: Memory) -> Verdict:
+        """Read the metrics and compute the desired replicas."""
         namespace, selector = autoscaler["metadata"]["namespace"], (scale.get("status") or {}).get("selector") or ""
         wanted = Selection(parse_label_selector(selector), (namespace,))
         self._targets.put(key, [wanted] if selector else ())
@@ -137,7 +137,7 @@ class HorizontalPodAutoscalerController(KeyedController):
     async def _scale(
         self, autoscaler: Obj, kind: tuple[str, str], scale: Obj, verdict: Verdict
     ) -> tuple[Verdict, bool]:
-        """Set the replicas; return what there is to say now, and whether it was done."""
+        """Set the replicas. Return the result to report, and whether the target was scaled."""
         wanted = verdict.replicas or 0
         told: Condition
         try:

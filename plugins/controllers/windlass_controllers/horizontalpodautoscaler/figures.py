@@ -1,7 +1,7 @@
 """Computes the replica count for one metric with Kubernetes' algorithm, in milli-units. Pure.
 
-Replicas grow with the ratio of what is to what is wanted. Pods without figures count as idle when that would make more
-replicas and as busy when it would make fewer, so that what is not known never changes anything by itself.
+Replicas are proportional to the ratio of the current value to the target. Pods without metrics count as idle when
+scaling up and as busy when scaling down, so that missing data never causes scaling.
 """
 
 import math
@@ -20,13 +20,13 @@ from windlass_controllers.pods import is_ready, phase_of
 Pod = Mapping[str, Any]
 TOLERANCE = 0.1
 CPU_INITIALIZATION = timedelta(minutes=5)
-"""How long after its start a pod's use of processors is that of starting."""
+"""How long after its start a pod's CPU usage is attributed to initialization."""
 INITIAL_READINESS = timedelta(seconds=30)
 """How long after its start a pod that is not ready counts as one that never was."""
 
 
 class UncountableError(Exception):
-    """How many replicas a figure asks for cannot be told; the message says why."""
+    """The replica count for a metric cannot be computed."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -39,14 +39,14 @@ class Sample:
 
 
 class Yardstick(Protocol):
-    """What a figure of pods is held against."""
+    """The target of a per-pod metric."""
 
     def compare(self, values: Mapping[str, int]) -> tuple[float, Obj]:
         """Return the ratio of what is to what is wanted, and what is as a status shows it."""
         ...
 
     def full(self, pod: str) -> int:
-        """Return what a pod without figures is taken to use when there would be fewer replicas."""
+        """Return the usage to assume for a pod without metrics when scaling down."""
         ...
 
 
@@ -57,7 +57,7 @@ class Amount:
     wanted: int
 
     def compare(self, values: Mapping[str, int]) -> tuple[float, Obj]:
-        """Hold the average against it."""
+        """Compare the average with the target."""
         average = sum(values.values()) // len(values)
         return average / self.wanted, {"averageValue": quantity(average)}
 
@@ -74,7 +74,7 @@ class Utilization:
     requests: Mapping[str, int]
 
     def compare(self, values: Mapping[str, int]) -> tuple[float, Obj]:
-        """Hold the sum against the sum of the requests."""
+        """Compare the total usage with the total requests."""
         known = {pod: value for pod, value in values.items() if pod in self.requests}
         requested = sum(self.requests[pod] for pod in known)
         if not requested:
@@ -112,7 +112,7 @@ def requests_of(pods: Iterable[Pod], resource: str, container: str = "") -> dict
 
 @dataclass(frozen=True, slots=True)
 class Groups:
-    """The pods by whether their figures count. What ends is in none."""
+    """Pod names by the state of their metrics. Terminating and failed pods are in no group."""
 
     ready: frozenset[str]
     unready: frozenset[str]
@@ -120,7 +120,7 @@ class Groups:
 
 
 def group_pods(pods: Iterable[Pod], samples: Mapping[str, Sample], now: datetime, *, is_cpu: bool) -> Groups:
-    """Sort pods into those whose figures count, those that are only starting, and those without figures."""
+    """Group pods into those with usable metrics, those that are starting, and those without metrics."""
     ready, unready, missing = set(), set(), set()
     for pod in pods:
         name = pod["metadata"]["name"]
@@ -139,7 +139,7 @@ def group_pods(pods: Iterable[Pod], samples: Mapping[str, Sample], now: datetime
 
 
 def _is_starting(pod: Pod, sample: Sample, now: datetime) -> bool:
-    """Say whether what a pod uses of processors may be what its start needs."""
+    """Return whether a pod's CPU usage may still be due to initialization."""
     status = pod.get("status") or {}
     condition = find_condition(status.get("conditions"), "Ready")
     if condition is None or not status.get("startTime") or not condition.get("lastTransitionTime"):
@@ -160,7 +160,7 @@ def replicas_by_pods(
     *,
     is_cpu: bool = False,
 ) -> tuple[int, Obj]:
-    """Return how many replicas the pods' figures ask for, and what they are now. Raises UncountableError."""
+    """Return the replica count that the pods' metrics propose, and their current value. Raises UncountableError."""
     if not pods:
         raise UncountableError("No pods returned by selector while calculating replica count")
     groups = group_pods(pods, samples, now, is_cpu=is_cpu)
@@ -182,7 +182,7 @@ def replicas_by_pods(
 
 
 def replicas_by_total(pods: Sequence[Pod], value: int, wanted: int, replicas: int) -> int:
-    """Return how many replicas a figure about everything asks for, where it is wanted to be `wanted`."""
+    """Return the replica count that an aggregate metric proposes for the target value `wanted`."""
     ratio = value / wanted
     if not replicas:
         return math.ceil(ratio)
@@ -192,11 +192,11 @@ def replicas_by_total(pods: Sequence[Pod], value: int, wanted: int, replicas: in
 
 
 def replicas_by_share(value: int, wanted: int, replicas: int) -> tuple[int, int]:
-    """Return how many replicas a figure asks for of which each is to have `wanted`, and what each has now."""
+    """Return the replica count for a per-replica target of `wanted`, and the current value per replica."""
     near = replicas and is_near(value / (wanted * replicas))
     return (replicas if near else math.ceil(value / wanted)), math.ceil(value / max(1, replicas))
 
 
 def is_near(ratio: float) -> bool:
-    """Say whether a figure is near enough to what is wanted to change nothing."""
+    """Return whether a ratio is within the tolerance that prevents scaling."""
     return abs(1 - ratio) <= TOLERANCE

@@ -1,4 +1,4 @@
-"""How far and how fast replicas may change: bounds, stabilisation windows, policies. Pure; Kubernetes' rules and words."""
+"""Limits on scaling: replica limits, stabilization windows and policies, with Kubernetes' rules and messages. Pure."""
 
 import math
 from dataclasses import dataclass, field

@@ -22,7 +22,7 @@ GOT_SCALE: Condition = (
 
 @dataclass(frozen=True, slots=True)
 class Proposal:
-    """What one figure asks for. `name` is the figure in events, `status` the entry of `currentMetrics`."""
+    """The replica count that one metric proposes. `name` appears in events, and `status` in `currentMetrics`."""
 
     replicas: int
     name: str
@@ -31,7 +31,7 @@ class Proposal:
 
 @dataclass(frozen=True, slots=True)
 class Failure:
-    """A figure that nobody could tell. `reason` is that of the condition and the event, `status` names its type."""
+    """A metric that could not be read. `reason` is for the condition and the event, and `status` has its type."""
 
     reason: str
     message: str
@@ -41,7 +41,7 @@ class Failure:
 
 @dataclass(frozen=True, slots=True)
 class Verdict:
-    """How many replicas there are to be and why; None: nothing can be said, and nothing is changed."""
+    """The desired replica count and its reason. None means that it is unknown, and the target is not scaled."""
 
     replicas: int | None
     why: str = ""
@@ -50,7 +50,7 @@ class Verdict:
 
 
 def judge_bounds(spec: Mapping[str, Any], replicas: int) -> Verdict | None:
-    """Decide where figures do not matter: nothing runs on purpose, or there are too many or too few."""
+    """Decide without metrics if the target is scaled to zero or is outside the replica limits."""
     if not replicas:
         message = "scaling is disabled since the replica count of the target is zero"
         return Verdict(0, conditions=[GOT_SCALE, ("ScalingActive", "False", "ScalingDisabled", message)])
@@ -64,7 +64,7 @@ def judge_bounds(spec: Mapping[str, Any], replicas: int) -> Verdict | None:
 def judge(
     spec: Mapping[str, Any], replicas: int, figures: Sequence[Proposal | Failure], history: History, now: datetime
 ) -> Verdict:
-    """Decide by the figure that asks for most. With any unknown, never go down; with all unknown, do nothing."""
+    """Use the largest proposal. If any metric failed, never scale down. If all failed, do nothing."""
     known = [figure for figure in figures if isinstance(figure, Proposal)]
     unknown = [figure for figure in figures if isinstance(figure, Failure)]
     metrics = [figure.status for figure in figures]

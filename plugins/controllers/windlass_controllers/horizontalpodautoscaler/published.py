@@ -25,12 +25,12 @@ ANNOTATION = "prometheus.io/"
 ANNOTATION_COST = 3
 CONCURRENT_PODS = 16
 FORGET_SECONDS = 600.0
-"""A counter that nobody has asked for so long is probably that of a pod that has gone."""
+"""A counter that has not been read for this long probably belongs to a deleted pod."""
 Pod = Mapping[str, Any]
 
 
 class PublishedMetrics:
-    """Reads pods through the API server's proxy. Knows figures of pods, and of Services as the sum of their pods'."""
+    """Scrapes pods through the API server's proxy. A Service's metric is the sum over its pods."""
 
     def __init__(self, client: Client, clock: Clock) -> None:
         self._client, self._clock = client, clock
@@ -38,7 +38,7 @@ class PublishedMetrics:
         self._slots = asyncio.Semaphore(CONCURRENT_PODS)
 
     async def pods_metric(self, query: MetricQuery, pods: Sequence[Pod]) -> Mapping[str, float] | None:
-        """Return the figure of each pod that publishes it; None when none of them does."""
+        """Return the value of each pod that publishes the metric, or None if no pod does."""
         publishing = iter([pod async for pod in each(pods, ANNOTATION_COST) if _annotation(pod, "scrape") == "true"])
         found: dict[str, float] = {}
 
@@ -68,15 +68,15 @@ class PublishedMetrics:
         return None
 
     async def _value(self, query: MetricQuery, pod: Pod) -> float | None:
-        """Return a pod's figure; None when it does not answer or has none, or when a rate needs a second look."""
+        """Return a pod's value. None if it does not respond, lacks the metric, or a rate needs a second sample."""
         metadata = pod["metadata"]
         port, path = _annotation(pod, "port") or "80", (_annotation(pod, "path") or "/metrics").lstrip("/")
         try:
             async with self._slots:
-                answer = await self._client.raw(
+                response = await self._client.raw(
                     "GET", f"/api/v1/namespaces/{metadata['namespace']}/pods/{metadata['name']}:{port}/proxy/{path}"
                 )
-            total, is_counter = parse_figure(answer.body.decode(errors="replace"), query)
+            total, is_counter = parse_figure(response.body.decode(errors="replace"), query)
         except (ApiError, ValueError):
             return None
         if total is None or not is_counter:

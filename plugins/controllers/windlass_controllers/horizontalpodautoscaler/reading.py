@@ -32,7 +32,7 @@ from windlass_controllers.horizontalpodautoscaler.plan import Failure, Proposal
 Part = Mapping[str, Any]
 T = TypeVar("T")
 POD_METRICS = Resource("metrics.k8s.io", "v1beta1", "pods")
-ANSWER_SECONDS = 10.0
+SOURCE_TIMEOUT_SECONDS = 10.0
 SAMPLE_COST = 2
 
 
@@ -48,21 +48,21 @@ class Target:
 
 
 class FigureReader:
-    """Asks the API for what containers use and the metrics sources for everything else."""
+    """Reads container usage from the resource metrics API, and all other metrics from the metrics sources."""
 
     def __init__(self, client: Client, clock: Clock, sources: Mapping[str, MetricsSource]) -> None:
         self._client, self._clock, self._sources = client, clock, sources
 
     async def read(self, metric: Part, target: Target) -> Proposal | Failure:
-        """Return what one metric of a spec asks for, or why that is unknown. Never raises but for cancellation."""
+        """Return the proposal of one metric in a spec, or why it is unavailable. Raises only on cancellation."""
         kind, source = metric["type"], metric[METRIC_SOURCE_FIELDS[metric["type"]]]
         try:
             replicas, name, current = await self._ways[kind](self, source, target)
         except (ApiError, UncountableError) as error:
-            told = f"failed to get {_called(kind, source)}: {error}"
-            return Failure(f"FailedGet{kind}Metric", str(error), told, {"type": kind})
-        said = {key: source[key] for key in ("container", "name", "metric", "describedObject") if key in source}
-        return Proposal(replicas, name, {"type": kind, METRIC_SOURCE_FIELDS[kind]: {**said, "current": current}})
+            message = f"failed to get {_called(kind, source)}: {error}"
+            return Failure(f"FailedGet{kind}Metric", str(error), message, {"type": kind})
+        identity = {key: source[key] for key in ("container", "name", "metric", "describedObject") if key in source}
+        return Proposal(replicas, name, {"type": kind, METRIC_SOURCE_FIELDS[kind]: {**identity, "current": current}})
 
     async def _resource(self, source: Part, target: Target) -> tuple[int, str, Obj]:
         resource, container, wanted = source["name"], source.get("container", ""), source["target"]
@@ -88,7 +88,7 @@ class FigureReader:
         return replicas, of if is_amount else f"{of} utilization (percentage of request)", current
 
     async def _usage(self, target: Target, resource: str, container: str) -> dict[str, Sample]:
-        """Return what the pods use. One that a container has no figure of counts as having none."""
+        """Return each pod's usage. A pod is omitted if any of its containers lacks the metric."""
         try:
             listed = await self._client.list(POD_METRICS, target.namespace, label_selector=target.selector)
         except ApiError as error:
@@ -107,7 +107,7 @@ class FigureReader:
 
     async def _pods(self, source: Part, target: Target) -> tuple[int, str, Obj]:
         query = _query(source, target)
-        found = await self._ask(query, lambda one: one.pods_metric(query, target.pods))
+        found = await self._query_sources(query, lambda one: one.pods_metric(query, target.pods))
         samples = {name: Sample(round(value * 1000)) async for name, value in each(list(found.items()), SAMPLE_COST)}
         yardstick = Amount(thousandths(source["target"]["averageValue"]))
         replicas, current = await compute(
@@ -117,33 +117,33 @@ class FigureReader:
 
     async def _object(self, source: Part, target: Target) -> tuple[int, str, Obj]:
         query, described = _query(source, target), source["describedObject"]
-        value = await self._ask(query, lambda one: one.object_metric(query, described))
+        value = await self._query_sources(query, lambda one: one.object_metric(query, described))
         replicas, current = await _by_value(source["target"], round(value * 1000), target)
         return replicas, f"{described['kind']} metric {query.name}", current
 
     async def _external(self, source: Part, target: Target) -> tuple[int, str, Obj]:
         query = _query(source, target)
-        value = await self._ask(query, lambda one: one.external_metric(query))
+        value = await self._query_sources(query, lambda one: one.external_metric(query))
         replicas, current = await _by_value(source["target"], round(value * 1000), target)
         return replicas, f"external metric {query.name}({format_label_selector(query.selector) or 'nil'})", current
 
-    async def _ask(self, query: MetricQuery, ask: Callable[[MetricsSource], Awaitable[T | None]]) -> T:
-        """Return the first answer. Raises UncountableError that names the source that failed, or says that none knows."""
+    async def _query_sources(self, query: MetricQuery, fetch: Callable[[MetricsSource], Awaitable[T | None]]) -> T:
+        """Return the first source's result. Raises UncountableError if a source fails or none has the metric."""
         for name, source in self._sources.items():
             try:
-                async with asyncio.timeout(ANSWER_SECONDS):
-                    found = await ask(source)
+                async with asyncio.timeout(SOURCE_TIMEOUT_SECONDS):
+                    found = await fetch(source)
             except Exception as error:
                 text = (
-                    f"timed out after {ANSWER_SECONDS:g} s"
+                    f"timed out after {SOURCE_TIMEOUT_SECONDS:g} s"
                     if isinstance(error, TimeoutError)
                     else str(error) or repr(error)
                 )
                 raise UncountableError(f"unable to get metric {query.name}: metrics source {name}: {text}") from error
             if found is not None:
                 return found
-        asked = ", ".join(self._sources) or "none is installed"
-        raise UncountableError(f"unable to get metric {query.name}: no metrics source provides it (queried: {asked})")
+        queried = ", ".join(self._sources) or "none is installed"
+        raise UncountableError(f"unable to get metric {query.name}: no metrics source provides it (queried: {queried})")
 
     _ways: Mapping[str, Callable[["FigureReader", Part, Target], Awaitable[tuple[int, str, Obj]]]] = {
         "ContainerResource": _resource, "Resource": _resource, "Pods": _pods, "Object": _object, "External": _external,
@@ -155,7 +155,7 @@ def _query(source: Part, target: Target) -> MetricQuery:
 
 
 async def _by_value(wanted: Part, value: int, target: Target) -> tuple[int, Obj]:
-    """Hold a figure about everything against what is wanted altogether, or of each pod."""
+    """Compare an aggregate metric with its total or per-pod target."""
     if wanted.get("averageValue") is None:
         replicas = await compute(replicas_by_total, target.pods, value, thousandths(wanted["value"]), target.replicas)
         return replicas, {"value": quantity(value)}

@@ -31,7 +31,7 @@ LEFT = "left:"
 
 
 def open_index(pod: Mapping[str, Any]) -> list[str]:
-    """Index pods that still matter by their Job's key: a look at a Job costs as much as runs, not as much as ever ran."""
+    """Index the relevant pods by their Job's key, so that a sync does not read pods that were already counted."""
     reference = get_controller_of(pod)
     if reference is None or reference["kind"] != "Job" or not is_open(pod):
         return []
@@ -45,7 +45,7 @@ def _left_key(pod: Obj) -> list[str]:
 
 
 class JobController(KeyedController):
-    """One key is one Job, or a pod that left one. Counts only in caches that show all its own writes, of pods and of the Job."""
+    """A key is one Job, or a pod that left one. Counts only in caches that show all its own writes, of pods and of the Job."""
 
     def __init__(self, context: ControllerContext) -> None:
         super().__init__("job", context, gather_seconds=self._gather_seconds)
@@ -57,7 +57,7 @@ class JobController(KeyedController):
         self._written = Expectations(self._jobs, context.clock)
         self._writer = PodWriter(context, self._expected)
         self._proven: dict[str, int] = {}
-        """How many pods the last look at a Job created without a refusal: the next one need not begin with a single one."""
+        """How many pods a Job's last sync created without an error. The next sync can start with a larger batch."""
         self.loop.feed(self._jobs, own_key)
         possible_owners = matching_owners(self._jobs)
         self.loop.feed(self._pods, keys_of_owner("Job", lambda orphan: possible_owners(orphan) + _left_key(orphan)))
@@ -93,15 +93,15 @@ class JobController(KeyedController):
         return plan.again_seconds
 
     async def _apply(self, key: str, job: Obj, plan: JobPlan) -> ApiError | None:
-        """Do what is planned; return what was refused. One status tells of new pods, too, unless ended ones wait for it."""
+        """Apply the plan and return any error. One status write covers new pods too, unless finished pods wait for it."""
         created: list[Obj] = []
         if plan.release:
             made, told = await asyncio.gather(
-                self._create_all(key, job, plan, created), self._tell(key, job, plan, created)
+                self._create_all(key, job, plan, created), self._record_event(key, job, plan, created)
             )
         else:
             made = await self._create_all(key, job, plan, created)
-            told = await self._tell(key, job, plan, created)
+            told = await self._record_event(key, job, plan, created)
         if told is not None:
             return told
         refused = await slow_start(plan.delete, lambda pod: self._writer.delete(key, job, pod), first=len(plan.delete))
@@ -115,8 +115,8 @@ class JobController(KeyedController):
             self._proven[key] = 1 if refused else max(first, len(plan.create))
         return refused
 
-    async def _tell(self, key: str, job: Obj, plan: JobPlan, created: list[Obj]) -> ApiError | None:
-        """Write the status, then release the pods that it lists; return what was refused."""
+    async def _record_event(self, key: str, job: Obj, plan: JobPlan, created: list[Obj]) -> ApiError | None:
+        """Write the status, then remove the finalizers of the pods that it lists. Return any error."""
         status = {**plan.status, "active": plan.status["active"] + len(created)}
         try:
             if not is_same_status(job.get("status"), status):
@@ -127,7 +127,7 @@ class JobController(KeyedController):
                     self._recorder.event(job, kind, reason, message)
             await self._release(key, plan.release)
         except NotFoundError:
-            return None  # the Job has gone, which comes as an event
+            return None  # the Job was deleted; its watch event follows
         except ApiError as error:
             return error
         return None
@@ -136,7 +136,7 @@ class JobController(KeyedController):
         created.append(await self._writer.create(key, job, lambda suffix: new_pod(job, wanted, suffix)))
 
     async def _withdraw(self, key: str, job: Obj, pod: Obj) -> None:
-        """Delete a pod that is not to count. One that has changed meanwhile, and may have ended, is looked at again."""
+        """Delete a pod without counting it. A pod that changed meanwhile may have finished, and is checked again."""
         if not is_tracked(pod) or await self._release_one(key, pod):
             await self._writer.delete(key, job, pod)
 

@@ -29,10 +29,11 @@ class PodWanted:
 
 @dataclass(slots=True)
 class JobPlan:
-    """What to do. `status` is written before `release` lose their finalizers: it lists them. It counts no pod of `create` yet.
+    """The actions of one sync. `status` lists the pods in `release`, so it is written before they lose their finalizers.
 
-    `delete`: pods of a Job at its end, which count as they end. `withdraw`: pods that are one too many (fewer are to run at
-    once, or none for a while), which are nobody's failure: they lose their finalizers first, and do not count.
+    `status` does not count the pods in `create`. `delete` are the pods of a finishing Job, which are counted as they
+    terminate. `withdraw` are excess pods, after parallelism was lowered or the Job was suspended. They are not
+    failures, so they lose their finalizers first and are not counted.
     """
 
     status: Obj
@@ -45,7 +46,7 @@ class JobPlan:
 
 
 def is_finished(job: Mapping[str, Any]) -> bool:
-    """Say whether a Job has come to its end."""
+    """Return whether a Job has finished."""
     conditions = (job.get("status") or {}).get("conditions")
     return is_condition_true(conditions, "Complete") or is_condition_true(conditions, "Failed")
 
@@ -107,7 +108,7 @@ class _Ending:
 def _ending(
     spec: Mapping[str, Any], conditions: Sequence[Mapping[str, Any]], counted: Tally, started: str | None, now: datetime
 ) -> _Ending | None:
-    """Say whether the Job is at its end; one that was on its way there stays on it."""
+    """Return whether the Job is finishing. An outcome that was already decided does not change."""
     for kind, failed in ((FAILURE_TARGET, True), (SUCCESS_TARGET, False)):
         found = next((c for c in conditions if c["type"] == kind and c.get("status") == "True"), None)
         if found is not None:
@@ -175,7 +176,7 @@ def _set(conditions: list[Obj], kind: str, ending: _Ending, now: datetime) -> li
 
 
 def _finish(plan: JobPlan, conditions: list[Obj], ending: _Ending, counted: Tally, now: datetime) -> None:
-    """Say that the Job has ended, once nothing of it runs and everything is counted."""
+    """Mark the Job as finished once none of its pods runs and all are counted."""
     open_ones = counted.active or counted.terminating or counted.uncounted_succeeded or counted.uncounted_failed
     if not open_ones:
         conditions = _set(conditions, "Failed" if ending.failed else "Complete", ending, now)

@@ -16,21 +16,21 @@ from windlass_controllers.pods import is_active, is_ready, phase_of
 
 FINALIZER = "batch.kubernetes.io/job-tracking"
 MAX_UNCOUNTED = 500
-"""How many pods are listed at a time: with all of a large Job the status would pass every bound."""
+"""How many pods the status lists at a time. All pods of a large Job would exceed the size limit."""
 
 
 def is_tracked(pod: Mapping[str, Any]) -> bool:
-    """Say whether a pod still waits to be counted."""
+    """Return whether a pod still waits to be counted."""
     return FINALIZER in (pod["metadata"].get("finalizers") or ())
 
 
 def is_open(pod: Mapping[str, Any]) -> bool:
-    """Say whether a pod still matters to its Job. One that has succeeded and is counted does not; failures are looked back at."""
+    """Return whether a pod still affects its Job. A counted success does not, but failures are read again."""
     return is_tracked(pod) or phase_of(pod) != "Succeeded"
 
 
 def has_failed(job: Mapping[str, Any], pod: Mapping[str, Any]) -> bool:
-    """Say whether a pod counts as failed: one that is deleted while it runs does, unless only real failures do."""
+    """Return whether a pod counts as failed. One deleted while running does, unless only the Failed phase counts."""
     if phase_of(pod) == "Failed":
         return True
     only_failed = job["spec"].get("podReplacementPolicy") == "Failed"

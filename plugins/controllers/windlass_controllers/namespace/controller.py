@@ -1,7 +1,8 @@
-"""Empties namespaces that are being deleted, then lets them go. Safe to be killed at any point: it starts over.
+"""Deletes the content of terminating namespaces, then finalizes them. It can be restarted at any point.
 
-A create that was admitted before the deletion may be committed after the last look. Kubernetes waits five seconds before
-it begins; here the namespace goes at once and is swept afterwards. Sweeps that are due are forgotten with the process.
+A create that was admitted before the deletion may commit after the last pass. Kubernetes waits five seconds before it
+starts. This controller finalizes the namespace at once and sweeps it afterwards. Pending sweeps are lost when the
+process exits.
 """
 
 import asyncio
@@ -23,14 +24,14 @@ CONCURRENCY = 16
 AGAIN_SECONDS = 1.0
 MAX_AGAIN_SECONDS = 15.0
 SWEEP_SECONDS = (5, 65)
-"""When an emptied namespace is looked at again: soon, and when every request of that time has met its deadline."""
+"""When an emptied namespace is swept again: soon, and after all earlier requests have timed out."""
 SWEEP_RETRY_SECONDS = (2, 10, 60, 300, 900)
 """The waits before a sweep that missed something is repeated. They end: an aggregated API's server may be away for good."""
 log = get_logger(__name__)
 
 
 class NamespaceController(KeyedController):
-    """One key is one namespace."""
+    """A key is one namespace."""
 
     def __init__(self, context: ControllerContext) -> None:
         super().__init__("namespace", context)
@@ -48,7 +49,7 @@ class NamespaceController(KeyedController):
             await super().run()
 
     async def reconcile(self, name: str) -> float | None:
-        """Empty one namespace as far as possible now; ask to be called again while something is left."""
+        """Delete as much of one namespace as possible, and requeue it while content remains."""
         cached = self._namespaces.get("", name)
         if cached is None or not needs_emptying(cached):
             self._rounds.pop(name, None)
@@ -72,7 +73,7 @@ class NamespaceController(KeyedController):
         return min(MAX_AGAIN_SECONDS, AGAIN_SECONDS * rounds)
 
     async def sweep(self, key: str) -> float | None:
-        """Delete what came into a namespace after it was emptied. The key is its name, a slash and what tells sweeps apart."""
+        """Delete objects created after a namespace was emptied. The key is its name, a slash and the sweep's identifier."""
         name, retries = key.partition("/")[0], self._sweep_retries.pop(key, 0)
         failures = await self._sweep_once(name)
         if not failures:
@@ -85,7 +86,7 @@ class NamespaceController(KeyedController):
         return SWEEP_RETRY_SECONDS[retries]
 
     async def _sweep_once(self, name: str) -> dict[str, str]:
-        """Sweep every resource that answers; return what failed, and why."""
+        """Sweep every available resource, and return the failures with their reasons."""
         try:
             discovery = await self._served.get()
         except ApiError as error:
@@ -94,7 +95,7 @@ class NamespaceController(KeyedController):
         for item in filter(_is_content, discovery.resources):
             try:
                 items = (await self._client.list(item.resource, name, metadata_only=True)).get("items") or []
-                # Asked after the listing, and deleted by uid: nothing of a new namespace of that name is touched.
+                # Checked after the listing, and deleted by uid: nothing of a new namespace of that name is touched.
                 if items and await self._is_active(name):
                     return {}
                 await self._delete_each(item.resource, items)

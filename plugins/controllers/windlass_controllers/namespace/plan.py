@@ -25,7 +25,7 @@ class Emptying:
         return not (self.remaining or self.discovery_failures or self.content_failures)
 
     def note(self, resource: str, items: Sequence[Mapping[str, Any]], count: int) -> None:
-        """Take note of what is left of a resource."""
+        """Record the remaining objects of a resource."""
         if count:
             self.remaining[resource] = count
         for item in items:
@@ -34,7 +34,7 @@ class Emptying:
 
 
 def needs_emptying(namespace: Mapping[str, Any]) -> bool:
-    """Say whether the namespace is being deleted and waits for us."""
+    """Return whether the namespace is terminating and waits for this controller."""
     finalizers = (namespace.get("spec") or {}).get("finalizers") or ()
     return bool(namespace["metadata"].get("deletionTimestamp")) and FINALIZER in finalizers
 
@@ -47,7 +47,7 @@ def finalized(namespace: Mapping[str, Any]) -> Obj:
 
 
 def plan_status(namespace: Mapping[str, Any], found: Emptying, now: str) -> Obj:
-    """Return the status that tells why a namespace is still there."""
+    """Return a status that explains why a namespace still exists."""
     conditions = (namespace.get("status") or {}).get("conditions")
     for condition in _conditions(found):
         conditions = set_condition(conditions, condition, now)

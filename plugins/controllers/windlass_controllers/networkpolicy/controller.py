@@ -20,7 +20,7 @@ ANYWHERE = "*"
 
 
 def policy_of(one: Mapping[str, Any]) -> list[str]:
-    """Return the key of the policy that a slice was made for."""
+    """Return the key of the policy that a slice belongs to."""
     metadata = one["metadata"]
     if POLICY_LABEL not in (metadata.get("labels") or {}):
         return []
@@ -43,7 +43,7 @@ def peer_selections(policy: Mapping[str, Any]) -> list[Selection]:
 
 
 class NetworkPolicyController(KeyedController):
-    """One key is one policy. Never plans on slices that do not show its own last writes."""
+    """A key is one policy. Never plans on slices that do not show its own last writes."""
 
     def __init__(self, context: ControllerContext) -> None:
         super().__init__("networkpolicy", context)
@@ -98,7 +98,7 @@ class NetworkPolicyController(KeyedController):
         return [key for policy in self._policies.by_index(REACH_INDEX, ANYWHERE) for key in own_key(policy)]
 
     async def reconcile(self, key: str) -> float | None:
-        """Bring one policy's slices in line; the garbage collector removes those of a policy that has gone."""
+        """Reconcile one policy's slices. The garbage collector removes those of a deleted policy."""
         namespace, name = split_key(key)
         policy = self._policies.get(namespace, name)
         if policy is None or is_being_deleted(policy):

@@ -1,4 +1,4 @@
-"""Which pods are behind the selectors of a NetworkPolicy, as the EndpointSlices that tell the nodes. Pure."""
+"""Resolves the selectors of a NetworkPolicy to pods, and publishes them to nodes as EndpointSlices. Pure."""
 
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Any
@@ -14,7 +14,7 @@ MANAGER = "networkpolicy-controller.windlass.dev"
 
 
 class PeerSelection:
-    """A selection of a policy, ready to be asked about many pods. `namespaces` are the labels of all, by name."""
+    """A policy's selection, prepared for matching many pods. `namespaces` has each namespace's labels by name."""
 
     def __init__(self, peer: PodPeer, own_namespace: str, namespaces: Mapping[str, Mapping[str, str]]) -> None:
         self.peer = peer
@@ -26,7 +26,7 @@ class PeerSelection:
             self._namespaces = {name for name, labels in namespaces.items() if selector.matches(labels)}
 
     def takes(self, pod: Mapping[str, Any]) -> bool:
-        """Say whether a pod is meant: one with an address of its own, which may yet speak."""
+        """Return whether a pod is selected. It must have its own address and must not have terminated."""
         metadata = pod["metadata"]
         return (
             metadata["namespace"] in self._namespaces
@@ -57,7 +57,7 @@ def plan_policy(
     namespaces: Mapping[str, Mapping[str, str]],
     existing: Sequence[Obj],
 ) -> SlicePlan:
-    """Return what to write. `existing` are the slices that were made for the policy."""
+    """Return the writes. `existing` are the policy's current slices."""
     metadata = policy["metadata"]
     peers = {peer.name: peer for peer in all_pod_peers(policy)}
     plan = SlicePlan(delete=[one for one in existing if one["metadata"]["labels"].get(PEER_LABEL) not in peers])

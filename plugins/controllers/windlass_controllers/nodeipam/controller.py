@@ -1,7 +1,7 @@
-"""Gives each Node without one a range for its pods, out of the cluster's, never one twice.
+"""Allocates a unique pod CIDR from the cluster's range to each Node that has none.
 
-What is taken is read from the Nodes alone, so a restart or another leader goes on where this one stopped: the leader's
-list is newer than any write of its predecessor, whose later writes the fence refuses.
+Allocations are read only from the Nodes, so a restarted manager or a new leader continues safely. The leader's list
+includes every write of its predecessor, and the fence rejects later ones.
 """
 
 from windlass import Obj
@@ -15,15 +15,15 @@ DEFAULT_CLUSTER_CIDRS = ("10.244.0.0/16",)
 
 
 class NodeIpamController(KeyedController):
-    """One key is one node; one worker, so that ranges are given out one after the other."""
+    """A key is one node; one worker, so that ranges are given out one after the other."""
 
     def __init__(self, context: ControllerContext) -> None:
         super().__init__("nodeipam", context, workers=1)
         self._nodes = context.informers.informer(NODES)
         self._ranges = cluster_ranges(context.config.get("cluster_cidrs") or DEFAULT_CLUSTER_CIDRS)
         self._given: dict[str, list[str]] = {}
-        self._told: dict[str, str] = {}
-        """What nodes lack, by name: told once, and looked at again when a node has gone."""
+        self._reported: dict[str, str] = {}
+        """Each node's allocation problem, by name. It is reported once, and retried when a node is deleted."""
         self.loop.feed(self._nodes, own_key)
 
     async def run(self) -> None:
@@ -48,22 +48,22 @@ class NodeIpamController(KeyedController):
         if new is None or cidrs:
             self._given.pop(name, None)
         if new is None:
-            self._told.pop(name, None)
-            for waiting in self._told:
+            self._reported.pop(name, None)
+            for waiting in self._reported:
                 self.loop.queue.add(waiting)
 
     async def reconcile(self, name: str) -> float | None:
-        """Give one node its range, or tell on the node why it has none of its own."""
+        """Allocate one node's range, or record an event that explains why it has none."""
         node = self._nodes.get("", name)
         if node is None or node["metadata"].get("deletionTimestamp"):
             return None
         if pod_cidrs(node):
-            self._tell(node, self._clash(node))
+            self._record_event(node, self._clash(node))
             return None
         # An earlier write may have counted though we have not seen it: the same range again, never another one.
         cidrs = self._given.get(name) or allocate_all(self._ranges, name)
         if not cidrs:
-            self._tell(node, f"Node {name} status is now: CIDRNotAvailable")
+            self._record_event(node, f"Node {name} status is now: CIDRNotAvailable")
             return None
         self._given[name] = cidrs
         spec = {**(node.get("spec") or {}), "podCIDR": cidrs[0], "podCIDRs": cidrs}
@@ -73,7 +73,7 @@ class NodeIpamController(KeyedController):
         return None
 
     def _clash(self, node: Obj) -> str:
-        """Say whose pods have the addresses that a node brought for its own; '' for nobody's."""
+        """Return which node already uses addresses of a node's preset range, or '' if none does."""
         own, cidrs = node["metadata"]["name"], pod_cidrs(node)
         for name in sorted({name for part in self._ranges for name in part.neighbours(own)}):
             other = self._nodes.get("", name)
@@ -83,12 +83,12 @@ class NodeIpamController(KeyedController):
                 )
         return ""
 
-    def _tell(self, node: Obj, problem: str) -> None:
+    def _record_event(self, node: Obj, problem: str) -> None:
         name = node["metadata"]["name"]
         if not problem:
-            self._told.pop(name, None)
-        elif self._told.get(name) != problem:
-            self._told[name] = problem
+            self._reported.pop(name, None)
+        elif self._reported.get(name) != problem:
+            self._reported[name] = problem
             self._recorder.event(node, "Warning", "CIDRNotAvailable", problem)
 
 

@@ -37,7 +37,7 @@ class ClusterRange:
                 del self._owners[part]
 
     def neighbours(self, node: str) -> set[str]:
-        """Return who else has something in a node's parts."""
+        """Return the other owners of a node's subnets."""
         return {other for part in self._held.get(node, ()) for other in self._owners[part]} - {node}
 
     def allocate(self, node: str) -> str | None:
@@ -63,7 +63,7 @@ class ClusterRange:
 
 
 def cluster_ranges(cidrs: Sequence[str]) -> list[ClusterRange]:
-    """Make the ranges, one for each family. Raises ValueError for what is no range, or a family named twice."""
+    """Build one range for each address family. Raises ValueError for an invalid CIDR or a repeated family."""
     networks = [ipaddress.ip_network(cidr) for cidr in cidrs]
     if len({network.version for network in networks}) != len(networks):
         raise ValueError("specify one cluster CIDR per IP family")
@@ -71,7 +71,7 @@ def cluster_ranges(cidrs: Sequence[str]) -> list[ClusterRange]:
 
 
 def overlap(cidrs: Iterable[str], others: Iterable[str]) -> bool:
-    """Say whether two nodes' ranges have an address in common."""
+    """Return whether two nodes' ranges have an address in common."""
     ranges = [[found for cidr in some if (found := _network(cidr))] for some in (cidrs, others)]
     return any(a.version == b.version and a.overlaps(b) for a in ranges[0] for b in ranges[1])
 

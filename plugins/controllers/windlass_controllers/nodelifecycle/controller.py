@@ -43,7 +43,7 @@ def _renew_time(lease: Obj | None) -> str:
 
 
 class NodeLifecycleController(KeyedController):
-    """One key is one node; each is looked at when it changes and every five seconds."""
+    """A key is a node, reconciled when it changes and every five seconds."""
 
     def __init__(self, context: ControllerContext) -> None:
         super().__init__("nodelifecycle", context)
@@ -51,9 +51,9 @@ class NodeLifecycleController(KeyedController):
         self._leases = context.informers.informer(LEASES)  # all: garbage collection follows them anyway, and shares
         self._pods = context.informers.informer(PODS)
         self._pods.add_index(NODE_INDEX, node_index)
-        self._heard: dict[str, tuple[str, float]] = {}
+        self._heartbeats: dict[str, tuple[str, float]] = {}
         self._read: dict[str, tuple[str, float]] = {}
-        """Like `_heard`, for renewals that the API server had and the cache did not."""
+        """Like `_heartbeats`, for renewals that the API server had and the cache did not."""
         self._nodes.add_index(READY_INDEX, lambda node: [ready_status(node)])
         self._limiter = EvictionLimiter()
         self._lookups.append(self._pods)
@@ -66,15 +66,15 @@ class NodeLifecycleController(KeyedController):
         if node is None:
             return []
         renewed = _renew_time(lease)
-        if self._heard.get(name, ("", 0.0))[0] != renewed:
-            self._heard[name] = (renewed, self._clock.monotonic())
+        if self._heartbeats.get(name, ("", 0.0))[0] != renewed:
+            self._heartbeats[name] = (renewed, self._clock.monotonic())
         return [name] if ready_status(node) == "Unknown" else []
 
     async def reconcile(self, name: str) -> float | None:
-        """Look at one node."""
+        """Reconcile one node."""
         node = self._nodes.get("", name)
         if node is None:
-            self._heard.pop(name, None)
+            self._heartbeats.pop(name, None)
             self._read.pop(name, None)
             return None
         node = await self._mark_silence(node)
@@ -91,9 +91,9 @@ class NodeLifecycleController(KeyedController):
         if lease is None:
             conditions = (node.get("status") or {}).get("conditions") or ()
             beat = max((str(c.get("lastHeartbeatTime") or "") for c in conditions), default="")
-        known, since = self._heard.get(name, (None, now))
+        known, since = self._heartbeats.get(name, (None, now))
         if known != beat:
-            self._heard[name] = (beat, now)
+            self._heartbeats[name] = (beat, now)
             return 0.0
         return now - since
 
@@ -125,7 +125,7 @@ class NodeLifecycleController(KeyedController):
         return node
 
     async def _mark_pods(self, name: str) -> None:
-        """Take the pods of a node that is not ready out of Services. The next look repeats what fails now."""
+        """Take the pods of a node that is not ready out of Services. The next sync retries what fails now."""
         for pod in self._pods.by_index(NODE_INDEX, name):
             conditions = not_ready_pod(pod, rfc3339(self._clock.now()))
             if conditions is None:

@@ -111,7 +111,7 @@ def _has_evicting(node: Mapping[str, Any]) -> bool:
 
 
 def needs_eviction(node: Mapping[str, Any]) -> bool:
-    """Say whether the node should get a NoExecute taint that it has not."""
+    """Return whether the node needs a NoExecute taint that it lacks."""
     return ready_status(node) != "True" and not _has_evicting(node)
 
 
@@ -148,7 +148,7 @@ class EvictionLimiter:
 
 
 def not_ready_pod(pod: Mapping[str, Any], now: str) -> list[Obj] | None:
-    """Return the conditions of a pod whose node has gone silent: not Ready any more; None when nothing changes."""
+    """Return the conditions that mark a pod of an unreachable node as not ready, or None if they are unchanged."""
     before = (pod.get("status") or {}).get("conditions") or []
     found = find_condition(before, "Ready")
     if found is None or found.get("status") != "True":

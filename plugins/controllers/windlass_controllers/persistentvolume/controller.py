@@ -36,9 +36,9 @@ from windlass_controllers.persistentvolume.plan import View, plan_claim, plan_vo
 from windlass_controllers.persistentvolume.steps import Step, Telling, class_key, phase_of
 
 CLAIM, VOLUME, WAITING = "claim:", "volume:", "waiting:"
-CLAIM_INDEX, WAITING_INDEX, COPY_INDEX, MAKER_INDEX = "claim", "waiting", "copy", "maker"
+CLAIM_INDEX, WAITING_INDEX, COPY_INDEX, PROVISIONER_INDEX = "claim", "waiting", "copy", "maker"
 NO_CLASS_KEY = "no class"
-TELL_AGAIN_SECONDS = 900.0
+REPORT_AGAIN_SECONDS = 900.0
 REMEMBERED = 4096
 ENQUEUE_COST, CANDIDATE_COST = 5, 10
 T = TypeVar("T")
@@ -56,7 +56,7 @@ def _volume_index(volume: Mapping[str, Any]) -> list[str]:
 
 
 def _waiting_index(claim: Mapping[str, Any]) -> list[str]:
-    """Index claims that are not bound for good by class, and by the volume that they name."""
+    """Index unbound claims by class, and claims that name a volume by that volume."""
     if BIND_COMPLETED in annotations(claim):
         return [f"volume/{claim['spec'].get('volumeName')}"]
     name = claim["spec"].get("volumeName")
@@ -69,7 +69,7 @@ def _snapshot_key(content: Mapping[str, Any]) -> list[str]:
 
 
 def _provisioners(node: Mapping[str, Any]) -> list[str]:
-    """Index nodes by those who make volumes there."""
+    """Index nodes by the provisioners that run on them."""
     return [key for key, value in (node["metadata"].get("labels") or {}).items() if value == PROVISIONER_NODE]
 
 
@@ -100,19 +100,19 @@ class PersistentVolumeBinder(KeyedController):
         self._claims.add_index(WAITING_INDEX, _waiting_index)
         self._claims.add_index(COPY_INDEX, lambda claim: [key for key in source_of_content(claim)[1:] if key])
         self._contents.add_index(COPY_INDEX, _snapshot_key)
-        self._nodes.add_index(MAKER_INDEX, _provisioners)
+        self._nodes.add_index(PROVISIONER_INDEX, _provisioners)
         self._written = {
             PERSISTENTVOLUMECLAIMS: Expectations(self._claims, context.clock),
             PERSISTENTVOLUMES: Expectations(self._volumes, context.clock),
         }
-        self._told: OrderedDict[str, tuple[Telling, float]] = OrderedDict()
+        self._reported: OrderedDict[str, tuple[Telling, float]] = OrderedDict()
         self._view = View(
             volume=_metered(lambda name: self._volumes.get("", name)),
             candidates=_metered(self._candidates),
             classes=_metered(self._classes.list),
             storage_class=_metered(lambda name: self._classes.get("", name)),
             node=_metered(lambda name: self._nodes.get("", name)),
-            makers=_metered(lambda provisioner: self._nodes.by_index(MAKER_INDEX, provisioner)),
+            makers=_metered(lambda provisioner: self._nodes.by_index(PROVISIONER_INDEX, provisioner)),
             origin=_metered(self._origin),
             snapshot_content=_metered(self._snapshot_content),
         )
@@ -123,7 +123,7 @@ class PersistentVolumeBinder(KeyedController):
         self.loop.feed(self._snapshots, lambda snapshot: self._keys_of_copies(*own_key(snapshot)))
         self.loop.feed(self._contents, lambda content: self._keys_of_copies(*_snapshot_key(content)))
 
-    # -- what concerns whom
+    # -- keys to enqueue
 
     def _keys_of_claim(self, claim: Obj) -> list[str]:
         (key,) = own_key(claim)
@@ -159,7 +159,7 @@ class PersistentVolumeBinder(KeyedController):
         snapshot = self._snapshots.get(*split_key(key)) if kind == "VolumeSnapshot" else None
         if snapshot is None:
             return None
-        uids = (None, "", snapshot["metadata"]["uid"])  # a content made by hand may name none
+        uids = (None, "", snapshot["metadata"]["uid"])  # a manually created content may have no UID
         its = (
             one
             for one in self._contents.by_index(COPY_INDEX, key)
@@ -208,7 +208,7 @@ class PersistentVolumeBinder(KeyedController):
         return await self._take(key, volume, plan_volume(volume, await self._claim_of(volume), self._now()))
 
     async def _claim_of(self, volume: Obj) -> Obj | None:
-        """Return the claim that a volume names. That it is gone only the API server can say: our copy may be older."""
+        """Return the claim that a volume names. The cache may be stale, so the API server must confirm a deletion."""
         reference = claim_ref(volume)
         if not reference.get("uid"):
             return None
@@ -231,25 +231,25 @@ class PersistentVolumeBinder(KeyedController):
         if step.other:
             self.loop.queue.add(f"{CLAIM}{step.other}")
         if step.telling is None:
-            self._told.pop(key, None)
+            self._reported.pop(key, None)
             return None
-        self._tell(key, obj, step.telling)
-        return TELL_AGAIN_SECONDS
+        self._record_event(key, obj, step.telling)
+        return REPORT_AGAIN_SECONDS
 
-    def _tell(self, key: str, obj: Obj, telling: Telling) -> None:
-        """Tell why something waits: when it is news, and now and then."""
+    def _record_event(self, key: str, obj: Obj, telling: Telling) -> None:
+        """Record why an object waits, when the reason changes and periodically afterwards."""
         now = self._clock.monotonic()
-        before = self._told.get(key)
-        if before is not None and before[0] == telling and now - before[1] < TELL_AGAIN_SECONDS:
+        before = self._reported.get(key)
+        if before is not None and before[0] == telling and now - before[1] < REPORT_AGAIN_SECONDS:
             return
-        self._told[key] = (telling, now)
-        self._told.move_to_end(key)
-        while len(self._told) > REMEMBERED:
-            self._told.popitem(last=False)
+        self._reported[key] = (telling, now)
+        self._reported.move_to_end(key)
+        while len(self._reported) > REMEMBERED:
+            self._reported.popitem(last=False)
         self._recorder.event(obj, telling.type, telling.reason, telling.message)
 
     def _forget(self, key: str) -> None:
-        self._told.pop(key, None)
+        self._reported.pop(key, None)
         for written in self._written.values():
             written.forget(key)
 

@@ -1,4 +1,4 @@
-"""Which node is to make a claim's volume where no pod decides it: a class that binds at once, or content to start with. Pure."""
+"""Chooses the node that provisions a volume when no pod does: for Immediate binding or a data source. Pure."""
 
 import zlib
 from collections.abc import Iterable, Mapping, Sequence
@@ -16,10 +16,9 @@ def source_of_content(claim: ObjView) -> tuple[str, str]:
 
 
 def choose_node(claim: ObjView, storage_class: ObjView, nodes: Iterable[ObjView]) -> str:
-    """Return one of the nodes that make volumes of a class; '' for none.
+    """Return one of the nodes that provision volumes of a class, or '' if there is none.
 
-    Ready ones come first, then it is the claim's uid that decides: claims are spread, and each keeps its node however
-    often this is asked.
+    Ready nodes are preferred. A hash of the claim's UID breaks ties, which spreads claims and keeps each choice stable.
     """
     terms = storage_class.get("allowedTopologies") or ()
     there = [node for node in nodes if _is_allowed(node["metadata"].get("labels") or {}, terms)]

@@ -1,9 +1,9 @@
-"""What is next for a claim and for a volume, as Kubernetes' binder has it. Pure.
+"""Plans the next step for a claim or a volume, following Kubernetes' binder. Pure.
 
-A claim is bound for good once it says so (`pv.kubernetes.io/bind-completed`); then it can only stay so or be Lost. Until
-then it gets the volume that it names, or one that was kept for it, or the smallest that fits, or one is made by its class's
-provisioner, who is asked by an annotation. A volume follows its claim: Available, Bound, Released, and what is reclaimed
-then is up to the driver that made it.
+A claim with the annotation `pv.kubernetes.io/bind-completed` stays bound or becomes Lost. Any other claim gets the
+volume that it names, a volume reserved for it, or the smallest that fits. Failing that, an annotation requests one from
+its class's provisioner. A volume's phase follows its claim: Available, Bound, Released. The driver that provisioned the
+volume reclaims it.
 """
 
 from collections.abc import Callable, Iterable, Mapping
@@ -55,11 +55,11 @@ NO_PLUGIN = f"no volume plugin matched name: {NO_PROVISIONER}"
 
 @dataclass(frozen=True, slots=True)
 class View:
-    """What a claim is decided on. `candidates` are the volumes of the claim's class and those that name the claim.
+    """The lookups for planning a claim. `candidates` are the volumes of its class and those that name it.
 
-    `makers` are the nodes on which a provisioner makes volumes, none for one that works from outside. `origin` is the
-    node that alone has the content that a claim's volume starts with: '' for any node, None while there is no content.
-    `snapshot_content` is that content where it is a snapshot's.
+    `makers` are the nodes on which a provisioner creates volumes. An external provisioner has none. `origin` is the
+    only node that has the claim's data source: '' for any node, None while the source is unavailable.
+    `snapshot_content` is that source if it is a snapshot.
     """
 
     volume: Callable[[str], Obj | None]
@@ -100,7 +100,7 @@ def _lost(claim: Obj, text: str, reason: str = "ClaimLost") -> Step:
 
 
 def _bind_named(claim: Obj, name: str, view: View, now: str) -> Step:
-    """Bind a claim to the volume that it names, as soon as that is there and nobody else's."""
+    """Bind a claim to the volume that it names, once that exists and has no other claim."""
     volume = view.volume(name)
     if volume is None:
         return claim_phase(claim, "Pending", Telling("FailedBinding", f'volume "{name}" not found.'))
@@ -134,10 +134,10 @@ def _find(claim: Obj, view: View, now: str) -> Step:
         return claim_phase(claim, "Pending", WAITS)
     if not name:
         return claim_phase(claim, "Pending", NO_CLASS)
-    return _ask_provisioner(claim, name, storage_class, view)
+    return _request_provisioning(claim, name, storage_class, view)
 
 
-def _ask_provisioner(claim: Obj, name: str, storage_class: Obj | None, view: View) -> Step:
+def _request_provisioning(claim: Obj, name: str, storage_class: Obj | None, view: View) -> Step:
     if storage_class is None:
         text = f'storageclass.storage.k8s.io "{name}" not found'
         return claim_phase(claim, "Pending", Telling("ProvisioningFailed", text, "Warning"))
@@ -188,7 +188,7 @@ def _phase(volume: Obj, phase: str, now: str) -> Step:
 
 
 def _unbind(volume: Obj, now: str) -> Step:
-    """Take a volume back from a claim that is bound to another one."""
+    """Unbind a volume whose claim is bound to another volume."""
     made_for_it = PROVISIONED_BY in annotations(volume)
     if made_for_it and volume["spec"].get("persistentVolumeReclaimPolicy") == "Delete":
         return _release(volume, now)
@@ -200,7 +200,7 @@ def _unbind(volume: Obj, now: str) -> Step:
 
 
 def _release(volume: Obj, now: str) -> Step:
-    """Say that the claim is gone, then that nobody reclaims the volume where that is so."""
+    """Mark the volume as Released, and then as Failed if nothing can reclaim it."""
     phase, policy = phase_of(volume), volume["spec"].get("persistentVolumeReclaimPolicy") or "Retain"
     if phase not in ("Released", "Failed"):
         return volume_phase(volume, "Released", now)

@@ -32,7 +32,7 @@ class Telling:
 
 @dataclass(frozen=True, slots=True)
 class Step:
-    """Write `obj` (None: nothing), tell `telling` about the object that the step is for, look at `other` next."""
+    """One step: write `obj` unless it is None, record the event `telling`, and enqueue the claim `other`."""
 
     resource: Resource = PERSISTENTVOLUMECLAIMS
     obj: Obj | None = None
@@ -72,7 +72,7 @@ def _bind_claim(claim: Obj, volume: Obj) -> Step:
     status = claim.get("status") or {}
     wanted = {**status, "phase": "Bound", "accessModes": list(volume["spec"].get("accessModes") or ())}
     if status.get("phase") != "Bound" or "storage" not in (status.get("capacity") or {}):
-        # Later differences are meant: a volume has grown, and its file system has not yet.
+        # Later differences are intended: a volume has grown, and its file system has not yet.
         wanted["capacity"] = {"storage": volume["spec"]["capacity"]["storage"]}
     return NOTHING if wanted == status else Step(PERSISTENTVOLUMECLAIMS, {**claim, "status": wanted}, "status")
 

@@ -1,7 +1,8 @@
 """Deletes orphaned pods, terminating pods that were never scheduled, and terminated pods above the limit.
 
-Pods that are being deleted also go where their node is silent and has the taint `node.kubernetes.io/out-of-service`, by which
-an operator says that it does not run. Without that word such pods stay, so that no volume has two writers.
+Terminating pods are also deleted if their node is unreachable and has the taint `node.kubernetes.io/out-of-service`,
+with which an operator confirms that it is shut down. Without the taint they are kept, so that no volume has two
+writers.
 """
 
 from collections.abc import Mapping
@@ -38,7 +39,7 @@ def _ended(pod: Mapping[str, Any]) -> list[str]:
 
 
 class PodGcController(KeyedController):
-    """One key is one pod; `ended` stands for all that have ended."""
+    """A key is one pod; `ended` stands for all that have ended."""
 
     def __init__(self, context: ControllerContext) -> None:
         super().__init__("podgc", context)
@@ -66,7 +67,7 @@ class PodGcController(KeyedController):
         return [key for pod in self._pods.by_index(NODE_INDEX, name) for key in own_key(pod)]
 
     def _note_pod(self, pod: Obj) -> list[str]:
-        """Have a pod looked at that is going, or whose node is missing, as hardly any is; forget a node with its last pod."""
+        """Enqueue the rare pod that is terminating or whose node is missing. Forget a node with its last pod."""
         name = pod["spec"].get("nodeName")
         if name in self._missing and not self._pods.count(NODE_INDEX, name):
             del self._missing[name]
@@ -74,7 +75,7 @@ class PodGcController(KeyedController):
         return own_key(pod) if is_homeless or is_being_deleted(pod) or is_half_collected(pod) else []
 
     async def reconcile(self, key: str) -> float | None:
-        """Delete one pod that nobody else will, or those that ended first."""
+        """Delete one abandoned pod, or the oldest terminated pods."""
         if key == ENDED:
             for old in await compute(beyond, self._pods.by_index(ENDED_INDEX, ENDED), self._max_ended):
                 await self._delete(old)
@@ -108,7 +109,7 @@ class PodGcController(KeyedController):
         return now - self._missing.setdefault(node_name, now)
 
     async def _fail_and_delete(self, pod: Obj) -> None:
-        """Ask the API server once more whether the node is gone, then let the pod go."""
+        """Confirm with the API server that the node was deleted, then delete the pod."""
         try:
             await self._client.get(NODES, pod["spec"]["nodeName"])
         except NotFoundError:
@@ -116,7 +117,7 @@ class PodGcController(KeyedController):
             await self._delete(pod)
 
     async def _fail(self, pod: Obj, why: str) -> None:
-        """Say why the pod ends: for information only, the deletion has its own precondition."""
+        """Record why the pod is deleted. This is informational: the deletion has its own precondition."""
         status = failed_status(pod, rfc3339(self._clock.now()), why)
         with suppress(ConflictError):
             await self._update_status(PODS, pod, status)

@@ -13,17 +13,17 @@ COLLECTED = "DeletionByPodGC"
 
 
 def is_orphaned(pod: Mapping[str, Any], missing_seconds: float | None) -> bool:
-    """Say whether the pod's node has been missing for long enough (None: it is there)."""
+    """Return whether the pod's node has been missing for long enough (None: it is there)."""
     return missing_seconds is not None and missing_seconds >= QUARANTINE_SECONDS and bool(pod["spec"].get("nodeName"))
 
 
 def is_stuck_unscheduled(pod: Mapping[str, Any]) -> bool:
-    """Say whether the pod is being deleted and never got a node that could finish it."""
+    """Return whether the pod is being deleted and never got a node that could finish it."""
     return bool(pod["metadata"].get("deletionTimestamp")) and not pod["spec"].get("nodeName")
 
 
 def is_half_collected(pod: Mapping[str, Any]) -> bool:
-    """Say whether somebody marked the pod as collected here and died, or failed, before deleting it."""
+    """Return whether this controller marked the pod as collected, but exited or failed before deleting it."""
     told = find_condition((pod.get("status") or {}).get("conditions"), "DisruptionTarget") or {}
     return told.get("reason") == COLLECTED and not pod["metadata"].get("deletionTimestamp")
 

@@ -45,7 +45,7 @@ class ReplicaSetController(WorkloadController):
     async def _apply(
         self, key: str, replica_set: Obj, plan: ReplicaPlan, owned: list[Obj]
     ) -> tuple[str, ApiError] | None:
-        """Create or delete. What is created joins `owned`, so that one status tells of it and of what changed before."""
+        """Create or delete pods. Created pods are added to `owned`, so that one status write covers them too."""
 
         async def create(_number: int) -> None:
             owned.append(await self._writer.create(key, replica_set, lambda suffix: new_pod(replica_set, suffix)))

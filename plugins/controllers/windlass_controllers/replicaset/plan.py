@@ -88,7 +88,7 @@ def _descending(text: str) -> tuple[int, ...]:
 
 
 def new_pod(replica_set: Mapping[str, Any], suffix: str) -> Obj:
-    """Return a pod made from the template. Its name is chosen here, so that a repeated request makes one."""
+    """Build a pod from the template. Its name is chosen here, so that a retried request creates only one pod."""
     prefix = f"{replica_set['metadata']['name'][:247]}-"
     return pod_from_template(replica_set, replica_set["spec"].get("template") or {}, prefix[:58] + suffix, prefix, {})
 
@@ -96,9 +96,9 @@ def new_pod(replica_set: Mapping[str, Any], suffix: str) -> Obj:
 def plan_status(
     replica_set: Mapping[str, Any], owned: Iterable[Obj], now: datetime, failure: tuple[str, str] | None
 ) -> tuple[Obj, float | None]:
-    """Return the new status, and in how many seconds a pod becomes available just by waiting (None: none will).
+    """Return the new status, and the seconds until the next ready pod becomes available, or None.
 
-    `failure`: reason and message of a refused creation or deletion.
+    `failure` is the reason and message of a rejected creation or deletion.
     """
     spec, before = replica_set["spec"], replica_set.get("status") or {}
     template_labels = ((spec.get("template") or {}).get("metadata") or {}).get("labels") or {}

@@ -15,7 +15,7 @@ def as_replica_set(replication_controller: Obj) -> Obj:
 
 
 class ReplicationControllerController(ReplicaSetController):
-    """One key is one ReplicationController."""
+    """A key is one ReplicationController."""
 
     def __init__(self, context: ControllerContext) -> None:
         super().__init__(context, "ReplicationController", REPLICATIONCONTROLLERS, as_replica_set)

@@ -25,7 +25,7 @@ RESYNC_SECONDS = 300.0
 
 
 class ResourceQuotaController(KeyedController):
-    """One key is one quota."""
+    """A key is one quota."""
 
     def __init__(self, context: ControllerContext) -> None:
         super().__init__("resourcequota", context)
@@ -36,7 +36,7 @@ class ResourceQuotaController(KeyedController):
         self.loop.feed(self._quotas, self._keys)
 
     def _keys(self, quota: Obj) -> list[str]:
-        """Look at once at a quota whose bounds are not in force; a mere charge can wait for its neighbours."""
+        """Enqueue a quota at once if its limits are not enforced yet. Batch changes that are only charges."""
         bounds, enforced = (quota.get("spec") or {}).get("hard") or {}, (quota.get("status") or {}).get("hard")
         if bounds != enforced:
             return own_key(quota)
@@ -52,7 +52,7 @@ class ResourceQuotaController(KeyedController):
                 )
 
     async def reconcile(self, key: str) -> float | None:
-        """Count what a quota bounds and write what is new; come back while charges are open, and now and then."""
+        """Recompute a quota's usage and write any change. Requeue it soon while charges are pending, else periodically."""
         quota = self._quotas.get(*split_key(key))
         if quota is None:
             self._sizes.pop(key, None)

@@ -1,4 +1,4 @@
-"""Follows what quotas count: one informer for each resource that some quota names, made when it is first needed."""
+"""Watches what quotas count, with one informer for each resource that a quota names, created on first use."""
 
 from collections import OrderedDict
 from collections.abc import Callable, Iterable, Mapping, Sequence
@@ -8,17 +8,17 @@ from windlass.aio import each, slices
 from windlass.client import Client, Informer, InformerFactory, ServedResources
 from windlass.objects.quota import DETAILED, Pending, Sort, concerned, counts, usage_of
 
-Tell = Callable[[str, str], None]
+Notify = Callable[[str, str], None]
 REMEMBERED = 10_000
 USAGE_COST, LOOKUP_COST = 10, 2
 GONE, CAME = "gone", "came"
 
 
 class Monitors:
-    """`tell(namespace, what)` is called when the use of a namespace may have fallen (`gone`) or risen (`came`)."""
+    """Calls `notify(namespace, what)` when a namespace's usage may have fallen (`GONE`) or risen (`CAME`)."""
 
-    def __init__(self, client: Client, informers: InformerFactory, clock: Clock, tell: Tell) -> None:
-        self._informers, self._clock, self._tell = informers, clock, tell
+    def __init__(self, client: Client, informers: InformerFactory, clock: Clock, notify: Notify) -> None:
+        self._informers, self._clock, self._notify = informers, clock, notify
         self._watched: dict[Sort, Informer] = {}
         self._kinds = ServedResources(client, informers, clock)
         self._usages: dict[str, tuple[str, dict[str, str]]] = {}
@@ -55,11 +55,11 @@ class Monitors:
             self._gone[metadata["uid"]] = None
             while len(self._gone) > REMEMBERED:
                 self._gone.popitem(last=False)
-            self._tell(metadata["namespace"], GONE)
+            self._notify(metadata["namespace"], GONE)
         elif old is None:
-            self._tell(metadata["namespace"], CAME)
+            self._notify(metadata["namespace"], CAME)
         elif sort in DETAILED and self._usage(sort, old) != self._usage(sort, new):
-            self._tell(metadata["namespace"], GONE)
+            self._notify(metadata["namespace"], GONE)
 
     async def usages(self, quota: Obj, sort: Sort, objects: Sequence[Obj]) -> list[dict[str, str]]:
         """Return what each object uses that the quota counts."""

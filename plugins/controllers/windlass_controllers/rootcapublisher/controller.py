@@ -18,7 +18,7 @@ log = get_logger(__name__)
 
 
 class RootCaPublisher(KeyedController):
-    """One key is one namespace."""
+    """A key is one namespace."""
 
     def __init__(self, context: ControllerContext) -> None:
         super().__init__("root-ca-certificate-publisher", context)
@@ -35,7 +35,7 @@ class RootCaPublisher(KeyedController):
         await super().run()
 
     async def reconcile(self, namespace: str) -> float | None:
-        """Publish in one namespace, or put right what somebody changed."""
+        """Create one namespace's ConfigMap, or revert changes to it."""
         if not self._certificate or not is_active(self._namespaces.get("", namespace)):
             return None
         found = self._published.get(namespace, NAME)
@@ -48,7 +48,7 @@ class RootCaPublisher(KeyedController):
                 wanted.pop("binaryData", None)
                 await self._client.update(CONFIGMAPS, wanted)
         except (AlreadyExistsError, ConflictError, ForbiddenError, NotFoundError):
-            return None  # the next event tells what there is now; a namespace on its way out takes nothing
+            return None  # a watch event follows, or the namespace is terminating
         return None
 
     def _config_map(self, namespace: str) -> Obj:

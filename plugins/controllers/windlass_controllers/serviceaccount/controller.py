@@ -1,4 +1,4 @@
-"""Gives every namespace the service account `default`, which its pods run as unless they say otherwise."""
+"""Creates the `default` service account in every namespace. Pods use it unless they name another."""
 
 from windlass import AlreadyExistsError, ForbiddenError, NotFoundError, Obj
 from windlass.apis.resources import NAMESPACES, SERVICEACCOUNTS
@@ -10,7 +10,7 @@ DEFAULT = "default"
 
 
 class ServiceAccountController(KeyedController):
-    """One key is one namespace."""
+    """A key is one namespace."""
 
     def __init__(self, context: ControllerContext) -> None:
         super().__init__("serviceaccount", context)
@@ -20,14 +20,14 @@ class ServiceAccountController(KeyedController):
         self.loop.feed(self._accounts, namespace_key)
 
     async def reconcile(self, name: str) -> float | None:
-        """Make the account of a namespace that is there to stay."""
+        """Create the account of an active namespace."""
         if not is_active(self._namespaces.get("", name)) or self._accounts.get(name, DEFAULT) is not None:
             return None
         account = {"apiVersion": "v1", "kind": "ServiceAccount", "metadata": {"name": DEFAULT, "namespace": name}}
         try:
             await self._client.create(SERVICEACCOUNTS, account, name)
         except (AlreadyExistsError, ForbiddenError, NotFoundError):
-            return None  # somebody else made it, or the namespace is on its way out
+            return None  # it already exists, or the namespace is terminating
         return None
 
 
@@ -37,5 +37,5 @@ def namespace_key(obj: Obj) -> list[str]:
 
 
 def is_active(namespace: Obj | None) -> bool:
-    """Say whether a namespace is there and not being deleted."""
+    """Return whether a namespace exists and is not terminating."""
     return namespace is not None and (namespace.get("status") or {}).get("phase", "Active") == "Active"

@@ -1,4 +1,4 @@
-"""Fills Secrets of type `kubernetes.io/service-account-token`, and deletes those whose service account is gone."""
+"""Populates Secrets of type `kubernetes.io/service-account-token`, and deletes those of deleted accounts."""
 
 import base64
 
@@ -16,7 +16,7 @@ SECRET_AUDIENCE = "kubernetes/serviceaccount"  # noqa: S105 - the name of an aud
 
 
 class TokenController(KeyedController):
-    """One key is one Secret. Only the API server has the signing key, so the token comes from a TokenRequest."""
+    """A key is one Secret. Only the API server has the signing key, so the token comes from a TokenRequest."""
 
     def __init__(self, context: ControllerContext) -> None:
         super().__init__("serviceaccount-token", context)

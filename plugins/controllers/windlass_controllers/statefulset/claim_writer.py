@@ -22,7 +22,7 @@ class ClaimWriter:
         self.informer = context.informers.informer(PERSISTENTVOLUMECLAIMS)
 
     async def create(self, stateful_set: Obj, ordinal: int, *, pod: Obj | None = None) -> None:
-        """Create the claims that a pod lacks, or that one yet to be made would lack. Raises ApiError after telling."""
+        """Create the missing claims of an existing or planned pod. On failure, records an event and raises ApiError."""
         for claim in wanted_claims(stateful_set, ordinal):
             metadata = claim["metadata"]
             there = self.informer.get(metadata["namespace"], metadata["name"])
@@ -33,7 +33,9 @@ class ClaimWriter:
             ):
                 # A pod that took it now would lose it with its next restart.
                 error = ConflictError(f"pvc {metadata['name']} is being deleted")
-                self._tell(stateful_set, "FailedCreate", claim, ordinal, f"failed error: {error}", event_type="Warning")
+                self._record_event(
+                    stateful_set, "FailedCreate", claim, ordinal, f"failed error: {error}", event_type="Warning"
+                )
                 raise error
 
     async def _create(self, stateful_set: Obj, claim: Obj, ordinal: int) -> None:
@@ -43,11 +45,13 @@ class ClaimWriter:
             return  # our copy is older, and the name is what counts
         except ApiError as error:
             if not error.namespace_is_going:
-                self._tell(stateful_set, "FailedCreate", claim, ordinal, f"failed error: {error}", event_type="Warning")
+                self._record_event(
+                    stateful_set, "FailedCreate", claim, ordinal, f"failed error: {error}", event_type="Warning"
+                )
             raise
-        self._tell(stateful_set, "SuccessfulCreate", claim, ordinal, "success")
+        self._record_event(stateful_set, "SuccessfulCreate", claim, ordinal, "success")
 
-    def _tell(
+    def _record_event(
         self, stateful_set: Obj, reason: str, claim: Obj, ordinal: int, how: str, *, event_type: str = "Normal"
     ) -> None:
         name = stateful_set["metadata"]["name"]
@@ -55,7 +59,7 @@ class ClaimWriter:
         self._recorder.event(stateful_set, event_type, reason, text)
 
     async def settle(self, stateful_set: Obj, pods: Sequence[Obj]) -> None:
-        """Make what pods that wait may lack, and give each claim the owner that the policy wants, before a pod goes."""
+        """Create the missing claims of pending pods, and set each claim's owner by the policy before pods are deleted."""
         if not claim_templates(stateful_set):
             return
         async for pod in each(pods, POD_COST):

@@ -1,4 +1,4 @@
-"""The claims of a StatefulSet's pods: their names, how they are made, and to whom they belong. Pure."""
+"""The claims of a StatefulSet's pods: their names, specs and owners. Pure."""
 
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any
@@ -11,7 +11,7 @@ Owners = Sequence[Mapping[str, Any]]
 
 
 def wanted_claims(stateful_set: Mapping[str, Any], ordinal: int) -> Iterator[Obj]:
-    """Yield the claims of one pod, as they are to be made."""
+    """Yield the desired claims of one pod."""
     selected = (stateful_set["spec"].get("selector") or {}).get("matchLabels") or {}
     for template in claim_templates(stateful_set):
         pattern = template.get("metadata") or {}
@@ -28,7 +28,7 @@ def wanted_claims(stateful_set: Mapping[str, Any], ordinal: int) -> Iterator[Obj
 
 
 def is_claim_of(stateful_set: Mapping[str, Any], name: str) -> bool:
-    """Say whether a claim's name is one that a pod of the set would have."""
+    """Return whether a claim's name is one that a pod of the set would have."""
     for template in claim_templates(stateful_set):
         prefix = f"{template['metadata'].get('name', '')}-{stateful_set['metadata']['name']}-"
         if name.startswith(prefix) and name.removeprefix(prefix).isdecimal():
@@ -42,16 +42,16 @@ def _policy(stateful_set: Mapping[str, Any], moment: str) -> str:
 
 
 def goes_with_a_former_pod(claim: Mapping[str, Any], name: str) -> bool:
-    """Say whether a claim belongs to a pod of that name, which is no more: it is about to be collected."""
+    """Return whether a claim is owned by a deleted pod of that name, and so is about to be garbage collected."""
     owners = claim["metadata"].get("ownerReferences") or ()
     return any(owner.get("kind") == "Pod" and owner.get("name") == name for owner in owners)
 
 
 def wanted_owners(stateful_set: Mapping[str, Any], pod: Mapping[str, Any], claim: Mapping[str, Any]) -> Owners | None:
-    """Return the owners that a claim should have by the retention policy; None when it has them.
+    """Return the owners that the retention policy requires for a claim, or None if it already has them.
 
-    A claim that goes with the set is the set's; one of a pod that is too much, and that goes with it, is that pod's. What
-    somebody else controls is left alone.
+    The StatefulSet owns a claim that is deleted with it. A pod owns a claim that is deleted when that pod is scaled
+    down. A claim with another controller is left unchanged.
     """
     before = claim["metadata"].get("ownerReferences") or ()
     ours = {stateful_set["metadata"]["uid"], pod["metadata"]["uid"]}

@@ -23,7 +23,7 @@ from windlass_controllers.workloads import WorkloadController
 
 
 class StatefulSetController(WorkloadController):
-    """One key is one StatefulSet. No ordinal ever has two pods."""
+    """A key is one StatefulSet. No ordinal ever has two pods."""
 
     def __init__(self, context: ControllerContext) -> None:
         super().__init__(context, "StatefulSet", STATEFULSETS)
@@ -74,7 +74,7 @@ class StatefulSetController(WorkloadController):
         return Revisions(before.get(known or "", update), update)
 
     async def _apply(self, key: str, stateful_set: Obj, plan: StatefulPlan, owned: list[Obj]) -> ApiError | None:
-        """Delete and create. What is created joins `owned`, so that one status tells of it and of what changed before."""
+        """Delete and create pods. Created pods are added to `owned`, so that one status write covers them too."""
 
         async def create(step: tuple[int, Obj]) -> None:
             owned.append(await self._create(key, stateful_set, *step))

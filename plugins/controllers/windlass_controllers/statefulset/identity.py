@@ -1,4 +1,4 @@
-"""What makes a StatefulSet's pods themselves: number, name, host name, template. Pure."""
+"""The identity of a StatefulSet's pods: ordinal, name, hostname and template. Pure."""
 
 from collections.abc import Mapping, Sequence
 from typing import Any

@@ -25,7 +25,7 @@ class Revisions:
 
 @dataclass(slots=True)
 class StatefulPlan:
-    """Create pods for these numbers (with the snapshot to make them from), delete those pods."""
+    """The ordinals to create, each with its revision, and the pods to delete."""
 
     create: list[tuple[int, Obj]] = field(default_factory=list)
     delete: list[Obj] = field(default_factory=list)
@@ -80,13 +80,13 @@ def plan_pods(
 
 
 def _revision_for(one: _Set, ordinal: int) -> Obj:
-    """Return the snapshot from which a missing pod is made: the old one below the partition."""
+    """Return the revision for a missing pod. Ordinals below the partition get the old one."""
     held_back = one.rolling and ordinal - one.wanted.start < one.partition
     return one.revisions.current if held_back else one.revisions.update
 
 
 def _fill(one: _Set, plan: StatefulPlan) -> bool:
-    """See to the pods that should be there; say whether the next part may begin."""
+    """Plan the pods that should exist. Return whether the next phase may start."""
     for ordinal in one.wanted:
         pod = one.held.get(ordinal)
         if pod is None:
@@ -105,7 +105,7 @@ def _fill(one: _Set, plan: StatefulPlan) -> bool:
 
 
 def _shrink(one: _Set, plan: StatefulPlan) -> bool:
-    """Delete pods beyond the wanted numbers, the highest first; say whether the next part may begin."""
+    """Delete pods outside the desired ordinals, the highest first. Return whether the next phase may start."""
     condemned = sorted((n for n in one.held if n not in one.wanted), reverse=True)
     unhealthy = [n for n in sorted(one.held) if not one.healthy(one.held[n])]
     first_unhealthy = unhealthy[0] if unhealthy else None
@@ -155,7 +155,7 @@ def _update(one: _Set, plan: StatefulPlan) -> None:
 def plan_status(
     stateful_set: Mapping[str, Any], pods: Sequence[Obj], revisions: Revisions, collisions: int, now: datetime
 ) -> Obj:
-    """Return the status. An update that has reached every pod makes its snapshot the current one."""
+    """Return the status. Once an update has reached every pod, its revision becomes the current one."""
     spec, before = stateful_set["spec"], stateful_set.get("status") or {}
     alive = [pod for pod in pods if ordinal_of(stateful_set, pod) is not None]
     counted = [pod for pod in alive if not is_being_deleted(pod)]

@@ -29,7 +29,7 @@ async def _write(client: Client, resource: Resource, obj: Obj, finalizers: list[
 
 
 class ClaimProtection(KeyedController):
-    """One key is one claim."""
+    """A key is one claim."""
 
     def __init__(self, context: ControllerContext) -> None:
         super().__init__("persistentvolumeclaim-protection", context)
@@ -54,7 +54,7 @@ class ClaimProtection(KeyedController):
         return None
 
     async def _is_used_after_all(self, claim: Obj) -> bool:
-        """Ask the API server: a pod may be bound that our copy does not show yet."""
+        """Query the API server, because the cache may not show a newly bound pod yet."""
         async for page in list_pages(self._client, PODS, claim["metadata"]["namespace"]):
             if is_used(claim, page["items"]):
                 return True
@@ -62,7 +62,7 @@ class ClaimProtection(KeyedController):
 
 
 class VolumeProtection(KeyedController):
-    """One key is one volume."""
+    """A key is one volume."""
 
     def __init__(self, context: ControllerContext) -> None:
         super().__init__("persistentvolume-protection", context)

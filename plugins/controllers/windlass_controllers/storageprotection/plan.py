@@ -1,6 +1,6 @@
-"""Whether a claim or a volume may go. Pure.
+"""Decides whether a claim or a volume may be deleted. Pure.
 
-Each carries a finalizer from its creation on; it is taken away when the object is being deleted and nobody uses it.
+Each has a finalizer from its creation, which is removed when the object is terminating and unused.
 """
 
 from collections.abc import Iterable, Mapping
@@ -16,14 +16,14 @@ VOLUME_FINALIZER = "kubernetes.io/pv-protection"
 
 
 def is_used(claim: Mapping[str, Any], pods: Iterable[Mapping[str, Any]]) -> bool:
-    """Say whether a pod that has a node uses the claim. One without a node would not be started any more."""
+    """Return whether a scheduled pod uses the claim. An unscheduled pod could no longer start."""
     return any(_uses(pod, claim) for pod in pods if (pod.get("spec") or {}).get("nodeName"))
 
 
 def _uses(pod: Mapping[str, Any], claim: Mapping[str, Any]) -> bool:
     for name, ephemeral in claims_of(pod):
         if name == claim["metadata"]["name"]:
-            # An ephemeral claim goes with its pod, and need not wait for one that has ended.
+            # An ephemeral claim is deleted with its pod, and need not wait for a terminated one.
             return not ephemeral or (is_owned(claim, pod) and phase_of(pod) not in ("Succeeded", "Failed"))
     return False
 

@@ -18,7 +18,7 @@ from windlass_controllers.taints import no_execute
 
 
 class TaintEvictionController(KeyedController):
-    """One key is one pod."""
+    """A key is one pod."""
 
     def __init__(self, context: ControllerContext) -> None:
         super().__init__("tainteviction", context)
@@ -31,7 +31,7 @@ class TaintEvictionController(KeyedController):
         self.loop.feed(self._pods, self._note_pod)
 
     def _note_node(self, node: Obj) -> list[str]:
-        """Remember since when taints are there; have the node's pods looked at when it has or had any."""
+        """Record when the node's taints appeared, and enqueue its pods if it has or had any."""
         name = node["metadata"]["name"]
         current = self._nodes.get("", name)
         taints = no_execute(((current or {}).get("spec") or {}).get("taints") or ())
@@ -45,13 +45,13 @@ class TaintEvictionController(KeyedController):
         return [key for pod in self._pods.by_index(NODE_INDEX, name) for key in own_key(pod)]
 
     def _note_pod(self, pod: Obj) -> list[str]:
-        """Have a pod looked at whose node has such taints, or that had to leave."""
+        """Enqueue a pod whose node has such taints, or whose eviction was scheduled."""
         if pod["spec"].get("nodeName") in self._seen:
             return own_key(pod)
         return [key for key in own_key(pod) if key in self._waiting] if self._waiting else []
 
     async def reconcile(self, key: str) -> float | None:
-        """Evict one pod if its time has come; else ask to be called when it will."""
+        """Evict one pod if its toleration has expired, or else requeue it for that time."""
         namespace, name = split_key(key)
         pod = self._pods.get(namespace, name)
         node_name = pod["spec"].get("nodeName") if pod is not None else None
@@ -63,7 +63,7 @@ class TaintEvictionController(KeyedController):
         if seconds is None:
             if key in self._waiting:
                 self._waiting.discard(key)
-                self._tell(pod, f"Cancelling deletion of Pod {key}")
+                self._record_event(pod, f"Cancelling deletion of Pod {key}")
             return None
         self._waiting.add(key)
         if seconds > 0:
@@ -73,10 +73,10 @@ class TaintEvictionController(KeyedController):
         return None
 
     async def _evict(self, key: str, pod: Obj) -> None:
-        self._tell(pod, f"Marking for deletion Pod {key}")
+        self._record_event(pod, f"Marking for deletion Pod {key}")
         with suppress(ConflictError):  # the condition is for information; the deletion has its own precondition
             await self._update_status(PODS, pod, disruption_status(pod, self._clock.now()))
         await delete_existing(self._client, PODS, pod)
 
-    def _tell(self, pod: Obj, message: str) -> None:
+    def _record_event(self, pod: Obj, message: str) -> None:
         self._recorder.event(pod, "Normal", "TaintManagerEviction", message)

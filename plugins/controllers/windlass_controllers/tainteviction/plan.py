@@ -25,7 +25,7 @@ def plan_eviction(
 
 
 def disruption_status(pod: Mapping[str, Any], now: datetime) -> Obj:
-    """Return the pod's status with the condition that tells why it is deleted."""
+    """Return the pod's status with a condition that explains its deletion."""
     status = pod.get("status") or {}
     told = {
         "type": "DisruptionTarget",

@@ -1,4 +1,4 @@
-"""Deletes Jobs some time after their end, as `ttlSecondsAfterFinished` says."""
+"""Deletes finished Jobs after their `ttlSecondsAfterFinished`."""
 
 from contextlib import suppress
 from datetime import datetime
@@ -13,7 +13,7 @@ from windlass_controllers.keyed import KeyedController, delete_existing
 
 
 def seconds_left(job: Obj, now: datetime) -> float | None:
-    """Return how long an ended Job still stays; None when it goes on, or stays for ever. Pure."""
+    """Return the seconds until a finished Job expires, or None if it is unfinished or has no TTL. Pure."""
     ttl = job["spec"].get("ttlSecondsAfterFinished")
     if ttl is None or is_being_deleted(job):
         return None
@@ -24,7 +24,7 @@ def seconds_left(job: Obj, now: datetime) -> float | None:
 
 
 class TtlAfterFinishedController(KeyedController):
-    """One key is one Job."""
+    """A key is one Job."""
 
     def __init__(self, context: ControllerContext) -> None:
         super().__init__("ttlafterfinished", context)

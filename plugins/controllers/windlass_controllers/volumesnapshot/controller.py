@@ -34,7 +34,7 @@ def _claim_keys(snapshot: Any) -> list[str]:
 
 
 class VolumeSnapshotController(KeyedController):
-    """One key is one snapshot or one content."""
+    """A key is one snapshot or one content."""
 
     def __init__(self, context: ControllerContext) -> None:
         super().__init__("volumesnapshot", context)
@@ -77,7 +77,7 @@ class VolumeSnapshotController(KeyedController):
         try:
             await self._show(snapshot, await self._status(snapshot))
         except NoSnapshotError as error:
-            await self._refuse(snapshot, f"Failed to create snapshot content with error {error}")
+            await self._report_failure(snapshot, f"Failed to create snapshot content with error {error}")
             return AGAIN_SECONDS
         return None
 
@@ -113,8 +113,8 @@ class VolumeSnapshotController(KeyedController):
             text = f"Snapshot {metadata['namespace']}/{metadata['name']} is ready to use."
             self._recorder.event(snapshot, "Normal", "SnapshotReady", text)
 
-    async def _refuse(self, snapshot: Obj, text: str) -> None:
-        """Say why there is no snapshot, once; what was missing brings it back."""
+    async def _report_failure(self, snapshot: Obj, text: str) -> None:
+        """Report once why there is no snapshot. It is enqueued again when the missing object appears."""
         before = (snapshot.get("status") or {}).get("error") or {}
         if before.get("message") == text:
             return
@@ -132,7 +132,7 @@ class VolumeSnapshotController(KeyedController):
         if is_left_over(content, snapshot) and await self._is_gone(reference):
             await self._client.delete(VOLUMESNAPSHOTCONTENTS, name, uid=metadata["uid"])
         elif metadata.get("deletionTimestamp") and not annotations(content).get(MADE_BY_NODE):
-            # Nobody of ours keeps the copy: whoever does has finalizers of its own.
+            # A third-party driver stores the copy, and has its own finalizers.
             kept = [one for one in metadata.get("finalizers") or () if one != CONTENT_FINALIZER]
             if len(kept) != len(metadata.get("finalizers") or ()):
                 await self._client.update(
@@ -140,7 +140,7 @@ class VolumeSnapshotController(KeyedController):
                 )
 
     async def _is_gone(self, reference: Obj) -> bool:
-        """Ask the API server: our copy may be older than the snapshot."""
+        """Query the API server, because the cache may be older than the snapshot."""
         try:
             found = await self._client.get(VOLUMESNAPSHOTS, reference["name"], reference["namespace"])
         except NotFoundError:

@@ -1,8 +1,8 @@
-"""What is next for a snapshot and for its content. Pure.
+"""Plans the next step for a snapshot and for its content. Pure.
 
-A snapshot of a claim gets a content object that says what is to be copied and where; whoever keeps the volume makes the
-copy and says so in the content's status, which the snapshot then shows. A content goes when its snapshot has gone, unless
-its policy says Retain.
+A snapshot of a claim gets a content object that specifies what to copy and where. The volume's driver creates the copy
+and reports it in the content's status, which the snapshot mirrors. A content is deleted with its snapshot, unless its
+policy is Retain.
 """
 
 from collections.abc import Iterable, Mapping
@@ -16,7 +16,7 @@ from windlass.objects.volumes import CONTENT_FINALIZER, IS_DEFAULT, MADE_BY_NODE
 
 
 class NoSnapshotError(WindlassError):
-    """A snapshot cannot be made, for now; the message says why."""
+    """A snapshot cannot be created at the moment."""
 
 
 def content_name(snapshot: Mapping[str, Any]) -> str:
@@ -109,7 +109,7 @@ def shown_status(snapshot: Mapping[str, Any], content: Mapping[str, Any]) -> Obj
 
 
 def is_left_over(content: Mapping[str, Any], snapshot: Mapping[str, Any] | None) -> bool:
-    """Say whether a content has lost its snapshot and is to go. `snapshot` is what its reference names, if it is there."""
+    """Return whether a content has lost its snapshot and should be deleted. `snapshot` is the one it names, if any."""
     uid = content["spec"]["volumeSnapshotRef"].get("uid")
     lost = bool(uid) and (snapshot is None or snapshot["metadata"]["uid"] != uid)
     return lost and content["spec"]["deletionPolicy"] == "Delete" and not is_being_deleted(content)

@@ -1,4 +1,4 @@
-"""Places pods of one class one after the other, without asking every plugin about every node each time.
+"""Places pods of one class in sequence, without calling every plugin for every node each time.
 
 For each class the planner keeps one vector: the weighted score of every feasible row, minus infinity elsewhere. The
 best row is its argmax. After a placement only that row has changed, and what it is worth then is looked up in a second
@@ -36,13 +36,13 @@ TIE_SPAN = 1e-6
 
 
 class _ClassState:
-    """What is known of one class.
+    """The cached results of one class.
 
-    `final` has the results of row-local plugins, and is valid for the table's `version`. `only_local` and `only_others` leave
-    out, beside the plugins that have nothing to do with the class, those that look at several rows or at one.
-    `used` counts the pods that a look ahead was good for; `disturbed`: others change the table between any two of them.
-    `per_pod` are the row-local plugins that `final` leaves out because it serves a shape. `streak` counts the pods that
-    were placed with no other change between them, the last one at the table's version `placed_at`.
+    `final` has the results of row-local plugins, and is valid for the table's `version`. Both `only_local` and
+    `only_others` omit the plugins that skip the class. The first also omits multi-row plugins, the second row-local
+    ones. `used` counts the pods that one look-ahead served. `disturbed` means that the table changes between any two of
+    them. `per_pod` are the row-local plugins that `final` omits because it serves a shape. `streak` counts the pods
+    that were placed with no other change between them, the last one at the table's version `placed_at`.
     """
 
     __slots__ = (
@@ -114,7 +114,7 @@ class BatchPlanner:
         return row if scores[row] > -np.inf else None
 
     def _best_named(self, state: _ClassState, pod: PodInfo, rows: Counts) -> int | None:
-        """Return the best of a few rows, about which alone row-local plugins are asked, each time."""
+        """Return the best of a few rows. Row-local plugins are called for these rows only, without caching."""
         if not len(rows):
             return None
         scores = self._evaluate(state, pod, rows, None)
@@ -132,7 +132,7 @@ class BatchPlanner:
         return total
 
     def facts_changed(self, plugin: str) -> None:
-        """Ask a plugin again about pods that are its business: something that it goes by has changed."""
+        """Invalidate a plugin's results for the pods that it handles, because one of its inputs has changed."""
         for state in self._states.values():
             state.outdated.add(plugin)
 
@@ -147,9 +147,9 @@ class BatchPlanner:
         return self._framework.explain(pod, TableView(self._table, pod.requirements))
 
     def fits_any(self, pod: PodInfo, rows: Counts | None, *, neighbours: bool = False) -> bool:
-        """Return whether the pod fits one of these rows now, or any at all: with None, and where rows hang together.
+        """Return whether the pod fits one of these rows. All rows are checked if they are None or interdependent.
 
-        `neighbours`: pods elsewhere have changed, which concerns only plugins that look at more than one row.
+        `neighbours` means that pods on other nodes have changed, which affects only multi-row plugins.
         """
         whole = TableView(self._table, pod.requirements)
         found = self._framework.pre_filter(pod, whole)
@@ -177,9 +177,9 @@ class BatchPlanner:
     def fits_without(
         self, pod: PodInfo, rows: Sequence[int], without: Sequence[Sequence[PodInfo]]
     ) -> list[bool] | None:
-        """Return for each row whether the pod passes all filters there without some of its pods.
+        """Return for each row whether the pod passes all filters there once some of the row's pods are removed.
 
-        None when that cannot be decided row by row: plugins look at several rows, or count pods themselves.
+        Return None if rows cannot be evaluated independently: a plugin reads several rows, or counts pods itself.
         """
         framework = self._framework
         found = framework.pre_filter(pod, TableView(self._table, pod.requirements))
@@ -248,7 +248,7 @@ class BatchPlanner:
         state.level = np.zeros(table.size, dtype=np.int64)
 
     def _set_active_plugins(self, state: _ClassState, found: PreFiltered) -> bool:
-        """Note who takes part; return whether what is known of single rows still stands."""
+        """Record which plugins take part. Return whether the cached per-row results are still valid."""
         framework = self._framework
         is_outdated = not state.outdated <= found.skipped | framework.other_plugins
         state.outdated = set()
@@ -268,7 +268,7 @@ class BatchPlanner:
         return np.array(sorted(row for row in rows if row is not None), dtype=np.int64)
 
     def _update(self, state: _ClassState, pod: PodInfo, version: int) -> None:
-        """Ask again about the rows that changed since a version."""
+        """Evaluate the rows that changed since a version again."""
         dirty = np.flatnonzero(self._table.row_versions[: self._table.size] > version)
         if len(dirty) * 4 >= self._table.size:
             state.final = self._evaluate(state, pod, None, None)

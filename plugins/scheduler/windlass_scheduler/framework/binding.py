@@ -67,7 +67,7 @@ class Binder:
         return not (self.waits(skipped) or self._framework.has("bind"))
 
     def waits(self, skipped: frozenset[str]) -> bool:
-        """Return whether the cycle may take long, for reasons that hold up no other pod."""
+        """Return whether the cycle may wait for a long time without blocking other pods."""
         return self._framework.has("permit", skipped) or self._framework.has("pre_bind", skipped)
 
     async def _permit(self, pod: PodInfo, node_name: str, skipped: frozenset[str]) -> PluginStatus:
@@ -92,7 +92,7 @@ class Binder:
                 obj = await self._client.get(PODS, pod.name, pod.namespace)
             except NotFoundError:
                 break
-            except Exception as error:  # noqa: BLE001 - asked again, then given up with the first problem as the reason
+            except Exception as error:  # noqa: BLE001 - retried, then reported with the first error
                 logger.warning("pod cannot be read", pod=pod.key, problem=repr(error))
                 await self._clock.sleep(2.0**attempt)
                 continue

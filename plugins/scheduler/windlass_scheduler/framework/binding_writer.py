@@ -13,7 +13,7 @@ if TYPE_CHECKING:
     from windlass.client import Client
 
 MAX_BATCH_SIZE = 256
-"""How many bindings go together: more of them would hold up other requests of the API server."""
+"""The most bindings in one request. More would delay the API server's other requests."""
 MAX_SINGLE_REQUESTS = 64
 """How many are posted at a time where each needs a request of its own."""
 
@@ -40,10 +40,10 @@ class BindingWriter:
         self._batching = True
         self._single = asyncio.Semaphore(MAX_SINGLE_REQUESTS)
         self.waiting = 0
-        """How many bindings have not been answered yet."""
+        """The number of bindings that await a response."""
 
     async def bind_all(self, pods: Sequence[Assumed]) -> Sequence[Exception | None]:
-        """Bind at most MOST pods. Return for each what the API server said against it, or what became of the request."""
+        """Bind at most MAX_BATCH_SIZE pods. Return for each None, its own error, or the error of the request."""
         wanted = _Request(pods, asyncio.get_running_loop().create_future())
         self._wanted.append(wanted)
         self._has_wanted.set()
@@ -60,11 +60,11 @@ class BindingWriter:
             outcomes = iter(await self._post([assumed for wanted in taken for assumed in wanted.pods]))
             for wanted in taken:
                 own = list(islice(outcomes, len(wanted.pods)))
-                if not wanted.outcomes.done():  # or else who wanted them has been cancelled
+                if not wanted.outcomes.done():  # otherwise the caller was cancelled
                     wanted.outcomes.set_result(own)
 
     async def _take(self) -> list[_Request]:
-        """Wait until something is wanted; return as much as one request holds."""
+        """Wait for pending bindings, and return as many as fit in one request."""
         while not self._wanted:
             self._has_wanted.clear()
             await self._has_wanted.wait()
@@ -82,7 +82,7 @@ class BindingWriter:
                 return await self._client.bind_all(bindings)
             except (NotFoundError, ForbiddenError):
                 self._batching = False
-            except Exception as error:  # noqa: BLE001 - handed on to those who wait
+            except Exception as error:  # noqa: BLE001 - forwarded to the callers
                 return [error] * len(pods)
         return await asyncio.gather(*(self._post_one(*one) for one in bindings))
 

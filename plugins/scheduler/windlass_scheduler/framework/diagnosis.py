@@ -8,7 +8,7 @@ NO_NODES = "no nodes available to schedule pods"
 
 @dataclass(slots=True)
 class Diagnosis:
-    """What each filter said. A node counts for the first filter that rejects it, for each of that filter's reasons.
+    """The filters' results. A node counts for the first filter that rejects it, once for each of its reasons.
 
     `candidates` are nodes rejected for reasons that removing pods could resolve; `rejecters` the plugins that rejected.
     `no_victims_priority` is the highest for which `post_filter` is known not to help.

@@ -1,7 +1,8 @@
 """The scheduler: takes batches of equal pods off the queue, places them in the node table, binds them concurrently.
 
-Deciding is synchronous and in memory: it sees one state of the cluster, which nobody changes meanwhile. Telling the API
-server is not: bindings go together, a fixed number of workers reports, and a bind that fails takes its pod back from the table.
+Placement is synchronous and in memory, so it sees one consistent state of the cluster. Writes to the API server are
+asynchronous: bindings are batched, and a fixed number of workers write pod conditions. A failed bind removes its pod
+from the table.
 """
 
 import asyncio
@@ -264,7 +265,7 @@ class Scheduler:
         if any(change.concerns(pod) for change in events.changes):
             return True
         if queued.place is Place.IN_FLIGHT or queued.rejected_by:
-            # Its filters let it pass: only who rejected it, or may yet do so, knows what helps.
+            # It passed the filters, so only the plugin that rejected it, or still may, knows which events help.
             silent = bool(queued.rejected_by) and not profile.framework.registers_events(queued.rejected_by)
             return silent or any(change.hint is None for change in events.changes)
         return self._may_fit(pod, profile.planner, events)
@@ -367,7 +368,7 @@ class Scheduler:
         nominated = post_filter_ran.node_name or None
         if nominated:
             self._nominations.nominate(queued.pod, nominated)
-            queued.backoff_until = 0.0  # when the victims have gone it must come before those that it preempted
+            queued.backoff_until = 0.0  # it must be scheduled before its victims' replacements
         elif post_filter_ran.message or not diagnosis.candidates:
             freed = self._nominations.reconsider(queued.pod)
             self._tracker.note_row(freed)
@@ -393,7 +394,7 @@ class Scheduler:
             diagnosis.no_victims_priority = pod.priority
         return offered
 
-    # -- telling the API server
+    # -- writes to the API server
 
     def _start(self, job: Job) -> None:
         """Run a job in a task of its own: workers might all wait for what comes later."""

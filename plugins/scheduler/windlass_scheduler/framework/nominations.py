@@ -92,10 +92,10 @@ class Nominations:
         return [self._nominated[placeholder.uid.removeprefix(PREFIX)] for placeholder in placeholders]
 
     def fitting(self, pods: Iterable[PodInfo], profiles: Profiles) -> Iterator[tuple[PodInfo, int]]:
-        """Yield those of the pods that pass all filters on their nominated node, with that row.
+        """Yield the pods that pass all filters on their nominated node, each with that row.
 
-        Each may be put there before the next is asked for: it takes what its placeholder held. Equal pods are asked about
-        at once where plugins allow that. Raises PluginFailureError.
+        The caller may place each pod before it takes the next, because the pod replaces its placeholder. Equal pods are
+        evaluated together where plugins allow it. Raises PluginFailureError.
         """
         classes: defaultdict[PodRequirements, dict[PodInfo, int]] = defaultdict(dict)
         for pod in pods if self._nominated else ():

@@ -12,9 +12,9 @@ if TYPE_CHECKING:
 
 
 def follow_events(profile: Profile, tracker: ClusterTracker, informers: "InformerFactory") -> list[Callable[[], None]]:
-    """Have a plugin asked again when one of its objects changes, and pods tried again that this may help.
+    """When one of a plugin's objects changes, invalidate its results and retry the pods that may now fit.
 
-    Return how to stop.
+    Return the functions that remove the handlers.
     """
 
     def handler(plugin: str, event: ClusterEvent) -> Callable[..., None]:

@@ -54,7 +54,7 @@ class TablePreview:
         return [self._fits(row, pods) for row, (_, pods) in zip(rows, trials, strict=True)]
 
     def _fits(self, row: int, without: Sequence[PodInfo]) -> bool:
-        """Ask about one node, with the pods really taken off the table: other nodes may hang on them."""
+        """Evaluate one node with the pods actually removed from the table, because other nodes may depend on them."""
         with self._without(without, row):
             return self._planner.fits(self._pod, row)
 

@@ -80,6 +80,6 @@ class Profiles:
         return self.of(pod).framework.pre_enqueue(pod)
 
     def equivalence_keys(self, obj: Mapping[str, Any]) -> Sequence[str]:
-        """Return what tells a pod apart for its profile's plugins; nothing for one that others place."""
+        """Return a pod's equivalence keys for its profile's plugins. A pod of another scheduler has none."""
         profile = self._profiles.get(scheduler_name_of(obj))
         return profile.framework.equivalence_keys(obj) if profile is not None else ()

@@ -95,7 +95,7 @@ class SchedulingQueue:
     # -- informer events
 
     def add(self, pod: PodInfo) -> QueuedPod:
-        """Take in a pod, or a newer version of one that waits. Whatever its spec changed may make it schedulable."""
+        """Add a pod, or update a waiting one. A change of its spec may make it schedulable."""
         queued = self._pods.get(pod.uid)
         if queued is None:
             self._sequence += 1
@@ -121,7 +121,7 @@ class SchedulingQueue:
             queued.entry = -1
 
     def note_node_change(self) -> None:
-        """Take note that a node came, went, or changed in what matters for scheduling."""
+        """Record that a node was added, removed, or changed in a way that affects scheduling."""
         self._node_changes += 1
 
     def get(self, uid: str) -> QueuedPod | None:
@@ -159,7 +159,7 @@ class SchedulingQueue:
             del self._pods[queued.pod.uid]
 
     def hold(self, queued: QueuedPod) -> None:
-        """Take note that a pod may be on its way for long, so that it must not miss what happens meanwhile."""
+        """Record that a pod's binding may take long, so that it does not miss cluster events meanwhile."""
         queued.missed_events = False
         queued.since = self._clock.monotonic()
         self._held.add(queued)

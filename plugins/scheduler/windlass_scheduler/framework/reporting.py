@@ -41,7 +41,7 @@ def _has_condition(pod: PodInfo, reason: str, message: str) -> bool:
 class Reporter:
     """Reports on pods. Conditions are written by jobs passed to `submit`, so that the scheduling cycle never waits.
 
-    A pod that has gone is left alone; other failures are logged: the next try reports.
+    Deleted pods are ignored. Other failures are logged, and the next attempt reports again.
     """
 
     def __init__(

@@ -1,8 +1,7 @@
-"""Calls plugins at their extension points, checks what they return, and keeps their failures apart.
+"""Calls plugins at their extension points, validates their results, and contains their failures.
 
-A plugin that raises, exits or returns nonsense is named in the log and in a metric, and fails the one scheduling cycle
-it was called in: the pod is tried again after its back-off. Plugins are told apart from each other, never from the
-process: they are trusted code.
+A plugin that raises, exits or returns an invalid result is named in the log and in a metric. Only that scheduling cycle
+fails, and the pod is retried after its back-off. Plugins are trusted code and are not isolated from the process.
 """
 
 import math
@@ -136,7 +135,7 @@ class Framework:
             getattr(loaded.plugin, "stable_skip", False) or loaded.row_local or not _has_state(loaded.plugin)
             for loaded in self._with("pre_filter")
         )
-        """Whether a SKIP holds for the following pods of a batch."""
+        """Whether a SKIP also applies to the following pods of a batch."""
         cached = [loaded for loaded in (*self._with("filter"), *self._with("score")) if loaded.row_local]
         sharing = {loaded.name: getattr(loaded.plugin, "sharing", None) for loaded in cached}
         self.per_pod_plugins = frozenset(name for name, how in sharing.items() if how is Sharing.PER_POD)
@@ -151,7 +150,7 @@ class Framework:
         return found
 
     def equivalence_keys(self, obj: Mapping[str, Any]) -> list[str]:
-        """Return what tells a pod apart beside its requirements; when a plugin fails, the pod is like no other."""
+        """Return a pod's equivalence keys beyond its requirements. If a plugin fails, the pod equals no other."""
         keys = []
         for loaded in self._with("equivalence_key"):
             try:
@@ -208,7 +207,7 @@ class Framework:
                 self._call(loaded, "stop")
 
     def events(self) -> list[tuple[str, ClusterEvent]]:
-        """Return what each plugin's answers depend on beside the columns."""
+        """Return what each plugin's results depend on besides the columns."""
         return [
             (loaded.name, event)
             for loaded in self._with("events_to_register")
@@ -257,7 +256,7 @@ class Framework:
     # -- the scheduling cycle
 
     def pre_filter(self, pod: PodInfo, nodes: TableView) -> PreFiltered:
-        """Ask who takes part for this pod, up to the first rejection."""
+        """Run the PreFilter plugins, up to the first rejection, to find which plugins take part for this pod."""
         skipped: set[str] = set()
         names: frozenset[str] | None = None
         for loaded in self._with("pre_filter"):
@@ -345,7 +344,7 @@ class Framework:
         return diagnosis
 
     def post_filter(self, pod: PodInfo, preview: Preview) -> PostFilterResult:
-        """Ask who can help; the first with a node wins, else all messages together."""
+        """Run the PostFilter plugins. Return the first result with a node, or else all messages combined."""
         messages = []
         for loaded in self._with("post_filter"):
             result = self._call(loaded, "post_filter", pod, preview)

@@ -19,7 +19,7 @@ logger = get_logger(__name__)
 
 
 class Change(NamedTuple):
-    """A change of an object that a plugin goes by, with its queueing hint."""
+    """A change of an object that a plugin depends on, with its queueing hint."""
 
     plugin: str
     hint: Callable[[PodInfo, Mapping[str, Any] | None, Mapping[str, Any] | None], bool] | None
@@ -40,9 +40,9 @@ class Change(NamedTuple):
 
 @dataclass(slots=True)
 class ClusterEvents:
-    """What happened since the last scheduling cycle: rows on which something may fit now, whether pods were placed, other changes.
+    """The events since the last scheduling cycle: rows that may fit a pod now, placed pods, and other changes.
 
-    A change of a namespace's labels counts as placed pods: it concerns those who choose their neighbours.
+    A change of a namespace's labels counts as placed pods, because it affects inter-pod affinity.
     """
 
     rows: set[int] = field(default_factory=set)
@@ -84,7 +84,7 @@ class ClusterTracker:
         self._has_events = asyncio.Event()
 
     async def wait_for_events(self) -> None:
-        """Return when something has happened that nobody took yet."""
+        """Wait until there are events that `take_events` has not returned."""
         await self._has_events.wait()
 
     def take_events(self) -> ClusterEvents | None:
@@ -102,13 +102,13 @@ class ClusterTracker:
             self._has_events.set()
 
     def note_change(self, change: Change) -> None:
-        """Take note that an object has changed which a plugin goes by."""
+        """Record a change of an object that a plugin depends on."""
         if self._queue.awaits_events():
             self._events.changes.append(change)
             self._has_events.set()
 
     def activate(self, uids: Iterable[str]) -> None:
-        """Take note that a plugin wants pods to be tried again."""
+        """Record that a plugin has requested a retry of some pods."""
         self._events.activated.update(uids)
         self._has_events.set()
 

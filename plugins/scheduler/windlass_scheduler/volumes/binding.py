@@ -1,7 +1,7 @@
-"""Sends pods where their volumes are, or can be, and has the volumes bound before the pod is.
+"""Places pods on nodes that can access their volumes, and binds the volumes before the pod.
 
-A claim that waits for its first pod gets either a volume that is there, chosen here and kept for it by a claimRef, or
-the annotation that tells its provisioner the node. What was decided and the API does not show yet is in `Decisions`.
+A WaitForFirstConsumer claim gets either an existing volume, which this plugin reserves with a claimRef, or the
+selected-node annotation for its provisioner. `Decisions` has the choices that the API does not show yet.
 """
 
 import asyncio
@@ -139,7 +139,7 @@ class VolumeBinding:
         ]
 
     def _candidates(self, claim: ObjView) -> Sequence[ObjView]:
-        """Return the volumes that a claim may take; none once a provisioner was asked for one."""
+        """Return the volumes that a claim may bind to. There are none once provisioning was requested."""
         decided = self._decisions.of_claim(key_of(claim))
         if decided is not None and decided.volume_name:
             volume = self._facts.volumes.get("", decided.volume_name)
@@ -152,7 +152,7 @@ class VolumeBinding:
         return kept or free_volumes(claim, free)
 
     def _selected_node(self, claim: ObjView) -> str:
-        """Return the node for which a provisioner was asked; '' when there is none, or it has gone."""
+        """Return the node selected for provisioning, or '' if there is none or it was deleted."""
         if self._provisioner(claim) == NO_PROVISIONER:
             return ""
         decided = self._decisions.of_claim(key_of(claim))
@@ -163,13 +163,13 @@ class VolumeBinding:
         return str(self._facts.storage_class(claim).get("provisioner") or NO_PROVISIONER)
 
     def _provisioning(self, claim: ObjView, nodes: NodeColumns) -> tuple[Mask, Mask]:
-        """Say for which nodes a volume can be made, and which of them have room for it."""
+        """Return the nodes for which a volume can be provisioned, and those of them with enough capacity."""
         provisioner, nowhere = self._provisioner(claim), nobody(nodes)
         if provisioner == NO_PROVISIONER:
             return nowhere, nowhere
         makeable = in_topologies(nodes, self._facts.storage_class(claim).get("allowedTopologies") or ())
         makers = nodes.label_in(provisioner, (PROVISIONER_NODE,))
-        if makers.any():  # others make volumes from outside, for any node
+        if makers.any():  # an external provisioner serves any node
             makeable &= makers
         selected = self._selected_node(claim)
         if selected:
@@ -219,7 +219,7 @@ class VolumeBinding:
         while True:
             waiting, problem = [], ""
             for decision in decisions:
-                is_bound, why_not = self._look(decision, versions[decision.claim])
+                is_bound, why_not = self._check_claim(decision, versions[decision.claim])
                 problem = problem or why_not
                 if not is_bound:
                     waiting.append(decision.claim)
@@ -231,7 +231,7 @@ class VolumeBinding:
                 return _failed("context deadline exceeded")
 
     async def _write(self, decision: Decision) -> str:
-        """Keep the volume for the claim, or tell the provisioner where; return the claim's version after that."""
+        """Reserve the volume for the claim, or set its selected node. Return the claim's resulting version."""
         namespace, name = decision.claim.split("/")
         claim = self._facts.claims.get(namespace, name)
         if claim is None:
@@ -258,8 +258,8 @@ class VolumeBinding:
         written = await self._client.patch(PERSISTENTVOLUMECLAIMS, metadata["name"], patch, metadata["namespace"])
         return str(written["metadata"].get("resourceVersion", ""))
 
-    def _look(self, decision: Decision, version: str) -> tuple[bool, str]:
-        """Say whether a claim is bound, and why it will not be as was decided."""
+    def _check_claim(self, decision: Decision, version: str) -> tuple[bool, str]:
+        """Return whether a claim is bound, or why it cannot be bound as planned."""
         namespace, name = decision.claim.split("/")
         claim, node = self._facts.claims.get(namespace, name), self._facts.nodes.get("", decision.node_name)
         if claim is None:
@@ -313,7 +313,7 @@ class VolumeBinding:
         return {storage_class_of(claim) for claim in claims if claim is not None}
 
     def _uses_class_of(self, pod: PodInfo, _old: ObjView | None, new: ObjView | None) -> bool:
-        """Say whether a volume or capacity is of a class that one of the pod's claims has, or has gone and left room."""
+        """Return whether a volume or capacity has the class of one of the pod's claims, or its deletion freed capacity."""
         if new is None or not pod.requirements.claims:
             return bool(pod.requirements.claims)
         return (new.get("storageClassName") or storage_class_of(new)) in self._classes(pod)
@@ -323,7 +323,7 @@ class VolumeBinding:
 
 
 class VolumeGoneError(WindlassError):
-    """A claim or volume that was decided on is no longer there, or somebody else's."""
+    """A chosen claim or volume was deleted, or is bound to another object."""
 
 
 def _failed(why: str) -> PluginStatus:

@@ -40,7 +40,7 @@ def find_everywhere(
 def choose_on_node(
     node: ObjView, claims: Sequence[ObjView], candidates: Candidates
 ) -> list[tuple[ObjView, ObjView | None]]:
-    """Return for each claim the volume that it gets on a node; None: one must be made."""
+    """Return each claim's volume on a node. None means that one must be provisioned."""
     taken: set[str] = set()
     chosen: list[tuple[ObjView, ObjView | None]] = []
     for claim in sorted(claims, key=requested):

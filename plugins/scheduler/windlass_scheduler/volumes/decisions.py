@@ -5,7 +5,7 @@ from typing import NamedTuple
 
 
 class Decision(NamedTuple):
-    """One claim gets `volume_name`; or, with an empty one, a volume that is made for `node_name`."""
+    """A claim binds to `volume_name`. If that is empty, a volume is provisioned for `node_name`."""
 
     claim: str
     node_name: str
@@ -47,5 +47,5 @@ class Decisions:
         return next(iter(self._by_claim.get(claim, {}).values()), None)
 
     def is_taken(self, volume_name: str) -> bool:
-        """Say whether a volume was given to some claim."""
+        """Return whether a volume is reserved for a claim."""
         return volume_name in self._by_volume

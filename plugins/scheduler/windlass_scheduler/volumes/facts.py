@@ -34,7 +34,7 @@ class VolumeRefusedError(Exception):
 
 @dataclass(frozen=True, slots=True)
 class PodClaims:
-    """A pod's claims: those bound for good, and those that wait for its node."""
+    """A pod's claims: those that are bound, and those that wait for its node."""
 
     bound: Sequence[ObjView]
     delayed: Sequence[ObjView]
@@ -46,7 +46,7 @@ def key_of(claim: ObjView) -> str:
 
 
 def is_bound_for_good(claim: ObjView) -> bool:
-    """Say whether claim and volume have found each other: the binder's mark, which comes before the phase."""
+    """Return whether the claim has the binder's completion annotation, which is written before the phase."""
     return bool(claim["spec"].get("volumeName")) and BIND_COMPLETED in annotations(claim)
 
 

@@ -26,8 +26,8 @@ class NodeVolumeLimits:
         self._users: Counter[tuple[str, str, str]] = Counter()
         self._volumes: Counter[tuple[str, str]] = Counter()
         self._limits: dict[str, dict[str, int]] = {}
-        self._nodes_by_room: dict[str, dict[int, set[str]]] = {}
-        """For each driver the nodes that bear so many more volumes: most pods ask for the few that bear none."""
+        self._nodes_by_capacity: dict[str, dict[int, set[str]]] = {}
+        """Each driver's nodes by their number of free attachments. Most pods only need the few nodes that have none."""
 
     async def start(self, handle: SchedulerHandle) -> None:
         """See `StartPlugin`."""
@@ -57,7 +57,7 @@ class NodeVolumeLimits:
 
     def _set_limit(self, driver: str, node_name: str, limit: int | None) -> None:
         """Note how many volumes of a driver a node bears; None: any number."""
-        limits, nodes = self._limits.setdefault(driver, {}), self._nodes_by_room.setdefault(driver, {})
+        limits, nodes = self._limits.setdefault(driver, {}), self._nodes_by_capacity.setdefault(driver, {})
         volumes = self._volumes[driver, node_name]
         if node_name in limits:
             nodes[limits.pop(node_name) - volumes].discard(node_name)
@@ -71,7 +71,7 @@ class NodeVolumeLimits:
         volumes = self._volumes[driver, node_name]
         self._volumes[driver, node_name] = volumes + change
         if limit is not None:
-            nodes = self._nodes_by_room[driver]
+            nodes = self._nodes_by_capacity[driver]
             nodes[limit - volumes].discard(node_name)
             nodes.setdefault(limit - volumes - change, set()).add(node_name)
 
@@ -125,7 +125,7 @@ class NodeVolumeLimits:
         for driver, name in self._limited(pod):
             wanted.setdefault(driver, []).append(name)
         for driver, names in wanted.items():
-            for room, node_names in self._nodes_by_room[driver].items():
+            for room, node_names in self._nodes_by_capacity[driver].items():
                 for node_name in node_names if room < len(names) else ():
                     new = sum((node_name, pod.namespace, name) not in self._users for name in names)
                     if new > max(room, 0):

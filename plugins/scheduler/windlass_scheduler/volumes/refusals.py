@@ -3,11 +3,11 @@
 from windlass import Clock
 
 REMEMBERED_SECONDS = 240.0
-"""Less than unschedulable pods wait at most: then every node is asked anew."""
+"""Shorter than the timeout of unschedulable pods, so that their retry considers every node again."""
 
 
 class Refusals:
-    """By the claim's uid. What provisioners say they have room for, if anything, is a matter of CSIStorageCapacities."""
+    """Failed provisioning attempts by claim UID. Capacity that provisioners publish is in CSIStorageCapacities."""
 
     def __init__(self, clock: Clock) -> None:
         self._clock = clock
@@ -20,10 +20,10 @@ class Refusals:
         self._until.setdefault(claim_uid, {})[node_name] = self._clock.monotonic() + REMEMBERED_SECONDS
 
     def nodes(self, claim_uid: str) -> list[str]:
-        """Return the nodes that need not be asked now."""
+        """Return the nodes to skip for now."""
         now = self._clock.monotonic()
         return [name for name, until in self._until.get(claim_uid, {}).items() if until > now]
 
     def forget_all(self) -> None:
-        """Take that there may be room again."""
+        """Record that capacity may be available again."""
         self._until.clear()

@@ -13,7 +13,7 @@ IN_USE = "node has pod using PersistentVolumeClaim with the same name and ReadWr
 
 
 class VolumeRestrictions:
-    """Filter: while a pod that is on some node uses such a claim, no other pod with it goes anywhere."""
+    """Filter: a pod is unschedulable while a pod on any node uses the same ReadWriteOncePod claim."""
 
     row_local = False
     stable_skip = True

@@ -1,4 +1,4 @@
-"""Which nodes reach a volume, or may have one made for them, in columns."""
+"""Computes which nodes can access a volume, or can have one provisioned."""
 
 from collections.abc import Iterable, Sequence
 
@@ -17,7 +17,7 @@ def nobody(nodes: NodeColumns) -> Mask:
 
 
 def reach(nodes: NodeColumns, volume: ObjView) -> Mask | None:
-    """Say which nodes may use a volume; None when all may."""
+    """Return which nodes may use a volume; None when all may."""
     terms = node_terms(volume)
     if terms is None:
         return None
@@ -28,9 +28,9 @@ def reach(nodes: NodeColumns, volume: ObjView) -> Mask | None:
 
 
 def reach_any(nodes: NodeColumns, volumes: Iterable[ObjView]) -> Mask:
-    """Say which nodes may use one of the volumes.
+    """Return which nodes can access at least one of the volumes.
 
-    Volumes that are on one node each come in thousands: those that name values of one label are looked up together.
+    There may be thousands of node-local volumes, so those that select values of one label are looked up together.
     """
     mask = nobody(nodes)
     values_by_key: dict[str, set[str]] = {}
@@ -50,7 +50,7 @@ def reach_any(nodes: NodeColumns, volumes: Iterable[ObjView]) -> Mask:
 
 
 def in_topologies(nodes: NodeColumns, terms: Sequence[ObjView]) -> Mask:
-    """Say which nodes lie in one of a class's allowed topologies; all do when it names none."""
+    """Return which nodes lie in one of a class's allowed topologies; all do when it names none."""
     mask = nobody(nodes)
     for term in terms:
         here = ~nobody(nodes)
@@ -61,7 +61,7 @@ def in_topologies(nodes: NodeColumns, terms: Sequence[ObjView]) -> Mask:
 
 
 def selected_nodes(nodes: NodeColumns, selector: ObjView) -> Mask:
-    """Say which nodes a label selector selects; an empty one selects all."""
+    """Return which nodes a label selector selects; an empty one selects all."""
     labels = selector.get("matchLabels") or {}
     expressions = [{"key": key, "operator": "In", "values": [value]} for key, value in labels.items()]
     expressions += selector.get("matchExpressions") or ()
@@ -69,7 +69,7 @@ def selected_nodes(nodes: NodeColumns, selector: ObjView) -> Mask:
 
 
 def with_room(nodes: NodeColumns, capacities: Iterable[ObjView], size: int) -> Mask:
-    """Say on which nodes a volume of that many bytes can be made, by what CSIStorageCapacities tell."""
+    """Return the nodes whose CSIStorageCapacities allow a volume of this many bytes."""
     mask = nobody(nodes)
     for capacity in capacities:
         limit = capacity.get("maximumVolumeSize") or capacity.get("capacity")

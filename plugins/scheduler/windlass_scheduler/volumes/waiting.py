@@ -8,14 +8,14 @@ from windlass.aio import within
 
 
 class ClaimWaits:
-    """Who waits for which claim, by `namespace/name`."""
+    """The tasks that wait for each claim, by `namespace/name`."""
 
     def __init__(self, clock: Clock) -> None:
         self._clock = clock
         self._waiting: dict[str, set[asyncio.Future[None]]] = {}
 
     def note(self, claim: str) -> None:
-        """Wake those who wait for a claim."""
+        """Wake the tasks that wait for a claim."""
         for future in self._waiting.pop(claim, ()):
             if not future.done():
                 future.set_result(None)

@@ -33,7 +33,7 @@ def _read_allocatable(status: Mapping[str, Any]) -> dict[str, int]:
 
 
 class RemovedPods(NamedTuple):
-    """Pods that are imagined away from some rows: what they hold, as in `NodeTable.held`, and who they are."""
+    """Pods whose removal from some rows is simulated, and their resources in the layout of `NodeTable.held`."""
 
     held: Counts
     pods: Sequence[Sequence[PodInfo]]
@@ -54,11 +54,11 @@ class PodFollower(Protocol):
 
 
 class NodeTable:
-    """All nodes in columns, with the pods that are on them or assumed to be.
+    """All nodes in columns, with their bound and assumed pods.
 
-    `size` rows are in use; `valid` says which hold a node. `version` grows with each change and `row_versions` holds
-    each row's last one; `whole_version` is that of the last change that may concern all. Arrays are longer than `size`.
-    All that pods hold of a node is one column of `held`, so that a pod comes or goes by one addition.
+    `size` rows are in use, and `valid` marks those with a node. `version` increases with each change. `row_versions`
+    has each row's last change, and `whole_version` the last change that may affect all rows. Arrays are longer than
+    `size`. All resources in use on a node form one column of `held`, so adding or removing a pod is one addition.
     """
 
     def __init__(self) -> None:
@@ -103,7 +103,7 @@ class NodeTable:
         return counts
 
     def set_namespace(self, name: str, labels: Mapping[str, str] | None) -> bool:
-        """Note a namespace's labels; None: it has gone. Return whether they changed: what was computed may be wrong."""
+        """Set a namespace's labels, or None if it was deleted. Return whether they changed, which invalidates results."""
         if labels == self.namespace_labels.get(name):
             return False
         if labels is None:
@@ -141,7 +141,7 @@ class NodeTable:
         return True
 
     def remove_node(self, name: str) -> None:
-        """Forget a node; what its pods hold stays known until they go."""
+        """Remove a node. Its pods' resources stay recorded until the pods are removed."""
         row = self.rows.get(name)
         if row is None or not self.valid[row]:
             return
@@ -224,7 +224,7 @@ class NodeTable:
         return index
 
     def _vector(self, requirements: PodRequirements) -> Counts:
-        """Return what one pod adds to its row's column of `held`. A new resource makes `held` another array."""
+        """Return what one pod adds to its row's column of `held`. A new resource name reallocates `held`."""
         requirements = requirements.row_class
         vector = self._vectors.get(requirements)
         if vector is None:
@@ -239,7 +239,7 @@ class NodeTable:
         return vector
 
     def gone(self, pods: Sequence[Sequence[PodInfo]]) -> RemovedPods:
-        """Add up what pods hold, for each of so many rows."""
+        """Return the sum of the pods' resources for each row."""
         by_class: defaultdict[PodRequirements, list[int]] = defaultdict(list)
         for index, some in enumerate(pods):
             for pod in some:
@@ -257,12 +257,12 @@ class NodeTable:
         self._assumed.add(pod.uid)
 
     def forget(self, uid: str) -> None:
-        """Take an assumed pod back; nothing happens when it was confirmed meanwhile, or has gone."""
+        """Remove an assumed pod. Do nothing if it has been confirmed or deleted."""
         if uid in self._assumed:
             self.remove_pod(uid)
 
     def set_pod(self, pod: PodInfo, node_name: str) -> None:
-        """Take note that a pod is on a node, which need not be known yet."""
+        """Record that a pod is on a node, which need not be known yet."""
         self._assumed.discard(pod.uid)
         current = self.placements.get(pod.uid)
         row = self.rows.get(node_name)

@@ -54,7 +54,7 @@ class _KeyColumn:
 
 
 class LabelColumns:
-    """Columns per label key, made at the first question and kept up to date from then on.
+    """One column per label key, built on first use and kept current afterwards.
 
     Codes rather than a boolean column per value: a key such as `kubernetes.io/hostname` has as many values as nodes.
     """
@@ -64,7 +64,7 @@ class LabelColumns:
         self._columns: dict[str, _KeyColumn] = {}
 
     def set_row(self, row: int, labels: Mapping[str, str]) -> None:
-        """Take note of a node's labels."""
+        """Record a node's labels."""
         while row >= len(self._rows):
             self._rows.append({})
         self._rows[row] = labels

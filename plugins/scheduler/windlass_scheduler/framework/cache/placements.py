@@ -17,7 +17,7 @@ if TYPE_CHECKING:
 
 ANY_ADDRESS = "0.0.0.0"  # noqa: S104 - compared with, never listened on
 DENSE_LIMIT = 64
-"""How many counts are kept as whole columns; the rest are rebuilt from the sparse form when asked for."""
+"""How many counts are cached as whole columns. Others are rebuilt from the sparse form on demand."""
 
 
 class SparseCounts:
@@ -49,7 +49,7 @@ class SparseCounts:
 
 
 class HostPortTable:
-    """Who holds which port of which node."""
+    """The host ports in use on each node."""
 
     def __init__(self) -> None:
         self._holders: dict[tuple[str, int], dict[int, dict[str, int]]] = {}
@@ -83,7 +83,7 @@ def topology_keys(neighbour: Neighbour) -> set[str]:
 
 
 class Placements:
-    """The pods on each row, and what can be asked about them in columns."""
+    """The pods on each row, with columnar queries over them."""
 
     def __init__(self, labels: LabelColumns) -> None:
         self.ports = HostPortTable()

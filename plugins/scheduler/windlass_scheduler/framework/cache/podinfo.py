@@ -20,12 +20,12 @@ FINISHED_PHASES = frozenset({"Succeeded", "Failed"})
 
 
 def is_finished(pod: Mapping[str, Any]) -> bool:
-    """Return whether the pod has ended and holds nothing of its node any more."""
+    """Return whether the pod has terminated and no longer uses its node's resources."""
     return pod.get("status", {}).get("phase") in FINISHED_PHASES
 
 
 def scheduler_name_of(pod: Mapping[str, Any]) -> str:
-    """Return who is to place the pod."""
+    """Return the name of the pod's scheduler."""
     return (pod.get("spec") or {}).get("schedulerName") or DEFAULT_SCHEDULER_NAME
 
 
@@ -89,7 +89,7 @@ class PodParser:
         self._neighbours: WeakValueDictionary[str, Neighbour] = WeakValueDictionary()
 
     def parse(self, obj: Mapping[str, Any]) -> PodInfo:
-        """Read one pod. Raises ValueError when a quantity makes no sense."""
+        """Parse one pod. Raises ValueError for an invalid quantity."""
         metadata, spec = obj["metadata"], obj.get("spec") or {}
         namespace, name = metadata.get("namespace", ""), metadata["name"]
         return PodInfo(

@@ -1,6 +1,6 @@
 """Sums over the pods on nodes and in topologies' domains, kept up to date pod by pod.
 
-Affinity, anti-affinity and spread all ask how many pods of some sort are near each node. A sort is a weight per
+Affinity, anti-affinity and spread all count the pods of some kind in each node's domain. A kind is a weight per
 *neighbour*: what a pod is to others, shared by all pods that are equal in it. Neighbours are indexed by their labels and by
 what their terms select, so a new tally weighs only those that it may count (see `IndexedWeigh`; a plain function weighs
 all). From then on it costs an addition per pod that was added or removed, or a new count if that is cheaper.
@@ -20,7 +20,7 @@ from windlass_scheduler.pod_selection import IndexedWeigh, term_selections
 
 Key = TypeVar("Key", bound=Hashable)
 CACHE_SIZE = 512
-"""How many tallies are kept; one that is asked for again is counted again."""
+"""How many tallies are cached. An evicted one is recomputed on its next use."""
 DENSE_SIZE = 64
 """How many of them keep their arrays, which are as long as the cluster has nodes."""
 CHANGE_LOG_SIZE = 8192
@@ -99,7 +99,7 @@ class RunningTally:
         if self._column is not None and row < len(self._column):
             self._column[row] += amount
         for topology_key, domains in self._domains.items():
-            if domains.version == self._labels.version(topology_key):  # else they are summed again when asked for
+            if domains.version == self._labels.version(topology_key):  # otherwise they are recomputed on demand
                 code = self._labels.codes(topology_key)[row]
                 if code >= 0:
                     domains.sums[code] += amount
@@ -129,7 +129,7 @@ class RunningTally:
 
 
 class Tallies:
-    """All sums that somebody asks for. Pods that come and go are written down, and taken in by each when it is asked."""
+    """All tallies in use. Added and removed pods are logged, and each tally applies the log when it is queried."""
 
     def __init__(self, labels: LabelColumns) -> None:
         self._labels = labels
@@ -142,7 +142,7 @@ class Tallies:
         self._changes = 0
 
     def change(self, neighbour: Neighbour, row: int, delta: int) -> None:
-        """Take note of a pod that came (1) or went (-1)."""
+        """Record that a pod was added (1) or removed (-1)."""
         if neighbour not in self._placed:
             self._by_labels.add(neighbour, neighbour.namespace, neighbour.labels)
             self._by_terms.put(neighbour, term_selections(neighbour))

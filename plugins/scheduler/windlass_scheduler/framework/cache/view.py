@@ -12,9 +12,9 @@ from windlass_scheduler.framework.cache.tallies import RunningTally
 
 
 class TableView:
-    """Implements `NodeColumns` over `rows` (None: all).
+    """Implements `NodeColumns` over `rows`, or over all rows for None.
 
-    It may imagine `ahead` more pods of the class per row, or some pods of each row `gone`.
+    It can simulate `ahead` more pods of the class on each row, or the removal of the pods in `gone`.
     """
 
     def __init__(
@@ -52,7 +52,7 @@ class TableView:
         return held if self._gone is None else held - self._gone.held[line]
 
     def valid(self) -> Mask:
-        """Return which rows hold a node. For the framework."""
+        """Return which rows have a node. Only the framework calls this."""
         return self._pick_mask(self._table.valid)
 
     def names(self, chosen: Mask) -> list[str]:
@@ -138,7 +138,7 @@ class TableView:
                 for clashes, row, some in zip(mask, self._rows, self._gone.pods, strict=True)
             ], dtype=np.bool_)  # fmt: skip
         if self._ahead is not None and ports:
-            # The imagined pods are of the same class, so they hold the same ports.
+            # The simulated pods are of the same class, so they use the same ports.
             mask = mask | (self._ahead > 0)
         return mask
 
@@ -155,7 +155,7 @@ class TableView:
         return _TallyView(self._table.placements.tallies.get(key, weighing), self)
 
     def tallied(self, tally: RunningTally) -> Counts:
-        """Return a tally's sum for each of the view's rows, imagined pods among them."""
+        """Return a tally's sum for each of the view's rows, including simulated pods."""
         picked = self._pick(tally.rows(self._table.size))
         if self._gone is not None:
             return picked - self._gone.summed(lambda pod: tally.weight(pod.requirements.neighbour))
@@ -174,7 +174,7 @@ class TableView:
         return self._table.namespace_labels.get(namespace, {})
 
     def node_infos(self) -> Sequence[NodeInfo]:
-        """See `NodeColumns`. Rows without a node are left out of answers later, but have an entry here."""
+        """See `NodeColumns`. Rows without a node have an entry here, and are dropped from results later."""
         rows = range(self._table.size) if self._rows is None else self._rows.tolist()
         infos = [self._table.node_info(row) for row in rows]
         if self._gone is not None:

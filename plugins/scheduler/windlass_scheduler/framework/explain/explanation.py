@@ -126,7 +126,7 @@ def _fitting(nodes: Sequence[NodeResult]) -> str:
 
 
 def node_results(scheduler: Scheduler, pod: PodInfo) -> list[NodeResult]:
-    """Ask every plugin about every node; also those plugins that come after a rejection."""
+    """Run every plugin on every node, including the plugins that follow a rejection."""
     profile, table = scheduler.profiles.of(pod), scheduler.table
     view = TableView(table, pod.requirements)
     names = [table.names[row] for row in np.flatnonzero(view.valid()).tolist()]

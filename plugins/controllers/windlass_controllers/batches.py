@@ -3,14 +3,15 @@
 from collections.abc import Awaitable, Callable, Iterator, Sequence
 from typing import TypeVar, TypeVarTuple
 
-from windlass import ApiError
-from windlass.aio import every, offload
+from windlass import ApiError, Obj
+from windlass.aio import every, offload, yield_to_loop
 
 T = TypeVar("T")
 Args = TypeVarTuple("Args")
 AT_ONCE = 32
 """How many writes are in flight. Each needs a connection, and their responses are handled in one iteration of the loop."""
 MANY_OBJECTS = 200
+FREED_AT_ONCE = 50
 POD_COST = 20
 """The cost of a step that a controller takes for each pod, for `slices`."""
 
@@ -18,6 +19,14 @@ POD_COST = 20
 async def compute(plan: Callable[[*Args], T], *args: *Args) -> T:
     """Call a pure function, in a thread if the lists among its arguments are long enough to block the event loop."""
     return await offload(plan, *args, when=sum(len(arg) for arg in args if isinstance(arg, list)) > MANY_OBJECTS)
+
+
+async def free(responses: list[Obj]) -> None:
+    """Empty a list of API responses in slices. Freeing hundreds of parsed pods at once takes over 10 ms."""
+    while len(responses) > FREED_AT_ONCE:
+        del responses[-FREED_AT_ONCE:]
+        await yield_to_loop()
+    responses.clear()
 
 
 async def slow_start(items: Sequence[T], act: Callable[[T], Awaitable[object]], *, first: int = 1) -> ApiError | None:

@@ -348,3 +348,23 @@ async def test_endpoint_slices_are_listed_in_small_pages(cluster):
         )
     pages = [len(page["items"]) async for page in list_pages(cluster.client, ENDPOINTSLICES, "default")]
     assert max(pages) == 10 < sum(pages)
+
+
+async def test_the_responses_of_created_pods_are_freed_in_slices(cluster, monkeypatch):
+    context, freed, count = context_of(cluster), [], 4 * batches.FREED_AT_ONCE
+
+    class Response(dict):
+        def __del__(self):
+            freed.append(None)
+            total.append(None)
+
+    async def create(*_):
+        return Response(pod_of(owner, 0))
+
+    controller, total = ReplicaSetController(context), []
+    owner = await cluster.client.create(REPLICASETS, workload("ReplicaSet", "web", replicas=count))
+    context.informers.informer(REPLICASETS)._set(owner)
+    monkeypatch.setattr(controller._writer, "create", create)
+    monkeypatch.setattr(batches, "MANY_OBJECTS", count)  # a thread could drop its arguments at any time
+    assert await most_per_iteration(controller.reconcile("default/web"), freed) == batches.FREED_AT_ONCE
+    assert len(total) == count

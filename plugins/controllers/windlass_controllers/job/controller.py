@@ -9,7 +9,7 @@ from windlass.apis.resources import JOBS, PODS
 from windlass.client import own_key, split_key
 from windlass.objects import get_controller_of, is_being_deleted
 from windlass.plugin.interfaces.controller import ControllerContext
-from windlass_controllers.batches import compute, slow_start
+from windlass_controllers.batches import compute, free, slow_start
 from windlass_controllers.expectations import Expectations
 from windlass_controllers.job.plan import JobPlan, PodWanted, plan_job
 from windlass_controllers.job.tally import FINALIZER, is_open, is_tracked
@@ -96,26 +96,29 @@ class JobController(KeyedController):
         """Apply the plan and return any error. One status write covers new pods too, unless finished pods wait for it."""
         created: list[Obj] = []
         if plan.release:
-            made, told = await asyncio.gather(
-                self._create_all(key, job, plan, created), self._record_event(key, job, plan, created)
+            create_error, status_error = await asyncio.gather(
+                self._create_all(key, job, plan, created), self._write_status(key, job, plan, created)
             )
         else:
-            made = await self._create_all(key, job, plan, created)
-            told = await self._record_event(key, job, plan, created)
-        if told is not None:
-            return told
-        refused = await slow_start(plan.delete, lambda pod: self._writer.delete(key, job, pod), first=len(plan.delete))
-        kept = await slow_start(plan.withdraw, lambda pod: self._withdraw(key, job, pod), first=len(plan.withdraw))
-        return made or refused or kept
+            create_error = await self._create_all(key, job, plan, created)
+            status_error = await self._write_status(key, job, plan, created)
+        await free(created)
+        if status_error is not None:
+            return status_error
+        error = await slow_start(plan.delete, lambda pod: self._writer.delete(key, job, pod), first=len(plan.delete))
+        withdraw_error = await slow_start(
+            plan.withdraw, lambda pod: self._withdraw(key, job, pod), first=len(plan.withdraw)
+        )
+        return create_error or error or withdraw_error
 
     async def _create_all(self, key: str, job: Obj, plan: JobPlan, created: list[Obj]) -> ApiError | None:
         first = self._proven.get(key, 1)
-        refused = await slow_start(plan.create, lambda wanted: self._create(key, job, wanted, created), first=first)
+        error = await slow_start(plan.create, lambda wanted: self._create(key, job, wanted, created), first=first)
         if plan.create:
-            self._proven[key] = 1 if refused else max(first, len(plan.create))
-        return refused
+            self._proven[key] = 1 if error else max(first, len(plan.create))
+        return error
 
-    async def _record_event(self, key: str, job: Obj, plan: JobPlan, created: list[Obj]) -> ApiError | None:
+    async def _write_status(self, key: str, job: Obj, plan: JobPlan, created: list[Obj]) -> ApiError | None:
         """Write the status, then remove the finalizers of the pods that it lists. Return any error."""
         status = {**plan.status, "active": plan.status["active"] + len(created)}
         try:
@@ -142,9 +145,9 @@ class JobController(KeyedController):
 
     async def _release(self, key: str, pods: list[Obj]) -> None:
         """Take the finalizers off pods that have been counted. Raises ApiError."""
-        refused = await slow_start(pods, lambda pod: self._release_one(key, pod), first=len(pods))
-        if refused is not None:
-            raise refused
+        error = await slow_start(pods, lambda pod: self._release_one(key, pod), first=len(pods))
+        if error is not None:
+            raise error
 
     async def _release_one(self, key: str, pod: Obj) -> bool:
         metadata = pod["metadata"]

@@ -6,7 +6,7 @@ from windlass import ApiError, Obj, Resource
 from windlass.apis.resources import PODS, REPLICASETS
 from windlass.objects import is_being_deleted
 from windlass.plugin.interfaces.controller import ControllerContext
-from windlass_controllers.batches import compute, slow_start
+from windlass_controllers.batches import compute, free, slow_start
 from windlass_controllers.ownership import (
     candidates_for,
     claim_dependents,
@@ -32,23 +32,25 @@ class ReplicaSetController(WorkloadController):
         candidates = candidates_for(replica_set, self._pods)
         owned = await claim_dependents(self._client, self._resource, PODS, replica_set, candidates)
         failure = None
+        created: list[Obj] = []
         if not is_being_deleted(replica_set):
             plan = await compute(plan_replicas, replica_set, owned, self._clock.now())
-            failure = await self._apply(key, replica_set, plan, owned)
+            failure = await self._apply(key, replica_set, plan, created)
         problem = (failure[0], str(failure[1])) if failure is not None else None
-        status, again = await compute(plan_status, replica_set, owned, self._clock.now(), problem)
+        status, again = await compute(plan_status, replica_set, owned + created, self._clock.now(), problem)
         await self._report(key, stored, status)
+        await free(created)
         if failure is not None:
             raise failure[1]
         return again
 
     async def _apply(
-        self, key: str, replica_set: Obj, plan: ReplicaPlan, owned: list[Obj]
+        self, key: str, replica_set: Obj, plan: ReplicaPlan, created: list[Obj]
     ) -> tuple[str, ApiError] | None:
-        """Create or delete pods. Created pods are added to `owned`, so that one status write covers them too."""
+        """Create or delete pods. Created pods are added to `created`, so that one status write covers them too."""
 
         async def create(_number: int) -> None:
-            owned.append(await self._writer.create(key, replica_set, lambda suffix: new_pod(replica_set, suffix)))
+            created.append(await self._writer.create(key, replica_set, lambda suffix: new_pod(replica_set, suffix)))
 
         if plan.create:
             error = await slow_start(range(plan.create), create)

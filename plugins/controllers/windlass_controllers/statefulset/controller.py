@@ -6,7 +6,7 @@ from windlass.apis.resources import PODS, STATEFULSETS
 from windlass.client import own_key
 from windlass.objects import is_being_deleted
 from windlass.plugin.interfaces.controller import ControllerContext
-from windlass_controllers.batches import POD_COST, compute, slow_start
+from windlass_controllers.batches import POD_COST, compute, free, slow_start
 from windlass_controllers.ownership import (
     CONTROLLER_INDEX,
     claim_dependents,
@@ -48,10 +48,12 @@ class StatefulSetController(WorkloadController):
             return 0.0  # the name was taken: the new collision count comes back as an event
         plan = await compute(plan_pods, stateful_set, owned, revisions, self._clock.now())
         await self._claims.settle(stateful_set, owned)
-        failure = await self._apply(key, stateful_set, plan, owned)
+        created: list[Obj] = []
+        failure = await self._apply(key, stateful_set, plan, created)
         collisions = int((stateful_set.get("status") or {}).get("collisionCount") or 0)
-        status = await compute(plan_status, stateful_set, owned, revisions, collisions, self._clock.now())
+        status = await compute(plan_status, stateful_set, owned + created, revisions, collisions, self._clock.now())
         await self._report(key, stateful_set, status)
+        await free(created)
         if failure is not None:
             raise failure
         await self._relabel(key, stateful_set, owned, plan.delete)
@@ -73,11 +75,11 @@ class StatefulSetController(WorkloadController):
             return None
         return Revisions(before.get(known or "", update), update)
 
-    async def _apply(self, key: str, stateful_set: Obj, plan: StatefulPlan, owned: list[Obj]) -> ApiError | None:
-        """Delete and create pods. Created pods are added to `owned`, so that one status write covers them too."""
+    async def _apply(self, key: str, stateful_set: Obj, plan: StatefulPlan, created: list[Obj]) -> ApiError | None:
+        """Delete and create pods. Created pods are added to `created`, so that one status write covers them too."""
 
         async def create(step: tuple[int, Obj]) -> None:
-            owned.append(await self._create(key, stateful_set, *step))
+            created.append(await self._create(key, stateful_set, *step))
 
         refused = await slow_start(
             plan.delete, lambda pod: self._writer.delete(key, stateful_set, pod), first=max(1, len(plan.delete))

@@ -1,6 +1,6 @@
 """Small asyncio primitives: timeouts on the injected clock, and ways to run several coroutines."""
 
-from windlass.aio.fairness import each, offload, slices
+from windlass.aio.fairness import each, offload, offload_if_costly, on_loop, slices, spend
 from windlass.aio.tasks import Interrupt, every, first, shielded, stop_signal, yield_to_loop
 from windlass.aio.timeouts import Deadline, SharedTimeout, wait_event, within
 
@@ -12,8 +12,11 @@ __all__ = [
     "every",
     "first",
     "offload",
+    "offload_if_costly",
+    "on_loop",
     "shielded",
     "slices",
+    "spend",
     "stop_signal",
     "wait_event",
     "within",

@@ -5,8 +5,7 @@ from collections.abc import Callable, Mapping
 from typing import Any, TypeVar, TypeVarTuple
 
 from windlass import NotFoundError, Obj
-from windlass.aio import each
-from windlass.aio.fairness import offload_if_costly, on_loop, spend
+from windlass.aio import each, offload_if_costly, on_loop, spend
 from windlass.apis.resources import (
     NODES,
     PERSISTENTVOLUMECLAIMS,

@@ -4,13 +4,16 @@ The complete input of the plugins is recorded before ADD. DEL uses only that rec
 agent has restarted or the configuration has changed. A record without a result belongs to an ADD that did not finish.
 """
 
+import fcntl
 import hashlib
 import ipaddress
 import json
 import os
 import subprocess
 import threading
-from collections.abc import Sequence
+import time
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager
 from dataclasses import asdict, dataclass
 from pathlib import Path
 from typing import Any
@@ -23,6 +26,8 @@ from windlass_network.bridge.plan import SANDBOX_INTERFACE
 from windlass_network.cni.conflist import find_program
 
 TIMEOUT_SECONDS = 60
+ORPHAN_SECONDS = TIMEOUT_SECONDS
+LOCK_POLL_SECONDS = 0.05
 MAX_ERROR_LENGTH = 500
 LOCKS = 64
 log = get_logger(__name__)
@@ -86,6 +91,24 @@ class Attachments:
     def _path(self, sandbox_id: str) -> Path:
         return self._directory / f"{hashlib.sha256(sandbox_id.encode()).hexdigest()[:32]}.json"
 
+    @contextmanager
+    def _file_lock(self, sandbox_id: str) -> Iterator[int]:
+        """Lock a record's file, and yield the descriptor for the plugins to inherit.
+
+        A plugin whose agent was killed keeps the lock, so the next agent waits for it, unless it hangs.
+        """
+        deadline = time.monotonic() + ORPHAN_SECONDS
+        with self._path(sandbox_id).open("r+b") as file:
+            while not _try_lock(file.fileno()):
+                if time.monotonic() >= deadline:
+                    log.warning("cni_plugin_still_running", sandbox=sandbox_id)
+                    break
+                time.sleep(LOCK_POLL_SECONDS)
+            try:
+                yield file.fileno()
+            finally:
+                fcntl.flock(file, fcntl.LOCK_UN)  # a plugin may have left a daemon that has the descriptor
+
     def find(self, sandbox_id: str) -> Record | None:
         """Return a sandbox's record, if it has one."""
         return _read(self._path(sandbox_id))
@@ -102,17 +125,19 @@ class Attachments:
         """Run ADD and set the record's result. The caller then calls `save`, or `delete` after an error."""
         self.save(record)
         result = None
-        for plugin in record.plugins:
-            output = _run("ADD", record, plugin, result)
-            if not isinstance(result := _parse(output), dict):
-                shown = output[:MAX_ERROR_LENGTH]
-                raise NetworkDriverError(f"CNI plugin {plugin['type']}: ADD returned no JSON object: {shown!r}")
+        with self._file_lock(record.sandbox_id) as lock:
+            for plugin in record.plugins:
+                output = _run("ADD", record, plugin, result, lock)
+                if not isinstance(result := _parse(output), dict):
+                    shown = output[:MAX_ERROR_LENGTH]
+                    raise NetworkDriverError(f"CNI plugin {plugin['type']}: ADD returned no JSON object: {shown!r}")
         record.result = result
 
     def check(self, record: Record) -> None:
         """Run CHECK, if the configuration supports it. Raises NetworkDriverError."""
-        for plugin in record.plugins if record.supports_check else ():
-            _run("CHECK", record, plugin, record.result)
+        with self._file_lock(record.sandbox_id) as lock:
+            for plugin in record.plugins if record.supports_check else ():
+                _run("CHECK", record, plugin, record.result, lock)
 
     def delete(self, sandbox_id: str) -> None:
         """Run DEL for every plugin, last first. After an error the record stays, for the next attempt.
@@ -122,16 +147,25 @@ class Attachments:
         if (record := self.find(sandbox_id)) is None:
             return
         errors = []
-        for plugin in reversed(record.plugins):
-            try:
-                _run("DEL", record, plugin, record.result)
-            except NetworkDriverError as error:
-                errors.append(str(error))
+        with self._file_lock(sandbox_id) as lock:
+            for plugin in reversed(record.plugins):
+                try:
+                    _run("DEL", record, plugin, record.result, lock)
+                except NetworkDriverError as error:
+                    errors.append(str(error))
         if errors and record.result is not None:
             raise NetworkDriverError("; ".join(errors))
         if errors:
             log.warning("cni_rollback_incomplete", sandbox=sandbox_id, errors=errors)
         self._path(sandbox_id).unlink(missing_ok=True)
+
+
+def _try_lock(descriptor: int) -> bool:
+    try:
+        fcntl.flock(descriptor, fcntl.LOCK_EX | fcntl.LOCK_NB)
+    except BlockingIOError:
+        return False
+    return True
 
 
 def _read(path: Path) -> Record | None:
@@ -151,7 +185,7 @@ def _parse(output: str) -> Any:
         return None
 
 
-def _run(command: str, record: Record, plugin: dict[str, Any], previous: dict[str, Any] | None) -> str:
+def _run(command: str, record: Record, plugin: dict[str, Any], previous: dict[str, Any] | None, lock: int) -> str:
     """Run one plugin and return its output. Raises NetworkDriverError with the plugin's name and message."""
     environment = {
         **os.environ,
@@ -174,6 +208,7 @@ def _run(command: str, record: Record, plugin: dict[str, Any], previous: dict[st
             check=False,
             timeout=TIMEOUT_SECONDS,
             env=environment,
+            pass_fds=(lock,),
         )
     except subprocess.TimeoutExpired as error:
         raise NetworkDriverError(f"{failed} did not finish within {TIMEOUT_SECONDS} s") from error

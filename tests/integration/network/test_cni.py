@@ -1,13 +1,17 @@
 """The `cni` driver with the standard plugins, each test in a network namespace of its own."""
 
+import errno
 import json
 import subprocess
+import sys
 from contextlib import asynccontextmanager
+from dataclasses import replace
 from pathlib import Path
 
 import pytest
 
 from windlass.errors import NetworkDriverError, NetworkInUseError
+from windlass.plugin.hostnet.traffic import NODE_LINK
 from windlass.plugin.interfaces.network import NetworkPod, NodeNetworkConfig, NodePeer, PortMapping
 from windlass.testing.conformance.network import NetworkConformance
 from windlass.testing.netns import NetworkNamespaces, private_network
@@ -28,6 +32,15 @@ echo '{"ips": [{"address": "10.201.7.9/24"}]}'
 def run(command, netns=""):
     prefix = ["nsenter", f"--net={netns}"] if netns else []
     return subprocess.run([*prefix, *command.split()], capture_output=True, text=True, check=True).stdout
+
+
+def reaches(netns, address):
+    """Return whether a closed port's refusal comes back."""
+    connect = f"import socket; s = socket.socket(); s.settimeout(20); print(s.connect_ex(({address!r}, 9)))"
+    return (
+        int(subprocess.check_output(["nsenter", f"--net={netns}", sys.executable, "-Sc", connect]))
+        == errno.ECONNREFUSED
+    )
 
 
 class Node:
@@ -126,6 +139,48 @@ async def test_ptp_links_are_not_taken_for_networks_of_the_host(node, netns):
         await driver.add("one", netns())
         await driver.status()
         assert await driver.degradations() == []
+
+
+@pytest.mark.parametrize("plugin", ["ptp", "bridge"])
+async def test_pods_reach_each_other_and_the_outside_when_the_host_drops_forwarded_packets(node, netns, plugin):
+    node.configure({**BRIDGE, "type": plugin})
+    outside, one = netns(), netns()
+    run(f"ip link set wire netns {outside}")
+    for command in ("address add 192.0.2.2/24 dev wire", "link set wire up"):
+        run(f"ip {command}", outside)
+    run("iptables -P FORWARD DROP")
+    driver = await node.start()
+    await driver.add("one", one)
+    for address in (*(await driver.add("two", netns())).ips, "192.0.2.2"):
+        assert reaches(one, address)
+    assert await driver.degradations() == []
+    await driver.teardown()
+    assert "WINDLASS" not in run("iptables -S")
+
+
+async def test_a_ptp_pod_reaches_the_private_node_address(node, netns):
+    node.configure({**BRIDGE, "type": "ptp"})
+    for command in (f"link add {NODE_LINK} up type bridge", f"address add 10.243.0.1/32 dev {NODE_LINK}"):
+        run(f"ip {command}")
+    run("iptables -P INPUT DROP")
+    run("iptables -P OUTPUT DROP")
+    driver, path = node.build(), netns()
+    await driver.setup(replace(node.config(), node_ip="10.243.0.1"))
+    await driver.add("one", path)
+    assert "10.243.0.1 iifname !=" in run("nft list table inet windlass-bridge-wl0")
+    assert reaches(path, "10.243.0.1")
+
+
+async def test_an_nftables_ruleset_that_drops_the_traffic_of_ptp_is_reported_with_a_command(node):
+    node.configure({**BRIDGE, "type": "ptp"})
+    run("nft add table inet site ; add chain inet site passing { type filter hook forward priority 0 ; policy drop ; }")
+    run("nft add rule inet site passing iifname wl0 accept")
+    driver = await node.start()
+    (found,) = await driver.degradations()
+    assert 'iifname "veth*" ip saddr 10.201.7.0/24 accept' in found.message
+    run("nft " + found.message.split("'")[1])
+    await driver.status()
+    assert await driver.degradations() == []
 
 
 @pytest.mark.parametrize("change", ["other plugins", "other bridge", "removed"])

@@ -66,6 +66,11 @@ async def test_settings_return_after_a_reload_and_only_ours_are_removed(settings
     assert (settings, list(tmp_path.iterdir())) == (administrators, [])
 
 
+async def test_pods_without_a_bridge_are_trusted_by_their_range(settings):
+    await firewalld.sync_firewalld("wl0", ClusterTraffic("wl0", unbridged_pods=["10.244.0.0/24"]))
+    assert settings == {("Interface", "trusted", "wl0"), ("Source", "trusted", "10.244.0.0/24")}
+
+
 @pytest.mark.root
 async def test_a_firewalld_of_another_network_namespace_is_not_changed(settings):
     def sync_elsewhere():

@@ -8,7 +8,7 @@ All functions block, work in the calling thread's network namespace, and are saf
 
 import asyncio
 import re
-from collections.abc import Collection
+from collections.abc import Collection, Iterator
 from concurrent.futures import ThreadPoolExecutor
 
 from windlass.errors import NetworkDriverError
@@ -34,7 +34,7 @@ def open_firewall(traffic: ClusterTraffic) -> list[str]:
                 table = iptables.read_table(backend)
             except NetworkDriverError as error:
                 if not backend.endswith("-nft"):  # nft rules that iptables cannot read are inspected below
-                    problems.append(_iptables_advice(backend, traffic.bridge, error))
+                    problems.append(_iptables_advice(backend, traffic, error))
                 continue
             if backend.endswith("-nft"):
                 handled |= {f"{'ip' if version == 4 else 'ip6'} {name}" for name in IPTABLES_TABLES}
@@ -42,7 +42,7 @@ def open_firewall(traffic: ClusterTraffic) -> list[str]:
                 wanted = iptables.accept_rules(traffic, version)
                 iptables.commit(backend, iptables.plan_accept(table, traffic.bridge, wanted))
             except NetworkDriverError as error:
-                problems.append(_iptables_advice(backend, traffic.bridge, error))
+                problems.append(_iptables_advice(backend, traffic, error))
     try:
         _sync_firewalld(traffic.bridge, traffic)
     except NetworkDriverError as error:
@@ -79,8 +79,11 @@ def _sync_firewalld(bridge: str, traffic: ClusterTraffic | None) -> None:
         pool.submit(asyncio.run, sync_firewalld(bridge, traffic)).result()
 
 
-def _iptables_advice(backend: str, bridge: str, error: NetworkDriverError) -> str:
-    rules = (f"FORWARD -i {bridge}", f"FORWARD -o {bridge}", f"INPUT -i {bridge}")
+def _iptables_advice(backend: str, traffic: ClusterTraffic, error: NetworkDriverError) -> str:
+    rules = [f"FORWARD -i {traffic.bridge}", f"FORWARD -o {traffic.bridge}", f"INPUT -i {traffic.bridge}"]
+    for pods in traffic.unbridged_pods:
+        if (":" in pods) == backend.startswith("ip6"):
+            rules += [f"FORWARD -s {pods} -i veth+", f"FORWARD -d {pods} -o veth+", f"INPUT -s {pods} -i veth+"]
     commands = "; ".join(f"{backend} -I {rule} -j ACCEPT" for rule in rules)
     return (
         f"{backend} rules may drop pod traffic, and cannot be changed ({error}). Fix that error, or run `{commands}`."
@@ -102,10 +105,16 @@ def _inspect_nftables(traffic: ClusterTraffic, handled: Collection[str]) -> list
 
 
 def nftables_advice(table: str, listing: str, traffic: ClusterTraffic) -> list[str]:
-    """Return what to run for a table whose chains drop by default and do not name the bridge. Pure."""
+    """Return what to run for a table whose chains drop by default and do not name the pods' links. Pure."""
     commands: list[str] = []
     for chain, hook, body in _BASE_CHAIN.findall(listing):
-        if not _DEFAULT_DROP.search(body) or _names_bridge(listing, body, traffic.bridge):
+        if not _DEFAULT_DROP.search(body):
+            continue
+        if not _names_link(listing, body, "veth"):
+            commands += [
+                f"insert rule {table} {chain} {one} accept" for one in _unbridged_matches(table, hook, traffic)
+            ]
+        if _names_link(listing, body, traffic.bridge):
             continue
         links = ", ".join(f'"{link}"' for link in traffic.links)
         mark = f"{SERVICE_CONNECTION_MARK:#x}"
@@ -124,8 +133,17 @@ def nftables_advice(table: str, listing: str, traffic: ClusterTraffic) -> list[s
     return [advice]
 
 
-def _names_bridge(listing: str, body: str, bridge: str) -> bool:
-    """Return whether a chain has a rule for the bridge, by name or wildcard. If it jumps, the whole table counts."""
+def _unbridged_matches(table: str, hook: str, traffic: ClusterTraffic) -> Iterator[str]:
+    for pods in traffic.unbridged_pods:
+        family = "ip6" if ":" in pods else "ip"
+        if table.split(maxsplit=1)[0] in {family, "inet"}:
+            yield f'iifname "veth*" {family} saddr {pods}'
+            if hook == "forward":
+                yield f'oifname "veth*" {family} daddr {pods}'
+
+
+def _names_link(listing: str, body: str, link: str) -> bool:
+    """Return whether a chain has a rule for a link, by name or wildcard. If it jumps, the whole table counts."""
     text = listing if re.search(r"\b(jump|goto)\b", body) else body
     names = re.findall(r'"([^"]+)"', text)
-    return any(name == bridge or (name.endswith("*") and bridge.startswith(name[:-1])) for name in names)
+    return any(name == link or (name.endswith("*") and link.startswith(name[:-1])) for name in names)

@@ -77,7 +77,7 @@ async def _connect() -> AsyncIterator[MessageBus | None]:
 async def _wanted(bus: MessageBus, traffic: ClusterTraffic) -> list[Setting]:
     """Return the settings for some traffic. firewalld accepts translated connections by itself."""
     settings = [Setting("Interface", TRUSTED, link) for link in traffic.links]
-    settings += [Setting("Source", TRUSTED, source) for source in traffic.remote_pods]
+    settings += [Setting("Source", TRUSTED, source) for source in (*traffic.remote_pods, *traffic.unbridged_pods)]
     tunnel = traffic.tunnel
     if tunnel is not None and tunnel.peers:
         zone = await _zones(bus, "getZoneOfInterface", tunnel.underlay)

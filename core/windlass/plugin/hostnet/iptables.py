@@ -67,6 +67,14 @@ def accept_rules(traffic: ClusterTraffic, version: int) -> dict[str, list[str]]:
             matches["OUTPUT"].append(f"-d {peer} -p udp -m udp --dport {tunnel.port}")
     sources = _networks([*traffic.remote_pods, *traffic.machines], version)
     matches["FORWARD"] += [f"-s {source} -o {bridge}" for source in sources]
+    for pods in _networks(traffic.unbridged_pods, version):
+        sent, received = f"-s {pods} -i veth+", f"-d {pods} -o veth+"
+        matches["INPUT"].append(sent)
+        matches["OUTPUT"].append(received)
+        matches["FORWARD"] += [sent, f"{received} -m conntrack --ctstate RELATED,ESTABLISHED,DNAT"]
+        matches["FORWARD"] += [f"-s {source} {received}" for source in sources]
+        if tunnel is not None:
+            matches["FORWARD"].append(f"-d {pods} -i {tunnel.link} -o veth+")
     return {hook: [f"{match} -j ACCEPT" for match in found] for hook, found in matches.items()}
 
 

@@ -24,7 +24,8 @@ class ClusterTraffic:
     """Everything that comes from `bridge`, replies to it, translated Service connections, and the tunnel.
 
     `remote_pods` (ranges that arrive without a tunnel) and `machines` (addresses of nodes and API servers) may also open
-    connections into the bridge. `versions` are the IP versions in use.
+    connections into the bridge. `versions` are the IP versions in use. `unbridged_pods` are ranges of local pods whose
+    veth links are not ports of the bridge; they are treated like it.
     """
 
     bridge: str
@@ -32,6 +33,7 @@ class ClusterTraffic:
     tunnel: Tunnel | None = None
     remote_pods: Sequence[str] = ()
     machines: Sequence[str] = ()
+    unbridged_pods: Sequence[str] = ()
 
     @property
     def links(self) -> list[str]:

@@ -50,10 +50,10 @@ class BridgeDriver:
     """The driver. `mtu` 0 derives it from the host's link; `mode` is how pods reach other nodes.
 
     `namespace` is the path of the node's network namespace, if that is not this process's. `pod_links` matches the
-    names of pods' interfaces that another driver creates.
+    names of pods' interfaces that another driver creates, and `is_unbridged` returns whether they bypass the bridge.
     """
 
-    def __init__(
+    def __init__(  # noqa: PLR0913 - keyword-only settings
         self,
         *,
         bridge: str = DEFAULT_BRIDGE,
@@ -62,13 +62,16 @@ class BridgeDriver:
         masquerade: bool = True,
         namespace: str = "",
         pod_links: re.Pattern[str] | None = None,
+        is_unbridged: Callable[[], bool] = lambda: False,
     ) -> None:
         self._bridge = bridge
         self._configured_mtu = mtu
         self._mtu = 0
         self._mode = mode
         self._namespace = namespace
-        self._host = HostIntegration(bridge, mode, masquerade=masquerade, pod_links=pod_links)
+        self._host = HostIntegration(
+            bridge, mode, masquerade=masquerade, pod_links=pod_links, is_unbridged=is_unbridged
+        )
         self._config: NodeNetworkConfig | None = None
         self._underlay = ""
         self._peers: Sequence[NodePeer] = ()

@@ -9,7 +9,7 @@ import ipaddress
 import re
 import socket
 import threading
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from dataclasses import replace
 from pathlib import Path
 from typing import Any
@@ -33,7 +33,16 @@ log = get_logger(__name__)
 class HostIntegration:
     """The host's side of one bridge. `degradations` is what the last `sync` could not fix."""
 
-    def __init__(self, bridge: str, mode: str, *, masquerade: bool, pod_links: re.Pattern[str] | None = None) -> None:
+    def __init__(
+        self,
+        bridge: str,
+        mode: str,
+        *,
+        masquerade: bool,
+        pod_links: re.Pattern[str] | None = None,
+        is_unbridged: Callable[[], bool] = lambda: False,
+    ) -> None:
+        self._is_unbridged = is_unbridged
         self._pod_links = pod_links
         self._bridge, self._tunnel = bridge, overlay_interface(bridge)
         self._mode = mode
@@ -102,6 +111,7 @@ class HostIntegration:
             private_address=config.node_ip if underlay == NODE_LINK else "",
             trusted_links=["lo", NODE_LINK, self._bridge, *local],
             closed_links={version: sorted(set(found) - bridges.keys()) for version, found in closed.items()},
+            is_unbridged=self._is_unbridged(),
         )
 
     def _foreign(self, names: Sequence[str]) -> list[str]:
@@ -136,7 +146,7 @@ class HostIntegration:
 
     def _traffic(self, config: NodeNetworkConfig, underlay: str, peers: Sequence[NodePeer]) -> ClusterTraffic:
         versions = _versions([*config.pod_cidrs, *([config.node_ip] if config.node_ip else [])])
-        alone = ClusterTraffic(self._bridge, versions)
+        alone = ClusterTraffic(self._bridge, versions, unbridged_pods=config.pod_cidrs if self._is_unbridged() else ())
         if underlay in {"", NODE_LINK}:
             return alone
         nodes = sorted({address for peer in peers for address in peer.addresses if spans_hosts(address)})

@@ -17,6 +17,7 @@ class TablePlan:
 
     `routed` are pod ranges that a node serves. `private_address` is a Node address that only `trusted_links` may reach.
     `closed_links`, by IP version, did not forward before Windlass enabled forwarding, and must not route to each other.
+    `is_unbridged` means that the pods' veth links are not ports of the bridge.
     """
 
     bridge: str
@@ -28,6 +29,7 @@ class TablePlan:
     private_address: str = ""
     trusted_links: Sequence[str] = ()
     closed_links: Mapping[int, Sequence[str]] = field(default_factory=dict)
+    is_unbridged: bool = False
 
 
 def table_name(bridge: str) -> str:
@@ -93,7 +95,8 @@ def _private_address_rules(plan: TablePlan, host: HostRoutes) -> list[str]:
         return []
     address = ipaddress.ip_network(plan.private_address)
     outside = f"iifname != {_names(plan.trusted_links)}"
-    rules = [f"{NFT_FAMILIES[address.version]} daddr {plan.private_address} {outside} drop"]
+    rules = [f'iifname "veth*" {NFT_FAMILIES[own.version]} saddr {own} accept' for own in plan.own if plan.is_unbridged]
+    rules.append(f"{NFT_FAMILIES[address.version]} daddr {plan.private_address} {outside} drop")
     for cidr in plan.service_cidrs:
         if parts := host.free(cidr):
             target = f"{NFT_FAMILIES[parts[0].version]} daddr {nft_set(parts)}"

@@ -11,6 +11,7 @@ import re
 import shutil
 from collections.abc import Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import suppress
 from pathlib import Path
 from typing import Any
 
@@ -46,6 +47,7 @@ class CniDriver:
         self._attachments: Attachments | None = None
         self._node: BridgeDriver | None = None
         self._bridge = ""
+        self._unbridged = False
 
     def _ready(self) -> tuple[NodeNetworkConfig, Attachments]:
         if self._config is None or self._attachments is None:
@@ -72,6 +74,12 @@ class CniDriver:
             )
         return found
 
+    def _is_unbridged(self) -> bool:
+        """Return whether pods get links outside the bridge, as with `ptp`. A broken configuration changes nothing."""
+        with suppress(NetworkDriverError):
+            self._unbridged = not self._load().bridge
+        return self._unbridged
+
     def _bridge_for(self, found: conflist.Conflist) -> str:
         return "" if self._mode == EXTERNAL else found.bridge or DEFAULT_BRIDGE
 
@@ -97,6 +105,7 @@ class CniDriver:
                 mode=VXLAN if self._mode == EXTERNAL else self._mode,
                 masquerade=self._section.get("masquerade", True),
                 pod_links=POD_LINKS,
+                is_unbridged=self._is_unbridged,
             )
             await self._node.setup(config)
         await in_thread(self._pool, self._load)

@@ -5,11 +5,13 @@ from dataclasses import dataclass, field
 from windlass_hostagent.pods.observation import Waiting
 from windlass_hostagent.pods.restart import INITIAL_SECONDS, MAX_SECONDS
 
-CONFIG_RETRY_SECONDS = 5.0
+QUICK_RETRY_SECONDS = 5.0
 SHOW_SECONDS = 1.0
 """How long the error itself is shown before the waiting reason becomes ImagePullBackOff."""
 IMAGE_REASONS = frozenset({"ErrImagePull", "ErrImageInspect", "RegistryUnavailable"})
-CONFIG_REASONS = frozenset({"CreateContainerConfigError", "ErrImageNeverPull", "InvalidImageName"})
+QUICK_RETRY_REASONS = frozenset(
+    {"CreateContainerConfigError", "ErrImageNeverPull", "InvalidImageName", "RuntimeUnavailable"}
+)
 
 
 @dataclass(slots=True)
@@ -32,10 +34,10 @@ class Failures:
     entries: dict[str, Failure] = field(default_factory=dict)
 
     def add(self, container: str, image: str, waiting: Waiting, *, now: float, attempt: int) -> None:
-        """Note a failure; image and create errors back off from 10 s to 5 min, configuration errors retry soon."""
+        """Note a failure; the retry backs off from 10 s to 5 min, except for `QUICK_RETRY_REASONS`."""
         old = self.entries.get(container)
-        delay = CONFIG_RETRY_SECONDS
-        if waiting.reason not in CONFIG_REASONS:
+        delay = QUICK_RETRY_SECONDS
+        if waiting.reason not in QUICK_RETRY_REASONS:
             delay = min(old.delay_seconds * 2, MAX_SECONDS) if old else INITIAL_SECONDS
         self.entries[container] = Failure(image, waiting, now + delay, delay, now + SHOW_SECONDS, attempt)
 

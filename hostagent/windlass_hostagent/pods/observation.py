@@ -59,7 +59,7 @@ class PodObservation(NamedTuple):
 
     `attempts` has the restart counts from the pod's status, in case the runtime has lost its records. `health` is by container
     id, and omits containers without probes. `ended` has exit times on the planner's clock. `forced` has the ids of exited
-    containers that restart regardless of the restart policy.
+    containers that restart regardless of the restart policy. `unstarted` has the names whose last attempt never ran.
     """
 
     sandboxes: Sequence[SandboxStatus] = ()
@@ -70,6 +70,7 @@ class PodObservation(NamedTuple):
     health: Mapping[str, Health] = NOTHING
     ended: Mapping[str, float] = NOTHING
     forced: frozenset[str] = frozenset()
+    unstarted: frozenset[str] = frozenset()
 
     @property
     def sandbox(self) -> SandboxStatus | None:
@@ -88,6 +89,13 @@ class PodObservation(NamedTuple):
             if container.name == name and (newest is None or _AGE(container) > _AGE(newest)):
                 newest = container
         return newest
+
+    def next_attempt(self, name: str) -> int:
+        """Return the attempt number for a container that was lost with its sandbox.
+
+        A start that failed because the sandbox was stopping has already been counted, so its number is used again.
+        """
+        return self.attempts.get(name, -1) + (name not in self.unstarted)
 
     def health_of(self, container: ContainerStatus) -> Health:
         """Return a container's probe results."""

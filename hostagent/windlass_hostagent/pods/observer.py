@@ -23,6 +23,7 @@ class Observer:
         self.ips: dict[str, Sequence[str]] = {}
         self.attempts: dict[str, int] = {}
         self.forced: set[str] = set()
+        self._unstarted: set[str] = set()
         self._context = context
         self._probes = probes
         self._ended: dict[str, float] = {}
@@ -67,6 +68,7 @@ class Observer:
             health=self._probes.health(pod["metadata"]["uid"]),
             ended=dict(self._ended),
             forced=frozenset(self.forced),
+            unstarted=frozenset(self._unstarted),
         )
 
     def _pruned(self, sandboxes: Sequence[SandboxStatus], found: Sequence[ContainerStatus]) -> list[ContainerStatus]:
@@ -108,7 +110,12 @@ class Observer:
 
     async def _note(self, pod: Obj, container: ContainerStatus) -> ContainerStatus:
         """Record a container's restart count and exit time, and add its termination message, which is read once."""
-        self.attempts[container.name] = max(self.attempts.get(container.name, 0), container.attempt)
+        if container.attempt >= self.attempts.get(container.name, 0):
+            self.attempts[container.name] = container.attempt
+            if container.started_at and container.reason != "StartError":
+                self._unstarted.discard(container.name)
+            else:
+                self._unstarted.add(container.name)
         if container.state is not ContainerState.EXITED:
             return container
         if container.id not in self._ended:

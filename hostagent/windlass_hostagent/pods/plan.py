@@ -129,7 +129,7 @@ class _Planner:
         name = container["name"]
         last = self.observed.latest(name)
         if last is None:
-            attempt = self.observed.attempts.get(name, -1) + 1
+            attempt = self.observed.next_attempt(name)
             self.start.append(ContainerStart(container, attempt, restart=attempt > 0))
         elif last.state is ContainerState.CREATED:
             self.start.append(ContainerStart(container, last.attempt, restart=False, existing_id=last.id))

@@ -5,8 +5,12 @@ import asyncio
 import pytest
 from aiohttp import web
 
+from windlass.clock import SystemClock
 from windlass.errors import RuntimeDriverError
+from windlass.plugin.interfaces.runtime import SandboxConfig
+from windlass_runtime.docker.driver import DockerDriver
 from windlass_runtime.docker.engine import DockerEngine, NotFound
+from windlass_runtime.docker.translate import Place
 
 
 @pytest.fixture
@@ -69,3 +73,18 @@ async def test_a_daemon_that_is_away(engine, tmp_path):
     with pytest.raises(RuntimeDriverError, match="cannot be reached") as caught:
         await engine.request("GET", "/a")
     assert caught.value.reason == "RuntimeUnavailable"
+
+
+async def test_nothing_is_created_or_started_by_a_daemon_that_is_shutting_down(engine, tmp_path):
+    """dockerd closes its socket first, and serves open connections while it stops the containers."""
+    driver = DockerDriver(engine, None, place=Place(node_name="n"), clock=SystemClock(), state_dir=None)
+    await driver.start_container("x")
+    await engine.request("GET", "/a")
+    (tmp_path / "docker.sock").unlink()
+    assert await engine.request("GET", "/a") == {"Id": "x"}
+    engine.calls.clear()
+    with pytest.raises(RuntimeDriverError, match="cannot be reached"):
+        await driver.start_container("x")
+    with pytest.raises(RuntimeDriverError, match="cannot be reached"):
+        await driver.run_pod_sandbox(SandboxConfig(name="web", namespace="default", uid="uid", attempt=0))
+    assert engine.calls == []

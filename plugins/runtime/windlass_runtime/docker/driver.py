@@ -108,6 +108,7 @@ class DockerDriver:
 
     async def _create(self, name: str, body: dict[str, Any], reason: str) -> str:
         """Create a container, or find the one of that name that an earlier call made."""
+        await self._engine.check_listening()
         try:
             made = await self._engine.request("POST", "/containers/create", params={"name": name}, body=body)
         except NotFound as error:
@@ -131,6 +132,7 @@ class DockerDriver:
         return str(found["Id"])
 
     async def _start(self, container_id: str, reason: str) -> None:
+        await self._engine.check_listening()
         self._inventory.touch(container_id)
         try:
             await self._engine.request("POST", f"/containers/{container_id}/start")

@@ -93,6 +93,17 @@ class DockerEngine:
         """Return the parsed response, or None if it is empty. Raises DockerApiError for an error status."""
         return await self._request(method, await self.url(path), params, body, seconds or self._seconds)
 
+    async def check_listening(self) -> None:
+        """Raise RuntimeDriverError unless the daemon responds on a new connection.
+
+        A daemon that is shutting down still serves its open connections, and kills what was started through them.
+        """
+        probe = DockerEngine(self.endpoint, call_seconds=self._seconds)
+        try:
+            await probe._request("HEAD", await self.url("/_ping"), None, None, self._seconds)
+        finally:
+            await probe.close()
+
     async def _request(self, method: str, url: str, params: Mapping[str, str] | None, body: Any, seconds: float) -> Any:
         with self._translating_errors(seconds):
             async with asyncio.timeout(seconds):

@@ -117,6 +117,36 @@ async def test_a_start_error_backs_off_like_a_crash(boxes, pod, policy):
     assert (main["lastState"]["terminated"]["reason"], main["restartCount"]) == ("StartError", 3)
 
 
+@pytest.mark.parametrize("recorded", [True, False], ids=["StartError", "still created"])
+async def test_a_restart_that_fails_in_a_dying_sandbox_is_counted_once(boxes, pod, recorded):
+    """When dockerd shuts down, a container can exit before its sandbox does."""
+    node = boxes()
+    await node.start()
+    node.api.put(PODS, pod())
+    await node.settle()
+    start = node.runtime.start_container
+
+    async def fail_once(container_id):
+        node.runtime.start_container = start
+        container = node.runtime._containers[container_id]
+        if recorded:
+            node.runtime._finish(container, 128, "StartError")
+        await node.runtime.stop_pod_sandbox(container.status.sandbox_id)
+        raise RuntimeDriverError("cannot join network of a non running container", reason="RunContainerError")
+
+    for restarts in (1, 2, 3):
+        (container,) = await node.runtime.list_containers()
+        if restarts == 3:
+            await node.runtime.stop_pod_sandbox(container.sandbox_id)
+        else:
+            node.runtime.start_container = fail_once
+            await node.runtime.stop_container(container.id, 0)
+        for _ in range(6):
+            await node.advance(10)
+        (main,) = node.api.stored("pods", "web")["status"]["containerStatuses"]
+        assert (list(main["state"]), main["restartCount"]) == (["running"], restarts)
+
+
 async def test_pruned_containers_of_a_running_pod_stay_completed(boxes, pod):
     node = boxes()
     times = starts_of(node)
@@ -136,3 +166,14 @@ async def test_pruned_containers_of_a_running_pod_stay_completed(boxes, pod):
     await node.crash()
     await boxes(runtime=node.runtime, api=node.api).start()
     assert node.api.stored("pods", "web")["status"]["initContainerStatuses"] == before["initContainerStatuses"]
+
+
+async def test_starts_do_not_back_off_while_the_runtime_is_unavailable(boxes, pod):
+    node = boxes({"faults": {"create_container": {"reason": "RuntimeUnavailable", "message": "down", "times": 3}}})
+    await node.start()
+    node.api.put(PODS, pod())
+    await node.settle()
+    for _ in range(3):
+        assert node.api.stored("pods", "web")["status"]["phase"] == "Pending"
+        await node.advance(5)
+    assert node.api.stored("pods", "web")["status"]["phase"] == "Running"

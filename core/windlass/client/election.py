@@ -86,10 +86,10 @@ class LeaderElector:
         return self._lease is not None
 
     async def run(self, on_started_leading: Callable[[Client], Awaitable[None]]) -> None:
-        """Wait for the Lease, then run the work with a fenced client; return when either ends.
+        """Acquire the Lease, then run the work with a fenced client. Return when the work finishes or the Lease is lost.
 
-        Cancels the work at once when the Lease is lost. On the way out a Lease that is still ours is given back.
-        Raises what the work raises.
+        Losing the Lease cancels the work at once. On exit, the Lease is released if it is still ours. Errors of the
+        work propagate.
         """
         LEADING.labels(self._name).set_function(lambda: self.is_leader)
         self._lease = await self._acquire()

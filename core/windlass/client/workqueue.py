@@ -1,6 +1,6 @@
-"""A queue of keys: each waits at most once and is worked on by one worker at a time.
+"""A queue of keys. Each is queued at most once and processed by one worker at a time.
 
-A key added while it is being worked on comes again afterwards. A key that failed comes again with exponential back-off.
+A key that is added during its processing is queued again afterwards. A failed key is retried with exponential back-off.
 """
 
 import asyncio

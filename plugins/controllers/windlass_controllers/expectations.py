@@ -53,7 +53,7 @@ class Expectations:
         return not waiting
 
     def forget(self, key: str) -> None:
-        """Forget a key whose object is no more."""
+        """Drop the expectations of a deleted object's key."""
         self._versions.pop(key, None)
         self._gone.pop(key, None)
 

@@ -38,7 +38,7 @@ def gather_seconds(pods: int) -> float:
 
 @dataclass(slots=True)
 class Claim:
-    """What a controller has, what it should take, and what it should let go."""
+    """The objects that a controller owns, should adopt, and should release."""
 
     owned: list[Obj] = field(default_factory=list)
     adopt: list[Obj] = field(default_factory=list)

@@ -10,7 +10,7 @@ from windlass_controllers.expectations import Expectations
 from windlass_controllers.keyed import delete_existing
 
 Build = Callable[[str], Obj]
-"""From a random suffix to a pod; one that ignores the suffix wants that very name."""
+"""Builds a pod from a random name suffix. A function that ignores the suffix requires that exact name."""
 CREATE_ATTEMPTS = 4
 RETRY_SECONDS = 0.2
 

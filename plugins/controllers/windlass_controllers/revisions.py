@@ -1,6 +1,6 @@
-"""ControllerRevisions: snapshots of a template that DaemonSets and StatefulSets go forward and back by. Pure.
+"""ControllerRevisions: the template snapshots that DaemonSets and StatefulSets use for rollouts and rollbacks. Pure.
 
-A snapshot is the strategic merge patch that brings the template back, as `kubectl rollout undo` applies it.
+A snapshot is a strategic merge patch that restores the template, as `kubectl rollout undo` applies it.
 """
 
 import hashlib

@@ -33,10 +33,10 @@ def no_execute(taints: Sequence[Taint]) -> list[Taint]:
 def eviction_time(
     taints: Sequence[Taint], tolerations: Sequence[Mapping[str, Any]], first_seen: Mapping[tuple[str, str], datetime]
 ) -> datetime | None:
-    """Return when a pod must leave because of its node's NoExecute taints; None when it may stay.
+    """Return when a pod must be evicted for its node's NoExecute taints, or None for never.
 
-    `first_seen`: since when each taint (key, value) is there, for those without `timeAdded`. A pod that does not
-    tolerate a taint leaves at once; one that tolerates several for a while leaves at the end of the shortest while.
+    `first_seen` has the time at which each (key, value) appeared, for taints without `timeAdded`. A pod that does not
+    tolerate a taint is evicted at once. Otherwise the shortest toleration applies.
     """
     ends: list[datetime] = []
     for taint in no_execute(taints):

@@ -32,7 +32,7 @@ def _waits_for_victims(pod: PodInfo, cluster: Preview) -> bool:
 
 @dataclass(frozen=True, slots=True)
 class Victims:
-    """Pods whose going lets another fit, and how many of them their disruption budgets would rather keep."""
+    """The pods whose removal lets another pod fit, and how many of them would violate a disruption budget."""
 
     pods: Sequence[PodInfo]
     violations: int = 0

@@ -59,7 +59,7 @@ def _repelling(pod: Neighbour, topology_key: str, nodes: NodeColumns) -> Weigh:
 
 
 def _attracting(pod: Neighbour, topology_key: str, nodes: NodeColumns) -> Weigh:
-    """Weigh pods by how much they and the pod want to be near each other."""
+    """Weigh other pods by the preferred terms between them and this pod."""
     wanted = [(weight, PodTerm(term, pod)) for weight, term in _weighted(pod, topology_key)]
 
     def weigh(other: Neighbour) -> int:
@@ -82,7 +82,7 @@ def _near(nodes: NodeColumns, tally: Tally, topology_key: str) -> Counts:
 
 
 class InterPodAffinity:
-    """Filter: required affinity and anti-affinity, also of the pods that are there. Score: the preferred terms of both."""
+    """Filter: the required terms of this pod and of existing pods. Score: the preferred terms of both."""
 
     row_local = False
 

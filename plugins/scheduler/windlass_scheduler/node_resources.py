@@ -19,7 +19,7 @@ MAX_SHAPE_SCORE = 10.0
 
 
 class NodeResourcesFit:
-    """Filter: every requested resource and the number of pods. Score: how full a node would be, as one wants it.
+    """Filter: every requested resource and the number of pods. Score: the resulting utilization of the node.
 
     Options: `scoring_strategy` is `LeastAllocated` (default: spread), `MostAllocated` (fill nodes up) or
     `RequestedToCapacityRatio` with a `shape`, a list of {utilization: 0-100, score: 0-10} between which scores rise or

@@ -38,7 +38,7 @@ def _counted_nodes(pod: PodInfo, nodes: NodeColumns, constraint: Constraint) -> 
 
 
 def _selected(constraint: Constraint, pod: Neighbour, nodes: NodeColumns) -> Weigh:
-    """Count pods that a constraint selects, but for those that are going."""
+    """Count the pods that a constraint selects, except terminating ones."""
     term = {key: constraint.get(key) for key in ("labelSelector", "matchLabelKeys")}
     chosen = PodTerm(term, pod)
     return IndexedWeigh(lambda other: int(not other.terminating and chosen.selects(other, nodes)), [chosen.selection])

@@ -88,7 +88,7 @@ class AttachDetachController(KeyedController):
         ]
 
     async def reconcile(self, name: str) -> float | None:
-        """Bring one volume's attachments a step on; what was written comes back as an event and calls for the next."""
+        """Take the next step for one volume's attachments. The watch event of each write triggers the following step."""
         volume = self._volumes.get("", name)
         attachments = [one for one in self._attachments.by_index(VOLUME_INDEX, name) if is_managed(one, volume)]
         if volume is not None and not is_attach_required(self._drivers.get("", driver_of(volume))):

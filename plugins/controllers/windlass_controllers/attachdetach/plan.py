@@ -1,7 +1,7 @@
-"""To which nodes a volume is to be attached, and when it may be taken away from one. Pure.
+"""Decides to which nodes a volume is attached, and when it may be detached. Pure.
 
-A volume that only one node may have comes to the next when nothing is left of it at the last. What a node still uses is
-detached only when an operator vouches that the node does not run, or has removed it: no timer decides that.
+A single-node volume is attached to the next node only after it is fully detached from the previous one. A volume in use
+is detached only if an operator has marked the node as out of service or deleted it, never after a timeout.
 """
 
 import re
@@ -20,10 +20,10 @@ SHARED_MODES = frozenset({"ReadOnlyMany", "ReadWriteMany"})
 
 @dataclass(slots=True)
 class AttachPlan:
-    """What to do for one volume, in this order.
+    """The actions for one volume, in order.
 
-    `report`: Nodes with the `volumesAttached` that they should have. `delete`: attachments that may go. `create`: those
-    that are needed. `blocked`: pods that wait because another node has the volume.
+    `report` are Nodes with their desired `volumesAttached`. `delete` and `create` are attachments. `blocked` are the
+    pods that wait because another node has the volume.
     """
 
     report: list[tuple[Obj, list[Obj]]] = field(default_factory=list)

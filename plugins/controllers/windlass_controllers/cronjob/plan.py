@@ -1,4 +1,4 @@
-"""Which Job is due, which runs give way, which old ones go. Pure."""
+"""Decides which Job is due, which running Jobs it replaces, and which old Jobs are deleted. Pure."""
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
@@ -171,7 +171,7 @@ def reference(job: Mapping[str, Any]) -> Obj:
 
 
 def _expired(spec: Mapping[str, Any], owned: Sequence[Obj]) -> list[Obj]:
-    """Return the ended Jobs beyond the limits, the oldest first."""
+    """Return the finished Jobs beyond the history limits, the oldest first."""
     found: list[Obj] = []
     for kind, key, default in (("Complete", "successfulJobsHistoryLimit", 3), ("Failed", "failedJobsHistoryLimit", 1)):
         limit = spec.get(key)

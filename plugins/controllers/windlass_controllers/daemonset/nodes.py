@@ -31,7 +31,7 @@ def daemon_tolerations(spec: Mapping[str, Any]) -> list[Obj]:
 
 
 def node_verdict(spec: Mapping[str, Any], node: Mapping[str, Any]) -> tuple[bool, bool]:
-    """Return whether a pod should run on a node, and whether one that is there may stay."""
+    """Return whether a pod should be scheduled on a node, and whether an existing one may keep running."""
     if spec.get("nodeName") and spec["nodeName"] != node["metadata"]["name"]:
         return False, False
     if not matches_node(spec, node):

@@ -56,7 +56,7 @@ class DeploymentController(KeyedController):
         self.loop.feed(self._pods, self._keys_of_pod, among=self._recreating)
 
     def _keys_of_pod(self, pod: Obj) -> list[str]:
-        """Only Recreate looks at pods: it waits until the old ones have ended."""
+        """Only the Recreate strategy reads pods: it waits until the old ones have terminated."""
         reference, namespace = get_controller_of(pod), pod["metadata"]["namespace"]
         if reference is None or reference["kind"] != "ReplicaSet":
             return []

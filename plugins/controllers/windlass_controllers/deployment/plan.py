@@ -39,7 +39,7 @@ from windlass_controllers.pods import wanted_replicas
 
 @dataclass(frozen=True, slots=True)
 class Observed:
-    """What a step sees. `old_pods_remain`: the strategy is Recreate, and a pod of an old ReplicaSet has not ended yet."""
+    """The inputs of a step. `old_pods_remain` means that the strategy is Recreate and an old pod has not terminated."""
 
     deployment: Obj
     replica_sets: Sequence[Obj]

@@ -1,4 +1,4 @@
-"""Which ReplicaSet is the new one, which are old, and how a new one looks. Pure."""
+"""Identifies a Deployment's new and old ReplicaSets, and builds a new one. Pure."""
 
 import hashlib
 from collections.abc import Iterable, Mapping, Sequence

@@ -49,9 +49,9 @@ def plan_status(
     *,
     progress: Obj | None = None,
 ) -> tuple[Obj, float | None]:
-    """Return the new status and when to look again for the progress deadline, in seconds.
+    """Return the new status, and the seconds until the progress deadline must be checked.
 
-    `progress`: a Progressing condition (reason, message) that this round's work itself gives, e.g. a new ReplicaSet.
+    `progress` is the reason and message of a Progressing condition caused by this sync, such as a new ReplicaSet.
     """
     status = counts(deployment, new, everyone)
     moment = rfc3339(now)

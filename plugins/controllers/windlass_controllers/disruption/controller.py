@@ -91,7 +91,7 @@ class DisruptionController(KeyedController):
             self._recorder.event(budget, "Warning", "UnmanagedPods", UNMANAGED.format(selector))
 
     async def _scale(self, namespace: str, pods: Sequence[Obj]) -> int:
-        """Return how many pods the controllers of these want together. Raises UncountableError, ApiError."""
+        """Return the total desired replicas of these pods' controllers. Raises UncountableError or ApiError."""
         found: dict[str, int] = {}
         seen: set[str] = set()
         async for pod in each(pods, POD_COST):
@@ -104,7 +104,7 @@ class DisruptionController(KeyedController):
         return sum(found.values())
 
     async def _scale_of(self, namespace: str, pod: Obj, reference: Mapping[str, Any]) -> tuple[str, int]:
-        """Return the uid of a pod's scalable controller and what it wants: for a Deployment's ReplicaSet the Deployment."""
+        """Return the UID and desired replicas of a pod's scalable controller. A Deployment replaces its ReplicaSet."""
         owner = self._known(namespace, reference)
         above = get_controller_of(owner) if owner is not None else None
         if above is not None and above["kind"] == "Deployment":

@@ -31,7 +31,7 @@ def needs_scale(budget: Mapping[str, Any]) -> bool:
 
 
 def plan_budget(budget: Mapping[str, Any], pods: Sequence[Obj], scale: int, now: datetime) -> BudgetPlan:
-    """Count the pods of a budget. `scale`: how many their controllers want together, where `needs_scale`."""
+    """Count the pods of a budget. If it `needs_scale`, `scale` is their controllers' total desired replicas."""
     before = budget.get("status") or {}
     expected, desired = _expected_and_desired(budget["spec"], len(pods), scale)
     disrupted, again, late = _disrupted(before.get("disruptedPods") or {}, pods, now)

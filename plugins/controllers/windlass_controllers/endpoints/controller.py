@@ -11,7 +11,7 @@ from windlass_controllers.service_selection import ServiceSelection, selects_pod
 
 
 class EndpointsController(KeyedController):
-    """A key is one Service. The object has the Service's name; a conflict brings the key back."""
+    """A key is a Service, whose Endpoints have the same name. A conflict requeues the key."""
 
     def __init__(self, context: ControllerContext) -> None:
         super().__init__("endpoints", context)

@@ -33,7 +33,7 @@ def _order(address: Obj) -> tuple[str, str]:
 def plan_subsets(
     service: Mapping[str, Any], pods: Iterable[Mapping[str, Any]], limit: int = MAX_ADDRESSES
 ) -> tuple[list[Obj], bool]:
-    """Return the subsets, and whether addresses had to be left out. Pods that are ending are in none."""
+    """Return the subsets, and whether addresses were truncated. Terminating pods that are not ready are omitted."""
     by_ports: dict[PortSet, dict[str, list[Obj]]] = {}
     primary = families_of(service)[0]
     desired = desired_endpoints(service, pods, {})
@@ -55,7 +55,7 @@ def plan_subsets(
 
 
 def desired_object(service: Mapping[str, Any], pods: Iterable[Mapping[str, Any]], existing: Obj | None) -> Obj:
-    """Return the Endpoints object as it should be, on top of what is there."""
+    """Return the desired Endpoints object, based on the existing one."""
     subsets, cut = plan_subsets(service, pods)
     metadata = dict(existing["metadata"]) if existing else {
         "name": service["metadata"]["name"], "namespace": service["metadata"]["namespace"],

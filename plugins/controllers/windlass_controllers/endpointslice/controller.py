@@ -58,7 +58,7 @@ class EndpointSliceController(KeyedController):
         self.loop.feed(self._slices, slices_of(MANAGER))
 
     async def reconcile(self, key: str) -> float | None:
-        """Bring one Service's slices in line."""
+        """Reconcile one Service's slices."""
         namespace, name = split_key(key)
         service = self._services.get(namespace, name)
         if service is None or is_being_deleted(service):

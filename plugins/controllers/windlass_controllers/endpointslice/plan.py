@@ -48,7 +48,7 @@ def ports_key(obj: Mapping[str, Any]) -> PortSet:
 
 @dataclass(frozen=True, slots=True)
 class SliceOwner:
-    """Whose slices are planned. `obj` is the object that they go with; `labels` are the slices' own."""
+    """The owner of the planned slices. They are deleted with `obj`, and have the labels `labels`."""
 
     obj: Mapping[str, Any]
     labels: Mapping[str, str]

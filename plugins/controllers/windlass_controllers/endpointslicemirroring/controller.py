@@ -29,7 +29,7 @@ class EndpointSliceMirroringController(KeyedController):
         self.loop.feed(self._slices, slices_of(MANAGER))
 
     async def reconcile(self, key: str) -> float | None:
-        """Bring the slices of one Endpoints object in line."""
+        """Reconcile the slices of one Endpoints object."""
         if not self._writer.expected.are_met(key):
             return 1.0
         namespace, name = split_key(key)

@@ -13,7 +13,7 @@ class NotOursError(Exception):
 
 
 def ephemeral_volumes(pod: Mapping[str, Any]) -> Iterator[Obj]:
-    """Yield the entries of a pod's volumes that are claimed for the pod and go with it."""
+    """Yield a pod's generic ephemeral volumes."""
     for volume in (pod.get("spec") or {}).get("volumes") or ():
         if volume.get("ephemeral"):
             yield volume

@@ -42,7 +42,7 @@ class Yardstick(Protocol):
     """The target of a per-pod metric."""
 
     def compare(self, values: Mapping[str, int]) -> tuple[float, Obj]:
-        """Return the ratio of what is to what is wanted, and what is as a status shows it."""
+        """Return the ratio of the current value to the target, and the current value for the status."""
         ...
 
     def full(self, pod: str) -> int:

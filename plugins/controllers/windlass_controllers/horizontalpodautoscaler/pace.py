@@ -46,7 +46,7 @@ class History:
 
 
 class Paced(NamedTuple):
-    """How many replicas there are to be, with reason and message of two conditions."""
+    """The desired replica count, with the reason and message of two conditions."""
 
     replicas: int
     able: tuple[str, str]
@@ -67,7 +67,7 @@ def pace(spec: ObjView, replicas: int, recommended: int, history: History, now: 
 
 
 def stabilize(behavior: ObjView, replicas: int, recommended: int, history: History, now: datetime) -> int:
-    """Go up no further than the least, and down no further than the most, that was recommended of late."""
+    """Scale up at most to the lowest recent recommendation, and down at most to the highest."""
 
     def recent(direction: str, otherwise: int) -> list[int]:
         seconds = behavior[direction].get("stabilizationWindowSeconds")

@@ -3,7 +3,7 @@
     metadata:
       annotations: {prometheus.io/scrape: "true", prometheus.io/port: "8000", prometheus.io/path: /metrics}
 
-A gauge is its value; a counter counts as its growth per second between two looks. What has several series is their sum,
+A gauge is its value; a counter counts as its growth per second between two scrapes. A metric with several series is their sum,
 or the sum of those that the metric's selector chooses by their labels.
 """
 
@@ -90,7 +90,7 @@ class PublishedMetrics:
         return max(0.0, total - before[1]) / (now - before[0])
 
     def _forget(self, since: float) -> None:
-        """Drop the counters that were last read before then: they come first."""
+        """Drop the counters that were last read before `since`. They are ordered by that time."""
         for key in list(takewhile(lambda key: self._totals[key][0] < since, self._totals)):
             del self._totals[key]
 

@@ -38,7 +38,7 @@ SAMPLE_COST = 2
 
 @dataclass(frozen=True, slots=True)
 class Target:
-    """What is scaled: its pods, how many there are to be, and how many there are."""
+    """The scale target: its pods, and its desired and observed replica counts."""
 
     namespace: str
     selector: str

@@ -66,7 +66,7 @@ class JobController(KeyedController):
         return gather_seconds(self._pods.count(OPEN_INDEX, key))
 
     async def reconcile(self, key: str) -> float | None:
-        """Bring one Job on."""
+        """Reconcile one Job."""
         if key.startswith(LEFT):
             await self._release_left(key)
             return None
@@ -173,7 +173,7 @@ class JobController(KeyedController):
         self._expected.forget(key)
 
     async def _release_strays(self, key: str, job: Obj | None, pods: list[Obj]) -> None:
-        """Let go the pods of a Job that is no more, though another may have its name, so that garbage collection can have them."""
+        """Remove the finalizers from a deleted Job's pods, for garbage collection. A new Job may have the same name."""
         uid = job["metadata"]["uid"] if job is not None else ""
         strays = await compute(_tracked_by_others, pods, uid)
         if not strays:

@@ -98,7 +98,7 @@ def _counts(spec: Mapping[str, Any], counted: Tally) -> Obj:
 
 @dataclass(frozen=True, slots=True)
 class _Ending:
-    """How a Job is to end: `failed` or not, and the reason that users read."""
+    """A Job's outcome: whether it `failed`, and the reason shown to users."""
 
     failed: bool
     reason: str

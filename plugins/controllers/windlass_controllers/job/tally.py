@@ -1,7 +1,7 @@
-"""Counting pods exactly once, however often the controller dies in between. Pure.
+"""Counts each pod exactly once, even across restarts of the controller. Pure.
 
-A pod carries a finalizer until it has been counted. One that has ended is first written into the Job's
-`uncountedTerminatedPods`; then its finalizer is taken off; when a pod listed there is seen without it, the number grows.
+A pod has a finalizer until it is counted. A terminated pod is first listed in the Job's `uncountedTerminatedPods`, and
+then its finalizer is removed. The counter is incremented when a listed pod is seen without the finalizer.
 """
 
 from collections.abc import Mapping, Sequence
@@ -51,13 +51,13 @@ class Tally:
     completed: set[int] = field(default_factory=set)
     failed_indexes: set[int] = field(default_factory=set)
     release: list[Obj] = field(default_factory=list)
-    """Pods whose finalizer may go, once the status is written."""
+    """Pods whose finalizer may be removed once the status is written."""
     job_failure: str = ""
-    """Why podFailurePolicy ends the Job, if it does."""
+    """Why the podFailurePolicy fails the Job, if it does."""
     index_failures: dict[int, int] = field(default_factory=dict)
     """How often each index has failed, by its last pod."""
     last_failure: str = ""
-    """When the newest failed pod ended, as on the wire."""
+    """When the most recently failed pod terminated, in the API's timestamp format."""
 
     @property
     def all_succeeded(self) -> int:
@@ -108,7 +108,7 @@ def tally(job: Mapping[str, Any], pods: Sequence[Obj]) -> Tally:
 
 
 def within_bounds(job: Mapping[str, Any], counted: Tally, pods: Sequence[Obj]) -> Tally:
-    """Return the part of a tally that may be written now. Pods that ended and find no place are as if not seen yet."""
+    """Return the part of a tally that may be written now. Terminated pods beyond the limit wait for a later sync."""
     if len(counted.release) <= MAX_UNCOUNTED:
         return counted
     uncounted = (job.get("status") or {}).get("uncountedTerminatedPods") or {}

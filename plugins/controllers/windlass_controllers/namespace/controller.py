@@ -26,7 +26,7 @@ MAX_AGAIN_SECONDS = 15.0
 SWEEP_SECONDS = (5, 65)
 """When an emptied namespace is swept again: soon, and after all earlier requests have timed out."""
 SWEEP_RETRY_SECONDS = (2, 10, 60, 300, 900)
-"""The waits before a sweep that missed something is repeated. They end: an aggregated API's server may be away for good."""
+"""The delays between retries of an incomplete sweep. They are finite, because an aggregated API may never return."""
 log = get_logger(__name__)
 
 

@@ -41,7 +41,7 @@ class ClusterRange:
         return {other for part in self._held.get(node, ()) for other in self._owners[part]} - {node}
 
     def allocate(self, node: str) -> str | None:
-        """Give a node the next free part, going round so that a part just freed rests longest; None when all are held."""
+        """Allocate the next free subnet, round-robin so that a freed one is reused last. Return None if none is free."""
         if len(self._owners) >= self._count:
             return None
         while self._next in self._owners:

@@ -183,7 +183,7 @@ class PersistentVolumeBinder(KeyedController):
     # -- one step
 
     async def reconcile(self, key: str) -> float | None:
-        """Bring one claim or volume a step on. What was written comes back as an event and calls for the next."""
+        """Take the next step for a claim or volume. The watch event of each write triggers the following step."""
         if key.startswith(WAITING):
             async for waiting in each(self._claims.by_index(WAITING_INDEX, key.removeprefix(WAITING)), ENQUEUE_COST):
                 self.loop.queue.add(f"{CLAIM}{own_key(waiting)[0]}")

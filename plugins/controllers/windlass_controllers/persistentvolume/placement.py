@@ -9,7 +9,7 @@ SNAPSHOT = "VolumeSnapshot"
 
 
 def source_of_content(claim: ObjView) -> tuple[str, str]:
-    """Return (kind, namespace/name) of what a claim's volume is to start as a copy of, empty for nothing."""
+    """Return the kind and `namespace/name` of a claim's data source. Both are empty if it has none."""
     spec = claim["spec"]
     source = spec.get("dataSourceRef") or spec.get("dataSource")
     return (source["kind"], f"{claim['metadata']['namespace']}/{source['name']}") if source else ("", "")

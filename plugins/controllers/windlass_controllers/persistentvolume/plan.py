@@ -169,7 +169,7 @@ def _request_provisioning(claim: Obj, name: str, storage_class: Obj | None, view
 
 
 def plan_volume(volume: Obj, claim: Mapping[str, Any] | None, now: str) -> Step:
-    """Return the next step for a volume. `claim` is what its claimRef names by namespace and name, if it is there."""
+    """Return the next step for a volume. `claim` is the claim that its claimRef names, if that exists."""
     reference = claim_ref(volume)
     if not reference.get("uid"):
         return _phase(volume, "Available", now)

@@ -1,8 +1,8 @@
 """One step of the binder: at most one write, and the Event to record. Pure.
 
-Claim and volume are bound by four writes: the volume names the claim, the volume is Bound, the claim names the volume,
-the claim is Bound. Each is decided from what is there, so a binder that dies after any of them goes on with the next.
-The first decides: two claims that want one volume write the same object, and one of them loses.
+Binding takes four writes: the volume names the claim, the volume is Bound, the claim names the volume, the claim is
+Bound. Each depends only on stored state, so a restarted binder continues with the next. The first write settles races:
+two claims that choose one volume update the same object, and one gets a conflict.
 """
 
 from collections.abc import Mapping

@@ -39,7 +39,7 @@ def _ended(pod: Mapping[str, Any]) -> list[str]:
 
 
 class PodGcController(KeyedController):
-    """A key is one pod; `ended` stands for all that have ended."""
+    """A key is a pod. The key `ended` represents all terminated pods."""
 
     def __init__(self, context: ControllerContext) -> None:
         super().__init__("podgc", context)

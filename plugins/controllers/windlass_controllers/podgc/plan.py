@@ -13,7 +13,7 @@ COLLECTED = "DeletionByPodGC"
 
 
 def is_orphaned(pod: Mapping[str, Any], missing_seconds: float | None) -> bool:
-    """Return whether the pod's node has been missing for long enough (None: it is there)."""
+    """Return whether the pod's node has been missing for long enough. None means that the node exists."""
     return missing_seconds is not None and missing_seconds >= QUARANTINE_SECONDS and bool(pod["spec"].get("nodeName"))
 
 
@@ -29,7 +29,7 @@ def is_half_collected(pod: Mapping[str, Any]) -> bool:
 
 
 def failed_status(pod: Mapping[str, Any], now: str, why: str = "node no longer exists") -> Obj:
-    """Return the status of a pod whose node will not end it."""
+    """Return the final status of a pod whose node cannot terminate it."""
     status = pod.get("status") or {}
     if status.get("phase") in {"Succeeded", "Failed"}:
         return dict(status)
@@ -38,7 +38,7 @@ def failed_status(pod: Mapping[str, Any], now: str, why: str = "node no longer e
 
 
 def beyond(ended: Sequence[Obj], limit: int) -> list[Obj]:
-    """Return the ended pods that are too many: evicted ones first, then the oldest."""
+    """Return the terminated pods above the limit: evicted ones first, then the oldest."""
 
     def rank(pod: Obj) -> tuple[bool, str]:
         return (pod.get("status") or {}).get("reason") != "Evicted", str(pod["metadata"].get("creationTimestamp") or "")

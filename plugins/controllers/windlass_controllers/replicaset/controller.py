@@ -1,4 +1,4 @@
-"""Keeps as many pods alive as each ReplicaSet wants."""
+"""Maintains the desired number of pods for each ReplicaSet."""
 
 from collections.abc import Callable
 

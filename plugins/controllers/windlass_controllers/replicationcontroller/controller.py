@@ -1,4 +1,4 @@
-"""Keeps as many pods alive as each ReplicationController wants, exactly as for a ReplicaSet."""
+"""Maintains the desired number of pods for each ReplicationController, exactly as for a ReplicaSet."""
 
 from windlass import Obj
 from windlass.apis.resources import REPLICATIONCONTROLLERS

@@ -1,7 +1,7 @@
-"""Keeps the use of every ResourceQuota true.
+"""Keeps the usage of every ResourceQuota accurate.
 
-Admission charges what comes; this controller finds what went, what was there before the quota, and what went wrong.
-A charge whose object does not show yet counts as well (see `quota_charges`), so it never takes back too much.
+Admission charges new objects. This controller accounts for deleted objects, objects older than the quota, and failed
+writes. A charge whose object is not in the cache yet also counts (see `quota_charges`), so usage is never too low.
 """
 
 from collections.abc import Mapping
@@ -19,7 +19,7 @@ from windlass_controllers.ownership import gather_seconds
 from windlass_controllers.resourcequota.monitors import GONE, Monitors
 
 SOON_SECONDS = 1.0
-"""How long charges may gather before they are looked through: each one changes the quota."""
+"""How long charges are batched before they are checked. Each one updates the quota."""
 NOT_SYNCED_SECONDS = 0.1
 RESYNC_SECONDS = 300.0
 

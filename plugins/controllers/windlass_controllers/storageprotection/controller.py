@@ -40,7 +40,7 @@ class ClaimProtection(KeyedController):
         self.loop.feed(self._pods, claim_keys, among=self._claims)
 
     async def reconcile(self, key: str) -> float | None:
-        """Give a claim its finalizer, or take it away when the claim may go."""
+        """Add a claim's finalizer, or remove it when the claim may be deleted."""
         claim = self._claims.get(*split_key(key))
         if claim is None:
             return None
@@ -70,7 +70,7 @@ class VolumeProtection(KeyedController):
         self.loop.feed(self._volumes, own_key)
 
     async def reconcile(self, name: str) -> float | None:
-        """Give a volume its finalizer, or take it away when the volume may go."""
+        """Add a volume's finalizer, or remove it when the volume may be deleted."""
         volume = self._volumes.get("", name)
         if volume is None:
             return None

@@ -16,7 +16,7 @@ def plan_eviction(
     first_seen: Mapping[tuple[str, str], datetime],
     now: datetime,
 ) -> float | None:
-    """Return in how many seconds to evict: 0 now, None not at all. A pod on its way out already is left alone."""
+    """Return the seconds until the eviction: 0 for now, None for never. A terminating pod is not evicted."""
     if node is None or pod["metadata"].get("deletionTimestamp"):
         return None
     taints = (node.get("spec") or {}).get("taints") or ()

@@ -32,7 +32,7 @@ class TtlAfterFinishedController(KeyedController):
         self.loop.feed(self._jobs, own_key)
 
     async def reconcile(self, key: str) -> float | None:
-        """Delete a Job whose time is over; come back for one whose time is to come."""
+        """Delete a Job whose TTL has expired, or requeue it for that time."""
         job = self._jobs.get(*split_key(key))
         left = seconds_left(job, self._clock.now()) if job is not None else None
         if job is None or left is None:

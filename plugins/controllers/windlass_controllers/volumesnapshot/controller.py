@@ -67,7 +67,7 @@ class VolumeSnapshotController(KeyedController):
         return [key for snapshot in waiting for key in own_key(snapshot)]
 
     async def reconcile(self, key: str) -> float | None:
-        """Bring one of them a step on."""
+        """Take the next step for a snapshot or a content."""
         if key.startswith(CONTENT):
             await self._reconcile_content(key.removeprefix(CONTENT))
             return None

@@ -30,7 +30,7 @@ MAX_CLASSES = 64
 LARGE_BATCH = 16
 """From this many pods on, a class gets a vector of its own."""
 LOOKAHEAD_ROWS = 2048
-"""How many rows are looked ahead for in one evaluation, which costs hardly more than for one."""
+"""How many rows one look-ahead evaluates. That costs little more than a single row."""
 TIE_SPAN = 1e-6
 """Scores that differ by less are equal: the seeded order of rows decides."""
 
@@ -295,7 +295,7 @@ class BatchPlanner:
         state.levels.extend(scores.reshape(len(levels), size))
 
     def _advance(self, state: _ClassState, pod: PodInfo, row: int, more: int) -> None:
-        """Bring the row that got a pod up to date from what was evaluated for all rows at once."""
+        """Update the row that received a pod from the look-ahead's results."""
         if state.named is not None:
             return
         level = int(state.level[row]) + 1

@@ -1,4 +1,4 @@
-"""The binding cycle: permit, pre_bind, bind. Pods for which no plugin does any of these go through it together."""
+"""The binding cycle: permit, pre_bind, bind. Pods that need no plugin in these steps are bound in batches."""
 
 import asyncio
 from collections.abc import Sequence
@@ -57,7 +57,7 @@ class Binder:
         return SUCCESS if error is None else await self.settle(pod, node_name, error)
 
     async def post(self, pods: Sequence[Assumed]) -> list[Exception | None]:
-        """Post Bindings, which is all the cycle of pods that are `is_plain`; return for each what is to `settle`."""
+        """Post Bindings, the whole cycle of pods that are `is_plain`. Return each pod's error for `settle`, or None."""
         gone = {node_name for _, node_name in pods if not self._table.has_node(node_name)}
         errors = iter(await self._writer.bind_all([assumed for assumed in pods if assumed.node_name not in gone]))
         return [NotFoundError(f'node "{name}" not found') if name in gone else next(errors) for _, name in pods]

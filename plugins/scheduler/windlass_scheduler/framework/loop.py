@@ -397,7 +397,7 @@ class Scheduler:
     # -- writes to the API server
 
     def _start(self, job: Job) -> None:
-        """Run a job in a task of its own: workers might all wait for what comes later."""
+        """Run a job in its own task, because all workers might be blocked on later jobs."""
         self._group.create_task(self._run_job(job))
 
     async def _bind(self, reserved: _Reserved) -> None:

@@ -231,7 +231,7 @@ class SchedulingQueue:
                 yield len(still_parked)
 
     def awaits_events(self) -> bool:
-        """Return whether any pod waits for something to change, or may come to."""
+        """Return whether any pod waits for a cluster event, or may do so after its binding cycle."""
         return bool(self._unschedulable or self._held)
 
     async def flush(self) -> dict[str, int]:

@@ -188,7 +188,7 @@ class Framework:
     # -- start-up and cluster events
 
     async def start(self, handle: SchedulerHandle) -> None:
-        """Start the plugins that want to be, one after the other. Raises PluginFailureError."""
+        """Start the plugins that implement `start`, in order. Raises PluginFailureError."""
         starting = self._with("start")
         self._not_started = {loaded.name for loaded in starting}
         for loaded in starting:
@@ -199,7 +199,7 @@ class Framework:
             self._not_started.discard(loaded.name)
 
     def stop(self) -> None:
-        """Stop the plugins that want to be, but those whose `start` was cut off."""
+        """Stop the plugins that implement `stop`, except those whose `start` was interrupted."""
         for loaded in self._with("stop"):
             if loaded.name in self._not_started:
                 continue
@@ -272,7 +272,7 @@ class Framework:
         return PreFiltered(frozenset(skipped), SUCCESS, names)
 
     def is_row_local(self, skipped: frozenset[str]) -> bool:
-        """Return whether each plugin that takes part looks at one row at a time."""
+        """Return whether all participating plugins are row-local."""
         return self.other_plugins <= skipped
 
     def _rejections(self, loaded: LoadedPlugin, pod: PodInfo, nodes: TableView) -> Sequence[Rejection]:

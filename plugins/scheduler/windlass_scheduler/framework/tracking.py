@@ -181,7 +181,7 @@ class ClusterTracker:
             self._enqueue(pod)
 
     def _drop_waiting(self, obj: Mapping[str, Any], *, gone: bool) -> None:
-        """Stop scheduling a pod that ended or is being deleted; a bind in flight may yet put the latter on its node."""
+        """Stop scheduling a terminated or terminating pod. A bind in flight may still place a terminating one."""
         uid = _uid(obj)
         self._queue.delete(uid)
         if gone:

@@ -1,7 +1,7 @@
-"""Which volume each claim that waited for its pod gets: where there is one, and which one on the node that was chosen.
+"""Matches WaitForFirstConsumer claims to volumes: which nodes have a match, and which volume on the chosen node.
 
-Both go through the claims from the smallest request up, and through a claim's volumes from the best down, as
-Kubernetes does: what was found for one claim is not there for the next.
+As in Kubernetes, claims are processed from the smallest request up, and each claim's volumes from the best down. A
+volume that matches one claim is not available to the next.
 """
 
 from collections.abc import Callable, Sequence

@@ -30,7 +30,7 @@ class Decisions:
                 self._by_volume.setdefault(decision.volume_name, {})[uid] = decision
 
     def give_back(self, uid: str) -> None:
-        """Forget it; it need not be known."""
+        """Remove a pod's decisions, if it has any."""
         for decision in self._by_pod.pop(uid, ()):
             for index, key in ((self._by_claim, decision.claim), (self._by_volume, decision.volume_name)):
                 pods = index.get(key, {})

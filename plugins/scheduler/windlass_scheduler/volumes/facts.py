@@ -51,7 +51,7 @@ def is_bound_for_good(claim: ObjView) -> bool:
 
 
 class VolumeFacts:
-    """The informers' copies of all that matters for volumes."""
+    """The informer caches that the volume plugins read."""
 
     def __init__(self, handle: SchedulerHandle) -> None:
         informer = handle.informers.informer

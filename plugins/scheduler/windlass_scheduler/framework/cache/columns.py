@@ -252,7 +252,7 @@ class NodeTable:
     # -- pods
 
     def assume(self, pod: PodInfo, row: int) -> None:
-        """Put a pod on a row before the API server knows: until `set_pod` confirms it or `forget` takes it back."""
+        """Assume that a pod is on a row, until `set_pod` confirms it or `forget` removes it."""
         self._place(pod, row)
         self._assumed.add(pod.uid)
 

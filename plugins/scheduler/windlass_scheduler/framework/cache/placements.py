@@ -1,4 +1,4 @@
-"""Which pods are where: what they are to each other, counts per owner, host ports, and the pods themselves."""
+"""The pods on each node, with their affinity data, counts per owner, and host ports."""
 
 from collections import Counter, OrderedDict
 from collections.abc import Hashable, Sequence

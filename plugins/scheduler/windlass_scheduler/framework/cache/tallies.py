@@ -24,7 +24,7 @@ CACHE_SIZE = 512
 DENSE_SIZE = 64
 """How many of them keep their arrays, which are as long as the cluster has nodes."""
 CHANGE_LOG_SIZE = 8192
-"""How many pods' coming and going is remembered. A tally that missed more is counted again."""
+"""How many pod additions and removals are logged. A tally that missed more is recomputed."""
 RECOUNT_STEPS = 8
 """The fixed cost of counting a tally again, in replayed changes."""
 
@@ -81,7 +81,7 @@ class RunningTally:
         return weight
 
     def count(self, placed: Mapping[Neighbour, Mapping[int, int]]) -> None:
-        """Begin again with the pods that are there, as counts by row."""
+        """Restart from the current pods, given as counts by row."""
         self.total = self.counted = 0
         self._sums.clear()
         self.drop_arrays()
@@ -201,6 +201,6 @@ class Tallies:
             yield from self._by_terms.selecting(weigh.target.namespace, weigh.target.labels)
 
     def clear(self) -> None:
-        """Count everything again: something that weights go by has changed."""
+        """Invalidate all tallies, because an input of their weights has changed."""
         self._tallies.clear()
         self._dense.clear()

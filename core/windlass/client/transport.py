@@ -25,8 +25,8 @@ from windlass.errors import RequestTimeoutError, UnavailableError
 CONNECT_SECONDS = 10.0
 REQUEST_SECONDS = 60.0
 MAX_HANDSHAKES = 4
-REQUESTS_PER_TURN = 8
-"""How many requests start in one iteration of the event loop. Each costs about 0.3 ms."""
+REQUESTS_PER_TURN = 16
+"""How many requests start in one iteration of the event loop. Each costs about 0.3 ms. Fewer reduce throughput."""
 KEEPALIVE_IDLE_SECONDS, KEEPALIVE_INTERVAL_SECONDS, KEEPALIVE_PROBES = 15, 5, 3
 """TCP keep-alive: the idle time before the first probe, the probe interval, and the number of probes."""
 

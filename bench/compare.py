@@ -3,7 +3,8 @@
     .venv/bin/python bench/compare.py OTHER_CHECKOUT...
 
 Each checkout needs its own `.venv`. All servers run at once, with TLS and SQLite, on the same core and under the same load,
-so a busy machine affects them alike. The result is the median of the per-round ratios. Every created object is different.
+so a busy machine affects them alike. The result is the geometric mean of the per-round ratios.
+Every created object is different.
 """
 
 import asyncio
@@ -24,7 +25,7 @@ from servers import free_port
 from windlass.cli.local.datadir import DataDir
 from windlass.cli.local.ready import admin_context, fetch
 
-ROUNDS = int(os.environ.get("BENCH_ROUNDS", "12"))
+ROUNDS = int(os.environ.get("BENCH_ROUNDS", "40"))
 CLIENTS = 32
 NAMESPACE = "/api/v1/namespaces/default"
 SERIAL = itertools.count()
@@ -103,8 +104,14 @@ def serve(checkout, data_dir):
 
 async def measure_rounds(servers, workload):
     """Return each server's series of CPU times. The first round only warms up."""
-    rounds = [await asyncio.gather(*(server.measure(*workload) for server in servers)) for _ in range(ROUNDS + 1)]
-    return zip(*rounds[1:], strict=True)
+    series = {server: [] for server in servers}
+    for number in range(ROUNDS + 1):
+        first = number % len(servers)  # the server that is loaded first measures up to 4% slower
+        order = servers[first:] + servers[:first]
+        times = await asyncio.gather(*(server.measure(*workload) for server in order))
+        for server, microseconds in zip(order, times, strict=True):
+            series[server].append(microseconds)
+    return [times[1:] for times in series.values()]
 
 
 def main(others):
@@ -119,7 +126,8 @@ def main(others):
         for name, workload in WORKLOADS.items():
             ours, *theirs = uvloop.run(measure_rounds(servers, workload))
             for checkout, other in zip(checkouts[1:], theirs, strict=True):
-                low, ratio, high = statistics.quantiles(a / b for a, b in zip(ours, other, strict=True))
+                ratios = [a / b for a, b in zip(ours, other, strict=True)]
+                ratio, (low, _, high) = statistics.geometric_mean(ratios), statistics.quantiles(ratios)
                 print(
                     f"{name:<17}{statistics.median(ours):6.0f} µs, {checkout.name} {statistics.median(other):.0f} µs: "
                     f"ratio {ratio:.3f} (quartiles {low:.2f} to {high:.2f})"

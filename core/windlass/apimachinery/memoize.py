@@ -15,26 +15,36 @@ _MISSING: Any = object()
 
 
 def once_for_equals(
-    function: Callable[Values, Result], for_large: Callable[Values, Result] | None = None
+    function: Callable[Values, Result], uncached: Callable[Values, Result] | None = None
 ) -> Callable[Values, Result]:
     """Cache a pure function of JSON values. Its result must be immutable, because all callers share it.
 
     `lru_cache` would have to keep the arguments, or parse them again from the key. A full cache is simply emptied, which
-    is safe in threads and costs each template one more call. `for_large` replaces the function where nothing is cached.
+    is safe in threads and costs each template one more call.
+
+    Pass `uncached` if a result that can be shared costs extra. It is called instead for large arguments, and for those
+    that occur for the first time.
     """
     results: dict[bytes, Result] = {}
+    seen: set[int] = set()
 
     @wraps(function)
     def cached(*values: Values.args, **_none: Values.kwargs) -> Result:
         key = orjson.dumps(values)
         result = results.get(key, _MISSING)
-        if result is _MISSING:
-            if len(key) > MAX_BYTES:
-                return (for_large or function)(*values)  # type: ignore[call-arg]
-            result = function(*values)  # type: ignore[call-arg]
-            if len(results) >= KNOWN_VALUES:
-                results.clear()
-            results[_trimmed(key)] = _trimmed(result)
+        if result is not _MISSING:
+            return result
+        if len(key) > MAX_BYTES:
+            return (uncached or function)(*values)  # type: ignore[call-arg]
+        if uncached is not None and hash(key) not in seen:
+            if len(seen) >= KNOWN_VALUES:
+                seen.clear()
+            seen.add(hash(key))
+            return uncached(*values)  # type: ignore[call-arg]
+        result = function(*values)  # type: ignore[call-arg]
+        if len(results) >= KNOWN_VALUES:
+            results.clear()
+        results[_trimmed(key)] = _trimmed(result)
         return result
 
     return cached

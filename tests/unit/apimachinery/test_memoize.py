@@ -28,3 +28,11 @@ def test_large_values_are_not_kept():
     large = {"a": "x" * MAX_BYTES}
     assert find(large, "spec") == find(large, "spec") == ("spec.a",)
     assert len(asked) == 2
+
+
+def test_a_costly_result_is_computed_only_for_small_values_that_repeat():
+    calls = []
+    find = once_for_equals(lambda _value: calls.append(1) or "shared", uncached=lambda _value: "private")
+    assert [find("a") for _ in range(3)] == ["private", "shared", "shared"]
+    assert [find("x" * MAX_BYTES) for _ in range(3)] == ["private"] * 3
+    assert calls == [1]

@@ -270,7 +270,7 @@ def _decoding_equals_once(decoder: Decoder) -> Decoder:
         decoded = decoder(value, report, None, "")
         return None if report.errors or report.unknown else orjson.dumps(decoded)
 
-    if_valid = once_for_equals(encoded_if_valid, for_large=lambda _value: None)
+    if_valid = once_for_equals(encoded_if_valid, uncached=lambda _value: None)
 
     def decode_once(value: Any, report: Report, node: Node, step: Any) -> Any:
         known = orjson.dumps(value) if value is report.trusted else if_valid(value)

@@ -59,9 +59,10 @@ def update_recorder(backend: Backend, context: RequestContext, target: Target) -
         return after_update(entries, writer, differs, now, by_version)
 
     def record(new: Obj, current: Envelope | None, sent: Any) -> bytes:
-        now = rfc3339(backend.clock.now())
         if current is None:
+            now = new["metadata"].get("creationTimestamp") or rfc3339(backend.clock.now())
             return _created(shape, new, writer, _sent(sent, []) if sent else [], now)
+        now = rfc3339(backend.clock.now())
         if not sent or target.subresource:
             if not current.managed:
                 return b""  # tracking is off for this object until the next apply

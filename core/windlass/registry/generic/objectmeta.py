@@ -111,7 +111,7 @@ def validate_metadata(kind: KindDefinition, obj: Obj) -> list[FieldError]:
         FieldError("metadata.name", f'Invalid value: "{name}": {message}') for message in kind.strategy.check_name(name)
     ]
     found += non_negative(metadata.get("generation", 0), "metadata.generation")
-    return found + validate_finalizer_domains(kind, metadata.get("finalizers") or ())
+    return found + validate_finalizer_domains(kind, metadata["finalizers"]) if metadata.get("finalizers") else found
 
 
 def _validate_prefix(kind: KindDefinition, metadata: Obj) -> list[FieldError]:

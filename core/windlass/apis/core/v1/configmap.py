@@ -4,7 +4,7 @@ from collections.abc import Iterable, Mapping
 from typing import Any
 
 from windlass.apimachinery import names
-from windlass.apimachinery.field_errors import forbidden, invalid, invalid_each, too_long
+from windlass.apimachinery.field_errors import forbidden, invalid, too_long
 from windlass.apimachinery.schema import Bool, Bytes, MapOf, Str
 from windlass.apimachinery.scheme import Column, Strategy
 from windlass.apimachinery.table import AGE
@@ -40,7 +40,7 @@ def decoded_bytes(values: Mapping[str, str]) -> int:
 
 def validate_keys(values: Iterable[str], path: str) -> list[FieldError]:
     """Check the keys, which become file names. An empty key is invalid."""
-    return [error for key in values for error in invalid_each(f"{path}[{key}]", key, names.validate_config_key(key))]
+    return [invalid(f"{path}[{key}]", key, why) for key in values for why in names.validate_config_key(key)]
 
 
 def validate_frozen(new: Mapping[str, Any], old: Mapping[str, Any], fields: tuple[str, ...]) -> list[FieldError]:
@@ -70,11 +70,14 @@ class ConfigMapStrategy(Strategy):
     def validate(self, obj: Obj) -> list[FieldError]:
         """Check the keys, keep text and binary ones apart, and the whole within 1 MiB."""
         data, binary = obj.get("data") or {}, obj.get("binaryData") or {}
-        both = sorted(data.keys() & binary.keys())
-        found = validate_keys(data, "data") + validate_keys(binary, "binaryData")
-        found += [invalid(f"data[{key}]", key, "duplicate of key present in binaryData") for key in both]
-        found += [invalid(f"binaryData[{key}]", key, "duplicate of key present in data") for key in both]
-        return found + ([too_long("", MAX_BYTES)] if text_bytes(data) + decoded_bytes(binary) > MAX_BYTES else [])
+        found, size = validate_keys(data, "data"), text_bytes(data)
+        if binary:
+            both = sorted(data.keys() & binary.keys())
+            found += validate_keys(binary, "binaryData")
+            found += [invalid(f"data[{key}]", key, "duplicate of key present in binaryData") for key in both]
+            found += [invalid(f"binaryData[{key}]", key, "duplicate of key present in data") for key in both]
+            size += decoded_bytes(binary)
+        return [*found, too_long("", MAX_BYTES)] if size > MAX_BYTES else found
 
     def validate_update(self, new: Obj, old: Obj) -> list[FieldError]:
         """Respect `immutable`."""

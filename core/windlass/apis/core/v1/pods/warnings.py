@@ -62,8 +62,7 @@ def _unobeyed(value: Any, branch: _Branch, path: str) -> Iterator[tuple[int, str
         if value not in UNOBEYED[line].harmless:
             yield line, f"{path}: accepted but ignored by this version of the {UNOBEYED[line].part}"
     for name, below in branch.fields.items():
-        inner = value.get(name)
-        if inner is not None:
+        if (inner := value.get(name)) not in (None, {}):
             yield from _unobeyed(inner, below, f"{path}.{name}")
     for name, below in branch.lists.items():
         for index, item in enumerate(value.get(name) or ()):
@@ -101,7 +100,7 @@ def _split_bytes(spec: Mapping[str, Any], path: str) -> Iterator[str]:
         for part in ("requests", "limits"):
             amounts = (container.get("resources") or {}).get(part) or {}
             for name in ("memory", "ephemeral-storage"):
-                if parse_quantity(amounts.get(name, "0")) % 1:
+                if name in amounts and parse_quantity(amounts[name]) % 1:
                     yield (
                         f'{place}.resources.{part}[{name}]: fractional byte value "{amounts[name]}" is invalid, '
                         "must be an integer"

@@ -12,7 +12,7 @@ from typing import Any
 
 from windlass.store.cache.cached import CachedObject
 
-PAGE_SIZE = 512
+PAGE_SIZE = 128
 """A page that exceeds this size is split in two."""
 position_of = attrgetter("position")
 

@@ -8,7 +8,6 @@ import pytest
 
 from tests.support.pods import build_pod
 from tests.support.waiting import eventually
-from windlass.client import Client
 from windlass.client.client import WatchEvent
 from windlass.clock import rfc3339
 from windlass.errors import ForbiddenError, NotFoundError
@@ -62,8 +61,6 @@ class FakeClient:
         if found is None:
             raise NotFoundError("not found")
         return copy.deepcopy(found)
-
-    pages = Client.pages
 
     async def list(self, resource, namespace="", *, field_selector="", **_):
         key = self.key(resource, namespace, field_selector)

@@ -11,9 +11,10 @@ import yaml
 
 from windlass.api.http import rendering
 from windlass.apimachinery.apply import envelope
+from windlass.apimachinery.patches.patch import APPLY_PATCH
 from windlass.apimachinery.selectors import LabelSelector
 from windlass.apis.scheme import builtin_scheme
-from windlass.registry.generic import decoding
+from windlass.registry.generic import applying, decoding
 from windlass.store.cache.watchcache import WatchCache
 
 CONFIGS, PODS = "/api/v1/namespaces/default/configmaps", "/api/v1/namespaces/default/pods"
@@ -187,3 +188,9 @@ async def test_an_object_that_cannot_be_stored_is_rejected_early(
     response = await api.call(method, PODS + "/old" * (method == "PUT"), pod)
     assert (response.status, decode.called) == (413, decoded)
     assert b"Pod is too large: at least " in response.body
+
+
+async def test_an_apply_that_cannot_be_stored_is_not_decoded(api, make, monkeypatch):
+    monkeypatch.setattr(applying, "decode_as_sent", None)
+    body, headers = make.config_map("c") | {"data": {"a": "x" * (2 << 20)}}, {"content-type": APPLY_PATCH}
+    assert (await api.call("PATCH", f"{CONFIGS}/c?fieldManager=m", body, headers=headers)).status == 413

@@ -21,6 +21,7 @@ from windlass.apimachinery.types import Obj
 from windlass.clock import rfc3339
 from windlass.errors import AlreadyExistsError, BadRequestError, ConflictError, ErrorDetails, FieldError, NotFoundError
 from windlass.registry.backend import Backend
+from windlass.registry.commit import check_size
 from windlass.registry.errors import conflict, not_found
 from windlass.registry.generic.create import create
 from windlass.registry.generic.decoding import check_kind, check_types, decode_over, report_unknown
@@ -38,6 +39,8 @@ ATTEMPTS = 8
 
 async def apply_patch(backend: Backend, context: RequestContext, target: Target, patch: Patch) -> Written:
     """Apply to an object or its status. Create the object if it does not exist."""
+    if patch.body.large:
+        await offload(check_size, backend, target.kind, patch.body.value)
     config = await offload(_decode, context, target, patch.body, when=patch.body.large)
     exists = await _exists(backend, target)
     for _ in range(ATTEMPTS):

@@ -7,6 +7,8 @@ from contextlib import ExitStack
 
 import pytest
 
+from windlass.registry.generic.continuation import MAX_SNAPSHOTS
+
 PAGE = "limit=1"
 
 
@@ -107,7 +109,7 @@ def test_an_expired_continue_token_goes_on(api, configmaps):
     assert first["metadata"]["remainingItemCount"] == 5
     create(api, configmaps, "c2-new")
     # The server keeps a bounded number of old lists: these push the first one out.
-    for number in range(70):
+    for number in range(MAX_SNAPSHOTS):
         api.request("GET", f"{configmaps}?{PAGE}&labelSelector=x!%3Dy{number}").expect(200)
     said = api.request("GET", f"{configmaps}?{PAGE}&continue={first['metadata']['continue']}").expect(410)
     assert said["reason"] == "Expired"

@@ -74,17 +74,16 @@ class Registry:
     ) -> reading.Listing:
         """Delete all selected objects, some at a time; return them as they were. Objects that vanish meanwhile are fine."""
         listing = await self.list(namespace, options)
-        queue = list(reversed(listing.items))
+        queue = iter(listing.items)
 
         async def work() -> None:
-            while queue:
-                item = queue.pop()
+            for item in queue:
                 try:
                     await self.delete(context, Target(self.kind, item.namespace, item.name), how)
                 except NotFoundError:
                     continue
 
-        await _all([work() for _ in range(min(COLLECTION_WORKERS, len(queue)))])
+        await _all([work() for _ in range(min(COLLECTION_WORKERS, len(listing.items)))])
         return listing
 
     async def get_scale(self, namespace: str, name: str, *, resource_version: str = "") -> dict[str, Any]:

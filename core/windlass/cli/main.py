@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Any
 
 import click
 
+from windlass.cli.terminal import filtered_output, unfiltered_output
 from windlass.errors import WindlassError
 from windlass.gc_tuning import seldom_collecting
 
@@ -63,7 +64,10 @@ class WindlassGroup(click.Group):
     ) -> tuple[str | None, click.Command | None, list[str]]:
         """Keep the command's arguments, which may say where its plugin is, or name a configuration that disables it."""
         ctx.meta[ARGUMENTS] = args
-        return super().resolve_command(ctx, args)
+        name, command, rest = super().resolve_command(ctx, args)
+        if name and name not in OWN_COMMANDS and not self._from_plugins(ctx).is_built_in(name):
+            ctx.with_resource(unfiltered_output())
+        return name, command, rest
 
     def _from_plugins(self, ctx: click.Context) -> "PluginCommands":
         from windlass.cli.plugin_commands import PluginCommands  # noqa: PLC0415 - see the class docstring
@@ -82,8 +86,9 @@ def cli() -> None:
 def main(run: Callable[..., Any] = cli.main) -> None:
     """Entry point: an error that we raise on purpose is one line on stderr and exit code 1."""
     atexit.register(gc.freeze)  # the interpreter's last collections take a fifth of a short command's time
-    try:
-        run(prog_name="windlass")
-    except WindlassError as error:
-        click.echo(f"windlass: {error}", err=True)
-        sys.exit(1)
+    with filtered_output():
+        try:
+            run(prog_name="windlass")
+        except WindlassError as error:
+            click.echo(f"windlass: {error}", err=True)
+            sys.exit(1)

@@ -53,6 +53,11 @@ class PluginCommands:
             raise ConfigError(f"{self._path}: {reason}")
         return owned.value
 
+    def is_built_in(self, name: str) -> bool:
+        """Return whether a command belongs to a built-in plugin."""
+        owned = self._installed.get(name)
+        return owned is not None and not self._manager.records[owned.owner].is_third_party
+
     def _why_off(self, name: str, plugin: str) -> str:
         if plugin in self._config.blocked:
             return f"{plugin} is in [plugins] blocked"
@@ -60,10 +65,14 @@ class PluginCommands:
         return f"{full} is in [plugins] disabled" if full in self._config.disabled else ""
 
     @cached_property
-    def _installed(self) -> dict[str, Owned[click.Command]]:
+    def _manager(self) -> PluginManager:
         manager = PluginManager(load_config(None).plugins)
         manager.load()
-        return manager.drivers(hookspecs.register_commands)
+        return manager
+
+    @cached_property
+    def _installed(self) -> dict[str, Owned[click.Command]]:
+        return self._manager.drivers(hookspecs.register_commands)
 
     @cached_property
     def _from_directories(self) -> dict[str, Owned[click.Command]]:

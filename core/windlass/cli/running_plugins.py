@@ -52,9 +52,8 @@ def read_reports(data_dir: DataDir, kubeconfig: Path | None) -> list[Obj]:
     return []
 
 
-def printable(text: str) -> str:
-    """Replace control characters in text that another machine wrote."""
-    return "".join(char if char.isprintable() else " " for char in text)
+def _one_line(text: str) -> str:
+    return " ".join(text.split())
 
 
 def summary(report: Obj, *, wide: bool = False) -> str:
@@ -65,7 +64,7 @@ def summary(report: Obj, *, wide: bool = False) -> str:
         version = "" if one.get("version", "-") == "-" else f" {one['version']}"
         parts.append(one["name"] + version + ("" if one["state"] == "loaded" else f" ({one['state']})"))
     parts += sorted(name for one in plugins for name in one.get("drivers") or () if wide or name.startswith(CHOSEN))
-    return printable(("(stale) " if is_stale(report) else "") + ", ".join(parts))
+    return _one_line(("(stale) " if is_stale(report) else "") + ", ".join(parts))
 
 
 def rows(reports: Sequence[Obj], *, wide: bool) -> Iterator[tuple[str, str, str]]:
@@ -76,10 +75,10 @@ def rows(reports: Sequence[Obj], *, wide: bool) -> Iterator[tuple[str, str, str]
             report["spec"]["instance"]
         )
     for (process, text), instances in sorted(groups.items()):
-        yield printable(process), printable(", ".join(instances) if wide else shortened(instances)), text
+        yield _one_line(process), _one_line(", ".join(instances) if wide else shortened(instances)), text
 
 
 def warn_about_findings(reports: Sequence[Obj]) -> None:
     """Print the failed plugins and the differences between processes."""
     for finding in compare_reports(reports):
-        click.echo(f"warning: {printable(finding.describe())}", err=True)
+        click.echo(f"warning: {_one_line(finding.describe())}", err=True)

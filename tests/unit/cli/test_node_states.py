@@ -19,11 +19,11 @@ def api(*nodes):
 
 
 def test_other_machines_are_shown_but_do_not_fail_this_one(capsys):
-    lost = node("away", status="Unknown", reason="NodeStatusUnknown", message="no heartbeat\x1b[2J")
+    lost = node("away", status="Unknown", reason="NodeStatusUnknown", message="no\nheartbeat")
     assert report_nodes(CLUSTER, api(lost, node("here", status="True")), ["here"])
     assert capsys.readouterr().out.splitlines() == [
         "node here: Ready; runtime docker, network bridge, store sqlite",
-        "node away: NotReady (NodeStatusUnknown: no heartbeat [2J); on another machine, 192.0.2.7",
+        "node away: NotReady (NodeStatusUnknown: no heartbeat); on another machine, 192.0.2.7",
     ]
 
 

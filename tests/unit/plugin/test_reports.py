@@ -119,12 +119,12 @@ class TestWithOneNode:
 
     def test_plugins_list_shows_the_nodes_and_their_differences(self, windlass_cluster, tmp_path):
         spec = windlass_cluster.wait_for("pluginreports", "node1")["spec"]
-        extra = plugin("gpus", distribution="gpus", version="2\x1b[2J")
+        extra = plugin("gpus", distribution="gpus", version="2\nb")
         other = report("node2", *spec["plugins"], extra, version=spec["version"])
         windlass_cluster.run(lambda client: client.create(PLUGINREPORTS, other))
         options = ["--data-dir", str(tmp_path), "--kubeconfig", str(windlass_cluster.kubeconfig)]
         result = CliRunner().invoke(cli, ["plugins", "list", *options], catch_exceptions=False)
-        assert f"windlass {spec['version']}, gpus 2 [2J, runtimes/hollow" in result.stdout
+        assert f"windlass {spec['version']}, gpus 2 b, runtimes/hollow" in result.stdout
         assert "warning: plugin gpus differs: not installed on node1; loaded on node2" in result.stderr
 
     def test_the_report_of_a_silent_node_is_shown_as_stale(self, windlass_cluster, tmp_path):

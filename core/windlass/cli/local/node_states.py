@@ -29,7 +29,7 @@ def _problem(node: Obj) -> str:
     if ready.get("status") == "True":
         return ""
     reason = ": ".join(filter(None, (ready.get("reason"), ready.get("message")))) or "it has not reported its status"
-    return "".join(char if char.isprintable() else " " for char in reason)
+    return " ".join(reason.split())
 
 
 def _drivers(cluster: Cluster) -> str:

@@ -88,11 +88,17 @@ class PodSecurity:
 
     def policy(self, labels: Mapping[str, str], mode: str) -> Policy:
         """Return a namespace's policy of one mode. A label that names no level means the strictest one, as upstream."""
-        level = labels.get(PREFIX + mode)
-        if level is None:
-            return self.defaults.get(mode, ANYTHING)
-        version = labels.get(f"{PREFIX}{mode}-version", "latest")
+        default = self._default(labels, mode)
+        level = labels.get(PREFIX + mode, default.level)
+        version = labels.get(f"{PREFIX}{mode}-version", default.version)
         return Policy(level if level in LEVELS else LEVELS[-1], version if VERSION.fullmatch(version) else "latest")
+
+    def _default(self, labels: Mapping[str, str], mode: str) -> Policy:
+        """Return the configured policy. Without a `warn` label, a stricter `enforce` label also warns."""
+        configured = self.defaults.get(mode, ANYTHING)
+        if mode == "warn" and PREFIX + "enforce" in labels and PREFIX + "warn" not in labels:
+            return max(configured, self.policy(labels, "enforce"), key=lambda policy: LEVELS.index(policy.level))
+        return configured
 
     def _exempt(self, request: AdmissionRequest, spec: Mapping[str, Any]) -> bool:
         return (

@@ -92,8 +92,23 @@ def test_audit_is_logged():
     ],
 )
 def test_templates_are_warned_of_and_never_refused(resource, obj):
-    found = validate(obj, labels(enforce="baseline", warn="baseline"), what=resource)
+    found = validate(obj, labels(enforce="baseline"), what=resource)
     assert found == ['would violate PodSecurity "baseline:latest": host namespaces (hostNetwork=true)']
+    assert validate(obj, labels(enforce="baseline", warn="privileged"), what=resource) == []
+
+
+@pytest.mark.parametrize(
+    ("configured", "labelled", "expected"),
+    [
+        ({}, labels(enforce="restricted", enforce_version="v1.30"), "restricted:v1.30"),
+        ({}, labels(enforce="restricted", enforce_version="v1.30", warn_version="v1.29"), "restricted:v1.29"),
+        ({}, labels(enforce="restricted", enforce_version="v1.30", warn="baseline"), "baseline:latest"),
+        ({"warn": Policy("restricted")}, labels(enforce="baseline"), "restricted:latest"),
+        ({"enforce": Policy("baseline")}, {}, "privileged:latest"),
+    ],
+)
+def test_the_level_of_warnings_follows_the_enforce_label(configured, labelled, expected):
+    assert str(PodSecurity(configured).policy(labelled, "warn")) == expected
 
 
 def test_what_cannot_change_the_verdict_is_not_asked_again():

@@ -50,7 +50,8 @@ class Provider(ThreadingHTTPServer):
 class Documents(BaseHTTPRequestHandler):
     def do_GET(self):
         self.server.requests.append(self.path)
-        self.send_response(200 if self.path in self.server.documents else 503)
+        is_blocked = not self.headers["User-Agent"].startswith("windlass/")  # as a CDN blocks urllib
+        self.send_response(403 if is_blocked else 200 if self.path in self.server.documents else 503)
         self.end_headers()
         self.wfile.write(json.dumps(self.server.documents.get(self.path)).encode())
 
@@ -122,6 +123,15 @@ def test_an_invalid_token_is_rejected(provider, changes, reason):
     assert authenticate(provider.token(**valid))
     with pytest.raises(UnauthorizedError, match=reason):
         authenticate(provider.token(**valid | changes))
+
+
+def test_the_providers_clock_may_be_a_minute_ahead_but_expiry_is_exact(provider):
+    authenticate = build(provider)
+    assert authenticate(provider.token(nbf=time.time() + 55, iat=time.time() + 55))
+    with pytest.raises(UnauthorizedError, match="not yet valid"):
+        authenticate(provider.token(nbf=time.time() + 290))
+    with pytest.raises(UnauthorizedError, match="expired"):
+        authenticate(provider.token(exp=time.time() - 1))
 
 
 async def test_keys_are_rotated_and_survive_an_outage(provider):

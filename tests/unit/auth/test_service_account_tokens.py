@@ -243,6 +243,13 @@ def test_a_broken_key_is_named(tmp_path, content):
         load_or_create(tmp_path)
 
 
+def test_a_token_of_a_server_whose_clock_is_ahead_is_valid(box):
+    claims = jwt.decode(box.token(), options={"verify_signature": False})
+    box.tokens.check_times({**claims, "nbf": claims["nbf"] + 59, "iat": claims["iat"] + 59})
+    with pytest.raises(UnauthorizedError, match="not valid yet"):
+        box.tokens.check_times({**claims, "nbf": claims["nbf"] + 61})
+
+
 def test_others_can_check_our_tokens_by_the_published_keys(box):
     published = jwt.PyJWKSet.from_dict(box.tokens.keys.jwks())
     token = box.token()

@@ -1,12 +1,14 @@
 """Authenticates the ID tokens of an OpenID Connect provider."""
 
 import ssl
+import time
 from collections.abc import Mapping
 from typing import Any
 
 import jwt
 
 from windlass.auth.authn.oidc_keys import ProviderKeys
+from windlass.auth.service_accounts.tokens import CLOCK_SKEW_SECONDS
 from windlass.clock import Clock
 from windlass.errors import ConfigError, UnauthorizedError
 from windlass.plugin.interfaces.authn import Credentials, UserInfo
@@ -44,16 +46,20 @@ class OidcAuthenticator:
         reason = "its signing key is not known; retry, then see the API server's log"
         for key in self._keys.matching(key_id):
             try:
-                return jwt.decode(
+                claims = jwt.decode(
                     token,
                     key.key,
                     algorithms=self._options["signing_algorithms"],
                     audience=self._options["client_id"],
-                    # The provider's clock may be ahead, and `iat` is only informative.
-                    options={"require": ["exp"], "verify_iat": False},
+                    leeway=CLOCK_SKEW_SECONDS,
+                    options={"require": ["exp"], "verify_iat": False},  # `iat` is only informative
                 )
             except (jwt.PyJWTError, TypeError) as error:  # TypeError: a key of another type
                 reason = str(error)
+            else:
+                if int(claims["exp"]) <= time.time():  # PyJWT applies its leeway to the expiry too
+                    raise _rejected("it has expired")
+                return claims
         raise _rejected(reason)
 
     def _user(self, claims: Mapping[str, Any]) -> UserInfo:

@@ -17,6 +17,7 @@ import jwt
 
 from windlass.clock import Clock
 from windlass.logs import get_logger
+from windlass.version import __version__
 
 MIN_INTERVAL_SECONDS = 10.0
 """Anyone can send a token with an unknown key ID, so this limits the requests to the provider."""
@@ -36,6 +37,7 @@ class ProviderKeys:
         self._thread: threading.Thread | None = None
         # Without an HTTPHandler, neither a `jwks_uri` nor a redirect can lead to plain HTTP or to a file.
         self._opener = urllib.request.OpenerDirector()
+        self._opener.addheaders = [("User-Agent", f"windlass/{__version__}")]  # CDNs block urllib's own
         for handler in (
             urllib.request.ProxyHandler(),
             urllib.request.HTTPSHandler(context=tls),

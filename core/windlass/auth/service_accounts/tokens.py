@@ -24,6 +24,8 @@ LEGACY_ISSUER = "kubernetes/serviceaccount"
 LEGACY_CLAIMS = "kubernetes.io/serviceaccount/"
 CLAIMS = "kubernetes.io"
 REQUIRED = ("exp", "iat", "nbf", "iss", "sub", "aud")
+CLOCK_SKEW_SECONDS = 60
+"""How far an issuer's clock may be ahead, as in kube-apiserver. Expiry is exact."""
 MAX_TOKEN_BYTES = 16 * 1024
 Claims = Mapping[str, Any]
 
@@ -130,7 +132,7 @@ class ServiceAccountTokens:
         now = self._clock.now().timestamp()
         if now >= claims["exp"]:
             raise UnauthorizedError("the service account token has expired")
-        if now < int(claims["nbf"]) or now < int(claims["iat"]):
+        if now + CLOCK_SKEW_SECONDS < max(claims["nbf"], claims["iat"]):
             raise UnauthorizedError("the service account token is not valid yet")
 
     def _header(self, token: str) -> tuple[Claims, str]:

@@ -13,21 +13,20 @@ from windlass.apis.resources import NODES, PLUGINREPORTS
 from windlass.cli.connection import connect, kubeconfig_variable
 from windlass.cli.local.cluster import Cluster
 from windlass.cli.local.datadir import DataDir
-from windlass.cli.local.ready import RESPONSE_SECONDS, ApiReader
+from windlass.cli.local.ready import REPORTS, RESPONSE_SECONDS, ApiReader
 from windlass.errors import ForbiddenError, WindlassError
 from windlass.plugin.reports.comparing import compare_reports, is_stale, mark_stale, shortened
 
 if TYPE_CHECKING:
     from windlass.client.client import Client
 
-PATH = f"/apis/{PLUGINREPORTS.api_version}/{PLUGINREPORTS.plural}"
 CHOSEN = ("stores/", "runtimes/", "network_drivers/", "service_proxies/", "policy_drivers/", "dns_drivers/")
 """The built-in drivers that a summary names, because they are chosen from several."""
 
 
 def read_local_reports(cluster: Cluster, api: ApiReader) -> list[Obj]:
     """Return all reports, or on a joined machine its own. Empty if they cannot be read."""
-    return mark_stale(api.visible(PATH, cluster), api.visible("/api/v1/nodes", cluster))
+    return mark_stale(api.visible(REPORTS, cluster), api.visible("/api/v1/nodes", cluster))
 
 
 def read_reports(data_dir: DataDir, kubeconfig: Path | None) -> list[Obj]:

@@ -6,7 +6,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from windlass.cli.local import members, ready
+from windlass.cli.local import ready
 
 
 @pytest.fixture
@@ -16,10 +16,11 @@ def processes(monkeypatch, tmp_path):
     return SimpleNamespace(get=lambda _: SimpleNamespace(running=True), log_path=lambda name: tmp_path / name)
 
 
-def test_each_problem_is_printed_once(processes, capsys):
-    problems = ["", "no network", "no network", "no runtime", ""]
+def test_the_goal_and_each_problem_are_printed_once(processes, capsys, tmp_path):
+    problems = ["", "", "no network", "no network", "no runtime", ""]
     ready.wait_until(iter([*(False for _ in problems), True]).__next__, processes, "agent", iter(problems).__next__)
     assert capsys.readouterr().err.splitlines() == [
+        f"waiting for agent to start; its log is {tmp_path}/agent",
         "agent is not ready yet: no network",
         "agent is not ready yet: no runtime",
     ]
@@ -36,18 +37,42 @@ def test_failed_readiness_checks_are_the_api_servers_problem():
     assert ready.why_api_not_ready(api) == "store failed"
 
 
-@pytest.mark.parametrize(("tainted_reads", "warns"), [(3, False), (1000, True)])
-def test_up_waits_for_the_readiness_taints_to_be_removed(processes, monkeypatch, capsys, tainted_reads, warns):
+def test_a_certificate_error_is_the_api_servers_problem():
+    api = SimpleNamespace(fetch=lambda _: (0, b"[SSL: CERTIFICATE_VERIFY_FAILED] certificate is not yet valid"))
+    assert ready.why_api_not_ready(api).endswith("not yet valid; run `windlass doctor`")
+
+
+@pytest.mark.parametrize(
+    ("controller", "tainted_reads", "printed"),
+    [
+        ("nodelifecycle", 3, ["waiting for"]),
+        ("nodelifecycle", 1000, ["waiting for", "warning: node"]),
+        ("job", 1000, ["warning: node"]),
+    ],
+)
+def test_up_waits_for_the_readiness_taints_only_if_a_controller_removes_them(
+    processes, capsys, controller, tainted_reads, printed
+):
     reads = count()
 
     def get(path):
-        if "/leases/" in path:
-            return {"spec": {"renewTime": "2026-01-02T00:00:00Z"}}
+        if path == ready.REPORTS:
+            return {
+                "items": [{"spec": {"process": "manager", "plugins": [{"drivers": [f"controllers/{controller}"]}]}}]
+            }
         keys = ["dedicated", *(["node.kubernetes.io/not-ready"] if next(reads) < tainted_reads else [])]
-        conditions = [{"type": "Ready", "status": "True"}]
-        return {"spec": {"taints": [{"key": key} for key in keys]}, "status": {"conditions": conditions}}
+        return {"spec": {"taints": [{"key": key} for key in keys]}}
 
-    monkeypatch.setattr(ready.ApiReader, "of", lambda *_: SimpleNamespace(get=get, close=lambda: None))
-    members.wait_alive(None, None, members.Member("one", ""), processes, datetime(2026, 1, 1, tzinfo=UTC))
-    assert ("node one is Ready but still has the taint" in capsys.readouterr().err) is warns
-    assert warns or next(reads) == tainted_reads + 1
+    ready.wait_untainted(SimpleNamespace(get=get), "one")
+    lines = capsys.readouterr().err.splitlines()
+    assert [" ".join(line.split()[:2]) for line in lines] == printed
+    assert all("controllers/nodelifecycle" in line for line in lines)
+
+
+@pytest.mark.parametrize(("year", "is_new"), [(2019, False), (2021, True), (2999, False)])
+def test_a_lease_is_new_by_its_date_or_once_it_changes(year, is_new):
+    spec = {"holderIdentity": "one", "renewTime": f"{year}-01-01T00:00:00Z"}
+    lease = ready.LeaseRenewal(SimpleNamespace(get=lambda _: {"spec": spec}), "", datetime(2020, 1, 1, tzinfo=UTC))
+    assert [lease.has_happened(), lease.has_happened()] == [is_new, is_new]
+    spec["renewTime"] = f"{year}-01-01T00:00:10Z"
+    assert lease.has_happened()

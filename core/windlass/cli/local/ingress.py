@@ -77,7 +77,7 @@ def wait_for_ingress(cluster: Cluster, data_dir: DataDir, member: Member, proces
             KEEP_NGINX not in record.command or _state(data_dir, member).get("pid") == record.pid
         )
 
-    wait_until(has_reported, processes, name, lambda: _why_forbidden(cluster, data_dir))
+    wait_until(has_reported, processes, name, lambda: _why_forbidden(cluster, data_dir), goal=lambda: "configure nginx")
     if problem := _state(data_dir, member).get("problem"):
         raise NotReadyError(f"{name}: {problem}; {log_tail(processes, name)}")
 

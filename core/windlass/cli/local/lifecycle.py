@@ -15,7 +15,7 @@ from windlass.cli.local.datadir import DataDir
 from windlass.cli.local.ingress import ingress_process, remove_ingress, start_ingress, stop_controller, wait_for_ingress
 from windlass.cli.local.members import members, remove_members, start_agent, stop_agent, wait_alive
 from windlass.cli.local.processes import ProcessTable
-from windlass.cli.local.ready import ApiReader, admin_context, fetch, wait_until, why_api_not_ready
+from windlass.cli.local.ready import ApiReader, admin_context, fetch, wait_for_api, wait_until
 from windlass.errors import ConfigError, WindlassError
 from windlass.serving import handover
 
@@ -126,8 +126,8 @@ def _start(cluster: Cluster, data_dir: DataDir, processes: ProcessTable, running
     for member in found:
         start_agent(cluster, data_dir, member, processes)
     api = ApiReader(cluster.server, admin_context(data_dir))
-    wait_until(lambda: api.fetch("/readyz")[0] == 200, processes, "apiserver", lambda: why_api_not_ready(api))
-    wait_until(lambda: api.fetch(MANAGER_LEASE)[0] == 200, processes, "manager")
+    wait_for_api(api, processes)
+    wait_until(lambda: api.fetch(MANAGER_LEASE)[0] == 200, processes, "manager", goal=lambda: "elect a leader")
     for member in found:
         since = datetime.fromtimestamp(0, UTC) if member.process in running else began
         wait_alive(cluster, data_dir, member, processes, since)

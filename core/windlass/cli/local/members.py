@@ -6,7 +6,6 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing
 from dataclasses import dataclass
 from datetime import UTC, datetime
-from functools import partial
 
 import click
 
@@ -17,7 +16,7 @@ from windlass.cli.local.datadir import DataDir
 from windlass.cli.local.expiry import check_node_certificate
 from windlass.cli.local.hosts import Host
 from windlass.cli.local.processes import ProcessTable, clean_environment
-from windlass.cli.local.ready import ApiReader, node_is_alive, wait_untainted, wait_until, why_not_ready
+from windlass.cli.local.ready import ApiReader, wait_for_node, wait_untainted
 from windlass.errors import WindlassError
 
 GRACE_SECONDS = 20
@@ -76,8 +75,7 @@ def start_agent(cluster: Cluster, data_dir: DataDir, member: Member, processes: 
 def wait_alive(cluster: Cluster, data_dir: DataDir, member: Member, processes: ProcessTable, since: datetime) -> None:
     """Wait until the Node accepts pods and its agent has renewed its Lease after `since`. Raises NotReadyError."""
     with closing(ApiReader.of(cluster, data_dir)) as api:
-        is_alive = partial(node_is_alive, api, member.name, since)
-        wait_until(is_alive, processes, member.process, partial(why_not_ready, api, member.name))
+        wait_for_node(api, member.name, since, processes, member.process)
         wait_untainted(api, member.name)
 
 

@@ -8,7 +8,7 @@ import urllib.request
 from collections import deque
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import closing
-from datetime import datetime
+from datetime import UTC, datetime
 from typing import Any
 from urllib.parse import urlsplit
 
@@ -17,6 +17,7 @@ import orjson
 
 from windlass.api_servers import MEMORY, remembered_servers
 from windlass.apimachinery.types import Obj
+from windlass.apis.resources import PLUGINREPORTS
 from windlass.cli.local.cluster import Cluster
 from windlass.cli.local.datadir import DataDir
 from windlass.cli.local.processes import ProcessTable
@@ -27,6 +28,10 @@ POLL_SECONDS, SLOW_POLL_SECONDS = 0.05, 0.25
 START_SECONDS, PROBLEM_SECONDS, QUIET_SECONDS = 300, 55, 5
 RESPONSE_SECONDS = 5.0
 TAINT_SECONDS = 60
+TAINT_CONTROLLER = "controllers/nodelifecycle"
+OTHER_CONTROLLER_SECONDS = 2
+"""How long a plugin that runs instead of `TAINT_CONTROLLER` gets to remove the taint."""
+REPORTS = f"/apis/{PLUGINREPORTS.api_version}/{PLUGINREPORTS.plural}"
 READINESS_TAINTS = ("node.kubernetes.io/not-ready", "node.kubernetes.io/unreachable")
 
 
@@ -122,41 +127,90 @@ class ApiReader:
         self._connection.close()
 
 
-def node_is_alive(api: ApiReader, node: str, since: datetime) -> bool:
-    """Return whether a Node is Ready and its agent has renewed its Lease after `since`."""
-    if _readiness(api, node).get("status") != "True":
-        return False
-    lease = api.get(f"/apis/coordination.k8s.io/v1/namespaces/kube-node-lease/leases/{node}")
-    renewed = lease.get("spec", {}).get("renewTime")
-    return renewed is not None and parse_rfc3339(renewed) >= since
+class LeaseRenewal:
+    """Detects that a Lease was renewed after `since`, also if its holder's clock differs or the clock was set."""
+
+    def __init__(self, api: ApiReader, path: str, since: datetime) -> None:
+        self._api, self._path, self._since = api, path, since
+        self._first_seen = ""
+
+    def has_happened(self) -> bool:
+        """Return whether the Lease is held, and is dated between `since` and now or has changed since the first call."""
+        spec = self._api.get(self._path).get("spec", {})
+        if not (spec.get("holderIdentity") and (renewed := spec.get("renewTime"))):
+            return False
+        self._first_seen = self._first_seen or renewed
+        return renewed != self._first_seen or self._since <= parse_rfc3339(renewed) <= datetime.now(UTC)
+
+
+def wait_for_node(api: ApiReader, node: str, since: datetime, processes: ProcessTable, name: str) -> None:
+    """Wait until a Node is Ready and its agent has renewed its Lease after `since`. Raises NotReadyError."""
+    lease = LeaseRenewal(api, f"/apis/coordination.k8s.io/v1/namespaces/kube-node-lease/leases/{node}", since)
+
+    def is_alive() -> bool:
+        return _readiness(api, node).get("status") == "True" and lease.has_happened()
+
+    def problem() -> str:
+        condition = _readiness(api, node)
+        return str(condition.get("message", "")) if condition.get("status") == "False" else ""
+
+    def goal() -> str:
+        code, body = api.fetch(f"/api/v1/nodes/{node}")
+        if code == 0:
+            return f"reach the API server at {api.server} ({body.decode()})"
+        return f"report that node {node} is Ready" if code == 200 else f"register node {node} (HTTP status {code})"
+
+    wait_until(is_alive, processes, name, problem, goal=goal)
 
 
 def wait_untainted(api: ApiReader, node: str) -> None:
     """Wait until the manager has removed the readiness taints of a Ready Node. Only warns if it does not."""
-    deadline = time.monotonic() + TAINT_SECONDS
-    while True:
-        taints = api.get(f"/api/v1/nodes/{node}").get("spec", {}).get("taints") or ()
-        key = next((one["key"] for one in taints if one["key"] in READINESS_TAINTS), None)
-        if key is None:
+    began, announced = time.monotonic(), False
+    while key := _readiness_taint(api, node):
+        waited = time.monotonic() - began
+        if waited > TAINT_SECONDS or (waited > OTHER_CONTROLLER_SECONDS and _is_disabled(api, TAINT_CONTROLLER)):
+            click.echo(
+                f"warning: node {node} is Ready but still has the taint {key}, so no pod is scheduled on it. Have a "
+                f"manager run {TAINT_CONTROLLER}, or run `kubectl taint node {node} {key}-`",
+                err=True,
+            )
             return
-        if time.monotonic() > deadline:
-            advice = "check that a manager runs the controller nodelifecycle"
-            click.echo(f"warning: node {node} is Ready but still has the taint {key}; {advice}", err=True)
-            return
-        time.sleep(POLL_SECONDS)
+        if waited > QUIET_SECONDS and not announced:
+            click.echo(f"waiting for {TAINT_CONTROLLER} to remove the taint {key} from node {node}", err=True)
+            announced = True
+        time.sleep(POLL_SECONDS if waited < OTHER_CONTROLLER_SECONDS else SLOW_POLL_SECONDS)
+
+
+def _readiness_taint(api: ApiReader, node: str) -> str:
+    taints = api.get(f"/api/v1/nodes/{node}").get("spec", {}).get("taints") or ()
+    return next((one["key"] for one in taints if one["key"] in READINESS_TAINTS), "")
+
+
+def _is_disabled(api: ApiReader, controller: str) -> bool:
+    """Return whether managers have reported their plugins, and none runs a controller. A joined node cannot tell."""
+    specs = (report["spec"] for report in api.get(REPORTS).get("items", ()))
+    plugins = [plugin for spec in specs if spec["process"] == "manager" for plugin in spec.get("plugins") or ()]
+    return bool(plugins) and not any(controller in plugin.get("drivers", ()) for plugin in plugins)
+
+
+def wait_for_api(api: ApiReader, processes: ProcessTable) -> None:
+    """Wait until this machine's API server is ready. Raises NotReadyError."""
+    wait_until(
+        lambda: api.fetch("/readyz")[0] == 200,
+        processes,
+        "apiserver",
+        lambda: why_api_not_ready(api),
+        goal=lambda: f"respond at {api.server}",
+    )
 
 
 def why_api_not_ready(api: ApiReader) -> str:
-    """Return the failed checks of an API server that responds; '' if it does not respond yet or is ready."""
+    """Return the failed checks of an API server that responds, or its TLS error. Otherwise return ''."""
     code, body = api.fetch("/readyz")
+    if code == 0 and b"CERTIFICATE" in body:
+        return f"{body.decode()}; run `windlass doctor`"
     lines = body.decode(errors="replace").splitlines() if code else []
     return "; ".join(line.removeprefix("[-]") for line in lines if line.startswith("[-]"))
-
-
-def why_not_ready(api: ApiReader, node: str) -> str:
-    """Return the message of a Node's condition Ready if that is False, else ''."""
-    condition = _readiness(api, node)
-    return str(condition.get("message", "")) if condition.get("status") == "False" else ""
 
 
 def _readiness(api: ApiReader, node: str) -> dict[str, Any]:
@@ -166,14 +220,19 @@ def _readiness(api: ApiReader, node: str) -> dict[str, Any]:
 
 
 def wait_until(
-    probe: Callable[[], bool], processes: ProcessTable, name: str, problem: Callable[[], str] = lambda: ""
+    probe: Callable[[], bool],
+    processes: ProcessTable,
+    name: str,
+    problem: Callable[[], str] = lambda: "",
+    *,
+    goal: Callable[[], str] = lambda: "start",
 ) -> None:
     """Wait until a probe is true, while the process of that name runs. Raises NotReadyError.
 
-    A process that is only slow gets START_SECONDS. Once `problem` returns a reason why it is not ready, the reason is
-    printed and the process has PROBLEM_SECONDS left.
+    A process that is only slow gets START_SECONDS, and its `goal` is printed. Once `problem` returns a reason why it is
+    not ready, the reason is printed and the process has PROBLEM_SECONDS left.
     """
-    began, reported = time.monotonic(), ""
+    began, reported, announced = time.monotonic(), "", ""
     deadline = began + START_SECONDS
     while True:
         record = processes.get(name)
@@ -187,8 +246,11 @@ def wait_until(
         if now > began + QUIET_SECONDS and (reason := problem()) and reason != reported:
             click.echo(f"{name} is not ready yet: {reason}", err=True)
             deadline, reported = min(deadline, now + PROBLEM_SECONDS), reason
+        if now > began + QUIET_SECONDS and not reported and (step := goal()) != announced:
+            click.echo(f"waiting for {name} to {step}; its log is {processes.log_path(name)}", err=True)
+            announced = step
         if now > deadline:
-            why = f" ({reported})" if reported else ""
+            why = f" ({reported})" if reported else f" (it did not {announced})"
             raise NotReadyError(f"{name} was not ready within {now - began:.0f} s{why}; {log_tail(processes, name)}")
         time.sleep(POLL_SECONDS if now < began + QUIET_SECONDS else SLOW_POLL_SECONDS)
 

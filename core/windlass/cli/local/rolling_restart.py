@@ -12,8 +12,7 @@ from windlass.cli.local.lifecycle import GRACE_SECONDS, MANAGER_LEASE, start_api
 from windlass.cli.local.members import Member, members, start_agent, wait_alive
 from windlass.cli.local.processes import ProcessTable
 from windlass.cli.local.processes.sockets import hold_sockets
-from windlass.cli.local.ready import ApiReader, wait_until, why_api_not_ready
-from windlass.clock import parse_rfc3339
+from windlass.cli.local.ready import ApiReader, LeaseRenewal, wait_for_api, wait_until
 from windlass.errors import WindlassError
 
 DNS_PORT = 53
@@ -58,16 +57,11 @@ def _start(cluster: Cluster, data_dir: DataDir, processes: ProcessTable, name: s
     api, since = ApiReader.of(cluster, data_dir), datetime.now(UTC)
     if name == "apiserver":
         start_apiserver(cluster, data_dir, processes)
-        wait_until(lambda: api.fetch("/readyz")[0] == 200, processes, name, lambda: why_api_not_ready(api))
+        wait_for_api(api, processes)
     elif name == "manager":
         start_manager(cluster, data_dir, processes)
-        wait_until(lambda: _has_leader(api, since), processes, name)
+        wait_until(LeaseRenewal(api, MANAGER_LEASE, since).has_happened, processes, name, goal=lambda: "elect a leader")
     else:
         (member,) = (one for one in members(cluster, data_dir) if one.process == name)
         start_agent(cluster, data_dir, member, processes)
         wait_alive(cluster, data_dir, member, processes, since)
-
-
-def _has_leader(api: ApiReader, since: datetime) -> bool:
-    lease = api.get(MANAGER_LEASE).get("spec", {})
-    return bool(lease.get("holderIdentity")) and parse_rfc3339(lease["renewTime"]) >= since

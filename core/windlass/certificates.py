@@ -20,7 +20,9 @@ from windlass.errors import ConfigError
 
 LIFETIME_SECONDS = 365 * 86400
 BACKDATE = timedelta(minutes=5)
-"""A certificate is valid from this long before it was issued, for machines whose clocks are behind."""
+"""Users' certificates, and all of earlier releases, are valid from this long before they were issued."""
+LONG_BACKDATE = timedelta(days=20 * 365)
+"""The same for the cluster's own, which must survive a clock that is set back. From 1970, X.509 can go no further."""
 RENEW_AFTER = 2 / 3
 """The fraction of its lifetime after which a certificate is renewed."""
 RELOAD_SECONDS = 2.0
@@ -29,10 +31,15 @@ EXPLICIT_VERSION_TAG, UTC_TIME_LENGTH = 0xA0, 13
 
 
 class Validity(NamedTuple):
-    """When a certificate was issued and when it expires."""
+    """The period in which a certificate is valid."""
 
-    issued: datetime
+    starts: datetime
     expires: datetime
+
+    @property
+    def issued(self) -> datetime:
+        """When it was issued, by its issuer's clock. No lifetime is as long as `LONG_BACKDATE`."""
+        return self.starts + (LONG_BACKDATE if self.expires - self.starts > LONG_BACKDATE else BACKDATE)
 
     @property
     def renewal(self) -> datetime:
@@ -40,8 +47,8 @@ class Validity(NamedTuple):
         return self.issued + (self.expires - self.issued) * RENEW_AFTER
 
     def is_due(self, now: datetime, lifetime: timedelta) -> bool:
-        """Return whether it is old enough for renewal, or was issued for longer than the configured lifetime."""
-        return now >= self.renewal or self.expires - self.issued > lifetime
+        """Return whether it is not valid yet, old enough for renewal, or was issued for longer than `lifetime`."""
+        return not self.starts <= now < self.renewal or self.expires - self.issued > lifetime
 
 
 def read_validity(path: Path) -> Validity:
@@ -50,7 +57,7 @@ def read_validity(path: Path) -> Validity:
         start, end = (_time(value.decode()) for _, value in _elements(_fields(path.read_bytes()).validity))
     except (IndexError, ValueError) as error:
         raise ValueError(f"{path} has no PEM certificate") from error
-    return Validity(start + BACKDATE, end)
+    return Validity(start, end)
 
 
 class _Fields(NamedTuple):

@@ -84,7 +84,7 @@ class FakeClient:
         expiry = self.clock.now().timestamp() + obj["spec"]["expirationSeconds"]
         stamp = rfc3339(type(self.clock.now()).fromtimestamp(expiry, self.clock.now().tzinfo))
         self.requests.append(("token", namespace, name, obj["spec"]["boundObjectRef"]["uid"]))
-        return {"status": {"token": f"token-{self.tokens}", "expirationTimestamp": stamp}}
+        return {**obj, "status": {"token": f"token-{self.tokens}", "expirationTimestamp": stamp}}
 
 
 class Box:

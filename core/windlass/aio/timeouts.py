@@ -9,6 +9,7 @@ from windlass.aio.tasks import first
 from windlass.clock import Clock
 
 T = TypeVar("T")
+JUMP_CHECK_SECONDS, JUMP_SECONDS = 5.0, 30.0
 
 
 async def within(clock: Clock, seconds: float, work: Awaitable[T]) -> T:
@@ -23,6 +24,17 @@ async def wait_event(event: asyncio.Event, clock: Clock, seconds: float | None) 
     """Wait until the event is set, but at most `seconds`. None means no limit."""
     with suppress(TimeoutError):
         await (event.wait() if seconds is None else within(clock, seconds, event.wait()))
+
+
+async def clock_jump(clock: Clock) -> None:
+    """Wait until the wall clock is set or the machine resumes from a suspend. Timers notice neither."""
+
+    def offset() -> float:
+        return clock.now().timestamp() - clock.monotonic()
+
+    before = offset()
+    while abs(offset() - before) < JUMP_SECONDS:
+        await clock.sleep(JUMP_CHECK_SECONDS)
 
 
 class Deadline:

@@ -5,6 +5,8 @@ from contextlib import suppress
 from datetime import timedelta
 from pathlib import Path
 
+from windlass.aio import first
+from windlass.aio.timeouts import clock_jump
 from windlass.certificates import Validity, read_validity, replace_certificate
 from windlass.clock import Clock, rfc3339
 from windlass.errors import ConfigError
@@ -30,7 +32,7 @@ class CertificateRenewal:
         interval = min(max(self._lifetime.total_seconds() / 30, MIN_INTERVAL_SECONDS), MAX_INTERVAL_SECONDS)
         while True:
             await asyncio.to_thread(self.renew_due)
-            await self._clock.sleep(interval)
+            await first(self._clock.sleep(interval), clock_jump(self._clock))
 
     def renew_due(self) -> None:
         """Renew what is due, and update the metric. Blocks."""

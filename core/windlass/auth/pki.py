@@ -9,7 +9,7 @@ import ipaddress
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass
-from datetime import timedelta
+from datetime import UTC, datetime, timedelta
 from pathlib import Path
 
 from cryptography import x509
@@ -18,11 +18,14 @@ from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec, rsa
 from cryptography.x509.oid import ExtendedKeyUsageOID, NameOID
 
-from windlass.certificates import BACKDATE, LIFETIME_SECONDS, Validity, read_validity, write_private
+from windlass.certificates import BACKDATE, LIFETIME_SECONDS, LONG_BACKDATE, Validity, read_validity, write_private
 from windlass.clock import Clock, SystemClock
 from windlass.errors import ConfigError
 
+CA_NAME = x509.Name([x509.NameAttribute(NameOID.COMMON_NAME, "windlass-ca")])
 CA_LIFETIME = timedelta(days=3650)
+EARLIEST_PLAUSIBLE = datetime(2026, 1, 1, tzinfo=UTC)
+"""An earlier clock has not been set yet, and must not shorten the CA's life."""
 EXTENDED_USAGES = {"client auth": ExtendedKeyUsageOID.CLIENT_AUTH, "server auth": ExtendedKeyUsageOID.SERVER_AUTH}
 """The Kubernetes key usages that map to an extended key usage. The others add no extension."""
 FRONT_PROXY = "front-proxy"
@@ -71,9 +74,16 @@ class CertificateAuthority:
         certificate_path, key_path = self.directory / f"{name}.crt", self.directory / f"{name}.key"
         if certificate_path.exists() and key_path.exists() and self._fits(certificate_path, request):
             return certificate_path, key_path
-        certificate = self._sign(request, _private_key(key_path).public_key())
+        certificate = self._sign(request, _private_key(key_path).public_key(), self._clock.now())
         write_private(certificate_path, certificate.public_bytes(serialization.Encoding.PEM))
         return certificate_path, key_path
+
+    def revalidate(self) -> None:
+        """Sign the CA's own certificate again if it is not valid now. What it has issued stays trusted."""
+        own = _validity(self._certificate)
+        if self._certificate.issuer == CA_NAME and not own.starts <= self._clock.now() < own.expires:
+            self._certificate = self._self_sign(self._key)
+            write_private(self.certificate_path, self._certificate.public_bytes(serialization.Encoding.PEM))
 
     @_unreadable_is_value_error()
     def read_request(self, pem: bytes) -> tuple[ec.EllipticCurvePublicKey, str]:
@@ -84,10 +94,13 @@ class CertificateAuthority:
             raise ValueError("expected a certificate signing request that is signed with its own EC key")
         return key, key_hash(key)
 
-    def certify_node(self, name: str, addresses: Sequence[str], key: ec.EllipticCurvePublicKey) -> bytes:
-        """Return a node's certificate, in PEM."""
+    def certify_node(
+        self, name: str, addresses: Sequence[str], key: ec.EllipticCurvePublicKey, revoked: datetime | None = None
+    ) -> bytes:
+        """Return a node's certificate, in PEM. It is not older than `revoked`, even if the clock was set back since."""
         request = CertificateRequest(f"system:node:{name}", ("system:nodes",), addresses)
-        return self._sign(request, key).public_bytes(serialization.Encoding.PEM)
+        now = self._clock.now()
+        return self._sign(request, key, max(now, revoked or now)).public_bytes(serialization.Encoding.PEM)
 
     @_unreadable_is_value_error()
     def certify_request(self, pem: bytes, usages: Sequence[str], lifetime: timedelta) -> bytes:
@@ -105,15 +118,15 @@ class CertificateAuthority:
         except x509.ExtensionNotFound:
             names = None
         extended = [EXTENDED_USAGES[usage] for usage in usages if usage in EXTENDED_USAGES]
-        signed = self._issue(request.subject, key, names, extended, min(lifetime, timedelta(seconds=LIFETIME_SECONDS)))
-        return signed.public_bytes(serialization.Encoding.PEM)
+        now = self._clock.now()
+        validity = Validity(now - BACKDATE, now + min(lifetime, timedelta(seconds=LIFETIME_SECONDS)))
+        return self._issue(request.subject, key, names, extended, validity).public_bytes(serialization.Encoding.PEM)
 
     def read_own(self, pem: bytes) -> tuple[str, Validity]:
         """Return the common name and the validity of a certificate. Raises ValueError unless this CA has issued it."""
         certificate = self._load_own(pem)
         names = certificate.subject.get_attributes_for_oid(NameOID.COMMON_NAME)
-        validity = Validity(certificate.not_valid_before_utc + BACKDATE, certificate.not_valid_after_utc)
-        return str(names[-1].value) if names else "", validity
+        return str(names[-1].value) if names else "", _validity(certificate)
 
     def renew(self, pem: bytes) -> bytes:
         """Return a certificate with a new validity and the same key, subject, names and usages. Raises as `read_own`."""
@@ -123,7 +136,13 @@ class CertificateAuthority:
         if not isinstance(key, ec.EllipticCurvePublicKey | rsa.RSAPublicKey):
             raise ValueError("expected a certificate for an EC or RSA key")  # noqa: TRY004 - the input is invalid
         names, usages = extensions.get(x509.SubjectAlternativeName), list(extensions.get(x509.ExtendedKeyUsage, ()))
-        return self._issue(old.subject, key, names, usages, self._lifetime).public_bytes(serialization.Encoding.PEM)
+        # If the clock is behind, a certificate dated by it would expire or count as revoked once it is corrected.
+        now, before = self._clock.now(), _validity(old).issued
+        validity = self._own_validity(before if now < before < now + LONG_BACKDATE else now)
+        return self._issue(old.subject, key, names, usages, validity).public_bytes(serialization.Encoding.PEM)
+
+    def _own_validity(self, issued: datetime) -> Validity:
+        return Validity(issued - LONG_BACKDATE, issued + self._lifetime)
 
     @_unreadable_is_value_error()
     def _load_own(self, pem: bytes) -> x509.Certificate:
@@ -157,7 +176,6 @@ class CertificateAuthority:
 
     def _self_sign(self, key: ec.EllipticCurvePrivateKey) -> x509.Certificate:
         now = self._clock.now()
-        name = x509.Name([x509.NameAttribute(NameOID.COMMON_NAME, "windlass-ca")])
         key_id = x509.SubjectKeyIdentifier.from_public_key(key.public_key())
         usage = x509.KeyUsage(
             digital_signature=True,
@@ -172,25 +190,27 @@ class CertificateAuthority:
         )
         return (
             x509.CertificateBuilder()
-            .subject_name(name)
-            .issuer_name(name)
+            .subject_name(CA_NAME)
+            .issuer_name(CA_NAME)
             .public_key(key.public_key())
             .serial_number(x509.random_serial_number())
-            .not_valid_before(now - BACKDATE)
-            .not_valid_after(now + CA_LIFETIME)
+            .not_valid_before(now - LONG_BACKDATE)
+            .not_valid_after(max(now, EARLIEST_PLAUSIBLE) + CA_LIFETIME)
             .add_extension(x509.BasicConstraints(ca=True, path_length=0), critical=True)
             .add_extension(usage, critical=True)
             .add_extension(key_id, critical=False)
             .sign(key, hashes.SHA256())
         )
 
-    def _sign(self, request: CertificateRequest, public_key: ec.EllipticCurvePublicKey) -> x509.Certificate:
-        usages = [ExtendedKeyUsageOID.CLIENT_AUTH]
+    def _sign(
+        self, request: CertificateRequest, public_key: ec.EllipticCurvePublicKey, issued: datetime
+    ) -> x509.Certificate:
+        usages, validity = [ExtendedKeyUsageOID.CLIENT_AUTH], self._own_validity(issued)
         if not request.hosts:
-            return self._issue(_subject(request), public_key, None, usages, self._lifetime)
+            return self._issue(_subject(request), public_key, None, usages, validity)
         usages.append(ExtendedKeyUsageOID.SERVER_AUTH)
         names = x509.SubjectAlternativeName([_general_name(host) for host in request.hosts])
-        return self._issue(_subject(request), public_key, names, usages, self._lifetime)
+        return self._issue(_subject(request), public_key, names, usages, validity)
 
     def _issue(
         self,
@@ -198,17 +218,16 @@ class CertificateAuthority:
         public_key: ec.EllipticCurvePublicKey | rsa.RSAPublicKey,
         names: x509.SubjectAlternativeName | None,
         usages: Sequence[x509.ObjectIdentifier],
-        lifetime: timedelta,
+        validity: Validity,
     ) -> x509.Certificate:
-        now = self._clock.now()
         builder = (
             x509.CertificateBuilder()
             .subject_name(subject)
             .issuer_name(self._certificate.subject)
             .public_key(public_key)
             .serial_number(x509.random_serial_number())
-            .not_valid_before(now - BACKDATE)
-            .not_valid_after(now + lifetime)
+            .not_valid_before(validity.starts)
+            .not_valid_after(validity.expires)
             .add_extension(x509.BasicConstraints(ca=False, path_length=None), critical=True)
             .add_extension(x509.AuthorityKeyIdentifier.from_issuer_public_key(self._key.public_key()), critical=False)
         )
@@ -238,9 +257,9 @@ def issue_front_proxy(pki: Path, lifetime_seconds: float = LIFETIME_SECONDS) -> 
 
     It has a separate CA, which issues no other certificate.
     """
-    CertificateAuthority(pki / FRONT_PROXY, lifetime_seconds=lifetime_seconds).issue(
-        "client", CertificateRequest(f"{FRONT_PROXY}-client")
-    )
+    authority = CertificateAuthority(pki / FRONT_PROXY, lifetime_seconds=lifetime_seconds)
+    authority.revalidate()
+    authority.issue("client", CertificateRequest(f"{FRONT_PROXY}-client"))
 
 
 def key_hash(key: ec.EllipticCurvePublicKey) -> str:
@@ -266,6 +285,10 @@ def signing_request(directory: Path, name: str) -> bytes:
     subject = _subject(CertificateRequest(name))
     request = x509.CertificateSigningRequestBuilder().subject_name(subject).sign(key, hashes.SHA256())
     return request.public_bytes(serialization.Encoding.PEM)
+
+
+def _validity(certificate: x509.Certificate) -> Validity:
+    return Validity(certificate.not_valid_before_utc, certificate.not_valid_after_utc)
 
 
 def _private_key(path: Path) -> ec.EllipticCurvePrivateKey:

@@ -11,13 +11,15 @@ from dataclasses import replace
 from datetime import UTC, datetime
 from typing import Any
 
-from windlass.certificates import BACKDATE
+from windlass.certificates import Validity
 from windlass.clock import parse_rfc3339
 from windlass.errors import UnauthorizedError
 from windlass.plugin.interfaces.authn import ObjectReader, UserInfo
 
 PREFIX = "windlass.dev/revokednodes/_/"
 NODE_PREFIX = "system:node:"
+JOIN_KEY = "windlass.dev/join-key"
+"""A Node annotation with the hash of the key that joined. That key may request a certificate again."""
 REVOKED = "windlass.dev/revoked"
 """The key in `UserInfo.extra` of a node whose certificate is revoked."""
 Lookup = Callable[[str], Any]
@@ -32,10 +34,16 @@ def revoked_message(node: str) -> str:
     )
 
 
+def revocation_time(lookup: Lookup, node: str) -> datetime | None:
+    """Return when a Node of that name was last deleted; None if none was."""
+    record = lookup(PREFIX + node)
+    return parse_rfc3339(record.bare["deletionTime"]) if record is not None else None
+
+
 def is_revoked(lookup: Lookup, node: str, issued: datetime) -> bool:
     """Return whether a Node of that name was deleted after a certificate was issued."""
-    record = lookup(PREFIX + node)
-    return record is not None and issued < parse_rfc3339(record.bare["deletionTime"])
+    revoked = revocation_time(lookup, node)
+    return revoked is not None and issued < revoked
 
 
 def check_node(user: UserInfo, certificate: Mapping[str, Any], lookup: Lookup, reader: ObjectReader) -> UserInfo:
@@ -43,8 +51,8 @@ def check_node(user: UserInfo, certificate: Mapping[str, Any], lookup: Lookup, r
     node = user.name.removeprefix(NODE_PREFIX)
     if "notBefore" not in certificate or lookup(PREFIX + node) is None:
         return user
-    issued = datetime.fromtimestamp(ssl.cert_time_to_seconds(certificate["notBefore"]), UTC) + BACKDATE
-    if not is_revoked(lookup, node, issued):
+    times = (ssl.cert_time_to_seconds(certificate[field]) for field in ("notBefore", "notAfter"))
+    if not is_revoked(lookup, node, Validity(*(datetime.fromtimestamp(one, UTC) for one in times)).issued):
         return user
     if reader.get("nodes", "", node) is not None:
         raise UnauthorizedError(revoked_message(node))

@@ -6,6 +6,8 @@ from pathlib import Path
 from typing import Any
 
 from windlass import ApiError, Clock, Resource
+from windlass.aio import first
+from windlass.aio.timeouts import clock_jump
 from windlass.certificates import read_validity, replace_certificate
 from windlass.clock import rfc3339
 from windlass.logs import get_logger
@@ -39,7 +41,7 @@ class NodeCertificate:
                     await self._renew()
             except (ApiError, OSError, ValueError) as error:
                 log.warning("certificate_not_renewed", path=str(self._path), error=str(error))
-            await self._clock.sleep(interval)
+            await first(self._clock.sleep(interval), clock_jump(self._clock))
 
     async def _renew(self) -> None:
         current = base64.b64encode(await asyncio.to_thread(self._path.read_bytes)).decode()

@@ -2,7 +2,7 @@
 
 import asyncio
 import base64
-from datetime import timedelta
+from datetime import UTC, datetime, timedelta
 
 import pytest
 
@@ -10,12 +10,12 @@ from tests.support.waiting import eventually
 from windlass.admission.chain import AdmissionChain
 from windlass.api.config import ApiConfig
 from windlass.apis.scheme import builtin_scheme
-from windlass.apiserver.controllers.node_revocation import NodeRevocation
+from windlass.apiserver.controllers.node_revocation import NodeRevocation, deletion_time
 from windlass.auth.authn.authenticators import CertificateAuthenticator
 from windlass.auth.authz.node_authorizer import NodeAuthorizer
 from windlass.auth.pki import CertificateAuthority, CertificateRequest
-from windlass.auth.revocation import PREFIX
-from windlass.certificates import BACKDATE
+from windlass.auth.revocation import JOIN_KEY, PREFIX
+from windlass.certificates import BACKDATE, LONG_BACKDATE
 from windlass.client.transport import peer_certificate
 from windlass.errors import UnauthorizedError
 from windlass.plugin.interfaces.authn import Attributes, Credentials
@@ -69,9 +69,19 @@ async def test_a_deleted_nodes_certificate_is_not_renewed(api, renew):
     assert "was revoked when its Node was deleted" in (await renew()).json["message"]
 
 
-async def test_it_cannot_register_and_stops_working_when_the_name_is_used_again(api):
+def test_a_deletion_revokes_a_node_that_joined_before_the_clock_was_set_back():
+    now = datetime(2026, 1, 1, 12, tzinfo=UTC)
+    joined = {"annotations": {JOIN_KEY: "key"}, "creationTimestamp": "2026-01-01T11:00:00Z"}
+    assert deletion_time(now, joined, None) == now
+    assert deletion_time(now, joined | {"creationTimestamp": "2026-01-01T13:00:00Z"}, None) > now.replace(hour=13)
+    assert deletion_time(now, joined, {"deletionTime": "2026-01-01T13:00:00Z"}) > now.replace(hour=13)
+
+
+@pytest.mark.parametrize("backdate", [BACKDATE, LONG_BACKDATE])
+async def test_it_cannot_register_and_stops_working_when_the_name_is_used_again(api, backdate):
     def authenticate(issued):
-        certificate = peer_certificate(**NODE) | {"notBefore": f"{issued - BACKDATE:%b %d %H:%M:%S %Y} GMT"}
+        times = {"notBefore": issued - backdate, "notAfter": issued + timedelta(days=365)}
+        certificate = peer_certificate(**NODE) | {key: f"{at:%b %d %H:%M:%S %Y} GMT" for key, at in times.items()}
         return CertificateAuthenticator(api.cache.lookup, reader).authenticate(Credentials(certificate))
 
     def may(user, verb):

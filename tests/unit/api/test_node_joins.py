@@ -129,6 +129,15 @@ async def test_who_asks_again_gets_only_addresses_that_its_node_has(join):
     assert "has joined without the address 192.0.2.8" in refused.json["message"]
 
 
+async def test_a_node_may_move_to_the_address_from_which_it_connects(api, join, monkeypatch):
+    assert (await join()).status == 201
+    scope = api.scope
+    monkeypatch.setattr(api, "scope", lambda *args, **who: scope(*args, **who) | {"client": ("192.0.2.8", 40000)})
+    assert (await join(addresses=("192.0.2.8",), machine="two")).status == 409
+    assert (await join(addresses=("192.0.2.9",))).status == 409
+    assert (await join(addresses=("192.0.2.8",))).status == 201
+
+
 @pytest.mark.parametrize(("first", "second"), [("::ffff:192.0.2.7", "192.0.2.7"), ("2001:DB8:0::7", "2001:db8::7")])
 async def test_an_address_is_taken_however_it_was_spelt(join, first, second):
     assert (await join(addresses=(first,))).status == 201

@@ -3,7 +3,7 @@
 import asyncio
 import base64
 import ssl
-from datetime import timedelta
+from datetime import UTC, datetime, timedelta
 
 import pytest
 from cryptography import x509
@@ -86,7 +86,13 @@ def test_a_certificate_from_another_ca_is_left_alone(data_dir, tmp_path):
 
 @pytest.mark.parametrize(
     ("days", "advice", "expired"),
-    [(100, "", False), (320, "its renewal is overdue", False), (366, "windlass up", True)],
+    [
+        (100, "", False),
+        (320, "its renewal is overdue", False),
+        (366, "windlass up", True),
+        (-1, "check this machine's clock", False),
+        (-8000, "windlass up", True),
+    ],
 )
 def test_status_and_doctor_report_the_expiry(data_dir, days, advice, expired):
     expiry = describe_expiry(CLUSTER, data_dir, read_validity(data_dir.pki / "admin.crt").issued + days * DAY)
@@ -100,6 +106,24 @@ def test_an_expired_node_is_told_to_join_again(data_dir):
         check_node_certificate(
             Cluster("", "hollow", 0, "far", "192.0.2.7", "", joined="https://192.0.2.1:6443"), data_dir
         )
+
+
+@pytest.mark.parametrize("year", [1970, 2015, 2040, 2099])
+def test_up_repairs_what_a_wrong_clock_has_issued_and_keeps_the_ca_key(tmp_path, year):
+    data_dir = DataDir(tmp_path)
+    wrong = CertificateAuthority(data_dir.pki, FakeClock(datetime(year, 1, 1, tzinfo=UTC)))
+    wrong.issue("admin", CertificateRequest("admin", ("system:masters",)))
+    before = load(wrong.certificate_path)
+    issue_identities(data_dir, CLUSTER)
+    assert not describe_expiry(CLUSTER, data_dir).expired
+    assert (load(wrong.certificate_path) == before) == (year != 2099)
+    load(data_dir.pki / "admin.crt").verify_directly_issued_by(before)
+
+
+def test_a_clock_that_is_behind_does_not_shorten_a_renewed_certificate(data_dir):
+    validity = read_validity(data_dir.pki / "admin.crt")
+    behind = CertificateAuthority(data_dir.pki, FakeClock(validity.issued - 700 * DAY))
+    assert behind.read_own(behind.renew((data_dir.pki / "admin.crt").read_bytes()))[1] == validity
 
 
 async def test_server_and_client_use_renewed_certificates_for_new_connections(data_dir, monkeypatch):

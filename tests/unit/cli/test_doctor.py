@@ -4,13 +4,14 @@ import asyncio
 import shutil
 import signal
 import socket
+from datetime import UTC, datetime
 from types import SimpleNamespace
 
 import click
 import pytest
 
 from windlass.cli.commands import doctor
-from windlass.cli.doctor import host, network
+from windlass.cli.doctor import clocks, host, network
 from windlass.cli.doctor.connectivity import plan_probes, read_results
 from windlass.cli.doctor.finding import Level
 from windlass.cli.local import busybox, host_network
@@ -118,3 +119,15 @@ def test_sigterm_deletes_the_namespace(monkeypatch, tmp_path, during):
     with pytest.raises(click.Abort):
         doctor._pods(CLUSTER, DataDir(tmp_path), ["n1"])
     assert deleted == ["temporary"]
+
+
+def test_the_clocks_of_ready_nodes_are_compared_with_this_machines():
+    times = {"right": "11:59:30", "fast": "13:00:00", "slow": "11:50:00", "off": "01:00:00"}
+    leases = [
+        {"metadata": {"name": name}, "spec": {"renewTime": f"2026-01-01T{time}Z", "leaseDurationSeconds": 40}}
+        for name, time in times.items()
+    ]
+    now = datetime(2026, 1, 1, 12, tzinfo=UTC)
+    assert clocks.check_clocks(leases, {"right"}, now).level is Level.OK
+    found = clocks.check_clocks(leases, {"right", "fast", "slow"}, now)
+    assert found.detail == "fast is 60 min ahead of this machine; slow is 10 min behind this machine"

@@ -22,6 +22,7 @@ from windlass.apimachinery.names import validate_ip_address
 from windlass.apimachinery.schema import ListOf, Nested, ObjectSchema, Str
 from windlass.apimachinery.scheme import KindDefinition
 from windlass.apis.meta.v1 import ApiObject
+from windlass.auth.revocation import JOIN_KEY, revocation_time
 from windlass.certificates import LIFETIME_SECONDS
 from windlass.errors import AlreadyExistsError, ConflictError, FieldError, UnavailableError
 from windlass.plugin.interfaces.authn import ObjectReader
@@ -32,9 +33,6 @@ from windlass.registry.registry import Registry
 
 if TYPE_CHECKING:
     from windlass.auth.pki import CertificateAuthority
-
-JOIN_KEY = "windlass.dev/join-key"
-"""A Node annotation with the hash of the key that joined. That key may request the same addresses again."""
 
 
 class NodeJoinSpec(ObjectSchema):
@@ -113,13 +111,17 @@ class NodeJoinHandler:
             key, fingerprint = authority.read_request(base64.b64decode(join["spec"]["request"]))
         except ValueError as error:
             raise invalid(NODE_JOINS, name, [FieldError("spec.request", f"Invalid value: {error}")]) from error
-        await self._reserve_name(context, join, fingerprint)
+        await self._reserve_name(context, join, fingerprint, source=(req.scope.get("client") or ("",))[0])
         if not context.dry_run:  # a dry run reserves no name, so it gets no certificate
-            certificate = authority.certify_node(name, join["spec"]["addresses"], key)
+            revoked = revocation_time(self._nodes.backend.cache.lookup, name)
+            certificate = authority.certify_node(name, join["spec"]["addresses"], key, revoked)
             join["status"] = {"certificate": base64.b64encode(certificate).decode()}
         resp.status, resp.media = 201, join
 
-    async def _reserve_name(self, context: RequestContext, join: Mapping[str, Any], fingerprint: str) -> None:
+    async def _reserve_name(
+        self, context: RequestContext, join: Mapping[str, Any], fingerprint: str, source: str
+    ) -> None:
+        """Create the Node, or accept the key that joined it. That key may move to `source`, the request's address."""
         name = join["metadata"]["name"]
         metadata = {"name": name, "annotations": {JOIN_KEY: fingerprint}}
         addresses = [{"type": "InternalIP", "address": address} for address in join["spec"]["addresses"]]
@@ -130,9 +132,11 @@ class NodeJoinHandler:
             known = (await self._nodes.get("", name)).obj
             if (known["metadata"].get("annotations") or {}).get(JOIN_KEY) != fingerprint:
                 raise
-            if unknown := {str(_parsed(text)) for text in join["spec"]["addresses"]} - _addresses_of(known):
+            proven = _addresses_of(known) | ({str(_parsed(source))} if not validate_ip_address(source) else set())
+            if unknown := {str(_parsed(text)) for text in join["spec"]["addresses"]} - proven:
                 raise ConflictError(
-                    f"node {name} has joined without the address {min(unknown)}: delete the Node to join with other addresses"
+                    f"node {name} has joined without the address {min(unknown)}, and does not connect from it: "
+                    "delete the Node to join with other addresses"
                 ) from None
 
     def _address_errors(self, join: Mapping[str, Any]) -> list[FieldError]:

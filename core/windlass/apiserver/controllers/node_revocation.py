@@ -1,12 +1,12 @@
 """Records each deleted Node, which revokes its certificates; see `windlass.auth.revocation`."""
 
 from contextlib import closing, suppress
-from datetime import timedelta
+from datetime import datetime, timedelta
 
 import orjson
 
 from windlass.apimachinery.types import Obj
-from windlass.auth.revocation import PREFIX
+from windlass.auth.revocation import JOIN_KEY, PREFIX
 from windlass.certificates import LIFETIME_SECONDS
 from windlass.clock import parse_rfc3339, rfc3339
 from windlass.errors import (
@@ -19,6 +19,16 @@ from windlass.errors import (
 from windlass.registry.backend import Backend
 
 RETRY_SECONDS = 1.0
+JOIN_DURATION = timedelta(minutes=1)
+"""A joining machine's certificate is issued at most this long after its Node was created."""
+
+
+def deletion_time(now: datetime, metadata: Obj, previous: Obj | None) -> datetime:
+    """Return the time to record. After the clock was set back, a joined node's certificate is newer than `now`. Pure."""
+    if JOIN_KEY not in (metadata.get("annotations") or {}):
+        return now
+    joined = max(map(parse_rfc3339, (metadata["creationTimestamp"], *([previous["deletionTime"]] if previous else ()))))
+    return joined + JOIN_DURATION if joined > now + JOIN_DURATION else now
 
 
 class NodeRevocation:
@@ -42,10 +52,12 @@ class NodeRevocation:
     async def _record(self, metadata: Obj) -> None:
         store, key = self._backend.store, PREFIX + metadata["name"]
         record = {"metadata": {"name": metadata["name"]}, "nodeUID": metadata["uid"]}
-        value = orjson.dumps(record | {"deletionTime": rfc3339(self._backend.clock.now())})
+        now = self._backend.clock.now()
         while True:
             try:
                 stored = await store.get(key)
+                previous = orjson.loads(stored.value) if stored else None
+                value = orjson.dumps(record | {"deletionTime": rfc3339(deletion_time(now, metadata, previous))})
                 if stored is None:
                     await store.create(key, value)
                 elif orjson.loads(stored.value)["nodeUID"] != metadata["uid"]:

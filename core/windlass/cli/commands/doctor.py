@@ -6,12 +6,14 @@ import os
 import signal
 import sys
 from collections.abc import Collection, Iterator, Sequence
+from contextlib import closing
+from datetime import UTC, datetime
 
 import click
 
 from windlass.apimachinery.meta import is_condition_true
 from windlass.apimachinery.types import Obj
-from windlass.cli.doctor import host, network
+from windlass.cli.doctor import clocks, host, network
 from windlass.cli.doctor.connectivity import check_connectivity
 from windlass.cli.doctor.finding import Finding, Level
 from windlass.cli.local import degradations
@@ -20,7 +22,7 @@ from windlass.cli.local.cluster import Cluster
 from windlass.cli.local.datadir import DataDir
 from windlass.cli.local.expiry import describe_expiry
 from windlass.cli.local.processes import ProcessTable
-from windlass.cli.local.ready import admin_context, read_nodes
+from windlass.cli.local.ready import ApiReader, admin_context, read_nodes
 from windlass.cli.options import data_dir_option
 from windlass.client import Client, load_kubeconfig
 from windlass.errors import WindlassError
@@ -91,6 +93,10 @@ def _cluster(cluster: Cluster, data_dir: DataDir, nodes: Sequence[Obj]) -> Itera
     else:
         detail = f"{len(ready)} of {len(nodes)} Nodes are Ready" if nodes else f"{cluster.server} lists no Node"
         yield Finding(Level.FAILED, "nodes", detail, f"run `windlass status`, and read the logs in {data_dir.logs}")
+    if ready and not cluster.joined:
+        with closing(ApiReader.of(cluster, data_dir)) as api:
+            leases = api.visible(clocks.LEASES, cluster)
+        yield clocks.check_clocks(leases, {node["metadata"]["name"] for node in ready}, datetime.now(UTC))
     for message in (*degradations.of_options(cluster), *degradations.of_nodes(nodes)):
         yield Finding(Level.WARNING, "degraded", message)
     if cluster.joined:

@@ -195,6 +195,7 @@ def issue_identities(data_dir: DataDir, cluster: Cluster) -> None:
     """Create the CA, and the certificates and kubeconfigs of this machine's processes."""
     seconds = certificate_seconds(cluster)
     authority = CertificateAuthority(data_dir.pki, lifetime_seconds=seconds)
+    authority.revalidate()
     nodes = cluster.identities()
     own = cluster.own_address
     inside = [str(ipaddress.ip_network(cidr)[1]) for cidr in cluster.service_cidrs]

@@ -4,7 +4,7 @@ from contextlib import suppress
 from datetime import UTC, datetime, timedelta
 from typing import NamedTuple
 
-from windlass.certificates import Validity, read_validity
+from windlass.certificates import BACKDATE, Validity, read_validity
 from windlass.cli.local.cluster import Cluster
 from windlass.cli.local.datadir import DataDir
 from windlass.clock import rfc3339
@@ -12,10 +12,11 @@ from windlass.errors import ConfigError
 
 CA_WARNING = timedelta(days=365)
 REJOIN = "run `windlass token create` on a control-plane machine and its `windlass join` command here; volumes are kept"
+RENEW = "run `windlass restart`, or `windlass up` if the cluster is stopped"
 
 
 class Expiry(NamedTuple):
-    """`advice` is empty if all is well."""
+    """`advice` is empty if all is well. `expired` is also true for a certificate that is not valid yet."""
 
     detail: str
     advice: str = ""
@@ -36,15 +37,21 @@ def describe_expiry(cluster: Cluster, data_dir: DataDir, now: datetime | None = 
     leaves = {name: one for name, one in found.items() if not name.endswith("ca.crt")}
     if not leaves or "ca.crt" not in found:
         return Expiry(f"{data_dir.pki} is incomplete", REJOIN if cluster.joined else "run `windlass up`", expired=True)
+    fix = f"if this machine's clock ({rfc3339(now)}) is right, {REJOIN if cluster.joined else RENEW}"
+    name, last = max(found.items(), key=lambda pair: pair[1].starts)
+    if now < last.starts:
+        return Expiry(f"{name} is not valid until {rfc3339(last.starts)}", fix, expired=True)
     name, first = min(leaves.items(), key=lambda pair: pair[1].expires)
     expired, authority = first.expires < now, found["ca.crt"].expires
     detail = f"{name} {'expired' if expired else 'expires first, at'} {rfc3339(first.expires)}; the CA at {rfc3339(authority)}"
-    if expired:
-        return Expiry(detail, REJOIN if cluster.joined else "run `windlass up` to renew it", expired=True)
+    if expired or authority < now:
+        return Expiry(detail, fix, expired=True)
     if now > first.renewal + (first.expires - first.renewal) / 2:
         return Expiry(detail, f"its renewal is overdue: search {data_dir.logs} for certificate_not_renewed")
     if now > authority - CA_WARNING:
-        return Expiry(detail, "the CA cannot be renewed: plan a new cluster", expired=authority < now)
+        return Expiry(detail, "the CA cannot be renewed: plan a new cluster")
+    if now < (issued := max(one.issued for one in leaves.values())) - BACKDATE:
+        return Expiry(detail, f"one is dated {rfc3339(issued)}: check this machine's clock, which shows {rfc3339(now)}")
     return Expiry(detail)
 
 

@@ -9,6 +9,7 @@ from typing import Any
 
 from windlass import ApiError, Clock, Obj, RuntimeDriverError, VolumeDriverError
 from windlass.aio import every, wait_event
+from windlass.aio.timeouts import clock_jump
 from windlass.apis.core.v1.volumes.claimed_volumes import claim_of, source_of
 from windlass.logs import get_logger
 from windlass.plugin.hostfs import trees
@@ -161,6 +162,7 @@ class VolumeManager:
             group.create_task(self._attachments.run())
             group.create_task(self._objects.run())
             group.create_task(self._refresh())
+            group.create_task(self._follow_clock())
 
     async def collect(self, is_known: Callable[[str], bool]) -> None:
         """Remove volumes of pods that are no longer on this node. What fails is logged, and tried at the next call."""
@@ -317,6 +319,17 @@ class VolumeManager:
             if volume.published is None:
                 entry.wake()
         self._due.set()
+
+    async def _follow_clock(self) -> None:
+        """Replace the tokens after each jump of the clock, by which they have expired or are not valid yet."""
+        while True:
+            await clock_jump(self._clock)
+            self._tokens.discard_all()
+            for entry in self._pods.values():
+                for volume in entry.volumes.values():
+                    if volume.refresh_at is not None:
+                        volume.changed()
+            self._due.set()
 
     async def _refresh(self) -> None:
         """Publish again whatever is due, some at a time, until cancelled. One that hangs holds up its own pod only."""

@@ -7,13 +7,12 @@ from typing import Any
 
 from windlass import Clock, Obj
 from windlass.apis.resources import SERVICEACCOUNTS
-from windlass.clock import parse_rfc3339
 
 RENEW_SHARE = 0.8
 MAX_AGE_SECONDS = 24 * 3600.0
 JITTER_SECONDS = 10.0
 TOLERANCE_SECONDS = 0.5
-"""A token is renewed this much early, because the caller's timer and the wall clock may differ slightly."""
+"""A token is renewed this much early, because the caller's timer may fire slightly early."""
 Key = tuple[str, str, int]
 
 
@@ -38,10 +37,15 @@ class PodTokens:
         key = (str(pod["spec"].get("serviceAccountName") or "default"), audience, seconds)
         async with self._locks.setdefault(uid, asyncio.Lock()):
             kept = self._kept.setdefault(uid, {}).get(key)
-            now = self._clock.now().timestamp()
+            now = self._clock.monotonic()
             if kept is None or now + TOLERANCE_SECONDS >= kept.renew_at:
                 kept = self._kept[uid][key] = await self._request(pod, key)
-            return kept.token, max(1.0, kept.renew_at - self._clock.now().timestamp())
+            return kept.token, max(1.0, kept.renew_at - self._clock.monotonic())
+
+    def discard_all(self) -> None:
+        """Request every token again at its next use."""
+        for kept in self._kept.values():
+            kept.clear()
 
     def forget(self, uid: str) -> None:
         """Drop a pod's tokens."""
@@ -57,10 +61,9 @@ class PodTokens:
             "boundObjectRef": {"kind": "Pod", "apiVersion": "v1", "name": meta["name"], "uid": meta["uid"]},
         }
         body = {"apiVersion": "authentication.k8s.io/v1", "kind": "TokenRequest", "spec": spec}
-        asked_at = self._clock.now().timestamp()
+        asked_at = self._clock.monotonic()
         answer = await self._client.create(SERVICEACCOUNTS, body, meta["namespace"], subresource="token", name=account)
-        status = answer["status"]
-        expires_at = parse_rfc3339(status["expirationTimestamp"]).timestamp()
-        life = min((expires_at - asked_at) * RENEW_SHARE, MAX_AGE_SECONDS)
+        # Not the expiry, which is a time on the API server's clock.
+        life = min(answer["spec"]["expirationSeconds"] * RENEW_SHARE, MAX_AGE_SECONDS)
         jitter = random.uniform(0, min(JITTER_SECONDS, life / 10))  # noqa: S311 - spreads renewals
-        return _Kept(status["token"], asked_at + life - jitter)
+        return _Kept(answer["status"]["token"], asked_at + life - jitter)

@@ -2,6 +2,7 @@
 
 import asyncio
 import threading
+from datetime import timedelta
 from pathlib import Path
 
 import pytest
@@ -165,6 +166,16 @@ async def test_a_token_is_renewed_at_four_fifths_of_its_life(box, pod):
         await box.advance(101)
         await box.until(lambda: token.read_text() == "token-2")
     assert box.client.requests[0] == ("token", "default", "default", "uid-1")
+
+
+@pytest.mark.parametrize("hours", [-1, 1])
+async def test_a_token_is_replaced_after_the_clock_has_jumped(box, pod, hours):
+    async with box.running():
+        await box.mount(pod(TOKEN))
+        await box.settle()
+        box.clock._start += timedelta(hours=hours)
+        await box.advance(10)
+        await box.until(lambda: (box.volume("projected") / "token").read_text() == "token-2")
 
 
 async def test_a_failing_renewal_leaves_the_old_token_and_is_tried_again(box, pod):

@@ -1,12 +1,12 @@
 """The `bridge` network: one bridge per node, a veth pair per sandbox, addresses from the pod CIDR, and a tunnel to other nodes.
 
-Netlink calls block, so they run in a thread pool. One lock per sandbox orders its operations.
+Netlink calls block, so they run in thread pools. One lock per sandbox orders its operations.
 """
 
 import asyncio
 import re
 from collections.abc import AsyncIterator, Callable, Mapping, Sequence
-from concurrent.futures import ThreadPoolExecutor
+from concurrent.futures import Executor, ThreadPoolExecutor
 from pathlib import Path
 from typing import Any, TypeVar
 
@@ -43,6 +43,8 @@ from windlass_network.netlink import with_netlink
 
 T = TypeVar("T")
 THREADS = 4
+REMOVAL_THREADS = 16
+"""The kernel waits some 30 ms for RCU when it removes a link. Concurrent removals share that wait."""
 DEFAULT_BRIDGE = "wl0"
 log = get_logger(__name__)
 
@@ -83,10 +85,11 @@ class BridgeDriver:
         self._index = 0
         self._locks: dict[str, asyncio.Lock] = {}
         self._pool = ThreadPoolExecutor(THREADS, thread_name_prefix="bridge")
+        self._removal_pool = ThreadPoolExecutor(REMOVAL_THREADS, thread_name_prefix="bridge-removal")
 
-    async def _run(self, function: Callable[[Any], T]) -> T:
+    async def _run(self, function: Callable[[Any], T], pool: Executor | None = None) -> T:
         # Shielded, so that a thread never outlives its caller's lock or list of sandboxes.
-        return await shielded(with_netlink(function, self._pool, self._namespace))
+        return await shielded(with_netlink(function, pool or self._pool, self._namespace))
 
     @property
     def pod_mtu(self) -> int:
@@ -203,7 +206,7 @@ class BridgeDriver:
                 ipam.release(sandbox_id)
 
         async with self._lock(sandbox_id):
-            await self._run(work)
+            await self._run(work, self._removal_pool)
         self._locks.pop(sandbox_id, None)
 
     async def gc(self, valid_sandbox_ids: Sequence[str]) -> None:
@@ -232,7 +235,7 @@ class BridgeDriver:
             damage = self._host.find_conflict(netlink, config) or links.find_damage(netlink, plan)
             if damage := damage or self._host.find_damage():
                 raise NetworkDriverError(damage)
-            if tunnel and links.index_of(netlink, tunnel.interface) is None:
+            if tunnel and links.index_of(tunnel.interface) is None:
                 raise NetworkDriverError(f"interface {tunnel.interface} no longer exists")
             self._host.sync(netlink, config, self._underlay, self._peers)
 

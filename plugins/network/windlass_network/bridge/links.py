@@ -1,14 +1,15 @@
 """Manages the bridge, veth pairs, addresses and routes over netlink.
 
-Every function blocks and is safe to repeat.
+Every function blocks and is safe to repeat. `netlink` is a socket of the calling thread's network namespace.
+A request costs pyroute2 about 1 ms, and a link in its response as much again, so a pod gets as few of both as possible.
 """
 
 import errno
 import ipaddress
 import os
 import socket
-from collections.abc import Collection, Iterable, Sequence
-from contextlib import suppress
+from collections.abc import Collection, Iterable, Iterator, Sequence
+from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import Any
 
@@ -33,6 +34,8 @@ from windlass_network.netlink import MISSING, ignoring
 from windlass_network.nftables.bridged import filter_bridge
 
 IFF_UP = 1
+LOOPBACK = 1
+"""The index of `lo` in every network namespace."""
 UNREACHABLE, UNREACHABLE_METRIC = 7, 4_278_198_272
 """The type and metric of the routes that earlier releases added for the cluster's ranges."""
 NO_MASTER = 0xFFFFFFFF
@@ -42,33 +45,34 @@ NODE_MARK = "windlass-node:"
 ALIAS_LENGTH = 255
 
 
-def inside(netns_path: str) -> Any:
-    """Open netlink in another network namespace, which the thread enters only while the socket opens."""
-    with entered(netns_path):
-        return IPRoute()
+@contextmanager
+def inside(netns_path: str) -> Iterator[Any]:
+    """Move the thread into another network namespace, and yield a netlink socket of that."""
+    with entered(netns_path), IPRoute() as netlink:
+        yield netlink
 
 
-def _allow_ipv6(netns_path: str) -> None:
-    """Switch IPv6 on: Docker makes namespaces without."""
-    with entered(netns_path):
-        for name in ("all", "lo", SANDBOX_INTERFACE):
-            switch = Path(f"/proc/sys/net/ipv6/conf/{name}/disable_ipv6")
-            if switch.read_text().strip() != "0":
-                switch.write_text("0")
+def _allow_ipv6() -> None:
+    """Switch IPv6 on in a sandbox: Docker makes namespaces without."""
+    for name in ("all", "lo", SANDBOX_INTERFACE):
+        switch = Path(f"/proc/sys/net/ipv6/conf/{name}/disable_ipv6")
+        if switch.read_text().strip() != "0":
+            switch.write_text("0")
 
 
-def _forbid_ipv6(netns_path: str) -> None:
-    """Switch IPv6 off on the link: no policy knows the link-local address at which neighbours would reach the pod."""
-    with entered(netns_path):
-        switch = Path(f"/proc/sys/net/ipv6/conf/{SANDBOX_INTERFACE}/disable_ipv6")
-        if os.access(switch, os.W_OK):  # a kernel may have no IPv6, a container no /proc/sys to write
-            switch.write_text("1")
+def _forbid_ipv6() -> None:
+    """Switch IPv6 off on a sandbox's link: no policy knows the link-local address at which neighbours would reach the pod."""
+    switch = Path(f"/proc/sys/net/ipv6/conf/{SANDBOX_INTERFACE}/disable_ipv6")
+    if os.access(switch, os.W_OK):  # a kernel may have no IPv6, a container no /proc/sys to write
+        switch.write_text("1")
 
 
-def index_of(netlink: Any, name: str) -> int | None:
-    """Return a link's index; None when there is none."""
-    found = netlink.link_lookup(ifname=name)
-    return int(found[0]) if found else None
+def index_of(name: str) -> int | None:
+    """Return the index of a link in the calling thread's network namespace; None when there is none."""
+    try:
+        return socket.if_nametoindex(name)
+    except OSError:
+        return None
 
 
 def add_address(netlink: Any, index: int, address: str) -> None:
@@ -81,7 +85,7 @@ def add_address(netlink: Any, index: int, address: str) -> None:
 
 def remove_former_addresses(netlink: Any, name: str, plan: NodePlan, cluster_cidrs: Sequence[str]) -> None:
     """Remove a link's addresses from a pod range that the node no longer has. They would hide that range's new owner."""
-    if (index := index_of(netlink, name)) is None:
+    if (index := index_of(name)) is None:
         return
     cluster = [ipaddress.ip_network(cidr, strict=False) for cidr in cluster_cidrs]
     for address in map(ipaddress.ip_interface, _addresses(netlink, index)):
@@ -91,7 +95,7 @@ def remove_former_addresses(netlink: Any, name: str, plan: NodePlan, cluster_cid
 
 def check_owner(netlink: Any, bridge: str, state_dir: str) -> None:
     """Reject a bridge of a node with another data directory, whose pods' links would be collected as leftovers."""
-    index = index_of(netlink, bridge)
+    index = index_of(bridge)
     alias = str(netlink.get_links(index)[0].get_attr("IFLA_IFALIAS") or "") if index is not None else ""
     holder = alias.removeprefix(NODE_MARK)
     if alias.startswith(NODE_MARK) and alias != _mark(state_dir) and Path(holder).exists():
@@ -103,7 +107,7 @@ def check_owner(netlink: Any, bridge: str, state_dir: str) -> None:
 
 def is_foreign(netlink: Any, bridge: str) -> bool:
     """Return whether a link of that name exists that no Windlass node has created."""
-    if (index := index_of(netlink, bridge)) is None:
+    if (index := index_of(bridge)) is None:
         return False
     link = netlink.get_links(index)[0]
     is_marked = str(link.get_attr("IFLA_IFALIAS") or "").startswith(NODE_MARK)
@@ -117,11 +121,11 @@ def _mark(state_dir: str) -> str:
 def ensure_bridge(netlink: Any, plan: NodePlan, mtu: int, state_dir: str) -> int:
     """Create the bridge with its addresses, and return its index."""
     _remove_unreachable_routes(netlink)
-    index = index_of(netlink, plan.bridge)
+    index = index_of(plan.bridge)
     if index is None:
         with ignoring(errno.EEXIST):
             netlink.link("add", ifname=plan.bridge, kind="bridge", address=mac_address(plan.bridge))
-        index = index_of(netlink, plan.bridge)
+        index = index_of(plan.bridge)
         if index is None:
             raise NetworkDriverError(f"bridge {plan.bridge} was deleted while it was being created")
     filter_bridge(netlink, index)
@@ -200,7 +204,7 @@ def find_damage(netlink: Any, plan: NodePlan) -> str:
 
     This runs every few seconds, and reading a link takes 0.5 ms. So it reads only detached links, and only the node's IP families.
     """
-    index = index_of(netlink, plan.bridge)
+    index = index_of(plan.bridge)
     if index is None:
         return f"bridge {plan.bridge} no longer exists"
     if not netlink.get_links(index)[0]["flags"] & IFF_UP:
@@ -228,17 +232,15 @@ def default_mtu(netlink: Any) -> int:
 
 def attach(netlink: Any, plan: SandboxPlan, *, bridge: int, netns_path: str, mtu: int) -> None:
     """Create the veth pair: eth0 in the sandbox, and a port of the bridge on the host."""
-    with inside(netns_path) as sandbox:
-        if index_of(sandbox, SANDBOX_INTERFACE) is None:
-            _make_veth(netlink, plan, netns_path, mtu)
-        if any(":" in address for address in plan.addresses):
-            _allow_ipv6(netns_path)
-        else:
-            _forbid_ipv6(netns_path)
-        _configure_inside(sandbox, plan)
-    index = index_of(netlink, plan.host_interface)
+    with entered(netns_path):
+        has_pair = index_of(SANDBOX_INTERFACE) is not None
+    if not has_pair:
+        _make_veth(netlink, plan, netns_path, mtu)
+    index = index_of(plan.host_interface)
     if index is None:
         raise NetworkDriverError(f"host interface {plan.host_interface} is missing; the sandbox must be recreated")
+    with inside(netns_path) as sandbox:
+        _configure_inside(sandbox, plan)
     netlink.link("set", index=index, master=bridge, state="up", ifalias=plan.alias)
     netlink.brport("set", index=index, mode=1)
 
@@ -246,9 +248,9 @@ def attach(netlink: Any, plan: SandboxPlan, *, bridge: int, netns_path: str, mtu
 def finish_sandbox(netns_path: str, ips: Sequence[str]) -> None:
     """Do what CNI plugins leave to their caller: bring loopback up, and remove an address that no policy knows."""
     with inside(netns_path) as sandbox:
-        sandbox.link("set", index=index_of(sandbox, "lo"), state="up")
-    if not any(":" in ip for ip in ips):
-        _forbid_ipv6(netns_path)
+        sandbox.link("set", index=LOOPBACK, state="up")
+        if not any(":" in ip for ip in ips):
+            _forbid_ipv6()
 
 
 def _make_veth(netlink: Any, plan: SandboxPlan, netns_path: str, mtu: int) -> None:
@@ -260,12 +262,14 @@ def _make_veth(netlink: Any, plan: SandboxPlan, netns_path: str, mtu: int) -> No
 
 
 def _configure_inside(sandbox: Any, plan: SandboxPlan) -> None:
-    loopback = index_of(sandbox, "lo")
-    if loopback is not None:
-        sandbox.link("set", index=loopback, state="up")
-    index = index_of(sandbox, SANDBOX_INTERFACE)
+    index = index_of(SANDBOX_INTERFACE)
     if index is None:
         raise NetworkDriverError("eth0 did not appear in the sandbox")
+    if any(":" in address for address in plan.addresses):
+        _allow_ipv6()
+    else:
+        _forbid_ipv6()
+    sandbox.link("set", index=LOOPBACK, state="up")
     for address in plan.addresses:
         add_address(sandbox, index, address)
     sandbox.link("set", index=index, state="up")
@@ -277,14 +281,14 @@ def _configure_inside(sandbox: Any, plan: SandboxPlan) -> None:
 
 def verify(netlink: Any, plan: SandboxPlan, *, bridge: int, netns_path: str) -> None:
     """Raise NetworkDriverError naming what is wrong with an attachment."""
-    index = index_of(netlink, plan.host_interface)
+    index = index_of(plan.host_interface)
     if index is None:
         raise NetworkDriverError(f"interface {plan.host_interface} is missing on the host")
     link = netlink.get_links(index)[0]
     if link.get_attr("IFLA_MASTER") != bridge:
         raise NetworkDriverError(f"interface {plan.host_interface} is not attached to the bridge")
     with inside(netns_path) as sandbox:
-        inner = index_of(sandbox, SANDBOX_INTERFACE)
+        inner = index_of(SANDBOX_INTERFACE)
         if inner is None:
             raise NetworkDriverError("eth0 is missing in the sandbox")
         present = _addresses(sandbox, inner, plan.addresses)
@@ -295,7 +299,7 @@ def verify(netlink: Any, plan: SandboxPlan, *, bridge: int, netns_path: str) -> 
 
 def remove_link(netlink: Any, name: str) -> None:
     """Remove a link with its peer; fine when there is none."""
-    if (index := index_of(netlink, name)) is not None:
+    if (index := index_of(name)) is not None:
         with ignoring(*MISSING):
             netlink.link("del", index=index)
 
@@ -303,7 +307,7 @@ def remove_link(netlink: Any, name: str) -> None:
 def collect(netlink: Any, bridge: str, keep: Collection[str]) -> list[str]:
     """Remove every veth of this bridge's but those named; return what was removed. Foreign links stay."""
     removed: list[str] = []
-    bridge_index = index_of(netlink, bridge)
+    bridge_index = index_of(bridge)
     for link in netlink.get_links():
         name = str(link.get_attr("IFLA_IFNAME"))
         alias = str(link.get_attr("IFLA_IFALIAS") or "")

@@ -22,7 +22,7 @@ _FAMILIES = (socket.AF_INET, socket.AF_INET6)
 
 def ensure_overlay(netlink: Any, plan: OverlayPlan) -> int:
     """Create the tunnel interface, or replace one that differs from the plan. Return its index."""
-    index = index_of(netlink, plan.interface)
+    index = index_of(plan.interface)
     if index is not None and not _as_planned(netlink, index, plan):
         remove_link(netlink, plan.interface)
         index = None
@@ -37,7 +37,7 @@ def ensure_overlay(netlink: Any, plan: OverlayPlan) -> int:
             vxlan_learning=0,
             **{"vxlan_local6" if ":" in plan.local else "vxlan_local": plan.local},
         )
-        index = index_of(netlink, plan.interface)
+        index = index_of(plan.interface)
         if index is None:
             raise NetworkDriverError(f"interface {plan.interface} was deleted while it was being created")
     netlink.link("set", index=index, mtu=plan.mtu)

@@ -19,8 +19,8 @@ from pathlib import Path
 
 from servers import clean_up_on_sigterm, free_port, load
 
-ROUNDS = int(os.environ.get("BENCH_ROUNDS", "5"))
-REQUESTS = 20_000
+ROUNDS = int(os.environ.get("BENCH_ROUNDS", "15"))
+REQUESTS = 10_000
 CLIENTS = 32
 NGINX = shutil.which("nginx", path=f"{os.environ['PATH']}:/usr/sbin")
 COMMON = "daemon off; error_log stderr warn; pid nginx.pid; worker_processes 2; events { worker_connections 4096; }"

@@ -1,5 +1,6 @@
 """The real nginx while endpoints and configuration change, with its Lua module and without."""
 
+import re
 import ssl
 import threading
 from collections import Counter
@@ -73,7 +74,7 @@ def test_requests_follow_the_endpoints_evenly(served, pods):
     wait_for_every_worker(served, "b", "c")
     assert abs(names(served, 40)["b"] - 20) <= 2
     scale(served, objects)
-    assert served.get(URL) == 503
+    wait_until(lambda: served.get(URL) == 503)
     scale(served, objects, f"127.0.0.1:{free_port()}", pods["a"])
     wait_for_every_worker(served, "a")
     assert {served.get(URL, method="POST", body=b"x") for _ in range(6)} == {"a /"}
@@ -144,6 +145,28 @@ def test_a_renewal_loses_no_post_of_a_client_that_never_retries(served, monkeypa
         assert shown.encode() == read_certificate(renewed).chain
         connection.request("GET", "/")
         assert not connection.getresponse().will_close
+
+
+def test_draining_workers_keep_restrictions_headers_and_the_path(served):
+    annotations = {"denylist-source-range": "127.0.0.9", "enable-cors": "true", "cors-allow-origin": "http://b.example"}
+    served.apply(cluster(ingress(annotations=annotations)))
+    revision = (served.prefix / "loaded").read_text()
+    served.nginx.files.announce("another")
+    try:
+        wait_until(lambda: all(served.request(URL).will_close for _ in range(12)))
+        response = served.request(f"{URL}a%2Fb//c", {"Origin": "http://b.example"})
+        assert response.echo["path"] == "/a%2Fb//c"
+        assert response.headers["Access-Control-Allow-Origin"] == "http://b.example"
+        assert served.get(URL, source="127.0.0.9") == 403
+    finally:
+        served.nginx.files.announce(revision)
+
+
+def test_each_request_gets_an_id_of_its_own(served):
+    served.apply(cluster(ingress()))
+    ids = {served.request(URL).echo["headers"]["X-Request-ID"] for _ in range(20)}
+    assert len(ids) == 20
+    assert all(re.fullmatch("[0-9a-f]{32}", one) for one in ids)
 
 
 def test_old_workers_keep_long_connections_up_to_a_limit(served, monkeypatch):

@@ -162,6 +162,11 @@ class Location:
     https_only: bool = False
     ingress: str = ""
 
+    @property
+    def is_split(self) -> bool:
+        """Whether a canary gets a share of the requests."""
+        return bool(self.canary and self.weight)
+
 
 @dataclass(frozen=True, slots=True)
 class Site:

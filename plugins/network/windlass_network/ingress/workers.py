@@ -18,6 +18,8 @@ from windlass.plugin.hostfs.files import read_or_empty
 from windlass_network.ingress.process import Member
 
 POLL_SECONDS = 0.1
+NOTICE_SECONDS = 0.05
+"""Until a worker notices that it must drain (`arrival.lua`), it keeps new connections open."""
 ESTABLISHED = "01"
 OLD_WORKER_TITLE = b"nginx: worker process is shutting down"
 MAX_OLD_WORKERS = 64
@@ -28,6 +30,7 @@ log = get_logger(__name__)
 async def wait_for_open_connections(ports: Collection[int], clock: Clock, seconds: float) -> None:
     """Wait until the connections that are now open to these ports have ended, but at most `seconds`."""
     deadline = clock.monotonic() + seconds
+    await clock.sleep(NOTICE_SECONDS)
     remaining = await asyncio.to_thread(_connections, ports)
     while remaining and clock.monotonic() < deadline:
         await clock.sleep(POLL_SECONDS)

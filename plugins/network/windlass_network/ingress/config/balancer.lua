@@ -84,6 +84,10 @@ function methods.persistent(endpoints)
   return chosen
 end
 
+package.loaded.is_unavailable = function(path)
+  return #load(path).endpoints == 0 and "1" or ""
+end
+
 package.loaded.balance = function(path, method)
   local upstream = load(path)
   local endpoints = upstream.endpoints

@@ -19,24 +19,27 @@ FORWARDED = {
     "X-Original-Forwarded-For": "$http_x_forwarded_for",
     "Proxy": '""',  # CGI turns it into HTTP_PROXY
 }
+OF_CONNECTION = {"$forwarded_proto": "$scheme", "$forwarded_host": "$own_host", "$forwarded_port": "$server_port"}
 UPGRADE = {"Upgrade": "$http_upgrade", "Connection": "$connection_upgrade"}
 HSTS = "max-age=31536000; includeSubDomains"
 
 
-def forwarding(trusted_proxies: Sequence[str]) -> Iterator[str]:
+def forwarding(trusted_proxies: Sequence[str], new_id: str) -> Iterator[str]:
     """Yield the variables that describe the client's request, and the headers that pass them on."""
     yield "map $http_upgrade $connection_upgrade { default upgrade; '' ''; }"
-    yield "map $http_x_request_id $forwarded_id { default $http_x_request_id; '' $request_id; }"
+    yield f"map $http_x_request_id $forwarded_id {{ default $http_x_request_id; '' {new_id}; }}"
     yield "map $http_host $own_host { default $http_host; '' $host; }"
+    direct = {}
     if trusted_proxies:
         yield from _from_trusted(trusted_proxies)
     else:
-        for name, own in (("proto", "$scheme"), ("host", "$own_host"), ("port", "$server_port")):
-            yield f"map '' $forwarded_{name} {{ default {own}; }}"
+        yield from (f"map '' {variable} {{ default {own}; }}" for variable, own in OF_CONNECTION.items())
+        # Each map that a request evaluates costs about 1% of its CPU time.
+        direct = {name: OF_CONNECTION[value] for name, value in FORWARDED.items() if value in OF_CONNECTION}
     yield 'map $forwarded_host $port { "~(:[0-9]+)$" $1; }'
     yield f'map $https$upstream_http_strict_transport_security $hsts {{ on "{HSTS}"; }}'
-    yield from request_headers("proxy", {})
-    yield from request_headers("grpc", {})
+    yield from request_headers("proxy", direct)
+    yield from request_headers("grpc", direct)
 
 
 def _from_trusted(ranges: Sequence[str]) -> Iterator[str]:

@@ -57,7 +57,7 @@ class Locations:
         else:
             yield from access.restrictions(location.access)
             yield from access.limits(location)
-            yield from choose_upstream(location, backend)
+            yield from choose_upstream(location, backend, lua=self.lua)
             yield from _pass(location, backend, module)
 
 
@@ -101,9 +101,13 @@ def _pass(location: Location, backend: Backend, module: str) -> Iterator[str]:
         yield from headers.request_headers(module, own)
     if location.rewrite:
         yield f"rewrite {quote(f'(?i){location.pattern}')} {quote(location.rewrite)} break;"
-    # Without $request_uri, the backend would get a normalized path while the workers drain.
-    uri = "" if location.rewrite or module == "grpc" else "$request_uri"
-    yield f"{module}_pass {backend.protocol}://$upstream{uri};"
+    # nginx resolves a variable by searching all upstreams, for each request.
+    upstream = "$upstream" if location.is_split else backend.upstream
+    directive = f"{module}_pass {backend.protocol}://{upstream}"
+    if module == "proxy" and not location.rewrite:
+        # Draining rewrites the request, after which the backend would get a normalized path.
+        yield f"if ($is_draining) {{ {directive}$request_uri; }}"
+    yield f"{directive};"
 
 
 def proxy_settings(proxy: Proxy, module: str) -> Iterator[str]:

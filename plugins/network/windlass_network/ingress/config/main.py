@@ -6,7 +6,7 @@ from windlass_network.ingress.config import layout
 from windlass_network.ingress.config.access import INTERNAL, access_variables
 from windlass_network.ingress.config.headers import forwarding
 from windlass_network.ingress.config.locations import Locations, proxy_settings
-from windlass_network.ingress.config.syntax import block, quote
+from windlass_network.ingress.config.syntax import block, lua_source, quote
 from windlass_network.ingress.config.upstreams import upstreams
 from windlass_network.ingress.listen import Listen
 from windlass_network.ingress.model import IngressPlan, Proxy, Site
@@ -15,6 +15,7 @@ MAIN = (
     "daemon off;",
     "pid nginx.pid;",
     "worker_processes 2;",
+    "worker_cpu_affinity auto;",  # otherwise the workers often share one core, and a small machine serves 7% less
     "worker_rlimit_nofile 8192;",
     "error_log stderr error;",
     "pcre_jit on;",
@@ -30,6 +31,7 @@ HTTP = (
     "uninitialized_variable_warn off;",
     'geo $dollar { default "$"; }',
     "keepalive_requests 10000;",
+    "request_pool_size 16k;",  # one allocation instead of several
     "absolute_redirect off;",
     "proxy_redirect off;",
     # The version is negotiated before the server name is known, so it has no effect in a named server.
@@ -46,8 +48,11 @@ LOG_FORMAT = (
     "$upstream_response_time $upstream_status $forwarded_id"
 )
 """The fields of ingress-nginx, so that its log parsers work."""
+REVISION_FILE = f"{layout.CURRENT_REVISION}/{layout.REVISION}"
+ARRIVAL = f"if (!-f {REVISION_FILE}) {{ set $is_draining 1; }}"
+ARRIVAL_WITH_LUA = f'set_by_lua_block $new_id {{ return package.loaded.arrive("{REVISION_FILE}") }}'
 DRAIN = (
-    f"if (!-f {layout.CURRENT_REVISION}/{layout.REVISION}) {{",
+    "if ($is_draining) {",
     f'  rewrite "^(?!{INTERNAL})" {INTERNAL}drain$uri last;',
     "}",
     f"location ^~ {INTERNAL}drain/ {{",
@@ -72,6 +77,9 @@ def render(plan: IngressPlan, listen: Listen, lua_modules: Sequence[str] = ()) -
 def _http(plan: IngressPlan, listen: Listen, *, lua: bool) -> Iterator[str]:
     locations = [location for site in plan.sites for location in site.locations]
     yield from HTTP
+    if lua:
+        yield "lua_malloc_trim 0;"  # the next requests would only fault the pages in again
+        yield from block("init_by_lua_block", (*lua_source("arrival.lua"), *lua_source("balancer.lua")))
     yield from dict.fromkeys(line for module in ("proxy", "grpc") for line in proxy_settings(Proxy(), module))
     yield from (f"map '' ${name} {{ default ''; }}" for name in ("ingress", "upstream"))
     yield f"log_format requests '{LOG_FORMAT}';"
@@ -80,16 +88,17 @@ def _http(plan: IngressPlan, listen: Listen, *, lua: bool) -> Iterator[str]:
         if plan.options.access_log
         else "access_log off;"
     )
-    yield from forwarding(plan.options.trusted_proxies)
+    yield from forwarding(plan.options.trusted_proxies, "$new_id" if lua else "$request_id")
     yield from access_variables(locations)
     yield from upstreams(locations, plan.upstreams, lua=lua)
     addresses = listen.on(listen.http_port)
     # Until something needs the HTTPS port, another program may have it.
     if any(site.wants_tls for site in plan.sites):
         addresses += [f"{one} ssl http2" for one in listen.on(listen.https_port)]
+    arrival = ("set $is_draining '';", ARRIVAL_WITH_LUA if lua else ARRIVAL)
     for site in plan.sites:
         body = Locations(site, listen, plan.options, lua).render()
-        yield from block("server", (*_identity(site, plan, addresses), *DRAIN, *body))
+        yield from block("server", (*_identity(site, plan, addresses), *arrival, *DRAIN, *body))
 
 
 def _identity(site: Site, plan: IngressPlan, addresses: Sequence[str]) -> Iterator[str]:

@@ -3,6 +3,8 @@
 import hashlib
 import re
 from collections.abc import Iterable, Iterator
+from functools import cache
+from importlib import resources
 
 URL_VARIABLES = {"scheme": "forwarded_proto", "http_host": "forwarded_host"}
 """In a user's URL these stand for what the client requested, even behind a trusted proxy."""
@@ -38,6 +40,12 @@ def block(head: str, lines: Iterable[str]) -> Iterator[str]:
     yield f"{head} {{"
     yield from (f"  {line}" for line in lines)
     yield "}"
+
+
+@cache
+def lua_source(name: str) -> tuple[str, ...]:
+    """Return the lines of one of this package's Lua files, in a scope of their own."""
+    return ("do", *resources.files(__package__).joinpath(name).read_text().splitlines(), "end")
 
 
 def digest(*values: object) -> str:

@@ -6,8 +6,6 @@ of the configuration, and each change of them is a reload.
 
 import re
 from collections.abc import Iterator, Mapping, Sequence
-from functools import cache
-from importlib import resources
 
 from windlass_network.ingress.config.layout import ENDPOINTS
 from windlass_network.ingress.config.syntax import block, digest, quote
@@ -28,15 +26,8 @@ SESSION_COOKIE = (
 )
 
 
-@cache
-def _balancer() -> list[str]:
-    return resources.files(__package__).joinpath("balancer.lua").read_text().splitlines()
-
-
 def upstreams(locations: Sequence[Location], addresses: Mapping[str, Sequence[str]], *, lua: bool) -> Iterator[str]:
     """Yield what the `http` block needs for the backends of the locations."""
-    if lua:
-        yield from block("init_by_lua_block", _balancer())
     for backend in dict.fromkeys(backend for one in locations for backend in _backends(one) if backend):
         servers = _from_file(backend) if lua else _listed(backend, addresses[backend.upstream])
         keepalive = (f"keepalive {IDLE_CONNECTIONS};", f"keepalive_timeout {IDLE_SECONDS}s;")
@@ -77,16 +68,21 @@ def _split(location: Location) -> Iterator[str]:
         yield f"split_clients {key} {_split_variable(location)} {{ {shares} }}"
 
 
-def choose_upstream(location: Location, backend: Backend) -> Iterator[str]:
+def choose_upstream(location: Location, backend: Backend, *, lua: bool) -> Iterator[str]:
     """Yield the directives that set `$upstream` for a request, or respond with 503 if it has no endpoints."""
     if location.affinity:
         yield from _session(location, location.affinity)
-    if location.canary and location.weight:
+    if location.is_split:
         yield f"set $upstream {_split_variable(location)};"
         yield f"if (!-f {ENDPOINTS}/$upstream) {{ set $upstream {backend.upstream}; }}"
     else:
         yield f"set $upstream {backend.upstream};"
-    yield f"if (!-f {ENDPOINTS}/$upstream) {{ return 503; }}"
+    if lua and not location.is_split:  # saves the system call of `-f`
+        path = f"{ENDPOINTS}/{backend.upstream}"
+        yield f'set_by_lua_block $is_unavailable {{ return package.loaded.is_unavailable("{path}") }}'
+        yield "if ($is_unavailable) { return 503; }"
+    else:
+        yield f"if (!-f {ENDPOINTS}/$upstream) {{ return 503; }}"
 
 
 def _session(location: Location, affinity: Affinity) -> Iterator[str]:

@@ -12,6 +12,7 @@ from windlass.admission.chain import AdmissionChain
 from windlass.api.aggregator.aggregation import Aggregation
 from windlass.api.config import ApiConfig
 from windlass.api.proxy.rules import store_authorities
+from windlass.api.resources.watch import forget_series
 from windlass.api.store_status import StoreStatus
 from windlass.apimachinery.scheme import Scheme
 from windlass.apiserver.app import build_app
@@ -23,6 +24,7 @@ from windlass.apiserver.controllers.dns_service import DnsService
 from windlass.apiserver.controllers.kubernetes_service import KubernetesService, advertised_address
 from windlass.apiserver.controllers.node_revocation import NodeRevocation
 from windlass.apiserver.controllers.plugin_reports import PluginReports
+from windlass.apiserver.controllers.retention import Retention
 from windlass.apiserver.controllers.service_repair import ServiceRepair
 from windlass.apiserver.controllers.unserved_objects import UnservedObjects
 from windlass.apiserver.options import ServerOptions
@@ -78,7 +80,7 @@ def compose(
         "lookup": cache.lookup,
         "clock": clock,
     }
-    custom = CustomKinds(scheme, cache)
+    custom = CustomKinds(scheme, cache, on_deleted=forget_series)
     config = _api_config(options)
     aggregation = Aggregation(scheme, cache, config)
     app = build_app(
@@ -143,6 +145,7 @@ def _controllers(
         CertificateSigner(backend, options.data_dir / "pki").run,
         NodeRevocation(backend).run,
         UnservedObjects(backend).run,
+        Retention(backend).run,
     ]
     if options.service_cidrs:
         address = options.advertise_address or advertised_address(config.host)

@@ -25,6 +25,8 @@ from windlass.logs import get_logger
 EVENTS = Resource("", "v1", "events")
 QUEUE = 2048
 KNOWN = 4096
+KNOWN_SECONDS = 3600.0
+"""An event that has not occurred for this long is forgotten. By then the API server has deleted its Event."""
 BURST = 25
 REFILL_SECONDS = 300.0
 ATTEMPTS = 3
@@ -93,6 +95,7 @@ class EventRecorder:
             return
         now, wall = self._clock.monotonic(), self._clock.now()
         if record is None:
+            self._forget_before(now - KNOWN_SECONDS)
             if not self._bucket(about, now).take(now):
                 self._drop("rate")
                 return
@@ -132,6 +135,12 @@ class EventRecorder:
     def _drop(self, reason: str) -> None:
         self._counts["dropped"] += 1
         self._dropped(reason).inc()
+
+    def _forget_before(self, time: float) -> None:
+        while self._records and next(iter(self._records.values())).writes.filled_at < time:
+            self._records.popitem(last=False)
+        while self._buckets and next(iter(self._buckets.values())).filled_at < time:
+            self._buckets.popitem(last=False)
 
     def _bucket(self, about: Key, now: float) -> _Bucket:
         bucket = self._buckets.get(about) or self._buckets.setdefault(about, _Bucket(now))

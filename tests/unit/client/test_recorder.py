@@ -2,7 +2,7 @@ import asyncio
 
 import pytest
 
-from windlass.client.recorder import BURST, MAX_PAUSE_SECONDS, PAUSE_PER_WRITE, QUEUE, EventRecorder
+from windlass.client.recorder import BURST, KNOWN_SECONDS, MAX_PAUSE_SECONDS, PAUSE_PER_WRITE, QUEUE, EventRecorder
 
 POD = {"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "web", "namespace": "default", "uid": "u1"}}
 WHERE = "/api/v1/namespaces/default/events"
@@ -118,3 +118,13 @@ async def test_a_slow_server_has_a_rest_after_each_event(api, recorder, clock, t
     await clock.advance(rest)
     assert len(written(api)) == 2
     running.cancel()
+
+
+async def test_events_that_have_not_occurred_for_an_hour_are_forgotten(recorder, clock):
+    for number in range(4):
+        recorder.event({"kind": "Pod", "name": f"short-lived-{number}"}, "Normal", "Started", "x")
+        recorder.event(POD, "Warning", "BackOff", "again")
+        await recorder.flush()
+        clock.move(KNOWN_SECONDS * 0.6)
+    assert [record.count for record in recorder._records.values()] == [1, 1, 4]
+    assert len(recorder._buckets) == 2

@@ -1,12 +1,15 @@
 """The SQLite file among other processes."""
 
 import asyncio
+import sqlite3
 import subprocess
 import sys
+from contextlib import closing
+from types import SimpleNamespace
 
 import pytest
 
-from windlass.store.sqlite import SqliteStore
+from windlass.store.sqlite import SqliteStore, committer
 from windlass.store.sqlite.committer import CHECKPOINT_BYTES
 
 READ = """
@@ -54,3 +57,19 @@ async def test_what_is_committed_in_the_turn_of_the_closing_is_kept(tmp_path):
     await store.start()
     await asyncio.gather(store.create("last", b"{}"), store.close())
     assert keys_seen_by_another_process(tmp_path / "state.db") == ["last"]
+
+
+async def test_a_quiet_store_keeps_only_the_changes_of_the_last_two_periods(tmp_path, monkeypatch):
+    now = SimpleNamespace(seconds=0.0)
+    monkeypatch.setattr(committer, "time", SimpleNamespace(monotonic=lambda: now.seconds))
+    store = SqliteStore(tmp_path / "state.db")
+    await store.start()
+    try:
+        for key in "abcde":
+            await store.create(key, b"{}")
+            now.seconds += committer.KEEP_SECONDS / 2
+    finally:
+        await store.close()
+    with closing(sqlite3.connect(tmp_path / "state.db")) as connection:
+        assert connection.execute("SELECT key FROM changes").fetchall() == [("d",), ("e",)]
+        assert connection.execute("SELECT count(*) FROM objects").fetchone() == (5,)

@@ -5,7 +5,6 @@ the cost per event falls as the load rises. The ticker sends bookmarks and ends 
 does not read is disconnected when its buffer overflows or a write times out.
 """
 
-import asyncio
 import base64
 import random
 from collections.abc import AsyncIterator, Awaitable, Callable, Iterator, Mapping, Sequence
@@ -16,7 +15,7 @@ from typing import Any
 import orjson
 from prometheus_client import Counter, Gauge
 
-from windlass.aio import SharedTimeout
+from windlass.aio import SharedTimeout, first
 from windlass.aio.fairness import slices
 from windlass.api.config import ApiConfig
 from windlass.api.http.errors import as_api_error
@@ -115,6 +114,12 @@ class WatchHandler:
             bookmarks=bookmarks,
             timeout_seconds=timeout if timeout > 0 else minimum * (1 + random.random()),  # noqa: S311 - spreads load
         )
+
+
+def forget_series(kind: KindDefinition) -> None:
+    """Remove the metric series of a kind that is not served any more."""
+    WATCHES.remove("WATCH", kind.group, kind.plural)
+    TERMINATED.remove(kind.resource.qualified)
 
 
 def _check_initial(kind: KindDefinition, match: str, *, send_initial: bool | None) -> None:
@@ -240,10 +245,8 @@ class Watch:
         """Send events until the deadline, an error, or cancellation."""
         self._handler.active += 1
         try:
-            async with asyncio.TaskGroup() as group:
-                pump = group.create_task(self._pump(send))
-                ticker = group.create_task(self._tick(send, pump))
-                pump.add_done_callback(lambda _done: ticker.cancel())
+            # Not a TaskGroup: in Python 3.11, a cancelled one leaves a reference cycle that holds the whole connection.
+            await first(self._pump(send), self._tick(send))
         finally:
             self._handler.active -= 1
 
@@ -288,8 +291,8 @@ class Watch:
         if self._options.announce_end:
             await self._deliver(send, self._lines.bookmark(self._delivered, initial_end=True))
 
-    async def _tick(self, send: SendChunk, pump: "asyncio.Task[None]") -> None:
-        """Send bookmarks until the deadline, then end the pump."""
+    async def _tick(self, send: SendChunk) -> None:
+        """Send bookmarks until the deadline."""
         clock = self._handler.clock
         deadline = clock.monotonic() + self._options.timeout_seconds
         while (left := deadline - clock.monotonic()) > 0:
@@ -298,4 +301,3 @@ class Watch:
                 # Nothing is pending, so everything up to the cache's revision has been sent.
                 revision = self._delivered if self._watcher.pending else self._current_revision()
                 await self._deliver(send, self._lines.bookmark(revision))
-        pump.cancel()

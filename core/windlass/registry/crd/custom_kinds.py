@@ -5,6 +5,7 @@ custom resource as soon as it has cached the definition.
 """
 
 import asyncio
+from collections.abc import Callable
 from dataclasses import replace
 from typing import NamedTuple
 
@@ -36,9 +37,12 @@ class _Known(NamedTuple):
 
 
 class CustomKinds:
-    """Keeps a scheme's custom kinds."""
+    """Keeps a scheme's custom kinds. `on_deleted` is called for each kind of a deleted definition."""
 
-    def __init__(self, scheme: Scheme, cache: WatchCache) -> None:
+    def __init__(
+        self, scheme: Scheme, cache: WatchCache, on_deleted: Callable[[KindDefinition], None] = lambda _: None
+    ) -> None:
+        self._on_deleted = on_deleted
         self._scheme = scheme
         self._cache = cache
         self._reader = CacheReader(cache, scheme)
@@ -88,6 +92,8 @@ class CustomKinds:
                 kinds = self._known.pop(name).kinds
                 self._replace(kinds, [])
                 self._end(kinds)
+                for kind in kinds:
+                    self._on_deleted(kind)
                 await self._redefine(kinds)
             changed = [
                 one for name, one in present.items() if name not in self._known or self._known[name].cached is not one

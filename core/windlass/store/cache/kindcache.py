@@ -15,6 +15,8 @@ from windlass.store.cache.watcher import Watcher
 
 HISTORY_CHANGES = 8192
 HISTORY_BYTES = 32 << 20
+AGELESS_CHANGES = 100
+"""So many changes stay however old they are, as in Kubernetes: a client without bookmarks can resume on a quiet kind."""
 NOTHING: Mapping[str, str] = {}
 _NAMES = ("metadata.name", "metadata.namespace")
 MAX_CANDIDATES = 2000
@@ -262,6 +264,21 @@ class KindCache:
         """State that history is complete from here on."""
         self._history_start = max(self._history_start, revision)
 
+    def expire_history(self, revision: int) -> None:
+        """Discard the changes up to a revision, except for the newest few."""
+        while len(self._history) > AGELESS_CHANGES and self._history[0].revision <= revision:
+            self._drop_oldest_change()
+
+    @property
+    def is_unused(self) -> bool:
+        """Whether there are neither objects nor watchers."""
+        return not (self._objects or self._watchers or self._indexed_watchers)
+
+    @property
+    def last_revision(self) -> int:
+        """A revision after which nothing has changed."""
+        return self._history[-1].revision if self._history else self._history_start
+
     def forget_history(self, revision: int) -> None:
         """Discard the history, because its objects no longer match the kind's definition."""
         self._history.clear()
@@ -292,10 +309,13 @@ class KindCache:
         self._history.append(change)
         self._history_bytes += change.size
         while len(self._history) > HISTORY_CHANGES or (self._history_bytes > HISTORY_BYTES and len(self._history) > 1):
-            dropped = self._history.popleft()
-            self._replayed.pop(dropped, None)
-            self._history_bytes -= dropped.size
-            self._history_start = dropped.revision
+            self._drop_oldest_change()
+
+    def _drop_oldest_change(self) -> None:
+        dropped = self._history.popleft()
+        self._replayed.pop(dropped, None)
+        self._history_bytes -= dropped.size
+        self._history_start = dropped.revision
 
     def _forget(self, watcher: Watcher) -> None:
         self._watchers.discard(watcher)

@@ -68,6 +68,8 @@ class WatchCache:
         self._drafts: dict[str, Draft] = {}
         self.revision = 0
         self._newest = 0
+        self._last_dropped = 0
+        """The newest change in any cache that was dropped."""
         self.bad_values: Counter[str] = Counter()
         """The keys whose current value is corrupt."""
         self.is_synced = False
@@ -144,6 +146,16 @@ class WatchCache:
             if (new.encoded, new.selectable) != (cached.encoded, cached.selectable):
                 cache.put(cached.position, new)
 
+    def expire_history(self, revision: int) -> None:
+        """Discard the history up to a revision, and the empty caches of kinds that are not served any more."""
+        served = {kind.storage_prefix for kind in self._scheme}
+        for prefix, cache in list(self._caches.items()):
+            cache.expire_history(revision)
+            if prefix not in served and cache.is_unused:
+                self._last_dropped = max(self._last_dropped, cache.last_revision)
+                del self._caches[prefix]
+                self._kinds.pop(prefix, None)
+
     async def wait_synced(self) -> None:
         """Wait until the first listing is complete."""
         await self.wait_revision(0, None)
@@ -195,7 +207,7 @@ class WatchCache:
         cache = self._caches.get(prefix)
         if cache is None:
             cache = self._caches[prefix] = KindCache()
-            cache.begin_history(self._newest)  # a change since the listing would have made the cache
+            cache.begin_history(max(self._newest, self._last_dropped))  # a later change would have made the cache
         return cache
 
     def _kinds_of(self, prefix: str) -> list[KindDefinition]:
@@ -209,6 +221,7 @@ class WatchCache:
         for cache in self._caches.values():
             cache.reset(self.revision)
         self.bad_values.clear()
+        self._last_dropped = 0
         self.revision, start, newest, after = 0, None, 0, ""
         while True:
             page = await self._store.list("", limit=LIST_PAGE, after=after)

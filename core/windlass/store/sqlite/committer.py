@@ -8,6 +8,7 @@ import asyncio
 import queue
 import sqlite3
 import threading
+import time
 from collections.abc import Awaitable, Callable, Sequence
 from contextlib import nullcontext, suppress
 from dataclasses import dataclass
@@ -16,7 +17,7 @@ from pathlib import Path
 from windlass.errors import StoreUnavailableError, WindlassError
 from windlass.logs import get_logger
 from windlass.store.interface import Change
-from windlass.store.sqlite.database import connect
+from windlass.store.sqlite.database import connect, last_revision
 from windlass.store.sqlite.file import describe_failure, write_lock
 from windlass.store.sqlite.group import Group, Outcome, Request, compact
 
@@ -25,6 +26,8 @@ CHECKPOINT_BYTES = 512 * 1024
 """A checkpoint runs after this many bytes of values. It takes a few milliseconds, while the loop sends responses."""
 COMPACT_EVERY = 20_000
 KEEP_CHANGES = 50_000
+KEEP_SECONDS = 300.0
+"""Changes stay for one to two such periods, unless there are too many. Otherwise a quiet cluster's file grows for days."""
 log = get_logger(__name__)
 
 
@@ -52,6 +55,8 @@ class Committer:
         self._of_this_turn: list[_Commit] = []
         self._queue: queue.SimpleQueue[_Commit | None] = queue.SimpleQueue()
         self._since_compaction = 0
+        self._period = (time.monotonic(), last_revision(self._connection))
+        """When the current period began, and the revision at that time."""
         self._bytes_since_checkpoint = 0
         self._thread = threading.Thread(target=self._work, name="sqlite-writer", daemon=True)
         self._thread.start()
@@ -111,16 +116,24 @@ class Committer:
         try:
             self._connection.execute("BEGIN IMMEDIATE")
             outcomes = Group(self._connection, [commit.operation for commit in group]).apply()
-            self._since_compaction += len(group)
-            if self._since_compaction >= COMPACT_EVERY:
-                compact(self._connection, KEEP_CHANGES)
-                self._since_compaction = 0
+            self._compact_if_due(len(group))
             self._connection.execute("COMMIT")
         except sqlite3.Error:
             with suppress(sqlite3.Error):  # after most I/O errors SQLite has rolled back already
                 self._connection.execute("ROLLBACK")
             raise
         return outcomes
+
+    def _compact_if_due(self, commits: int) -> None:
+        self._since_compaction += commits
+        if self._since_compaction >= COMPACT_EVERY:
+            compact(self._connection, KEEP_CHANGES)
+            self._since_compaction = 0
+        began, first = self._period
+        if time.monotonic() - began >= KEEP_SECONDS:
+            last = last_revision(self._connection)
+            compact(self._connection, last - first)
+            self._period = (time.monotonic(), last)
 
     def _checkpoint_if_due(self, outcomes: Sequence[Outcome]) -> None:
         self._bytes_since_checkpoint += sum(len(outcome.value) for outcome in outcomes if isinstance(outcome, Change))

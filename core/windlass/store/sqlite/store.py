@@ -17,7 +17,8 @@ from windlass.store.sqlite.file import check_writable, describe_failure, open_da
 from windlass.store.sqlite.file_watch import FileWatch
 from windlass.store.sqlite.group import Advance, Compaction, Operation, Probe
 
-RECENT_CHANGES = 10_000
+RECENT_CHANGES = 2_000
+"""How many changes stay in memory. A watch that is further behind reads from the file."""
 READ_CHANGES = 1_000
 POLL_DELAYS_SECONDS = (0.001, 0.002, 0.004, 0.01, 0.02, 0.05)
 """Pauses after which to look for a commit whose write was noticed: it shows only after its fsync."""

@@ -351,6 +351,8 @@ class InformerFactory:
         self._clock = clock
         self._informers: dict[tuple[Any, ...], Informer] = {}
         self._new: asyncio.Queue[Informer] = asyncio.Queue()
+        self._users: dict[Informer, int] = {}
+        self._tasks: dict[Informer, asyncio.Task[None]] = {}
 
     def informer(
         self,
@@ -379,14 +381,33 @@ class InformerFactory:
                 metadata_only=metadata_only,
             )
             self._new.put_nowait(informer)
+        self._users[informer] = self._users.get(informer, 0) + 1
         return informer
+
+    def release(self, informer: Informer) -> None:
+        """Undo one call of `informer`, such as for a deleted CRD. The informer stops when its last user releases it."""
+        self._users[informer] -= 1
+        if self._users[informer]:
+            return
+        del self._users[informer]
+        self._informers = {key: other for key, other in self._informers.items() if other is not informer}
+        if task := self._tasks.pop(informer, None):
+            task.cancel()
+        name = informer.resource.qualified
+        if all(other.resource.qualified != name for other in self._users):
+            LISTS.remove(name)
+            WATCHES.remove(name)
+            for event_type in ("ADDED", "MODIFIED", "DELETED", "BOOKMARK"):
+                EVENTS.remove(name, event_type)
 
     async def run(self) -> None:
         """Run all informers until cancelled. Call it only once."""
         async with asyncio.TaskGroup() as group:
             while True:
                 informer = await self._new.get()
-                group.create_task(informer.run(), name=f"informer {informer.resource.qualified}")
+                if informer in self._users:
+                    name = f"informer {informer.resource.qualified}"
+                    self._tasks[informer] = group.create_task(informer.run(), name=name)
 
     def statistics(self) -> dict[str, dict[str, int | str]]:
         """Return every informer's statistics by resource."""

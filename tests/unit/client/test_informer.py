@@ -165,6 +165,20 @@ async def test_a_factory_shares_informers_and_starts_later_ones(api, client, clo
     await later.wait_synced()
 
 
+async def test_an_informer_stops_when_its_last_user_releases_it(api, client, clock, background):
+    factory = InformerFactory(client, clock)
+    background(factory.run())
+    informer, _ = factory.informer(PODS), factory.informer(PODS, metadata_only=True)
+    await informer.wait_synced()
+    for name in ("seen", "unseen"):
+        factory.release(informer)
+        await clock.settle()
+        api.put(WHERE, pod(name))
+        await clock.settle()
+    assert [obj["metadata"]["name"] for obj in informer.list()] == ["seen"]
+    assert factory.informer(PODS) is not informer
+
+
 async def test_who_needs_metadata_alone_shares_whole_objects_that_somebody_follows(api, client, clock, background):
     """One copy in memory, and one watch for the server to serve."""
     factory = InformerFactory(client, clock)

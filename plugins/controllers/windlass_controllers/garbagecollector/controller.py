@@ -5,7 +5,7 @@ on live reads: an owner is absent only if the API server confirms that for its U
 """
 
 import asyncio
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Hashable, Mapping
 from contextlib import suppress
 from typing import Any
 
@@ -31,6 +31,8 @@ WORKERS = 16
 RETRY_SECONDS = 5.0
 SYNC_SECONDS = 30.0
 REMEMBERED = 10_000
+REMEMBERED_KINDS = 1000
+"""How many kinds stay known after their removal, so that the dependents of their objects can still be collected."""
 IGNORED = frozenset({("", "events"), ("events.k8s.io", "events")})
 log = get_logger(__name__)
 
@@ -45,7 +47,7 @@ class GarbageCollector:
         self.graph = Graph()
         self.queue = WorkQueue(context.clock)
         self._kinds: dict[tuple[str, str], Resource] = {}
-        self._definitions: set[str] = set()
+        self._definitions: dict[str, None] = {}
         """The names of all CustomResourceDefinitions that there are or were."""
         self._followed: dict[Resource, Callable[[], None]] = {}
         self._synced: list[Informer] = []
@@ -103,12 +105,28 @@ class GarbageCollector:
                 self._synced.append(versions[resource])
             handler = self._handler(resource.api_version, item.kind)
             self._followed[resource] = await versions[resource].subscribe(handler)
+        self._release_unserved({item.resource for item in discovery.resources})
+
+    def _release_unserved(self, served: set[Resource]) -> None:
+        """Stop the informers of removed resources, once they have reported the deletion of all their objects."""
+        for key, versions in list(self._versions.items()):
+            for resource in [one for one, informer in versions.items() if one not in served and not informer.keys]:
+                informer = versions.pop(resource)
+                if stop := self._followed.pop(resource, None):
+                    stop()
+                self._synced.remove(informer)
+                self._informers.release(informer)
+            if not versions:
+                del self._versions[key]
+        removed = [key for key, resource in self._kinds.items() if resource not in served and key not in self._versions]
+        for key in removed[:-REMEMBERED_KINDS]:
+            del self._kinds[key]
 
     def _handler(self, api_version: str, kind: str) -> Callable[[str, Obj | None, Obj | None], None]:
         def handle(_event_type: str, old: Obj | None, new: Obj | None) -> None:
             if new is not None:
                 if kind == "CustomResourceDefinition":
-                    self._definitions.add(new["metadata"]["name"])
+                    _remember(self._definitions, new["metadata"]["name"])
                 uid = new["metadata"]["uid"]
                 if old is not None and is_same_node(old, new) and self.graph.get(uid) and not self._needs_sync(uid):
                     return
@@ -309,8 +327,8 @@ def _group_kind(of: Node | Owner) -> tuple[str, str]:
     return of.api_version.rpartition("/")[0], of.kind
 
 
-def _remember(pairs: dict[tuple[str, str], None], pair: tuple[str, str]) -> None:
-    """Add a pair; the oldest is forgotten when there are too many."""
-    pairs[pair] = None
-    if len(pairs) > REMEMBERED:
-        del pairs[next(iter(pairs))]
+def _remember(known: dict[Any, None], key: Hashable) -> None:
+    """Add a key; the oldest is forgotten when there are too many."""
+    known[key] = None
+    if len(known) > REMEMBERED:
+        del known[next(iter(known))]

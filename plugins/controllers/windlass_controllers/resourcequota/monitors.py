@@ -20,6 +20,7 @@ class Monitors:
     def __init__(self, client: Client, informers: InformerFactory, clock: Clock, notify: Notify) -> None:
         self._informers, self._clock, self._notify = informers, clock, notify
         self._watched: dict[Sort, Informer] = {}
+        self._stops: dict[Sort, Callable[[], None]] = {}
         self._kinds = ServedResources(client, informers, clock)
         self._usages: dict[str, tuple[str, dict[str, str]]] = {}
         self._gone: OrderedDict[str, None] = OrderedDict()
@@ -27,7 +28,9 @@ class Monitors:
     async def follow(self, names: Iterable[str]) -> dict[Sort, Informer]:
         """Return the informers of all served resources that some of the names are about."""
         found = {}
-        for resource in await self._served():
+        served = await self._served()
+        self._release_unserved(served)
+        for resource in served:
             sort = (resource.group, resource.plural)
             if concerned(names, sort):
                 found[sort] = self._watched.get(sort) or self._watch(sort, resource)
@@ -37,6 +40,13 @@ class Monitors:
         served, wanted = await self._kinds.get(), {"list", "watch"}
         return [one.resource for one in served.resources if one.resource.namespaced and wanted <= one.verbs]
 
+    def _release_unserved(self, served: Sequence[Resource]) -> None:
+        """Stop the informers of removed resources, once they have reported the deletion of all their objects."""
+        for sort in self._watched.keys() - {(resource.group, resource.plural) for resource in served}:
+            if not self._watched[sort].keys:
+                self._stops.pop(sort)()
+                self._informers.release(self._watched.pop(sort))
+
     def _watch(self, sort: Sort, resource: Resource) -> Informer:
         informer = self._informers.informer(resource, metadata_only=sort not in DETAILED)
         self._watched[sort] = informer
@@ -44,7 +54,7 @@ class Monitors:
         def note(_type: str, old: Obj | None, new: Obj | None) -> None:
             self._note(sort, old, new)
 
-        informer.on_event(note)
+        self._stops[sort] = informer.on_event(note)
         return informer
 
     def _note(self, sort: Sort, old: Obj | None, new: Obj | None) -> None:

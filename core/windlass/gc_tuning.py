@@ -6,12 +6,15 @@ young generation grows to the size of the cache. So daemons also collect on a ti
 """
 
 import asyncio
+import ctypes
 import gc
 import sys
 import threading
 import time
 from collections.abc import Iterator
 from contextlib import contextmanager
+
+from windlass.caches import clear_transient
 
 YOUNG = 50_000
 """The first threshold of a process that has no latency to keep."""
@@ -25,9 +28,11 @@ YOUNG_INTERVAL_SECONDS = 0.03
 """For informers, which keep dozens of containers for each object."""
 IDLE_INTERVAL_SECONDS, IDLE_CPU_SECONDS = 0.3, 0.003
 """The next interval after one in which the loop used less CPU time than this. Waking is most of an idle daemon's work."""
-FULL_INTERVAL_SECONDS = 3600.0
-FULL_GROWTH = 1.25
-"""A full collection runs only if the heap has grown by this factor since the last one."""
+RELEASE_INTERVAL_SECONDS = 300.0
+SMALL_HEAP_BLOCKS = 300_000
+"""A heap with fewer blocks than this, besides those of the start, is collected in a few tens of milliseconds."""
+FULL_INTERVAL_SECONDS, FULL_GROWTH = 3600.0, 1.25
+"""A larger heap is collected at most this often, and only if it has grown by this factor since the last time."""
 _lock = threading.Lock()
 _thresholds: list[tuple[int, int, int]] = []
 """The thresholds that each open `seldom_collecting` block found."""
@@ -46,14 +51,31 @@ def calm_collector(young_interval_seconds: float = YOUNG_INTERVAL_SECONDS) -> No
         interval = max(young_interval_seconds, IDLE_INTERVAL_SECONDS) if idle else young_interval_seconds
         loop.call_later(interval, collect_young, time.thread_time())
 
-    def collect_all_if_grown(blocks: int) -> None:
-        if sys.getallocatedblocks() > blocks * FULL_GROWTH:
-            gc.collect()
-            blocks = sys.getallocatedblocks()
-        loop.call_later(FULL_INTERVAL_SECONDS, collect_all_if_grown, blocks)
-
     collect_young(float("-inf"))
-    collect_all_if_grown(sys.getallocatedblocks())
+    release_memory_periodically()
+
+
+def release_memory_periodically() -> None:
+    """Empty the transient caches and collect old reference cycles, for the life of the running event loop."""
+    loop = asyncio.get_running_loop()
+    small = sys.getallocatedblocks() + SMALL_HEAP_BLOCKS
+
+    def release(collected_at: float, blocks_then: int) -> None:
+        clear_transient()
+        blocks, is_due = sys.getallocatedblocks(), loop.time() - collected_at >= FULL_INTERVAL_SECONDS
+        if blocks < small or (is_due and blocks > blocks_then * FULL_GROWTH):
+            gc.collect()
+            _trim_heap()
+            collected_at, blocks_then = loop.time(), sys.getallocatedblocks()
+        loop.call_later(RELEASE_INTERVAL_SECONDS, release, collected_at, blocks_then)
+
+    loop.call_later(RELEASE_INTERVAL_SECONDS, release, loop.time(), sys.getallocatedblocks())
+
+
+def _trim_heap() -> None:
+    """Return free pages to the kernel. By itself, glibc returns only those at the end of its heap; musl returns all."""
+    if trim := getattr(ctypes.CDLL(None), "malloc_trim", None):
+        trim(0)
 
 
 @contextmanager

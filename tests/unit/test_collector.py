@@ -3,11 +3,13 @@
 import asyncio
 import gc
 import weakref
+from functools import lru_cache
 from types import SimpleNamespace
 
 import pytest
 
 from windlass import gc_tuning
+from windlass.caches import transient
 from windlass.gc_tuning import OLDER, YOUNG_IN_BLOCKS, seldom_collecting
 
 
@@ -33,8 +35,8 @@ def test_thresholds_come_back_with_the_end_of_the_last_block():
 @pytest.fixture
 def fire(monkeypatch):
     """Call `calm_collector` on a fake loop. Returns a function that runs the timer with a given delay."""
-    before, timers = gc.get_threshold(), {}
-    loop = SimpleNamespace(call_later=lambda delay, *call: timers.update({delay: call}))
+    before, timers, elapsed = gc.get_threshold(), {}, []
+    loop = SimpleNamespace(call_later=lambda delay, *call: timers.update({delay: call}), time=lambda: sum(elapsed))
     with monkeypatch.context() as patch:
         patch.setattr(asyncio, "get_running_loop", lambda: loop)
         patch.setattr(gc, "freeze", lambda: None)
@@ -42,6 +44,7 @@ def fire(monkeypatch):
 
     def run(delay):
         function, *args = timers.pop(delay)
+        elapsed.append(delay)
         function(*args)
 
     yield run
@@ -72,13 +75,29 @@ def test_an_idle_loop_is_woken_less_often_until_it_has_work(fire, monkeypatch):
     fire(gc_tuning.YOUNG_INTERVAL_SECONDS)
 
 
-def test_full_collection_runs_only_after_the_heap_has_grown(fire, monkeypatch):
+def old_garbage():
     garbage = Cycle()
-    alive = weakref.ref(garbage)
     gc.collect()
-    del garbage
-    fire(gc_tuning.FULL_INTERVAL_SECONDS)
-    assert alive() is not None
-    monkeypatch.setattr("sys.getallocatedblocks", lambda: 10**12)
-    fire(gc_tuning.FULL_INTERVAL_SECONDS)
+    return weakref.ref(garbage)
+
+
+def test_a_small_heap_is_collected_and_transient_caches_are_emptied(fire):
+    cache = transient(lru_cache(str))
+    cache(1)
+    alive = old_garbage()
+    fire(gc_tuning.RELEASE_INTERVAL_SECONDS)
     assert alive() is None
+    assert cache.cache_info().currsize == 0
+
+
+def test_a_large_heap_is_collected_hourly_and_only_after_it_has_grown(fire, monkeypatch):
+    def is_collected_within(seconds, blocks):
+        monkeypatch.setattr("sys.getallocatedblocks", lambda: blocks)
+        alive = old_garbage()
+        for _ in range(int(seconds / gc_tuning.RELEASE_INTERVAL_SECONDS)):
+            fire(gc_tuning.RELEASE_INTERVAL_SECONDS)
+        return alive() is None
+
+    assert not is_collected_within(1800, 10**12)
+    assert is_collected_within(1800, 10**12)
+    assert not is_collected_within(7200, 10**12)

@@ -4,6 +4,7 @@ from collections.abc import Sequence
 from functools import lru_cache
 from typing import TypeAlias
 
+from windlass.caches import transient
 from windlass.plugin.interfaces.admission import AdmissionPlugin, AdmissionRequest
 from windlass.plugin.isolation.guarding import GuardedAdmission
 
@@ -16,7 +17,7 @@ class AdmissionChain:
 
     def __init__(self, plugins: Sequence[Plugin] = ()) -> None:
         self._plugins = tuple(plugins)
-        self._concerned = lru_cache(KNOWN_RESOURCES)(self._find)
+        self._concerned = transient(lru_cache(KNOWN_RESOURCES)(self._find))
 
     def admitting(self, request: AdmissionRequest) -> Sequence[Plugin]:
         """Return the plugins that may change what is written."""

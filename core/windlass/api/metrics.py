@@ -17,6 +17,7 @@ from prometheus_client.core import CounterMetricFamily, HistogramMetricFamily
 from prometheus_client.registry import Collector
 
 from windlass.aio.fairness import offload
+from windlass.caches import transient
 from windlass.plugin.hookspecs import hookimpl
 from windlass.plugin.registration import DriverRegistration
 
@@ -97,7 +98,7 @@ class RequestMetrics(Collector):
         self._resources = resources
         self._lowercase_verbs = lowercase_verbs
         self.series: defaultdict[RequestLabels, Series] = defaultdict(Series)
-        self._series_of = lru_cache(KNOWN_PATHS)(self._find_series)
+        self._series_of = transient(lru_cache(KNOWN_PATHS)(self._find_series))
 
     async def process_response(self, req: "ApiRequest", resp: "Response", *_outcome: object) -> None:
         """Count the request. The duration of a stream is the time until its headers are ready."""

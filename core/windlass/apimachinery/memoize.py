@@ -2,9 +2,11 @@
 
 from collections.abc import Callable
 from functools import wraps
-from typing import Any, ParamSpec, TypeVar
+from typing import Any, ParamSpec, TypeVar, cast
 
 import orjson
+
+from windlass.caches import Cache, transient
 
 KNOWN_VALUES = 512
 MAX_BYTES = 16 * 1024
@@ -47,6 +49,12 @@ def once_for_equals(
         results[_trimmed(key)] = _trimmed(result)
         return result
 
+    def cache_clear() -> None:
+        results.clear()
+        seen.clear()
+
+    cached.cache_clear = cache_clear  # type: ignore[attr-defined]
+    transient(cast("Cache", cached))
     return cached
 
 

@@ -7,6 +7,8 @@ import ipaddress
 import re
 from functools import lru_cache
 
+from windlass.caches import transient
+
 DNS1123_LABEL_MAX = 63
 DNS1123_SUBDOMAIN_MAX = 253
 QUALIFIED_NAME_MAX = 63
@@ -134,6 +136,7 @@ def validate_qualified_name(text: str) -> list[str]:
     return list(_known_qualified_name(text))
 
 
+@transient
 @lru_cache(maxsize=16384)
 def _known_qualified_name(text: str) -> tuple[str, ...]:
     """Remember what was found of a short name: a cluster's objects share a few hundred of them."""

@@ -10,6 +10,8 @@ from decimal import Decimal
 from functools import lru_cache
 from typing import NamedTuple
 
+from windlass.caches import transient
+
 NANO = 10**9
 MAX_VALUE = 2**63 - 1
 MAX_LENGTH = 256
@@ -49,6 +51,7 @@ def _scale(text: str, exponent_text: str) -> tuple[str, int]:
     raise QuantityError(_SUFFIX_WRONG)
 
 
+@transient
 @lru_cache(maxsize=16384)
 def _parse(text: str) -> _Parsed:
     match = _PATTERN.fullmatch(text)
@@ -72,6 +75,7 @@ def _parse(text: str) -> _Parsed:
     return _Parsed(-nanos if sign == "-" else nanos, number_format)
 
 
+@transient
 @lru_cache(maxsize=16384)
 def parse_quantity(text: str) -> Decimal:
     """Return the value of a quantity, exact to a nano. Raises QuantityError (a ValueError)."""
@@ -90,6 +94,7 @@ def _decimal_form(nanos: int, number_format: str) -> str:
     return f"{nanos}{_DECIMAL_NAMES[exponent]}"
 
 
+@transient
 @lru_cache(maxsize=16384)
 def canonical(text: str) -> str:
     """Write a quantity as Kubernetes prints it: `1000m` as `1`, `0.5` as `500m`, `1024Mi` as `1Gi`.
@@ -121,6 +126,7 @@ def int_value(text: str) -> int:
     return _round_up(_parse(text).nanos, NANO)
 
 
+@transient
 @lru_cache(maxsize=16384)
 def round_to_millis(text: str) -> str:
     """Round a quantity away from zero to thousandths, the precision of resource lists. Raises QuantityError."""

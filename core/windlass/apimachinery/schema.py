@@ -32,6 +32,7 @@ from marshmallow import fields, validate
 from windlass.apimachinery import field_errors, quantity
 from windlass.apimachinery.report import Report
 from windlass.apimachinery.structural.structure import Structure, fit
+from windlass.caches import transient
 from windlass.clock import rfc3339, rfc3339_micro
 from windlass.errors import FieldError
 
@@ -307,6 +308,7 @@ class Nested(ApiField):
         return _instance(self.nested_schema).load(value)
 
 
+@transient
 @lru_cache(maxsize=1024)
 def _instance(schema: "type[ObjectSchema]") -> "ObjectSchema":
     return schema()

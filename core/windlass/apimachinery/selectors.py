@@ -7,6 +7,7 @@ from functools import lru_cache
 from typing import Any
 
 from windlass.apimachinery import names
+from windlass.caches import transient
 from windlass.errors import BadRequestError
 
 MAX_SELECTOR_LENGTH = 16 * 1024
@@ -86,6 +87,7 @@ def parse_label_selector(text: str) -> LabelSelector:
     return _parse_labels(text)
 
 
+@transient
 @lru_cache(maxsize=1024)
 def _parse_labels(text: str) -> LabelSelector:
     parser = _Parser(text)

@@ -7,6 +7,8 @@ from typing import Any
 
 import orjson
 
+from windlass.caches import transient
+
 KNOWN = 4096
 _NESTED = frozenset({"template", "spec", "containers", "initContainers"})
 """Parts that often differ in one field, such as the image, while their own parts are equal."""
@@ -17,6 +19,11 @@ class SharedParts:
 
     def __init__(self) -> None:
         self._known: dict[str, Any] = {}
+        transient(self)
+
+    def cache_clear(self) -> None:
+        """Forget the known parts. Objects keep theirs."""
+        self._known.clear()
 
     def share(self, obj: dict[str, Any]) -> dict[str, Any]:
         """Replace parts of an object with equal cached parts, and return it. The caller must own the object."""

@@ -15,6 +15,7 @@ from windlass.apimachinery.scheme import Resource, Scheme
 from windlass.apimachinery.selectors import parse_field_selector
 from windlass.apis.resources import PRIORITYCLASSES
 from windlass.auth.authz.chain import AuthorizerChain
+from windlass.caches import transient
 from windlass.clock import Clock
 from windlass.plugin.interfaces.authn import ObjectReader
 from windlass.store.interface import Store
@@ -30,6 +31,7 @@ KNOWN_RESOURCES = 1024
 PARSE_COST = 20
 
 
+@transient
 @lru_cache(maxsize=256)
 def _parsed(cached: "CachedObject") -> Mapping[str, Any]:
     """Parse an object that most creates read, and cache the result. Callers never modify what a reader returns."""
@@ -66,7 +68,7 @@ class CacheReader:
     def __init__(self, cache: "WatchCache", scheme: Scheme) -> None:
         self._cache = cache
         self._scheme = scheme
-        self._cache_of = lru_cache(KNOWN_RESOURCES)(self._find)
+        self._cache_of = transient(lru_cache(KNOWN_RESOURCES)(self._find))
         self._all_parsed = lru_cache(2 * len(OFTEN_LISTED))(_all_parsed)
 
     def _find(self, resource: str, _scheme_revision: int) -> "KindCache | None":

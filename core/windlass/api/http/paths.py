@@ -5,6 +5,7 @@ from functools import lru_cache
 from typing import NamedTuple
 from urllib.parse import unquote_to_bytes
 
+from windlass.caches import transient
 from windlass.errors import BadRequestError, NotFoundError
 
 MAX_PATH_LENGTH = 4096
@@ -37,6 +38,7 @@ class ParsedPath(NamedTuple):
         return "/watch/" in self.text and WATCH.match(self.text) is not None
 
 
+@transient
 @lru_cache(maxsize=8192)
 def parse_path(raw: bytes) -> ParsedPath:
     """Parse an undecoded path. Raises 400 for an invalid segment, 404 for an empty one."""

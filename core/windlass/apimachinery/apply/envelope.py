@@ -6,8 +6,9 @@ of `metadata`, which is the last key of the object, so a reader can cut them off
 """
 
 import re
+import weakref
 from collections.abc import Callable
-from functools import lru_cache
+from functools import lru_cache, partial
 from typing import Any, NamedTuple
 
 import orjson
@@ -15,6 +16,7 @@ import orjson
 from windlass.apimachinery.apply.managers import Entry
 from windlass.apimachinery.decoding.nulls import drop_nulls, null_fields, with_nulls
 from windlass.apimachinery.types import Obj
+from windlass.caches import transient
 
 _KEY = b',"managedFields":'
 _BEGIN = _KEY + b'[{"manager":'
@@ -93,7 +95,8 @@ class SharingParser:
 
     def __init__(self, prepare: Callable[[dict[str, Any]], dict[str, Any]] = lambda piece: piece) -> None:
         self._prepare = prepare
-        self._head = lru_cache(_HEADS)(self._parse_head)
+        # A bound method would form a reference cycle, and every watch has a parser of its own.
+        self._head = lru_cache(_HEADS)(partial(SharingParser._parse_head, weakref.proxy(self)))
 
     def parse(self, encoded: bytes) -> Envelope:
         """Parse an object but not its managed fields. Raises ValueError for invalid JSON."""
@@ -144,6 +147,7 @@ def retimed(managed: bytes, time: str) -> bytes:
     return managed[:at] + time.encode() + managed[at + _TIME_LENGTH :]
 
 
+@transient
 @lru_cache(maxsize=_SKELETONS)
 def _skeleton(managed: bytes) -> tuple[Entry, ...] | None:
     try:

@@ -9,8 +9,10 @@ from windlass.apimachinery.apply.structural import UNTYPED, OpenFieldsShape, sha
 from windlass.apimachinery.decoding.decode import KNOWN_SCHEMAS, struct_of
 from windlass.apimachinery.decoding.normal import empty_object
 from windlass.apimachinery.schema import ApiField, ListOf, MapOf, Nested, ObjectSchema, Structured
+from windlass.caches import transient
 
 
+@transient
 @lru_cache(maxsize=KNOWN_SCHEMAS)
 def shape_of(schema: type[ObjectSchema]) -> Typed:
     """Compile a schema."""
@@ -78,6 +80,7 @@ UNOWNED_METADATA = frozenset(
 """Metadata that the server sets or that identifies the object. No manager owns it."""
 
 
+@transient
 @lru_cache(maxsize=KNOWN_SCHEMAS)
 def object_shape(schema: type[ObjectSchema], *, has_status: bool) -> FieldsShape:
     """Return the fields that a write to the object itself can own. `has_status`: the kind has that subresource."""
@@ -89,6 +92,7 @@ def object_shape(schema: type[ObjectSchema], *, has_status: bool) -> FieldsShape
     return shape
 
 
+@transient
 @lru_cache(maxsize=KNOWN_SCHEMAS)
 def status_shape(schema: type[ObjectSchema], metadata: tuple[str, ...]) -> FieldsShape:
     """Return the fields that a write to `status` can own: the status and the named metadata."""

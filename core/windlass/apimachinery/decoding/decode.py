@@ -34,6 +34,7 @@ from windlass.apimachinery.schema import (
     Structured,
 )
 from windlass.apimachinery.structural.structure import fit
+from windlass.caches import transient
 from windlass.errors import FieldError
 
 __all__ = ["TYPE_INVALID", "Decoded", "decode", "decode_as_sent", "decode_field", "struct_of"]
@@ -68,6 +69,7 @@ def decode_as_sent(schema: type[ObjectSchema], raw: Mapping[str, Any]) -> Decode
     return Decoded({} if obj is DROP else obj, report.unknown, report.errors)
 
 
+@transient
 @lru_cache(maxsize=KNOWN_SCHEMAS)
 def struct_of(schema: type[ObjectSchema]) -> str:
     """Return the Go struct that a built-in schema declares, such as `core.v1.Pod`; '' for any other schema."""
@@ -214,6 +216,7 @@ def _map_decoder(field: MapOf, value_type: str) -> Decoder:
     return decode_map
 
 
+@transient
 @lru_cache(maxsize=KNOWN_SCHEMAS)
 def _object_decoder(schema: type[ObjectSchema], struct: str) -> ObjectDecoder:  # noqa: C901 - one closure, for speed
     fields, go_fields = schema.wire_fields(), json_fields(struct) if struct else {}

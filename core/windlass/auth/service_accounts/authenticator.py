@@ -15,6 +15,7 @@ from windlass.auth.service_accounts.tokens import (
     NotOursError,
     ServiceAccountTokens,
 )
+from windlass.caches import transient
 from windlass.errors import UnauthorizedError, UnavailableError
 from windlass.plugin.interfaces.authn import Credentials, ObjectReader, UserInfo
 
@@ -34,6 +35,11 @@ class ServiceAccountAuthenticator:
         self._tokens = tokens
         self._reader = reader
         self._verified: OrderedDict[bytes, Claims] = OrderedDict()
+        transient(self)
+
+    def cache_clear(self) -> None:
+        """Forget the verified tokens, many of which belong to deleted pods."""
+        self._verified.clear()
 
     def authenticate(self, credentials: Credentials) -> UserInfo | None:
         """Return the account; None for no token or another issuer's. Raises 401, 503 before the caches are filled."""

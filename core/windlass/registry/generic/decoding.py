@@ -11,6 +11,7 @@ from windlass.apimachinery.decoding.outdated import decode_update
 from windlass.apimachinery.schema import ObjectSchema
 from windlass.apimachinery.scheme import KindDefinition
 from windlass.apimachinery.types import Obj
+from windlass.caches import transient
 from windlass.errors import BadRequestError, ErrorDetails, FieldError
 from windlass.registry.backend import Backend
 from windlass.registry.commit import check_size
@@ -105,6 +106,7 @@ def fill_status(kind: KindDefinition, obj: Obj) -> None:
         obj["status"] = orjson.loads(empty) | obj.get("status", {})
 
 
+@transient
 @lru_cache(maxsize=KNOWN_SCHEMAS)
 def _empty_status(schema: type[ObjectSchema]) -> bytes:
     status = decode(schema, {}).obj.get("status") if struct_of(schema) else None

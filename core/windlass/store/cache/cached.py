@@ -9,6 +9,7 @@ import orjson
 from windlass.apimachinery.apply import envelope
 from windlass.apimachinery.decoding.nulls import drop_nulls
 from windlass.apimachinery.scheme import KindDefinition
+from windlass.caches import transient
 from windlass.errors import ApiError
 
 SHARED_LENGTH = 512
@@ -125,6 +126,10 @@ class _Shared:
     def __init__(self, make: Callable[[Mapping[str, str]], Mapping[str, str]], most: int) -> None:
         self._make, self._most = make, most
         self._known: dict[tuple[str, ...], Mapping[str, str]] = {}
+        transient(self)
+
+    def cache_clear(self) -> None:
+        self._known.clear()
 
     def of(self, pairs: Mapping[str, str]) -> Mapping[str, str]:
         key = (*pairs, *pairs.values())

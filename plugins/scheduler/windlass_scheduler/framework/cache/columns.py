@@ -10,6 +10,7 @@ from typing import Any, NamedTuple, Protocol
 
 import numpy as np
 
+from windlass.caches import transient
 from windlass.objects.pods import CPU, resource_amount
 from windlass.plugin.interfaces.arrays import Counts, Mask
 from windlass.plugin.interfaces.cluster_view import NodeInfo, PodInfo, PodRequirements, Taint
@@ -90,6 +91,11 @@ class NodeTable:
         self._vectors: dict[PodRequirements, Counts] = {}
         for name in (CPU, MEMORY, "ephemeral-storage"):
             self.resource_row(name)
+        transient(self)
+
+    def cache_clear(self) -> None:
+        """Forget the vectors, which keep the requirements of deleted pods in memory."""
+        self._vectors.clear()
 
     @property
     def requested(self) -> Counts:

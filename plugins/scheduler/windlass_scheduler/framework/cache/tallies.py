@@ -12,6 +12,7 @@ from typing import TypeVar
 
 import numpy as np
 
+from windlass.caches import transient
 from windlass.objects import LabelIndex, SelectorIndex
 from windlass.plugin.interfaces.arrays import Counts
 from windlass.plugin.interfaces.cluster_view import Neighbour, Weigh
@@ -140,6 +141,11 @@ class Tallies:
         self._by_terms: SelectorIndex[Neighbour] = SelectorIndex()
         self._log: list[tuple[Neighbour, int, int]] = []
         self._changes = 0
+        transient(self)
+
+    def cache_clear(self) -> None:
+        """Forget the log, which keeps deleted pods in memory. A tally that is behind is counted again."""
+        self._log.clear()
 
     def change(self, neighbour: Neighbour, row: int, delta: int) -> None:
         """Record that a pod was added (1) or removed (-1)."""

@@ -23,6 +23,8 @@ FAMILIES = {4: socket.AF_INET, 6: socket.AF_INET6}
 UNANSWERED = {"status": 0, "status_mask": IPS_SEEN_REPLY}
 FEW = 16
 """So many filters cost less than a list of all flows does, which takes the kernel 20 ms even when there is none."""
+SOCKET_REQUESTS = 1000
+"""The sockets are replaced after so many requests, because pyroute2 keeps a message from each until they close."""
 Route = tuple[str, str, int, str]
 """A frontend's protocol, its address ('' for a node port), its port, and the address of an endpoint."""
 
@@ -84,9 +86,13 @@ class FlowTable:
 
     def __init__(self) -> None:
         self._sockets: dict[int, Any] = {}
+        self._requests = 0
         self._filters = True
 
     def _open(self, family: int) -> Any:
+        self._requests += 1
+        if not self._requests % SOCKET_REQUESTS:
+            self.close()
         if family not in self._sockets:
             self._sockets[family] = NFCTSocket(nfgen_family=family)
         return self._sockets[family]

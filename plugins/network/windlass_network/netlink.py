@@ -16,6 +16,8 @@ from windlass.plugin.hostnet.namespaces import entered
 T = TypeVar("T")
 MISSING = (errno.ENODEV, errno.ENOENT, errno.EADDRNOTAVAIL, errno.ESRCH)
 """The errors for an object that does not exist."""
+LOOPBACK = 1
+"""The index of `lo` in every network namespace."""
 
 
 async def in_thread(pool: Executor | None, function: Callable[..., T], *arguments: Any) -> T:

@@ -197,6 +197,12 @@ async def test_a_pod_without_ipv6_has_no_link_local_address(driver, netns):
     assert "::1/128" in _run(path, "ip -6 address show dev lo")
 
 
+async def test_a_pod_adds_no_route_to_the_host(driver, netns):
+    """The periodic checks read all of the host's routes."""
+    await driver.add("one", netns())
+    assert _run(driver._path, f"ip -6 route show table all dev {host_interface('one')}") == ""
+
+
 async def test_a_node_with_a_new_range_gives_up_the_addresses_of_its_old_one(driver):
     ip = ["nsenter", f"--net={driver._path}", "ip", "-4", "-brief", "address"]
     subprocess.run([*ip, "add", "192.0.2.5/24", "dev", "wltest0"], check=True)

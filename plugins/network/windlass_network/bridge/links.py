@@ -30,12 +30,10 @@ from windlass_network.bridge.plan import (
     mac_address,
 )
 from windlass_network.host_routes import UNICAST
-from windlass_network.netlink import MISSING, ignoring
+from windlass_network.netlink import LOOPBACK, MISSING, ignoring
 from windlass_network.nftables.bridged import filter_bridge
 
 IFF_UP = 1
-LOOPBACK = 1
-"""The index of `lo` in every network namespace."""
 UNREACHABLE, UNREACHABLE_METRIC = 7, 4_278_198_272
 """The type and metric of the routes that earlier releases added for the cluster's ranges."""
 NO_MASTER = 0xFFFFFFFF
@@ -60,9 +58,9 @@ def _allow_ipv6() -> None:
             switch.write_text("0")
 
 
-def _forbid_ipv6() -> None:
-    """Switch IPv6 off on a sandbox's link: no policy knows the link-local address at which neighbours would reach the pod."""
-    switch = Path(f"/proc/sys/net/ipv6/conf/{SANDBOX_INTERFACE}/disable_ipv6")
+def _forbid_ipv6(link: str) -> None:
+    """Give a link no IPv6 address or route. A bridge still switches IPv6 through such a port."""
+    switch = Path(f"/proc/sys/net/ipv6/conf/{link}/disable_ipv6")
     if os.access(switch, os.W_OK):  # a kernel may have no IPv6, a container no /proc/sys to write
         switch.write_text("1")
 
@@ -202,7 +200,7 @@ def find_underlay(netlink: Any, address: str) -> tuple[str, int]:
 def find_damage(netlink: Any, plan: NodePlan) -> str:
     """Return what is missing of the node's network, or ''.
 
-    This runs every few seconds, and reading a link takes 0.5 ms. So it reads only detached links, and only the node's IP families.
+    This runs every few seconds, so it reads only detached links, and only the node's IP families.
     """
     index = index_of(plan.bridge)
     if index is None:
@@ -241,6 +239,7 @@ def attach(netlink: Any, plan: SandboxPlan, *, bridge: int, netns_path: str, mtu
         raise NetworkDriverError(f"host interface {plan.host_interface} is missing; the sandbox must be recreated")
     with inside(netns_path) as sandbox:
         _configure_inside(sandbox, plan)
+    _forbid_ipv6(plan.host_interface)  # or each pod would add three routes to every dump of the host's
     netlink.link("set", index=index, master=bridge, state="up", ifalias=plan.alias)
     netlink.brport("set", index=index, mode=1)
 
@@ -250,7 +249,7 @@ def finish_sandbox(netns_path: str, ips: Sequence[str]) -> None:
     with inside(netns_path) as sandbox:
         sandbox.link("set", index=LOOPBACK, state="up")
         if not any(":" in ip for ip in ips):
-            _forbid_ipv6()
+            _forbid_ipv6(SANDBOX_INTERFACE)
 
 
 def _make_veth(netlink: Any, plan: SandboxPlan, netns_path: str, mtu: int) -> None:
@@ -268,7 +267,7 @@ def _configure_inside(sandbox: Any, plan: SandboxPlan) -> None:
     if any(":" in address for address in plan.addresses):
         _allow_ipv6()
     else:
-        _forbid_ipv6()
+        _forbid_ipv6(SANDBOX_INTERFACE)  # neighbours could reach its link-local address, which no policy knows
     sandbox.link("set", index=LOOPBACK, state="up")
     for address in plan.addresses:
         add_address(sandbox, index, address)

@@ -10,7 +10,7 @@ from collections.abc import Collection, Sequence
 from typing import Any
 
 from windlass_network.host_routes import MAIN_TABLE, SERVICE_ROUTES, HostRoutes, overlaps
-from windlass_network.netlink import ignoring
+from windlass_network.netlink import LOOPBACK, ignoring
 
 METRIC = 4_096
 DEFAULT_TABLE = 253
@@ -23,8 +23,7 @@ def route_services(netlink: Any, cidrs: Sequence[str], sources: Sequence[str], h
     Without any route, as on a laptop that is offline, `connect` fails before a rule can translate the address. The route
     leads to loopback. It must not win over the host's routes, or replies to a client with such an address would be lost.
     """
-    loopback = netlink.link_lookup(ifname="lo")[0]
-    netlink.link("set", index=loopback, state="up")
+    netlink.link("set", index=LOOPBACK, state="up")
     wanted = set()
     for cidr in cidrs:
         network = ipaddress.ip_network(cidr)
@@ -33,7 +32,7 @@ def route_services(netlink: Any, cidrs: Sequence[str], sources: Sequence[str], h
         rejected = any(overlaps(one, network) and (one.prefixlen or not host.defaults) for one in host.rejected)
         table = MAIN_TABLE if network.version == 6 or rejected else DEFAULT_TABLE
         for part in host.free(cidr) if table == MAIN_TABLE else [network]:
-            route = {"dst": str(part), "oif": loopback, "priority": METRIC, "proto": SERVICE_ROUTES, "table": table}
+            route = {"dst": str(part), "oif": LOOPBACK, "priority": METRIC, "proto": SERVICE_ROUTES, "table": table}
             netlink.route("replace", **route, **({"prefsrc": source} if source else {}))
             wanted.add((table, str(part)))
     unroute_services(netlink, keep=wanted)

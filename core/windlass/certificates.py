@@ -118,6 +118,9 @@ def replace_certificate(path: Path, renewed: bytes, kubeconfigs: Iterable[Path])
 
 def write_private(path: Path, content: bytes) -> None:
     """Write a file that only its owner may read, replacing an older one atomically."""
+    with suppress(FileNotFoundError):
+        if path.stat().st_mode & 0o777 == 0o600 and path.read_bytes() == content:
+            return  # so that a start succeeds on a full disk
     temporary = path.with_name(f".{path.name}.{os.getpid()}.new")
     temporary.unlink(missing_ok=True)
     descriptor = os.open(temporary, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600)

@@ -9,7 +9,7 @@ from pathlib import Path
 from typing import Any
 
 from windlass import ConfigError
-from windlass.aio import first, stop_signal
+from windlass.aio import first, heartbeat, stop_signal
 from windlass.api_servers import MEMORY
 from windlass.client import Client, load_kubeconfig
 from windlass.client.failover import Failover
@@ -17,7 +17,7 @@ from windlass.clock import SystemClock
 from windlass.config import load_config
 from windlass.logs import get_logger
 from windlass.plugin import hookspecs
-from windlass.plugin.hostfs.files import read_or_empty
+from windlass.plugin.hostfs.files import read_or_empty, write_atomically
 from windlass.plugin.interfaces.dns import DnsDriver
 from windlass.plugin.interfaces.network import NetworkDriver
 from windlass.plugin.interfaces.policy import PolicyDriver
@@ -122,8 +122,7 @@ def remembered_endpoint(config: AgentConfig) -> str:
     """Return the runtime's endpoint from the options, or else from an earlier start (for --cleanup)."""
     memory = config.data_dir / "runtime-endpoint"
     if config.runtime_endpoint:
-        memory.parent.mkdir(parents=True, exist_ok=True, mode=0o700)
-        memory.write_text(config.runtime_endpoint)
+        write_atomically(memory, config.runtime_endpoint)
     return config.runtime_endpoint or (memory.read_text() if memory.exists() else "")
 
 
@@ -315,6 +314,7 @@ async def run_until_signal(config: AgentConfig) -> None:
             until_replaced(client, lambda: agent.registered, clock),
             publish_node_report(plugins, lambda: agent.registered, client, clock),
             startup.run(),
+            heartbeat(),
             stop.wait(),
         )
     finally:

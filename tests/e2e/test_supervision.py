@@ -7,6 +7,7 @@ import sys
 
 from tests.support.cluster import Cluster
 from tests.support.processes import kill
+from windlass.aio.liveness import last_beat
 from windlass.cli.local.processes import ProcessTable
 from windlass.cli.local.processes.records import Records
 from windlass.testing.ports import free_port
@@ -23,10 +24,13 @@ def test_a_supervised_cluster_recovers_and_takes_a_new_configuration(tmp_path):
         systemd.bind(address.replace("@", "\0"))
         systemd.settimeout(240)
         up = subprocess.Popen(
-            [*command, "--port", str(cluster.port), *where], env={**cluster.environment, "NOTIFY_SOCKET": address}
+            [*command, "--port", str(cluster.port), *where],
+            env={**cluster.environment, "NOTIFY_SOCKET": address, "WATCHDOG_USEC": "300000000"},
         )
         try:
             assert systemd.recv(100) == b"READY=1"
+            assert systemd.recv(100) == b"WATCHDOG=1"
+            cluster.wait(lambda: all(last_beat(cluster.process(name)) for name in PROCESSES))
             cluster.wait((tmp_path / "d/run/apiserver.sock").exists)
             for name in PROCESSES:
                 kill(cluster.process(name))
@@ -56,7 +60,8 @@ def test_a_supervised_cluster_recovers_and_takes_a_new_configuration(tmp_path):
             assert node["allocatable"]["cpu"].endswith("900m")
 
             up.terminate()
-            assert (systemd.recv(100), up.wait(240), records.running()) == (b"STOPPING=1", 0, set())
+            notices = (notice for notice in iter(lambda: systemd.recv(100), b"") if notice != b"WATCHDOG=1")
+            assert (next(notices), up.wait(240), records.running()) == (b"STOPPING=1", 0, set())
             assert (tmp_path / "d/run/pods-kept").exists()
             socket.create_server(("127.0.0.1", cluster.port)).close()
         finally:

@@ -1,6 +1,7 @@
 """Small asyncio primitives: timeouts on the injected clock, and ways to run several coroutines."""
 
 from windlass.aio.fairness import each, offload, offload_if_costly, on_loop, slices, spend
+from windlass.aio.liveness import heartbeat
 from windlass.aio.tasks import Interrupt, every, first, shielded, stop_signal, yield_to_loop
 from windlass.aio.timeouts import Deadline, SharedTimeout, wait_event, within
 
@@ -11,6 +12,7 @@ __all__ = [
     "each",
     "every",
     "first",
+    "heartbeat",
     "offload",
     "offload_if_costly",
     "on_loop",

@@ -10,12 +10,16 @@ import signal
 import socket
 import ssl
 import sys
+import time
 from contextlib import suppress
+from pathlib import Path
 from typing import Any
 
 from gunicorn.app.base import BaseApplication
 from gunicorn.workers.base import Worker as GunicornWorker
+from gunicorn.workers.workertmp import WorkerTmp
 
+from windlass.aio import liveness
 from windlass.apiserver.arbiter_log import START_FAILED, ArbiterLogger, report_failure
 from windlass.apiserver.options import GRACE_SECONDS, ServerOptions
 from windlass.errors import ConfigError, WindlassError
@@ -24,6 +28,7 @@ from windlass.serving import handover
 
 KEEP_ALIVE_SECONDS = 75
 PR_SET_PDEATHSIG = 1
+SHARED_MEMORY = Path("/dev/shm")  # noqa: S108 - for private, unlinked files
 
 
 def die_with_parent(arbiter: Any, _worker: Any) -> None:
@@ -34,8 +39,25 @@ def die_with_parent(arbiter: Any, _worker: Any) -> None:
         os._exit(1)
 
 
+class HeartbeatFile(WorkerTmp):  # type: ignore[misc]  # untyped library
+    """Keeps the arbiter from killing a worker that was only starved or suspended."""
+
+    def __init__(self, worker: GunicornWorker) -> None:
+        super().__init__(worker.cfg)
+        self._worker, self._silence = worker, liveness.Silence()
+
+    def last_update(self) -> float:
+        """Return the monotonic time since which the worker counts as hung."""
+        return time.monotonic() - self._silence.measure(self._worker.pid, super().last_update())
+
+
 class DeferredWorker(GunicornWorker):  # type: ignore[misc]  # untyped library
     """A placeholder in the arbiter. After the fork it imports and runs the real worker."""
+
+    def __init__(self, *args: Any) -> None:
+        super().__init__(*args)
+        self.tmp.close()  # type: ignore[has-type]  # untyped library
+        self.tmp = HeartbeatFile(self)
 
     def init_process(self) -> None:
         """Serve until shutdown. An expected start-up error is printed as one line, without a traceback."""
@@ -88,7 +110,8 @@ class Server(BaseApplication):  # type: ignore[misc]  # untyped library
             "worker_class": "windlass.apiserver.server.DeferredWorker",
             "keepalive": KEEP_ALIVE_SECONDS,
             "graceful_timeout": GRACE_SECONDS + 3,
-            "timeout": 60,
+            "timeout": int(liveness.HUNG_SECONDS),
+            "worker_tmp_dir": str(SHARED_MEMORY) if os.access(SHARED_MEMORY, os.W_OK) else None,  # /tmp may be full
             "umask": 0o077,
             "loglevel": "warning",
             "logger_class": ArbiterLogger,
@@ -120,6 +143,7 @@ def serve(options: ServerOptions) -> None:
     for name in ("apiserver.crt", "apiserver.key", "ca.crt"):
         if not (options.data_dir / "pki" / name).exists():
             raise ConfigError(f"{options.data_dir / 'pki' / name} is missing; `windlass up` creates it")
+    liveness.beat()  # before the fork, so that the workers' heartbeats count for this process
     arbiter = os.getpid()
     try:
         Server(options).run()

@@ -9,6 +9,7 @@ from typing import Any
 
 from uvicorn_worker import UvicornWorker
 
+from windlass.aio import liveness
 from windlass.apiserver.arbiter_log import START_FAILED, report_failure
 from windlass.apiserver.certificate_renewal import CertificateRenewal
 from windlass.apiserver.composition import compose
@@ -48,9 +49,15 @@ class Worker(UvicornWorker):  # type: ignore[misc]  # untyped library
         self._is_serving = asyncio.Event()
 
     async def callback_notify(self) -> None:
-        """Send gunicorn's heartbeat. uvicorn first calls this when its start-up has succeeded."""
+        """Note that the start-up has succeeded, which is when uvicorn first calls this."""
         self._is_serving.set()
-        await super().callback_notify()
+
+    async def _beat(self) -> None:
+        """Send the heartbeats. uvicorn's pause while the store is being opened, and after the clock is set back."""
+        while True:
+            self.notify()
+            liveness.beat()
+            await asyncio.sleep(liveness.BEAT_SECONDS)
 
     async def _leave_keeper(self, path: Path | None) -> None:
         """Have the listeners held, but only after a successful start: clients must not wait for a crash loop."""
@@ -65,9 +72,8 @@ class Worker(UvicornWorker):  # type: ignore[misc]  # untyped library
         self.config.load()
         reloader = Reloader.of_pair(self.config.ssl, pki / "apiserver.crt", pki / "apiserver.key")
         renewal = CertificateRenewal(options.data_dir, options.limits.certificate_seconds, SystemClock())
-        tasks = [
-            asyncio.create_task(work) for work in (reloader.run(), renewal.run(), self._leave_keeper(options.keeper))
-        ]
+        background = (reloader.run(), renewal.run(), self._leave_keeper(options.keeper), self._beat())
+        tasks = [asyncio.create_task(work) for work in background]
         try:
             await super()._serve()
         finally:

@@ -1,6 +1,7 @@
 """The `windlass` command: one file per group, plus the commands that plugins register."""
 
 import atexit
+import errno
 import gc
 import sys
 from collections.abc import Callable
@@ -91,4 +92,9 @@ def main(run: Callable[..., Any] = cli.main) -> None:
             run(prog_name="windlass")
         except WindlassError as error:
             click.echo(f"windlass: {error}", err=True)
+            sys.exit(1)
+        except OSError as error:
+            if error.errno not in (errno.ENOSPC, errno.EDQUOT):
+                raise
+            click.echo(f"windlass: {error}; free some space, and run the command again", err=True)
             sys.exit(1)

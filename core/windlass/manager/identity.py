@@ -2,6 +2,7 @@
 
 import fcntl
 import os
+from contextlib import suppress
 from pathlib import Path
 
 
@@ -17,6 +18,6 @@ def take_over(path: Path, identity: str) -> str:
         os.close(descriptor)
         return ""
     before = os.pread(descriptor, 1024, 0).decode(errors="replace")
-    os.ftruncate(descriptor, 0)
-    os.pwrite(descriptor, identity.encode(), 0)
+    with suppress(OSError):  # on a full disk, the next manager waits for the Lease to expire
+        os.ftruncate(descriptor, os.pwrite(descriptor, identity.encode(), 0))
     return before

@@ -13,7 +13,7 @@ from pathlib import Path
 
 import uvloop
 
-from windlass.aio import first, stop_signal
+from windlass.aio import first, heartbeat, stop_signal
 from windlass.certificates import Reloader
 from windlass.client.client import Client
 from windlass.client.delegation import DelegatedAccess
@@ -152,7 +152,8 @@ async def run_until_signal(options: ManagerOptions) -> None:
             host = socket.gethostname() if options.secure_address in ("", "0.0.0.0", "::") else options.secure_address  # noqa: S104
             report = publish_manager_report(plugins, f"{host}:{ports['port']}", client, clock)
             with watched_loop(plugins.owner_of, on_stall):
-                await first(manager.run(), Failover(transport, clock).run(), startup.run(), report, stop.wait())
+                failover = Failover(transport, clock)
+                await first(manager.run(), failover.run(), startup.run(), report, heartbeat(), stop.wait())
             plugins.notify(hookspecs.on_shutdown, process=PROCESS)
     finally:
         await client.close()

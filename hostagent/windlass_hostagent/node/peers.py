@@ -10,6 +10,7 @@ from windlass import Clock, NetworkDriverError, Obj
 from windlass.aio import wait_event
 from windlass.client import Informer
 from windlass.logs import get_logger
+from windlass.plugin.hostfs.files import write_atomically
 from windlass.plugin.interfaces.network import NodePeer, PeerRouting
 
 MEMORY = "pod-cidrs"
@@ -27,7 +28,7 @@ def pod_cidrs(node: Obj) -> list[str]:
 
 def remember_pod_cidrs(data_dir: Path, cidrs: Sequence[str]) -> None:
     """Store the ranges for a later `--cleanup`, which runs without the API server."""
-    (data_dir / MEMORY).write_text("\n".join(cidrs))
+    write_atomically(data_dir / MEMORY, "\n".join(cidrs))
 
 
 def remembered_pod_cidrs(data_dir: Path) -> list[str]:

@@ -3,15 +3,20 @@
 import json
 import os
 import signal
+import socket
 import stat
 import sys
+import time
 from dataclasses import replace
+from functools import partial
 from itertools import accumulate
+from types import SimpleNamespace
 
 import pytest
 
 from tests.support.waiting import wait_until
-from windlass.cli.local.processes import ProcessRecord, ProcessTable
+from windlass.aio import liveness
+from windlass.cli.local.processes import ProcessRecord, ProcessTable, supervisor
 from windlass.cli.local.processes.control import SOCKET
 from windlass.cli.local.processes.records import clean_environment, spawn
 from windlass.cli.local.processes.supervisor import next_delay
@@ -125,6 +130,43 @@ def test_a_killed_supervisor_is_replaced_by_one_that_adopts_its_processes(table)
     record.stop(10)
     assert wait_until(lambda: table.get("a").restarts == 1 and table.get("a")).running
     assert not table.get("b").running  # it was not kept
+
+
+def test_a_process_whose_record_cannot_be_written_is_restarted_found_and_stopped(table):
+    first = table.start("manager", [*SLEEPER, "windlass.cli"])
+    table.keep_running()
+    (table.run_dir / "manager.new").mkdir()
+    first.stop(10)
+    second = wait_until(lambda: (record := table.get("manager")).running and record)
+    assert (table.running(), second.pid != first.pid) == ({"manager"}, True)
+    table.stop("manager", 10)
+    assert not second.running
+
+
+def test_a_supervisor_of_an_earlier_release_is_replaced(table):
+    record = table.start("a", SLEEPER)
+    table.keep_running()
+    old, table._control.revision = table.supervisor_pid(), 1
+    table.start("b", SLEEPER)
+    assert (table.supervisor_pid() != old, record.running) == (True, True)
+    record.stop(10)
+    wait_until(lambda: table.get("a").restarts == 1)
+
+
+def test_a_process_that_hangs_is_killed_after_logging_its_stack(table, monkeypatch):
+    monkeypatch.setattr(liveness.Silence, "measure", lambda *_: liveness.HUNG_SECONDS)
+    program = "import signal; from windlass.aio import liveness; liveness.beat(); print('up', flush=True); signal.pause(); signal.pause()"
+    hung, other = table.start("a", [sys.executable, "-c", program]), table.start("b", SLEEPER)
+    wait_until(table.log_path("a").read_text)
+    dumped = partial(wait_until, lambda: "line 1" in table.log_path("a").read_text())
+    monkeypatch.setattr(liveness, "time", SimpleNamespace(monotonic=time.monotonic, sleep=lambda _: dumped()))
+    with socket.socket() as listener:
+        watcher = supervisor.Supervisor(table, listener)
+        for name in ("a", "b"):
+            watcher._keep(name, {})
+        watcher._check_children()
+    wait_until(lambda: not hung.running)
+    assert other.running  # it has never sent a heartbeat
 
 
 def test_a_missing_program_is_an_error(table):

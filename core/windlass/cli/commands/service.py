@@ -34,6 +34,7 @@ ExecReload={reload}
 RestartSec=5
 TimeoutStartSec=infinity
 TimeoutStopSec=180
+WatchdogSec=300
 # Containers outlive the unit, and the next start adopts them.
 KillMode=process
 OOMPolicy=continue

@@ -49,7 +49,7 @@ def describe_expiry(cluster: Cluster, data_dir: DataDir, now: datetime | None = 
     if now > first.renewal + (first.expires - first.renewal) / 2:
         return Expiry(detail, f"its renewal is overdue: search {data_dir.logs} for certificate_not_renewed")
     if now > authority - CA_WARNING:
-        return Expiry(detail, "the CA cannot be renewed: plan a new cluster")
+        return Expiry(detail, "once the CA expires, run `windlass restart` and join every node again")
     if now < (issued := max(one.issued for one in leaves.values())) - BACKDATE:
         return Expiry(detail, f"one is dated {rfc3339(issued)}: check this machine's clock, which shows {rfc3339(now)}")
     return Expiry(detail)

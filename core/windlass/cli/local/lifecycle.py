@@ -38,14 +38,13 @@ def process_names(cluster: Cluster, data_dir: DataDir) -> list[str]:
 
 
 def recover_records(data_dir: DataDir, processes: ProcessTable) -> None:
-    """Find the cluster's processes again if their records in `run` were deleted."""
-    if not data_dir.cluster_file.exists() or not data_dir.logs.is_dir() or processes.all():
+    """Record the cluster's processes again if `run` was deleted."""
+    if not data_dir.cluster_file.exists() or not data_dir.logs.is_dir() or data_dir.run.exists():
         return
-    was_deleted = not data_dir.run.exists()
-    if was_deleted:
-        data_dir.prepare()
-    processes.recover()
-    if was_deleted and not processes.all():
+    data_dir.prepare()
+    for record in processes.all():
+        processes.save(record)
+    if not processes.all():
         data_dir.pods_kept.touch(0o600)  # containers may have outlived the processes
 
 

@@ -60,7 +60,10 @@ def start_agent(cluster: Cluster, data_dir: DataDir, member: Member, processes: 
     if known is not None and known.running:
         return
     if not cluster.joined:
-        renew_node_certificate(data_dir, cluster, member.name)
+        try:
+            renew_node_certificate(data_dir, cluster, member.name)
+        except OSError as error:  # on a full disk, it is the agent that frees space
+            click.echo(f"warning: node {member.name} keeps its previous certificate: {error}", err=True)
     endpoint = ""
     if member.host is not None:
         hosts.connect(member.host, connected=True)

@@ -10,6 +10,7 @@ from pathlib import Path
 
 from windlass.config import PluginsConfig
 from windlass.logs import get_logger
+from windlass.plugin.hostfs.files import write_atomically
 
 NOTE, SETTINGS = "drivers.json", "plugins.json"
 CHOSEN = ("runtimes/", "network_drivers/", "service_proxies/", "policy_drivers/", "dns_drivers/")
@@ -22,9 +23,10 @@ def write_in_use(agent_dir: Path, built: Mapping[str, str], settings: PluginsCon
     chosen = {driver: plugin for driver, plugin in built.items() if driver.startswith(CHOSEN)}
     directories = [str(Path(one).absolute()) for one in settings.directories]
     try:
-        (agent_dir / SETTINGS).touch(0o600)
-        (agent_dir / SETTINGS).write_text(json.dumps({**asdict(settings), "directories": directories}, default=str))
-        (agent_dir / NOTE).write_text(json.dumps(chosen))
+        write_atomically(
+            agent_dir / SETTINGS, json.dumps({**asdict(settings), "directories": directories}, default=str)
+        )
+        write_atomically(agent_dir / NOTE, json.dumps(chosen))
     except OSError as error:
         log.warning("drivers_in_use_not_noted", error=str(error))
 

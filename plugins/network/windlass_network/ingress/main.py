@@ -10,7 +10,7 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 
 from windlass import ApiError, Clock, ConfigError, NetworkDriverError
-from windlass.aio import first, stop_signal, wait_event, within
+from windlass.aio import first, heartbeat, stop_signal, wait_event, within
 from windlass.client import Client, Failover, HttpRequest, HttpResponse, HttpStream, Transport, load_kubeconfig
 from windlass.clock import SystemClock
 from windlass.logs import get_logger
@@ -108,6 +108,7 @@ async def serve(options: IngressOptions) -> None:
             _keep_reachable(options, nginx, clock),
             Failover(transport, clock, options.data_dir / "api-servers.json").run(),
             *([StatusPublisher(client, options.published, clock).run()] if options.published else ()),
+            heartbeat(),
             stop.wait(),
         )
     finally:

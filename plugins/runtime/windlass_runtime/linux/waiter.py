@@ -34,11 +34,14 @@ def program(machine: str) -> bytes:
 
 
 def install(state_dir: Path) -> None:
-    """Write the program. Running waiters keep the file that this replaces."""
+    """Write the program, unless it is there: the disk may be full. Running waiters keep the file that this replaces."""
+    path, content = state_dir / NAME, program(os.uname().machine)
+    if path.exists() and path.read_bytes() == content:
+        return
     temporary = state_dir / f".{NAME}"
-    temporary.write_bytes(program(os.uname().machine))
+    temporary.write_bytes(content)
     temporary.chmod(0o700)
-    temporary.replace(state_dir / NAME)
+    temporary.replace(path)
 
 
 def run(state_dir: Path, container_id: str, *, status: int, held: Sequence[int]) -> None:

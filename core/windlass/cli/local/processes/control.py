@@ -4,15 +4,19 @@ A newer command may talk to an older supervisor, so requests only gain optional 
 """
 
 import json
+import select
 import socket
 import struct
 from pathlib import Path
 from typing import Any
 
+from windlass.aio.liveness import CHECK_SECONDS, HUNG_SECONDS, Silence, kill_hung
 from windlass.errors import WindlassError
 from windlass.serving.handover import short_path
 
 SOCKET = "supervisor.sock"
+REVISION = 2
+"""Raise it when the supervisor's behaviour changes. A command replaces a running supervisor with a lower one."""
 TIMEOUT_SECONDS = 60.0
 
 
@@ -22,6 +26,7 @@ class Control:
     def __init__(self, connection: socket.socket) -> None:
         self._connection = connection
         self.pid: int = struct.unpack("3i", connection.getsockopt(socket.SOL_SOCKET, socket.SO_PEERCRED, 12))[0]
+        self.revision = 0
 
     @classmethod
     def connect(cls, run_dir: Path) -> "Control | None":
@@ -32,7 +37,7 @@ class Control:
             with short_path(run_dir / SOCKET) as address:
                 connection.connect(address)
             control = cls(connection)
-            control._exchange({"op": "ping"})
+            control.revision = control._exchange({"op": "ping"}).get("revision", 1)
         except OSError:
             connection.close()
             return None
@@ -49,11 +54,21 @@ class Control:
 
     def _exchange(self, request: dict[str, Any]) -> dict[str, Any]:
         self._connection.sendall(json.dumps(request).encode() + b"\n")
+        silence = Silence()
+        while not select.select([self._connection], [], [], CHECK_SECONDS)[0]:
+            if silence.measure(self.pid) >= HUNG_SECONDS:
+                self.kill()
+                raise TimeoutError("it hung and was killed")
         with self._connection.makefile("rb") as file:
             line = file.readline()
         if not line:
             raise ConnectionResetError("it closed the connection")
         return dict(json.loads(line))
+
+    def kill(self) -> None:
+        """Kill the supervisor. Its shell starts another, which adopts the processes."""
+        if self.pid:  # 0 from another PID namespace
+            kill_hung(self.pid)
 
     def close(self) -> None:
         """Disconnect."""

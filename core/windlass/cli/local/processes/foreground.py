@@ -8,10 +8,9 @@ from collections.abc import Iterator, Sequence
 from contextlib import contextmanager, suppress
 from typing import NoReturn
 
-from windlass.cli.local.processes.control import SOCKET
+from windlass.aio.liveness import CHECK_SECONDS
+from windlass.cli.local.processes.control import SOCKET, Control
 from windlass.cli.local.processes.table import ProcessTable
-
-REAP_SECONDS = 5.0
 
 
 class _Terminated(BaseException):
@@ -29,7 +28,7 @@ def in_foreground(processes: ProcessTable, stop_command: Sequence[str]) -> Itera
     """Start the cluster in the block, then notify systemd and wait until the supervisor exits.
 
     On SIGTERM or SIGINT, this process becomes `stop_command`, so that a newer release stops with its own code.
-    A supervisor that crashes is replaced. Raises WindlassError if that fails.
+    A supervisor that crashes or hangs is replaced. Raises WindlassError if that fails.
     """
     for number in (signal.SIGTERM, signal.SIGINT):
         signal.signal(number, _terminate)
@@ -43,21 +42,30 @@ def in_foreground(processes: ProcessTable, stop_command: Sequence[str]) -> Itera
 
 
 def _wait(processes: ProcessTable) -> None:
-    while (pid := processes.supervisor_pid()) is not None:
+    """Feed systemd's watchdog while the supervisor responds. Connecting kills one that hangs."""
+    # systemd asks for a notification within half of its timeout.
+    seconds = min(CHECK_SECONDS, int(os.environ.get("WATCHDOG_USEC") or 0) / 3e6 or CHECK_SECONDS)
+    while True:
         processes.disconnect()
-        with suppress(ProcessLookupError):
-            _wait_for_exit(pid)
-        if (processes.run_dir / SOCKET).exists() and (kept := processes.kept()):
+        if control := Control.connect(processes.run_dir):
+            control.close()
+            if "WATCHDOG_USEC" in os.environ:
+                notify("WATCHDOG=1")
+            with suppress(ProcessLookupError):
+                _wait_for_exit(control.pid, seconds)
+        elif (processes.run_dir / SOCKET).exists() and (kept := processes.kept()):
             processes.keep_running(*kept)  # it has crashed: connect to the next one, or start it
+        else:
+            return
 
 
-def _wait_for_exit(pid: int) -> None:
+def _wait_for_exit(pid: int, seconds: float) -> None:
     handle = os.pidfd_open(pid)
-    while not select.select([handle], [], [], REAP_SECONDS)[0]:
-        with suppress(ChildProcessError):  # as process 1 of a container, this process inherits orphans
-            while os.waitpid(-1, os.WNOHANG)[0]:
-                continue
+    select.select([handle], [], [], seconds)
     os.close(handle)
+    with suppress(ChildProcessError):  # as process 1 of a container, this process inherits orphans
+        while os.waitpid(-1, os.WNOHANG)[0]:
+            continue
 
 
 def notify(state: str) -> None:

@@ -16,7 +16,9 @@ from pathlib import Path
 from windlass.cli.local.host_network import search_path
 from windlass.errors import ConfigError
 
-DROPPED_VARIABLES = ("LANGUAGE", "PYTHONINSPECT", "PYTHONIOENCODING", "PYTHONOPTIMIZE", "NOTIFY_SOCKET", "LISTEN_FDS")
+SYSTEMD_VARIABLES = ("NOTIFY_SOCKET", "LISTEN_FDS", "WATCHDOG_USEC", "WATCHDOG_PID")
+DROPPED_VARIABLES = ("LANGUAGE", "PYTHONINSPECT", "PYTHONIOENCODING", "PYTHONOPTIMIZE", *SYSTEMD_VARIABLES)
+SERVERS = ("apiserver", "manager", "hostagent", "ingress")
 OPTIONAL_KEYS = {
     "bootId": "boot_id",
     "command": "command",
@@ -147,25 +149,27 @@ def spawn(command: Sequence[str], environment: Mapping[str, str], log_path: Path
 
 
 class Records:
-    """The records and logs of one data directory."""
+    """The records and logs of one data directory. `unsaved` names the records that this object could not write."""
 
     def __init__(self, run_dir: Path, log_dir: Path) -> None:
         self.run_dir = run_dir
         self.log_dir = log_dir
+        self.unsaved: set[str] = set()
 
     def get(self, name: str) -> ProcessRecord | None:
         """Return the record of that name, running or not."""
-        try:
-            raw = json.loads((self.run_dir / f"{name}.json").read_text())
-            optional = {field_name: raw[key] for key, field_name in OPTIONAL_KEYS.items() if key in raw}
-            return ProcessRecord(name, int(raw["pid"]), int(raw["startTicks"]), **optional)
-        except (FileNotFoundError, ValueError, KeyError):
-            return None
+        record = self._read(name)
+        if record is not None and record.running:
+            return record
+        return self._find_running().get(name, record)
 
     def all(self) -> list[ProcessRecord]:
         """Return every record, by name."""
-        records = (self.get(path.stem) for path in sorted(self.run_dir.glob("*.json")))
-        return [record for record in records if record is not None]
+        found = self._find_running()
+        for path in self.run_dir.glob("*.json"):
+            if (record := self._read(path.stem)) and (record.running or record.name not in found):
+                found[record.name] = record
+        return [found[name] for name in sorted(found)]
 
     def running(self) -> set[str]:
         """Return the names of the processes that run."""
@@ -176,38 +180,49 @@ class Records:
         return sorted(path.stem for path in self.run_dir.glob("*.kept"))
 
     def save(self, record: ProcessRecord) -> None:
-        """Replace a record atomically. Raises OSError."""
+        """Replace a record atomically, or add its name to `unsaved`."""
         optional = {key: getattr(record, field_name) for key, field_name in OPTIONAL_KEYS.items()}
         temporary = self.run_dir / f"{record.name}.new"
-        temporary.touch(0o600)
-        temporary.write_text(json.dumps({"pid": record.pid, "startTicks": record.start_ticks, **optional}))
-        temporary.replace(self.run_dir / f"{record.name}.json")
+        try:
+            temporary.touch(0o600)
+            temporary.write_text(json.dumps({"pid": record.pid, "startTicks": record.start_ticks, **optional}))
+            temporary.replace(self.run_dir / f"{record.name}.json")
+        except OSError:
+            self.unsaved.add(record.name)
+        else:
+            self.unsaved.discard(record.name)
 
     def launch(self, template: ProcessRecord, environment: Mapping[str, str]) -> ProcessRecord:
         """Start a record's command as a child of this process, and record it. Raises OSError, and then nothing runs."""
         pid = spawn(template.command, {**environment, **template.variables}, self.log_path(template.name))
         record = replace(template, pid=pid, start_ticks=_start_ticks(pid), boot_id=_boot_id())
-        try:
-            self.save(record)
-        except OSError:  # no command could find and stop it
-            os.kill(pid, signal.SIGKILL)
-            os.waitpid(pid, 0)
-            raise
+        self.save(record)
         return record
 
-    def recover(self) -> None:
-        """Record the processes whose records were deleted.
+    def _read(self, name: str) -> ProcessRecord | None:
+        try:
+            raw = json.loads((self.run_dir / f"{name}.json").read_text())
+            optional = {field_name: raw[key] for key, field_name in OPTIONAL_KEYS.items() if key in raw}
+            return ProcessRecord(name, int(raw["pid"]), int(raw["startTicks"]), **optional)
+        except (FileNotFoundError, ValueError, KeyError):
+            return None
 
-        Such a process leads a session, runs one of our commands and writes to one of our logs.
+    def _find_running(self) -> dict[str, ProcessRecord]:
+        """Find processes whose records were deleted, or are outdated because the disk is full.
+
+        Such a process leads a session, runs one of our commands and writes to one of our logs, which may be deleted.
         """
+        found, log_dir = {}, self.log_dir.resolve()
         for directory in Path("/proc").glob("[0-9]*"):
             with suppress(OSError):
-                pid, log = int(directory.name), (directory / "fd/1").readlink()
-                if log.parent != self.log_dir.resolve() or os.getsid(pid) != pid or self.get(log.stem) is not None:
+                pid = int(directory.name)
+                if os.getsid(pid) != pid or (log := (directory / "fd/1").readlink()).parent != log_dir:
                     continue
                 command = [os.fsdecode(part) for part in (directory / "cmdline").read_bytes().split(b"\0")[:-1]]
-                if "windlass.cli" in command or command[:1] == ["dockerd"]:
-                    self.save(ProcessRecord(log.stem, pid, _start_ticks(pid), command=command, boot_id=_boot_id()))
+                if ("windlass.cli" in command and log.name.startswith(SERVERS)) or command[:1] == ["dockerd"]:
+                    known = self._read(log.stem) or ProcessRecord(log.stem, 0, 0, command=command)
+                    found[log.stem] = replace(known, pid=pid, start_ticks=_start_ticks(pid), boot_id=_boot_id())
+        return found
 
     def log_path(self, name: str) -> Path:
         """Return the file that gets a process's output."""

@@ -1,4 +1,4 @@
-"""The supervisor: starts processes on request, restarts them with back-off, and rotates their logs.
+"""The supervisor: starts processes on request, restarts those that exit or hang, and rotates their logs.
 
 It exits when it has nothing to restart and no command is connected, or when its socket is deleted. It imports all that
 it needs at its start, so an upgrade of the package does not disturb it.
@@ -14,13 +14,14 @@ import sys
 import time
 from collections.abc import Callable, Mapping
 from contextlib import suppress
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from datetime import UTC, datetime
 from functools import partial
 from pathlib import Path
 from typing import Any
 
-from windlass.cli.local.processes.control import SOCKET
+from windlass.aio.liveness import CHECK_SECONDS, HUNG_SECONDS, Silence, kill_hung, last_beat
+from windlass.cli.local.processes.control import REVISION, SOCKET
 from windlass.cli.local.processes.records import ProcessRecord, Records
 from windlass.clock import rfc3339
 from windlass.plugin.hostfs.log_rotation import rotate
@@ -32,7 +33,7 @@ STABLE_SECONDS = 60.0
 CLEAN_EXIT_DELAY_SECONDS = 5.0
 """The least delay after a clean exit. The process was asked to stop, for example by a machine that is shutting down."""
 CLEAN_EXIT = "exited with code 0"
-ROTATION_SECONDS = 10.0
+HUNG = f"was killed because it hung for {HUNG_SECONDS:g} s"
 FIRST_CONNECTION_SECONDS = 120.0
 
 
@@ -46,6 +47,8 @@ class Child:
     kept: bool = False
     delay_seconds: float = 0.0
     due: float | None = None
+    silence: Silence = field(default_factory=Silence)
+    has_hung: bool = False
 
 
 def next_delay(previous_seconds: float, ran_seconds: float, *, clean: bool = False) -> float:
@@ -91,23 +94,36 @@ class Supervisor:
 
     def run(self, is_current: Callable[[], bool]) -> None:
         """Serve until there is nothing left to do, or `is_current` returns False."""
-        rotation = time.monotonic()
+        next_check = time.monotonic()
         while self._is_needed() and is_current():
             due = [child.due for child in self._children.values() if child.due is not None]
-            ready = self._selector.select(max(0.0, min([rotation, *due]) - time.monotonic()))
+            ready = self._selector.select(max(0.0, min([next_check, *due]) - time.monotonic()))
             for key, _ in sorted(ready, key=lambda one: isinstance(one[0].fileobj, socket.socket)):  # exits first
                 key.data()
             now = time.monotonic()
             for child in self._children.values():
                 if child.due is not None and child.due <= now:
                     self._restart(child)
-            if now >= rotation:
-                rotation = now + ROTATION_SECONDS
+            if now >= next_check:
+                next_check = now + CHECK_SECONDS
+                self._check_children()
                 self._rotate_logs()
 
     def _is_needed(self) -> bool:
         kept = any(child.kept for child in self._children.values())
         return kept or bool(self._clients) or time.monotonic() < self._wait_for_client_until
+
+    def _check_children(self) -> None:
+        """Kill the processes that hang, and write the records for which the disk had no space."""
+        for child in self._children.values():
+            pid = child.record.pid
+            if child.record.name in self._records.unsaved:
+                self._records.save(child.record)
+            if not child.kept or child.due is not None or child.has_hung or (progress := last_beat(pid)) is None:
+                continue
+            if child.silence.measure(pid, progress) >= HUNG_SECONDS:
+                child.has_hung = True
+                kill_hung(pid)
 
     def _rotate_logs(self) -> None:
         for path in self._records.log_dir.glob("*.log"):
@@ -131,12 +147,11 @@ class Supervisor:
         self._selector.unregister(handle)
         os.close(handle)
         if self._children.get(child.record.name) is child:
-            self._note_exit(child, reason)
+            self._note_exit(child, HUNG if child.has_hung else reason)
 
     def _note_exit(self, child: Child, reason: str) -> None:
         child.record = replace(child.record, last_exit=reason, last_exit_time=rfc3339(datetime.now(UTC)))
-        with suppress(OSError):
-            self._records.save(child.record)
+        self._records.save(child.record)
         _log("process_exited", name=child.record.name, reason=reason)
         if child.kept:
             ran_seconds = time.monotonic() - child.since
@@ -146,7 +161,7 @@ class Supervisor:
             del self._children[child.record.name]
 
     def _restart(self, child: Child) -> None:
-        child.due, child.since = None, time.monotonic()
+        child.due, child.since, child.has_hung = None, time.monotonic(), False
         try:
             counted = replace(child.record, restarts=child.record.restarts + 1)
             child.record = self._records.launch(counted, child.environment)
@@ -174,7 +189,7 @@ class Supervisor:
         del self._clients[client]
         client.close()
 
-    def _handle(self, line: bytes) -> dict[str, str]:
+    def _handle(self, line: bytes) -> dict[str, Any]:
         try:
             match json.loads(line):
                 case {"op": "start", "name": name, "command": command, "variables": variables, "environment": base}:
@@ -188,7 +203,7 @@ class Supervisor:
                 case {"op": "release", "name": name}:
                     self._children.pop(name, None)
                 case {"op": "ping"}:
-                    pass
+                    return {"revision": REVISION}
                 case _:
                     return {"error": "the supervisor is from an older release; run `windlass down --keep-pods` first"}
         except (OSError, ValueError) as error:

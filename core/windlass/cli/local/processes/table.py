@@ -6,7 +6,7 @@ import time
 import weakref
 from collections.abc import Mapping, Sequence
 
-from windlass.cli.local.processes.control import SOCKET, Control
+from windlass.cli.local.processes.control import REVISION, SOCKET, Control
 from windlass.cli.local.processes.records import ProcessRecord, Records, check_python, clean_environment, spawn
 from windlass.errors import WindlassError
 
@@ -90,9 +90,18 @@ class ProcessTable(Records):
         return self._control
 
     def _supervisor(self) -> Control:
-        """Connect to the supervisor, and start it first if none runs."""
-        if control := self._connected():
-            return control
+        """Connect to the supervisor, and start it first if none runs or it is from an earlier release."""
+        control = self._connected()
+        if control is None:
+            return self._start_supervisor()
+        if control.revision < REVISION:
+            control.kill()
+            self.disconnect()
+            control = self._start_supervisor()
+            control.request("keep", names=self.kept(), environment=clean_environment({}))
+        return control
+
+    def _start_supervisor(self) -> Control:
         run_dir, log_dir = self.run_dir.resolve(), self.log_dir.resolve()
         command = [
             "/bin/sh",

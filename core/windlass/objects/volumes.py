@@ -6,6 +6,7 @@ from windlass.apis.core.v1.volumes.claimed_volumes import (
     MADE_BY_NODE,
     NO_PROVISIONER,
     PROVISIONED_BY,
+    PROVISIONER_FINALIZER,
     PROVISIONER_NODE,
     READ_WRITE_ONCE_POD,
     SELECTED_NODE,

@@ -12,6 +12,7 @@ from windlass.apis.core.v1.volumes.access_modes import storage_class_of
 from windlass.apis.core.v1.volumes.claimed_volumes import (
     MADE_BY_NODE,
     PROVISIONED_BY,
+    PROVISIONER_FINALIZER,
     SELECTED_NODE,
     STORAGE_PROVISIONER,
     WAIT_FOR_FIRST_CONSUMER,
@@ -20,9 +21,6 @@ from windlass.apis.core.v1.volumes.claimed_volumes import (
 from windlass.apis.core.v1.volumes.matching import capacity, claim_ref, requested
 from windlass.apis.snapshot.v1 import RESTORED_CONTENT, content_to_restore
 from windlass.plugin.interfaces.volume import CreatedVolume, CreateVolumeRequest
-
-FINALIZER = "volume.windlass.dev/provisioner"
-"""Keeps a PersistentVolume whose content is to go until it has gone."""
 
 
 class Reclaim(Enum):
@@ -144,7 +142,7 @@ def persistent_volume(claim: Obj, storage_class: Obj, made: CreatedVolume, node_
         "metadata": {
             "name": volume_name(claim),
             "annotations": {PROVISIONED_BY: storage_class["provisioner"], MADE_BY_NODE: node_name},
-            "finalizers": [FINALIZER],
+            "finalizers": [PROVISIONER_FINALIZER],
         },
         "spec": spec,
     }
@@ -158,7 +156,7 @@ def plan_reclaim(volume: Obj) -> Reclaim:
         return Reclaim.KEEP
     if deletes and (phase in ("Released", "Failed") or is_being_deleted(volume)):
         return Reclaim.DELETE
-    return Reclaim.LET_GO if is_being_deleted(volume) and FINALIZER in finalizers(volume) else Reclaim.KEEP
+    return Reclaim.LET_GO if is_being_deleted(volume) and PROVISIONER_FINALIZER in finalizers(volume) else Reclaim.KEEP
 
 
 def finalizers(volume: Obj) -> list[str]:

@@ -13,6 +13,7 @@ from windlass.apis.core.v1.volumes.access_modes import storage_class_of
 from windlass.apis.core.v1.volumes.claimed_volumes import (
     MADE_BY_NODE,
     PROVISIONED_BY,
+    PROVISIONER_FINALIZER,
     PROVISIONER_NODE,
     SELECTED_NODE,
     annotations,
@@ -27,7 +28,6 @@ from windlass_hostagent.pods.context import AgentContext
 from windlass_hostagent.provisioning.growth import VolumeGrowth
 from windlass_hostagent.provisioning.intents import Intents
 from windlass_hostagent.provisioning.plan import (
-    FINALIZER,
     Reclaim,
     finalizers,
     find_content,
@@ -225,8 +225,8 @@ class Provisioner:
             if await asyncio.to_thread(self._staging_of, name) is not None:
                 return IN_USE_SECONDS  # a pod that was deleted by force still ends
             await self._delete(volume)
-        if FINALIZER in finalizers(volume):
-            kept = [one for one in finalizers(volume) if one != FINALIZER]
+        if PROVISIONER_FINALIZER in finalizers(volume):
+            kept = [one for one in finalizers(volume) if one != PROVISIONER_FINALIZER]
             volume = await self._client.update(
                 PERSISTENTVOLUMES, {**volume, "metadata": {**volume["metadata"], "finalizers": kept}}
             )

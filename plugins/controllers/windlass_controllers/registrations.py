@@ -1,4 +1,4 @@
-"""The built-in controllers, under Kubernetes' names."""
+"""The built-in controllers, under Kubernetes' names where it has them."""
 
 from windlass.plugin.interfaces.controller import ControllerRegistration
 from windlass_controllers.attachdetach.controller import AttachDetachController
@@ -18,6 +18,7 @@ from windlass_controllers.namespace.controller import NamespaceController
 from windlass_controllers.networkpolicy.controller import NetworkPolicyController
 from windlass_controllers.nodeipam.controller import NodeIpamController
 from windlass_controllers.nodelifecycle.controller import NodeLifecycleController
+from windlass_controllers.orphanedstorage.controller import OrphanedStorageController
 from windlass_controllers.persistentvolume.controller import PersistentVolumeBinder
 from windlass_controllers.podgc.controller import PodGcController
 from windlass_controllers.replicaset.controller import ReplicaSetController
@@ -50,6 +51,7 @@ CONTROLLERS = (
     ControllerRegistration("networkpolicy", NetworkPolicyController),
     ControllerRegistration("nodeipam", NodeIpamController),
     ControllerRegistration("nodelifecycle", NodeLifecycleController),
+    ControllerRegistration("orphaned-storage", OrphanedStorageController),
     ControllerRegistration("persistentvolume-binder", PersistentVolumeBinder),
     ControllerRegistration("persistentvolume-protection", VolumeProtection),
     ControllerRegistration("persistentvolumeclaim-protection", ClaimProtection),

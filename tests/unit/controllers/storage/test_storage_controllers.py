@@ -2,9 +2,19 @@
 
 import pytest
 
-from windlass.apis.resources import EVENTS, PERSISTENTVOLUMECLAIMS, PERSISTENTVOLUMES, PODS, STORAGECLASSES
+from windlass.apis.resources import (
+    EVENTS,
+    NODES,
+    PERSISTENTVOLUMECLAIMS,
+    PERSISTENTVOLUMES,
+    PODS,
+    STORAGECLASSES,
+    VOLUMESNAPSHOTCONTENTS,
+)
+from windlass.objects.volumes import CONTENT_FINALIZER, MADE_BY_NODE, PROVISIONER_FINALIZER, SELECTED_NODE, annotations
 from windlass_controllers.ephemeralvolume.controller import EphemeralVolumeController
 from windlass_controllers.garbagecollector.controller import GarbageCollector
+from windlass_controllers.orphanedstorage.controller import OrphanedStorageController
 from windlass_controllers.persistentvolume.controller import PersistentVolumeBinder
 from windlass_controllers.storageprotection.controller import ClaimProtection, VolumeProtection
 
@@ -120,6 +130,40 @@ async def test_a_claim_stays_while_a_pod_uses_it(cluster, make, has_phase):
     await cluster.client.delete(PODS, "p", "default")
     await cluster.eventually(lambda: cluster.is_gone(PVC, "c"))
     await cluster.eventually(lambda: cluster.is_gone(PV, "v", ""))
+
+
+async def test_the_storage_of_a_deleted_node_is_reported_and_can_be_deleted(cluster, make, told):
+    cluster.run_controllers(OrphanedStorageController)
+    await cluster.client.create(NODES, {"metadata": {"name": "lost"}})
+    content = {
+        "deletionPolicy": "Delete",
+        "driver": "p.example.com",
+        "source": {"volumeHandle": "v"},
+        "volumeSnapshotRef": {"name": "s", "namespace": "default"},
+    }
+    for resource, name, spec, finalizer in (
+        (PV, "kept", make.volume()["spec"], PROVISIONER_FINALIZER),
+        (PV, "deleted", make.volume()["spec"], PROVISIONER_FINALIZER),
+        (VOLUMESNAPSHOTCONTENTS, "copy", content, CONTENT_FINALIZER),
+    ):
+        metadata = {"name": name, "annotations": {MADE_BY_NODE: "lost"}, "finalizers": [finalizer]}
+        await cluster.client.create(resource, {"metadata": metadata, "spec": spec})
+    await cluster.client.create(PVC, fresh(make.claim(annotations={SELECTED_NODE: "lost"})))
+    await cluster.client.delete(PV, "deleted")
+    await cluster.client.delete(VOLUMESNAPSHOTCONTENTS, "copy")
+    await told("NodeNotReady", "deleted")
+    assert PROVISIONER_FINALIZER in (await cluster.client.get(PV, "deleted"))["metadata"]["finalizers"]
+
+    async def is_reselected():
+        return SELECTED_NODE not in annotations(await cluster.client.get(PVC, "c", "default"))
+
+    await cluster.client.delete(NODES, "lost")
+    await told("DataNotDeleted", "deleted")
+    assert await cluster.is_gone(PV, "deleted", "")
+    await cluster.eventually(lambda: cluster.is_gone(VOLUMESNAPSHOTCONTENTS, "copy", ""))
+    await told("NodeDeleted", "kept")
+    assert PROVISIONER_FINALIZER in (await cluster.client.get(PV, "kept"))["metadata"]["finalizers"]
+    await cluster.eventually(is_reselected)
 
 
 def ephemeral_pod(name):

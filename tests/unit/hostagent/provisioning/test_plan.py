@@ -10,7 +10,7 @@ from windlass.apis.core.v1.volumes.persistent_volume import KINDS
 from windlass.errors import VolumeDriverError
 from windlass.plugin.interfaces.volume import CreatedVolume
 from windlass_hostagent.provisioning.plan import (
-    FINALIZER,
+    PROVISIONER_FINALIZER,
     Reclaim,
     find_content,
     persistent_volume,
@@ -72,7 +72,7 @@ def test_what_is_asked_of_the_driver_has_one_name_at_every_try():
     st.booleans(),
 )
 def test_only_unclaimed_volumes_of_policy_delete_lose_their_content(phase, policy, gone):
-    meta = {"finalizers": [FINALIZER], **({"deletionTimestamp": "now"} if gone else {})}
+    meta = {"finalizers": [PROVISIONER_FINALIZER], **({"deletionTimestamp": "now"} if gone else {})}
     plan = plan_reclaim(
         {"metadata": meta, "spec": {"persistentVolumeReclaimPolicy": policy}, "status": {"phase": phase}}
     )

@@ -38,7 +38,7 @@ from windlass_hostagent.node.csi_node import write_csi_node
 from windlass_hostagent.node.dns import START_SECONDS, NodeDns
 from windlass_hostagent.node.fingerprint import read_capacity, read_node_info
 from windlass_hostagent.node.lease import DURATION_SECONDS, NodeLease
-from windlass_hostagent.node.network import NodeNetwork, api_addresses
+from windlass_hostagent.node.network import NodeNetwork, address_problems, api_addresses
 from windlass_hostagent.node.peers import NodePeers, pod_cidrs, previous_pod_cidrs, remember_pod_cidrs
 from windlass_hostagent.node.registration import node_object, register_node
 from windlass_hostagent.node.reserved import allocatable
@@ -405,6 +405,8 @@ class HostAgent:
     async def _measure(self) -> NodeHealth:
         """Collect the input of the Node's conditions. A runtime that hangs is reported after a timeout."""
         problems: list[str] = [SHUTTING_DOWN] if self.pods.closed() else []
+        if self.settings.tls and not self.settings.listen:
+            problems += address_problems(self.settings.node_ip)
         try:
             async with asyncio.timeout(RUNTIME_TIMEOUT_SECONDS):
                 status = await self._runtime.status()

@@ -1,5 +1,6 @@
 """`windlass up --nodes 3`: three hosts on one machine, and what happens to machines."""
 
+import ipaddress
 import json
 import socket
 import ssl
@@ -372,6 +373,19 @@ def test_another_machine_joins_with_a_token(hosts, machine, tmp_path):
         cluster.wait_ready("default", "web-laptop")
         hosts.wait_reaches("node1", hosts.pod("laptop")["status"]["podIP"], "laptop")
         hosts.wait_reaches("laptop", hosts.pod("node2")["status"]["podIP"], "node2")
+
+        moved = str(ipaddress.ip_address(machine.ip) + 1)
+        (link,) = (one for one in json.loads(cluster.run(*machine.enter(["ip", "-j", "-4", "address"])).stdout)
+                   if one["addr_info"][0]["local"] == machine.ip)  # fmt: skip
+        for verb, address in (("del", machine.ip), ("add", moved)):
+            cidr = f"{address}/{link['addr_info'][0]['prefixlen']}"
+            cluster.run(*machine.enter(["ip", "address", verb, cidr, "dev", link["ifname"]]))
+        assert f"no longer has the Node address {machine.ip}" in there("up", check=False).stderr
+        assert "laptop has joined" in there(*join, "--node-name", "laptop").stdout
+        cluster.wait(
+            lambda: cluster.request("GET", "/api/v1/nodes/laptop")["status"]["addresses"][0]["address"] == moved
+        )
+        hosts.wait_reaches("node1", hosts.pod("laptop")["status"]["podIP"], "laptop")
         cluster.kubectl("delete", "pod", "web-laptop")
     finally:
         there("down", "--purge")

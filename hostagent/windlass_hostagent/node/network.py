@@ -1,6 +1,8 @@
 """Sets up the node's part of the pod network before any pod starts, and repairs it when it is damaged."""
 
 import asyncio
+import errno
+import socket
 from typing import Any
 from urllib.parse import urlsplit
 
@@ -13,6 +15,7 @@ from windlass_hostagent.damage import follow_damage
 
 RETRY_SECONDS = 2.0
 CHECK_SECONDS = 10.0
+NEW_ADDRESS = "run `windlass join` there with a new token, or on a control plane `windlass status`. Volumes are kept"
 log = get_logger(__name__)
 
 
@@ -20,6 +23,17 @@ def api_addresses(client: Any) -> list[str]:
     """Return the API server's address, if the client names it by one."""
     host = urlsplit(getattr(getattr(client, "transport", None), "server", "")).hostname or ""
     return [] if validate_ip_address(host) else [host]
+
+
+def address_problems(address: str) -> list[str]:
+    """Return why the node is not Ready if its address has left the machine, as after a new DHCP lease."""
+    try:
+        with socket.socket(socket.AF_INET6 if ":" in address else socket.AF_INET, socket.SOCK_DGRAM) as probe:
+            probe.bind((address, 0))
+    except OSError as error:
+        if error.errno == errno.EADDRNOTAVAIL:
+            return [f"the machine no longer has the address {address}; {NEW_ADDRESS}"]
+    return []
 
 
 class NodeNetwork:

@@ -59,7 +59,7 @@ FIXES = {
     404: "; create the token with --control-plane",
     409: "; choose another name with --node-name, or delete that Node",
 }
-CHANGEABLE = frozenset({"joined", "config", "plugins_dirs", "max_pods"})
+CHANGEABLE = frozenset({"joined", "node_ip", "config", "plugins_dirs", "max_pods"})
 """The options that may change when a machine joins again."""
 JOIN_PATH = "/apis/windlass.dev/v1/nodejoins"
 
@@ -129,7 +129,7 @@ def join(context: click.Context, /, data_dir: DataDir, *, foreground: bool, no_r
     """Join this machine as a node to the cluster whose API server is at SERVER.
 
     The processes run in the background. Stop them with `windlass down` and start them again with `windlass up`. Joining
-    again gives a node a new certificate, and keeps its pods and volumes.
+    again gives a node a new certificate and its current address, and keeps its pods and volumes.
     """
     joining = Joining(_checked(given["server"]), given["token"], given["ca_cert_hash"])
     if given["control_plane"] != bool(given["certificate_key"]):

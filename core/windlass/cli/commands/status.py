@@ -8,7 +8,7 @@ import click
 from windlass.cli import running_plugins
 from windlass.cli.local.cluster import Cluster
 from windlass.cli.local.datadir import DataDir
-from windlass.cli.local.degradations import report_degradations
+from windlass.cli.local.degradations import lost_address, report_degradations
 from windlass.cli.local.expiry import describe_expiry
 from windlass.cli.local.lifecycle import process_names, recover_records
 from windlass.cli.local.members import members
@@ -38,7 +38,7 @@ def status(data_dir: DataDir) -> None:
     expiry = describe_expiry(cluster, data_dir)
     click.echo(f"certificates: {expiry.detail}" + (f"; {expiry.advice}" if expiry.advice else ""))
     if not well:
-        click.echo("Run `windlass up` to start the stopped processes")
+        click.echo(lost_address(cluster) or "Run `windlass up` to start the stopped processes")
     else:
         api = ApiReader.of(cluster, data_dir)
         code, body = api.fetch("/readyz?verbose")

@@ -14,7 +14,7 @@ from windlass.cli.local import host_docker, hosts
 from windlass.cli.local.addresses import SERVICE_CIDR
 from windlass.cli.local.cluster import LOOPBACK, Cluster, issue_identities, plugins_dirs_now, recall_plugins
 from windlass.cli.local.datadir import DataDir
-from windlass.cli.local.degradations import report_degradations
+from windlass.cli.local.degradations import lost_address, report_degradations
 from windlass.cli.local.ingress import DEFAULT_PORTS, check_ingress
 from windlass.cli.local.lifecycle import recover_records, release_node_address, start_cluster, sync_ingress, was_started
 from windlass.cli.local.members import members, run_joined
@@ -177,6 +177,8 @@ def plan_cluster(context: click.Context, known: Cluster | None, processes: Proce
             raise click.UsageError("--ingress cannot be combined with --no-ingress")
         options["ingress"] = ""
     if known is not None and known.joined:
+        if problem := lost_address(known):
+            raise ConfigError(problem)
         chosen = {name: options[name] for name in ("max_pods", "ingress")}
         return replace(known, config=config, plugins_dirs=plugins_dirs_now(), **chosen)
     remembered = context.get_parameter_source("runtime") is ParameterSource.DEFAULT_MAP

@@ -8,6 +8,8 @@ import click
 from windlass.apimachinery.types import Obj
 from windlass.cli.local.cluster import Cluster
 from windlass.cli.local.datadir import DataDir
+from windlass.cli.local.expiry import REJOIN
+from windlass.cli.local.host_network import is_local_address
 from windlass.cli.local.preflight import is_loopback
 from windlass.cli.local.ready import read_nodes
 
@@ -25,8 +27,18 @@ def report_degradations(cluster: Cluster, data_dir: DataDir) -> None:
         click.echo(f"warning: {message}", err=True)
 
 
+def lost_address(cluster: Cluster) -> str:
+    """Return what to do if the machine no longer has the Node address that was chosen for it, else ''."""
+    if cluster.nodes or cluster.auto_node_ip or is_local_address(cluster.node_ip):
+        return ""
+    fix = REJOIN if cluster.joined else "run `windlass down` and `windlass up --node-ip ADDRESS`"
+    return f"this machine no longer has the Node address {cluster.node_ip}. To use its new one, {fix}"
+
+
 def of_options(cluster: Cluster) -> Iterator[str]:
     """Describe what the cluster lacks because of its runtime and its Node address."""
+    if problem := lost_address(cluster):
+        yield problem
     if cluster.auto_runtime and cluster.runtime in FALLBACK_RUNTIMES:
         yield FALLBACK_RUNTIMES[cluster.runtime]
     if not cluster.has_pod_network or cluster.nodes:

@@ -11,6 +11,7 @@ from windlass.auth.pki import CertificateAuthority, CertificateRequest
 from windlass.certificates import read_validity
 from windlass.testing.clock import FakeClock
 from windlass_hostagent.node.certificate import NodeCertificate
+from windlass_hostagent.node.network import address_problems
 from windlass_hostagent.node.peers import previous_pod_cidrs, remember_pod_cidrs
 from windlass_hostagent.node.registration import CHECK_SECONDS, RANGE_IN_USE, until_replaced
 
@@ -88,3 +89,8 @@ def test_a_previous_range_is_requested_only_inside_the_clusters(tmp_path):
         == previous_pod_cidrs(tmp_path, ["10.244.0.0/16", "fd00::/48"])
         == []
     )
+
+
+def test_an_address_that_the_machine_does_not_have_is_a_problem():
+    assert address_problems("127.0.0.1") == []
+    assert "no longer has the address 203.0.113.77" in address_problems("203.0.113.77")[0]

@@ -6,6 +6,7 @@ from click.testing import CliRunner
 from windlass.cli.commands import service
 from windlass.cli.local.cluster import Cluster
 from windlass.cli.local.datadir import DataDir
+from windlass.errors import WindlassError
 
 
 @pytest.fixture
@@ -45,3 +46,34 @@ def test_a_unit_that_somebody_else_wrote_is_left_alone(run, tmp_path, command):
 
 def test_a_path_cannot_add_a_line(run):
     assert "control character" in str(run("install", "--print", directory="a\nExecStartPre=x").exception)
+
+
+def test_the_clusters_variables_reach_the_unit_in_a_private_file(run, tmp_path, monkeypatch):
+    started_with = {"WINDLASS_ZOOKEEPER_CREDENTIALS": 'me:a"b$c\\', "WINDLASS_TOKEN": "client", "SSH_AUTH_SOCK": "x"}
+    for running in (started_with, {}):  # the second time, the cluster is stopped
+        monkeypatch.setattr(service, "running_environment", lambda _, running=running: running)
+        assert run("install").exit_code == 0
+        file, unit = tmp_path / "windlass.service.env", (tmp_path / "windlass.service").read_text()
+        assert r'WINDLASS_ZOOKEEPER_CREDENTIALS="me:a\"b\$c\\"' in file.read_text().splitlines()
+        assert ("WINDLASS_TOKEN" in file.read_text(), "SSH_AUTH_SOCK" in file.read_text()) == (False, False)
+        assert (file.stat().st_mode & 0o777, f"EnvironmentFile=-{file}\n" in unit, "me:a" in unit) == (
+            0o600,
+            True,
+            False,
+        )
+    run("uninstall")
+    assert not file.exists()
+
+
+def test_a_cluster_is_started_again_if_its_unit_fails(run, monkeypatch):
+    def systemctl(*words):
+        run.calls.append(words[0])
+        if words[0] == "start":
+            raise WindlassError("systemctl start failed")
+        return ""
+
+    monkeypatch.setattr(service, "_systemctl", systemctl)
+    monkeypatch.setattr(service, "running_environment", lambda _: {"OF_A_PLUGIN": "set"})
+    monkeypatch.setattr(service, "WINDLASS", ("/bin/sh", "-c", 'test "$0 $OF_A_PLUGIN" = "up set"'))
+    assert "the cluster runs as before" in str(run("install").exception)
+    assert run.calls[-1] == "disable"

@@ -1,5 +1,6 @@
 """`windlass restart`."""
 
+import os
 from pathlib import Path
 
 import click
@@ -11,6 +12,7 @@ from windlass.cli.local.datadir import DataDir
 from windlass.cli.local.degradations import report_degradations
 from windlass.cli.local.lifecycle import process_names
 from windlass.cli.local.processes import ProcessTable
+from windlass.cli.local.processes.environment import running_environment, settings_in
 from windlass.cli.local.rolling_restart import restart_processes
 from windlass.cli.options import config_option, data_dir_option
 from windlass.errors import ConfigError
@@ -31,6 +33,8 @@ def restart(names: tuple[str, ...], data_dir: DataDir, config_path: Path | None)
     known, processes = Cluster.load(data_dir), ProcessTable(data_dir.run, data_dir.logs)
     if known is None or not (processes.running() or processes.supervisor_pid()) or data_dir.pods_kept.exists():
         raise ConfigError(f"no cluster is running in {data_dir.root}; start it with `windlass up`")
+    for name, value in settings_in(running_environment(processes)).items():
+        os.environ.setdefault(name, value)  # this shell may lack the store's credentials
     own = process_names(known, data_dir)
     if unknown := sorted(set(names) - set(own)):
         raise ConfigError(f"no process named {unknown[0]}; choose from {', '.join(own)}")

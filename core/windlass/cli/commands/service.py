@@ -3,15 +3,18 @@
 import os
 import re
 import subprocess
+from collections.abc import Mapping
 from pathlib import Path
 
 import click
 
+from windlass.certificates import write_private
 from windlass.cli.local.cluster import Cluster
 from windlass.cli.local.command_lines import WINDLASS
 from windlass.cli.local.datadir import DataDir
 from windlass.cli.local.lifecycle import stop_keeping_pods
 from windlass.cli.local.processes import ProcessTable
+from windlass.cli.local.processes.environment import running_environment, settings_in
 from windlass.cli.options import data_dir_option
 from windlass.errors import ConfigError, WindlassError
 
@@ -30,7 +33,8 @@ StartLimitIntervalSec=0
 Type=notify
 ExecStart={start}
 ExecReload={reload}
-{environment}Restart=on-failure
+{environment}EnvironmentFile=-{environment_file}
+Restart=on-failure
 RestartSec=5
 TimeoutStartSec=infinity
 TimeoutStopSec=180
@@ -76,24 +80,45 @@ def install(name: str, data_dir: DataDir, *, print_only: bool) -> None:
     cluster = Cluster.load(data_dir)
     if cluster is None:
         raise ConfigError(f"no cluster in {data_dir.root}; run `windlass up` or `windlass join` first")
-    text = unit_text(name, cluster, data_dir)
+    processes = ProcessTable(data_dir.run, data_dir.logs)
+    before = running_environment(processes)
+    # A PATH from sudo may lack the programs that the cluster has found.
+    settings = settings_in({**before, **os.environ, **{key: before[key] for key in before.keys() & {"PATH"}}})
+    text = unit_text(name, cluster, data_dir, settings.pop("DOCKER_HOST", ""))
+    lines = _environment_lines(settings)
     if print_only:
         click.echo(text, nl=False)
+        click.echo(f"Set in {_environment_file(name)}: {', '.join(sorted(settings))}", err=True)
         return
     path = _own_unit(name, data_dir)
     if not path.exists() and _systemctl("show", "--property=FragmentPath", "--value", name).strip():
         raise ConfigError(f"systemd already has a unit named {name}; choose another with --name")
+    if not before and (file := _environment_file(name)).exists():  # only the file still has the cluster's settings
+        lines = {line.partition("=")[0]: line for line in file.read_text().splitlines(keepends=True)} | lines
+    write_private(_environment_file(name), "".join(lines.values()).encode())
     path.write_text(text)
     path.chmod(0o644)
     _systemctl("daemon-reload")
     _systemctl("enable", name)
     if _systemctl("show", "--property=ActiveState", "--value", name).strip() != "active":
-        processes = ProcessTable(data_dir.run, data_dir.logs)
         if processes.running():  # they belong to a login session, and must start again in the unit
             stop_keeping_pods(cluster, data_dir, processes)
             processes.disconnect()
-        _systemctl("start", name)
+        _start(name, data_dir, before)
     click.echo(f"{path} is enabled and running")
+
+
+def _start(name: str, data_dir: DataDir, before: Mapping[str, str]) -> None:
+    """Start the unit. If that fails, a cluster that was running is started again in its environment `before`."""
+    try:
+        _systemctl("start", name)
+    except WindlassError as error:
+        if not before:
+            raise
+        _systemctl("disable", "--now", name)
+        up = subprocess.run([*WINDLASS, "up", "--data-dir", str(data_dir.root)], env=before, check=False)  # noqa: S603
+        state = "`windlass up` failed too" if up.returncode else "the cluster runs as before"
+        raise WindlassError(f"{error}\nThe unit is disabled, and {state}. See `journalctl -u {name}`") from error
 
 
 @service.command()
@@ -107,13 +132,15 @@ def uninstall(name: str, data_dir: DataDir) -> None:
         return
     _systemctl("disable", "--now", name)
     path.unlink()
+    _environment_file(name).unlink(missing_ok=True)
     _systemctl("daemon-reload")
     click.echo(f"{path} is removed. Pods keep running: `windlass up` adopts them, `windlass down` stops them")
 
 
-def unit_text(name: str, cluster: Cluster, data_dir: DataDir) -> str:
+def unit_text(name: str, cluster: Cluster, data_dir: DataDir, docker_host: str = "") -> str:
     """Return the unit file. Raises ConfigError for a path that a unit cannot express."""
-    docker_host = os.environ.get("DOCKER_HOST", "") if cluster.runtime == "docker" else ""
+    if re.search(r"""["'\\$]""", WINDLASS[0]):
+        raise ConfigError(f"systemd cannot run {WINDLASS[0]}; install Windlass in a path without quotes, \\ or $")
     return UNIT.format(
         mark=MARK,
         name=name,
@@ -122,7 +149,24 @@ def unit_text(name: str, cluster: Cluster, data_dir: DataDir) -> str:
         start=_command(data_dir, "up", "--foreground"),
         reload=_command(data_dir, "restart"),
         environment=f"Environment={_quoted(f'DOCKER_HOST={docker_host}')}\n" if docker_host else "",
+        environment_file=_environment_file(name),
     )
+
+
+def _environment_file(name: str) -> Path:
+    """Return the private file for the unit's variables. Every user can read the unit itself."""
+    return UNIT_DIRECTORY / f"{name}.env"
+
+
+def _environment_lines(settings: Mapping[str, str]) -> dict[str, str]:
+    """Return the line of each variable in an EnvironmentFile. Raises ConfigError, which does not show the value."""
+    lines = {}
+    for name, value in settings.items():
+        if not value.isprintable():
+            raise ConfigError(f"${name} has a control character, which systemd cannot pass on")
+        escaped = re.sub(r'["\\`$]', r"\\\g<0>", value)
+        lines[name] = f'{name}="{escaped}"\n'
+    return lines
 
 
 def _command(data_dir: DataDir, *words: str) -> str:

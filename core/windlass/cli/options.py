@@ -67,6 +67,11 @@ def plugins_dir_option(function: F) -> F:
 
 
 def _remember_directories(directories: Sequence[Path]) -> None:
+    for directory in directories:
+        if os.pathsep in str(directory.resolve()):
+            raise click.BadParameter(
+                f"{directory.resolve()} has a {os.pathsep!r}; list it in `directories` of [plugins]"
+            )
     if directories:
         os.environ[PLUGINS_VARIABLE] = os.pathsep.join(str(directory.resolve()) for directory in directories)
 

@@ -13,6 +13,7 @@ from windlass.cli.local.cluster import Cluster
 from windlass.cli.local.command_lines import CLUSTER_CHOICES, WINDLASS
 from windlass.cli.local.datadir import DataDir
 from windlass.cli.local.ingress import ingress_urls, ingress_warnings
+from windlass.cli.local.preflight import check_data_dir
 from windlass.cli.local.processes import ProcessTable
 from windlass.cli.local.processes.foreground import in_foreground
 from windlass.config import PROCESS_SECTIONS, load_config
@@ -42,6 +43,8 @@ def supervised(data_dir: DataDir, *, foreground: bool, no_restart: bool) -> Iter
     """Yield the table in which to start processes. Once the block has succeeded, they are restarted when they exit."""
     if foreground and no_restart:
         raise click.UsageError("--foreground cannot be combined with --no-restart")
+    if not data_dir.cluster_file.exists():
+        check_data_dir(data_dir.root)
     processes = ProcessTable(data_dir.run, data_dir.logs)
     stop = (*WINDLASS, "down", "--keep-pods", "--data-dir", str(data_dir.root))
     with in_foreground(processes, stop) if foreground else nullcontext():

@@ -116,3 +116,14 @@ def test_a_malformed_server_is_rejected(data_dir, servers):
 def test_status_shows_failed_checks_and_warnings(capsys):
     status._report_api("URL", 500, b"[+]ping ok\n[-]store failed: full\n[!]unreadable\nreadyz check failed\n")
     assert capsys.readouterr().out == "API URL: not ready: store failed: full\nwarning: unreadable\n"
+
+
+@pytest.mark.parametrize("name", ["a:b", "a\nb", "a\udcffb"])
+def test_a_path_that_kubeconfig_or_a_unit_cannot_name_is_rejected_at_once(tmp_path, name):
+    assert "in its path" in str(windlass(DataDir(tmp_path / name), "up").exception)
+    assert list(tmp_path.iterdir()) == []
+
+
+def test_a_plugins_directory_is_not_split_at_a_colon(tmp_path):
+    (tmp_path / "a:b").mkdir()
+    assert "has a ':'" in windlass(DataDir(tmp_path / "d"), "up", "--plugins-dir", str(tmp_path / "a:b")).output

@@ -201,7 +201,7 @@ def plan_cluster(context: click.Context, known: Cluster | None, processes: Proce
     check_drivers(plugins, {"runtime": wanted.runtime, "network": wanted.network})
     check_network_host(wanted, plugins)
     check_store_url(plugins, wanted.store)
-    _check_hosts(wanted)
+    _check_hosts(wanted, data_dir)
     cluster = plan_addresses(wanted, known, data_dir, started=was_started(data_dir, processes))
     _check_machine(cluster, processes)
     check_store(data_dir, cluster.store)
@@ -242,11 +242,11 @@ def _report_orphaned_nodes(former: Cluster | None, cluster: Cluster, data_dir: D
             )
 
 
-def _check_hosts(cluster: Cluster) -> None:
+def _check_hosts(cluster: Cluster, data_dir: DataDir) -> None:
     if cluster.nodes:
         hosts.check_possible(cluster.nodes)
         if cluster.runtime == "docker":
-            host_docker.check_installed()
+            host_docker.check_possible(data_dir)
 
 
 def _configured_pod_ranges(config_path: Path | None) -> tuple[str, ...]:

@@ -24,8 +24,10 @@ def socket_path(data_dir: DataDir, host: Host) -> Path:
     return runtime_dir(data_dir) / host.name / "docker.sock"
 
 
-def check_installed() -> None:
-    """Raise ConfigError if dockerd is not installed."""
+def check_possible(data_dir: DataDir) -> None:
+    """Raise ConfigError if dockerd is not installed, or would put the data directory into mount options unescaped."""
+    if found := sorted(set(str(data_dir.root)) & set(',"\\')):
+        raise ConfigError(f"dockerd cannot keep images in a path with {found[0]!r}; use another --data-dir")
     if shutil.which("dockerd") is None:
         raise ConfigError("--runtime docker with --nodes starts a dockerd for each host, but dockerd is not installed")
 

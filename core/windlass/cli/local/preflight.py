@@ -4,6 +4,7 @@ import ipaddress
 import os
 import re
 import socket
+from pathlib import Path
 from urllib.parse import urlsplit
 
 import click
@@ -49,6 +50,12 @@ def check_ports(_ctx: click.Context, _param: click.Parameter, value: str) -> str
     if value and not (len(ports) == 2 and all(0 < port < 65536 for port in ports)):
         raise click.BadParameter("expected the HTTP and HTTPS ports, such as 80:443")
     return value
+
+
+def check_data_dir(path: Path) -> None:
+    """Reject a new cluster's data directory if KUBECONFIG or a systemd unit could not name it."""
+    if found := next((char for char in str(path) if char == os.pathsep or not char.isprintable()), ""):
+        raise ConfigError(f"the data directory {str(path)!r} cannot have {found!r} in its path; use another --data-dir")
 
 
 def choose_runtime(requested: str) -> str:

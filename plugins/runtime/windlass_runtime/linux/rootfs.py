@@ -3,6 +3,7 @@
 import contextlib
 import errno
 import os
+import re
 import stat
 from collections.abc import Mapping, Sequence
 from pathlib import Path
@@ -76,7 +77,7 @@ def is_shared(path: str, table: Path = Path("/proc/self/mountinfo")) -> bool:
     best, shared = "", False
     for line in table.read_text().splitlines():
         fields = line.split(" ")
-        place = fields[4].replace("\\040", " ")
+        place = re.sub(r"\\([0-7]{3})", lambda octal: chr(int(octal[1], 8)), fields[4])
         if (real == place or real.startswith(place.rstrip("/") + "/")) and len(place) >= len(best):
             best, shared = place, any(option.startswith("shared:") for option in fields[6 : fields.index("-")])
     return shared
@@ -94,7 +95,7 @@ def _overlay(directory: Path, root: Path, lower: str, layers: Path) -> None:
     for name in ("upper", "work"):
         (scratch / name).mkdir(exist_ok=True)
     os.chdir(layers)
-    data = f"lowerdir={lower},upperdir={scratch}/upper,workdir={scratch}/work"
+    data = overlay_options(lower, scratch)
     try:
         # What a container wrote need not survive a crash of the machine, so its end need not wait for the disk.
         sys_.mount("overlay", str(root), "overlay", data=f"{data},volatile")
@@ -270,6 +271,12 @@ def _mask(root: Path) -> None:
             sys_.mount(path, path, flags=sys_.MS_BIND | sys_.MS_REC)
             flags = sys_.MS_NOSUID | sys_.MS_NODEV | sys_.MS_NOEXEC
             sys_.mount("none", path, flags=sys_.MS_REMOUNT | sys_.MS_BIND | sys_.MS_RDONLY | flags)
+
+
+def overlay_options(lower: str, scratch: Path) -> str:
+    """Return the mount options of an overlay whose `upper` and `work` are in `scratch`, which a user has named. Pure."""
+    escaped = re.sub(r"[\\,:]", r"\\\g<0>", str(scratch))
+    return f"lowerdir={lower},upperdir={escaped}/upper,workdir={escaped}/work"
 
 
 def lower_of(layers: Sequence[str]) -> str:

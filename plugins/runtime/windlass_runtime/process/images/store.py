@@ -191,8 +191,7 @@ def _mount_overlay(layers: Sequence[Path], work: Path) -> None:
         for index, layer in enumerate(layers):
             (work / str(index)).symlink_to(layer.absolute())
         lower = rootfs.lower_of([f"/proc/self/fd/{descriptor}/{index}" for index in range(len(layers))])
-        options = f"lowerdir={lower},upperdir={work}/upper,workdir={work}/work"
-        sys_.mount("overlay", str(work / "merged"), "overlay", data=options)
+        sys_.mount("overlay", str(work / "merged"), "overlay", data=rootfs.overlay_options(lower, work))
     finally:
         os.close(descriptor)
 

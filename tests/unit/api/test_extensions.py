@@ -11,8 +11,10 @@ import falcon
 import falcon.asgi
 import pytest
 
+from tests.support import go_client
 from windlass import DriverRegistration, PluginError, hookimpl
 from windlass.api.config import ApiConfig
+from windlass.apimachinery.protobuf import MEDIA_TYPE
 from windlass.apis.resources import CONFIGMAPS
 from windlass.apis.scheme import builtin_scheme
 from windlass.apiserver.app import build_app
@@ -217,6 +219,16 @@ async def test_subrequest_keeps_the_impersonation_and_names_its_parent(api, make
 async def test_middleware_and_responder_can_both_read_the_body(api, make, recorder, when):
     await api.ok("POST", CMS, make.config_map(), headers={"x-read": when}, stays=True)
     assert recorder.bodies == [make.config_map()]
+
+
+async def test_middleware_reads_the_bodies_of_every_client(api, make, recorder):
+    headers = {"x-read": "before", "content-type": MEDIA_TYPE}
+    await api.ok("POST", CMS, go_client.as_protobuf(make.config_map()), headers=headers)
+    await api.ok(
+        "PATCH", f"{CMS}/one", {"data": {}}, headers=headers | {"content-type": "application/merge-patch+json"}
+    )
+    assert [body["data"] for body in recorder.bodies] == [{"key": "value"}, {}]
+    assert (await api.call("POST", CMS, b"junk", headers=headers)).status == 400
 
 
 async def test_failing_middleware_blocks_a_request_but_does_not_hide_a_committed_write(api, make, hooks):

@@ -18,8 +18,8 @@ from windlass.api.config import ApiConfig
 from windlass.api.http.connection import Connection
 from windlass.api.http.context import APP
 from windlass.api.http.errors import handle_error
+from windlass.api.http.media import MediaRequest
 from windlass.api.http.paths import parse_path
-from windlass.api.http.request import ApiRequest
 from windlass.api.http.response import JSON
 from windlass.api.http.streams import NO_WEBSOCKET, Handshake
 from windlass.errors import BadRequestError
@@ -32,7 +32,7 @@ class ApiApp(falcon.asgi.App):  # type: ignore[type-arg, unused-ignore]  # its a
 
     def __init__(self, config: ApiConfig, middleware: Iterable[Any]) -> None:
         router = _Router(config.request_timeout_seconds)
-        super().__init__(request_type=ApiRequest, middleware=middleware, router=router)
+        super().__init__(request_type=MediaRequest, middleware=middleware, router=router)
         self.prefixes: set[str] = set()
         """The first path segment of every route."""
         self._max_body_bytes = config.max_body_bytes
@@ -62,6 +62,9 @@ class ApiApp(falcon.asgi.App):  # type: ignore[type-arg, unused-ignore]  # its a
             await super().__call__(scope, connection, send)
         finally:
             connection.occupy(None)
+            if (on_end := connection.on_end) is not None:
+                connection.on_end = None  # it refers to the request, which would be a cycle
+                on_end()
             if connection.on_close is not None:
                 await connection.on_close()
 

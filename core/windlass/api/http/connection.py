@@ -14,13 +14,15 @@ class Connection:
     request can be rejected by its headers alone, and the request timeout also covers a body that never arrives.
     """
 
-    __slots__ = ("_body", "_events", "_more", "_receive", "_slots", "limit", "on_close", "send", "session")
+    __slots__ = ("_body", "_events", "_more", "_receive", "_slots", "limit", "on_close", "on_end", "send", "session")
 
     def __init__(self, receive: Receive, send: Send, limit: int) -> None:
         self._receive = receive
         self.send = send
         self.limit = limit
         self.on_close: Callable[[], Awaitable[None]] | None = None
+        self.on_end: Callable[[], None] | None = None
+        """Called when the request ends, even if it is cancelled. The audit log sets it."""
         self.session: Any = None
         """Runs the WebSocket once its handshake is accepted."""
         self._body = bytearray()
@@ -36,6 +38,11 @@ class Connection:
         if self._events == 2:
             return {"type": "http.request", "body": await self.body()}
         return await self._receive()
+
+    @property
+    def has_body(self) -> bool:
+        """Whether the whole body has arrived, so that `body` returns it without reading from the client."""
+        return not self._more and bool(self._body)
 
     async def body(self) -> bytes:
         """Return the whole body. It is kept, so both middleware and the responder can read it. Raises 400, 413."""

@@ -21,40 +21,41 @@ class LogFile:
         self._backups = backups
         try:
             path.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
-            self._descriptor = self._open()
+            self._descriptor: int | None = self._open()
         except OSError as error:
             raise ConfigError(f"cannot open the audit log {path}: {error.strerror}; choose another `path`") from error
 
     def append(self, line: bytes) -> None:
         """Write one line. Raises OSError, and then leaves no partial line."""
-        while not self._try_append(line):
-            replacement = self._open()
+        while self._descriptor is None or not self._try_append(self._descriptor, line):
             self.close()
-            self._descriptor = replacement
+            self._descriptor = self._open()
 
     def close(self) -> None:
-        """Close the file."""
-        os.close(self._descriptor)
+        """Close the file. A stream that ends later opens it again."""
+        if self._descriptor is not None:
+            os.close(self._descriptor)
+            self._descriptor = None
 
     def _open(self) -> int:
         return os.open(self._path, os.O_WRONLY | os.O_APPEND | os.O_CREAT | os.O_CLOEXEC, 0o600)
 
-    def _try_append(self, line: bytes) -> bool:
+    def _try_append(self, descriptor: int, line: bytes) -> bool:
         """Return False if the file must be opened again first."""
-        fcntl.flock(self._descriptor, fcntl.LOCK_EX)
+        fcntl.flock(descriptor, fcntl.LOCK_EX)
         try:
-            opened = os.fstat(self._descriptor)
+            opened = os.fstat(descriptor)
             if not self._is_at_path(opened):
                 return False
             if opened.st_size and opened.st_size + len(line) > self._max_bytes:
                 self._rotate()
                 return False
-            if os.write(self._descriptor, line) < len(line):
-                os.ftruncate(self._descriptor, opened.st_size)
+            if os.write(descriptor, line) < len(line):
+                os.ftruncate(descriptor, opened.st_size)
                 raise OSError(f"no space left for {self._path}")
             return True
         finally:
-            fcntl.flock(self._descriptor, fcntl.LOCK_UN)
+            fcntl.flock(descriptor, fcntl.LOCK_UN)
 
     def _is_at_path(self, opened: os.stat_result) -> bool:
         try:

@@ -51,9 +51,9 @@ def _build(config: Mapping[str, Any]) -> Any:
     return Audit(policy, file, config["clock"])
 
 
-@hookimpl
+@hookimpl(tryfirst=True)
 def register_middleware() -> Sequence[DriverRegistration]:
-    """Register the audit log."""
+    """Register the audit log. As the first middleware, it sees each response after the others have changed it."""
     return [DriverRegistration("audit", _build, "writes an audit event for each request")]
 
 

@@ -1,15 +1,19 @@
 """The audit log, through the API server."""
 
 import asyncio
+import gzip
 import json
 from importlib.metadata import entry_points
 
 import pytest
 
+from tests.support import go_client
 from windlass import ConfigError
+from windlass.apimachinery.protobuf import MEDIA_TYPE
 from windlass.config import PluginsConfig
 from windlass.plugin.interfaces.authn import Attributes, UserInfo
 from windlass.plugin.loading.manager import GROUP, PluginManager
+from windlass_audit import middleware
 from windlass_audit.log_file import LogFile
 from windlass_audit.policy import DEFAULT_POLICY, Level, load_policy
 
@@ -19,8 +23,13 @@ POLICY = f"""{HEAD}omitManagedFields: true
 rules:
 - {{level: None, nonResourceURLs: ["/version*"]}}
 - {{level: Metadata, resources: [{{resources: [pods]}}]}}
+- {{level: Metadata, namespaces: [kube-public]}}
+- {{level: Metadata, resources: [{{resources: [configmaps], resourceNames: [quiet]}}]}}
 - {{level: RequestResponse}}
 """
+MAP = {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "a"}, "data": {"k": "v"}}
+SECRET = {"apiVersion": "v1", "kind": "Secret", "metadata": {"name": "a"}, "data": {"k": "hunter2"}}
+YAML, APPLY = "application/yaml", "application/apply-patch+yaml"
 
 
 @pytest.fixture
@@ -68,6 +77,85 @@ async def test_secret_data_is_never_logged(api, events):
     assert "aHVudGVyMg" not in json.dumps(events())
 
 
+@pytest.mark.parametrize(
+    ("method", "body", "headers"),
+    [
+        ("POST", go_client.as_protobuf(MAP), {"content-type": MEDIA_TYPE}),
+        ("POST", gzip.compress(json.dumps(MAP).encode(), mtime=0), {"content-encoding": "gzip"}),
+        ("POST", json.dumps(MAP).encode() + b" " * 2_000_000, {}),
+        ("POST", MAP, {"forwarded": 'for="a:b"'}),
+        ("PATCH", b"apiVersion: v1\nkind: ConfigMap\nmetadata: {name: a}\ndata: {k: v}", {"content-type": APPLY}),
+    ],
+    ids=["protobuf", "gzip", "padded", "malformed header", "YAML"],
+)
+async def test_a_client_cannot_keep_its_body_out_of_the_log(api, events, method, body, headers):
+    await api.ok(method, MAPS if method == "POST" else f"{MAPS}/a?fieldManager=m", body, headers=headers)
+    assert [event["requestObject"]["data"] for event in events()] == [MAP["data"]]
+
+
+async def test_a_secret_is_not_logged_wherever_it_is_sent(api, events):
+    copy = {"kubectl.kubernetes.io/last-applied-configuration": json.dumps(SECRET)}
+    bodies = [
+        SECRET,
+        {**SECRET, "kind": "Secrt"},
+        {"metadata": {"name": "b", "annotations": copy}, "stringData": {"k": "hunter2"}},
+        {"metadata": {"name": "c"}, "items": [{"kind": "SecretList", "items": [{"data": SECRET["data"]}]}]},
+        [{"op": "add", "path": "/x", "value": SECRET}],
+        json.dumps(SECRET).encode()[:-1],
+        b"kind: Secret\ndata: {k: *hunter2}",
+        b"a Secret with hunter2",
+    ]
+    paths = (MAPS, f"{SECRETS}/a/b", SECRETS.replace("secrets", "Secrets"), "/apis/x/v1/secrets", f"/{SECRETS}")
+    sent = [
+        await api.call("POST", path, body, headers={"content-type": media_type})
+        for path in paths
+        for body in bodies
+        for media_type in ("application/json", YAML, MEDIA_TYPE)
+    ]
+    assert [event["auditID"] for event in events()] == [response.header("audit-id") for response in sent]
+    assert "hunter2" not in json.dumps(events())
+    assert {event["requestObject"]["metadata"]["name"] for event in events() if "requestObject" in event} == {"b", "c"}
+
+
+async def test_a_webhooks_denial_is_logged_with_the_body(api, events, webhook):
+    webhook.answers["/x"] = {"allowed": False}
+    await webhook.declare(api, "Validating")
+    assert (await api.call("POST", MAPS, MAP)).status == 400
+    assert (events()[-1]["requestObject"], "denied" in events()[-1]["responseStatus"]["message"]) == (MAP, True)
+
+
+async def test_a_body_that_the_responder_did_not_read_is_not_requested(api, events):
+    assert (await api.call("POST", f"{MAPS}x", MAP)).status == 404
+    assert len(api.unread) == 1
+    assert "requestObject" not in events()[0]
+
+
+async def test_a_cancelled_request_is_logged(api, events, webhook):
+    called = asyncio.Event()
+    webhook.answers["/x"] = lambda _: called.set() or asyncio.Event().wait()
+    await webhook.declare(api, "Validating")
+    request = asyncio.create_task(api.call("POST", MAPS, MAP, stays=True))
+    await called.wait()
+    request.cancel()
+    await asyncio.wait([request])
+    assert [(event["requestURI"], event["responseStatus"]["code"]) for event in events()[2:]] == [(MAPS, 504)]
+
+
+async def test_an_event_is_written_whatever_fails(api, events, monkeypatch):
+    await api.ok("POST", MAPS, MAP, user="a\udc80")
+    monkeypatch.setattr(middleware, "logged_body", None)
+    await api.ok("PUT", f"{MAPS}/a", MAP)
+    created, updated = events()
+    assert (created["user"]["username"], created["requestObject"]) == ("a\udc80", MAP)
+    assert updated["responseStatus"]["code"] == 200
+
+
+async def test_rules_match_a_namespace_itself_and_a_name_in_a_selector(api, events):
+    await api.get("/api/v1/namespaces/kube-public")
+    await api.get(f"{MAPS}?fieldSelector=metadata.name%3Dquiet")
+    assert [event["level"] for event in events()] == ["Metadata", "Metadata"]
+
+
 async def test_rejected_requests_name_their_user(api, events):
     await api.call("POST", MAPS, {"metadata": {"name": "a"}}, user="mallory", groups=())
     await api.call("GET", MAPS, headers={"impersonate-user": "bob"})
@@ -83,7 +171,6 @@ async def test_rejected_requests_name_their_user(api, events):
 async def test_a_watch_is_logged_when_it_starts_and_ends(api, events):
     async with api.watch("/api/v1/pods?watch=1"):
         assert [(one["stage"], one["level"]) for one in events()] == [("ResponseStarted", "Metadata")]
-    await asyncio.sleep(0)
     assert [one["stage"] for one in events()] == ["ResponseStarted", "ResponseComplete"]
 
 

@@ -311,7 +311,7 @@ async def run_until_signal(config: AgentConfig) -> None:
             agent.run(lambda: write_in_use(config.data_dir, plugins.built, plugins.config)),
             Failover(transport, clock, config.data_dir / MEMORY).run(),
             *([NodeCertificate(client, config.tls_cert, config.kubeconfig, clock).run()] if config.tls_cert else ()),
-            until_replaced(client, lambda: agent.registered, clock),
+            until_replaced(client, lambda: agent.registered, clock, agent.pods.remove_all),
             publish_node_report(plugins, lambda: agent.registered, client, clock),
             startup.run(),
             heartbeat(),

@@ -128,8 +128,8 @@ class CertificateAuthority:
         names = certificate.subject.get_attributes_for_oid(NameOID.COMMON_NAME)
         return str(names[-1].value) if names else "", _validity(certificate)
 
-    def renew(self, pem: bytes) -> bytes:
-        """Return a certificate with a new validity and the same key, subject, names and usages. Raises as `read_own`."""
+    def renew(self, pem: bytes, earlier: timedelta = timedelta()) -> bytes:
+        """Return a certificate with the same key, subject, names and usages, dated `earlier`. Raises as `read_own`."""
         old = self._load_own(pem)
         extensions = {type(one.value): one.value for one in old.extensions}
         key = old.public_key()
@@ -137,7 +137,7 @@ class CertificateAuthority:
             raise ValueError("expected a certificate for an EC or RSA key")  # noqa: TRY004 - the input is invalid
         names, usages = extensions.get(x509.SubjectAlternativeName), list(extensions.get(x509.ExtendedKeyUsage, ()))
         # If the clock is behind, a certificate dated by it would expire or count as revoked once it is corrected.
-        now, before = self._clock.now(), _validity(old).issued
+        now, before = self._clock.now() - earlier, _validity(old).issued
         validity = self._own_validity(before if now < before < now + LONG_BACKDATE else now)
         return self._issue(old.subject, key, names, usages, validity).public_bytes(serialization.Encoding.PEM)
 

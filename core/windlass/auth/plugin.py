@@ -65,7 +65,7 @@ def register_authenticators() -> Sequence[DriverRegistration]:
     return (
         DriverRegistration(
             "certificate",
-            lambda config: CertificateAuthenticator(config.get("lookup"), config.get("reader")),
+            lambda config: CertificateAuthenticator(config.get("lookup")),
             "client certificates: CN is the user, O the groups",
         ),
         DriverRegistration("service-account", _build_service_accounts, "service account tokens issued by this cluster"),

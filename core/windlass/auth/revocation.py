@@ -1,27 +1,23 @@
 """Deleting a Node revokes the certificates that were issued to it until then.
 
-The store keeps one record per deleted Node. While no Node of that name exists, a revoked certificate may still do
-what any node may, so that its agent learns that its pods are deleted. It can neither register nor be renewed. Once the
-name is in use again, it does not authenticate at all.
+The store keeps one record per deleted Node. A revoked certificate does not authenticate, and its open watches end. Its
+agent recognizes the error's message, and removes its pods.
 """
 
 import ssl
 from collections.abc import Callable, Mapping
-from dataclasses import replace
 from datetime import UTC, datetime
 from typing import Any
 
 from windlass.certificates import Validity
 from windlass.clock import parse_rfc3339
 from windlass.errors import UnauthorizedError
-from windlass.plugin.interfaces.authn import ObjectReader, UserInfo
+from windlass.plugin.interfaces.authn import UserInfo
 
 PREFIX = "windlass.dev/revokednodes/_/"
 NODE_PREFIX = "system:node:"
 JOIN_KEY = "windlass.dev/join-key"
 """A Node annotation with the hash of the key that joined. That key may request a certificate again."""
-REVOKED = "windlass.dev/revoked"
-"""The key in `UserInfo.extra` of a node whose certificate is revoked."""
 Lookup = Callable[[str], Any]
 """Returns the watch cache's entry for a key of the store, or None."""
 
@@ -46,14 +42,11 @@ def is_revoked(lookup: Lookup, node: str, issued: datetime) -> bool:
     return revoked is not None and issued < revoked
 
 
-def check_node(user: UserInfo, certificate: Mapping[str, Any], lookup: Lookup, reader: ObjectReader) -> UserInfo:
-    """Return a node's user, marked if its certificate is revoked. Raises 401 if another node has its name by now."""
+def check_certificate(user: UserInfo, certificate: Mapping[str, Any], lookup: Lookup) -> None:
+    """Raise 401 if a node's certificate is revoked."""
     node = user.name.removeprefix(NODE_PREFIX)
     if "notBefore" not in certificate or lookup(PREFIX + node) is None:
-        return user
+        return
     times = (ssl.cert_time_to_seconds(certificate[field]) for field in ("notBefore", "notAfter"))
-    if not is_revoked(lookup, node, Validity(*(datetime.fromtimestamp(one, UTC) for one in times)).issued):
-        return user
-    if reader.get("nodes", "", node) is not None:
+    if is_revoked(lookup, node, Validity(*(datetime.fromtimestamp(one, UTC) for one in times)).issued):
         raise UnauthorizedError(revoked_message(node))
-    return replace(user, extra={REVOKED: ("true",)})

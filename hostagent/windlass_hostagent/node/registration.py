@@ -24,6 +24,10 @@ RETRY_SECONDS = 1.0
 CHECK_SECONDS = 20.0
 RANGE_IN_USE = "overlaps the pod CIDR of node"
 """Part of NodeRestriction's message. The node then registers without a range, and is allocated a free one."""
+REVOKED = "was revoked when its Node was deleted"
+"""Part of the API server's message for every request with a revoked certificate."""
+REVOKED_CHECKS = 3
+"""Pods outlive their Node for 40 to 60 seconds, as in the API, so that a prompt `windlass restart` keeps them."""
 log = get_logger(__name__)
 
 
@@ -73,7 +77,7 @@ async def register_node(client: Any, wanted: Obj, clock: Clock) -> Obj:
                 log.warning("pod_cidr_not_kept", node=name, error=str(error))
                 wanted = {**wanted, "spec": {}}
                 continue
-            advice = "" if "revoked" in str(error) else f"; its kubeconfig must authenticate as system:node:{name}"
+            advice = "" if REVOKED in str(error) else f"; its kubeconfig must authenticate as system:node:{name}"
             raise ConfigError(f"node {name} is not allowed to register: {error}{advice}") from error
         except (ApiError, OSError) as error:
             log.warning("node_not_registered", node=name, error=str(error))
@@ -90,13 +94,15 @@ async def _register_once(client: Any, wanted: Obj, name: str) -> Obj:
     return made
 
 
-async def until_replaced(client: Any, registered: Callable[[], Obj | None], clock: Clock) -> None:
+async def until_replaced(
+    client: Any, registered: Callable[[], Obj | None], clock: Clock, remove_pods: Callable[[], None]
+) -> None:
     """Raise WindlassError when the agent has to start again, because its Node is now another object.
 
     A Node goes missing when the store is restored from an older backup, and is registered again here. The agent of a
-    Node that was deleted may not register. It keeps running, to remove the deleted pods.
+    Node that was deleted is locked out of the API, so it cannot see its pods being deleted. It calls `remove_pods`.
     """
-    missing = 0
+    missing = revoked = 0
     while True:
         await clock.sleep(CHECK_SECONDS)
         if (node := registered()) is None:
@@ -107,7 +113,10 @@ async def until_replaced(client: Any, registered: Callable[[], Obj | None], cloc
         except NotFoundError:
             missing += 1  # a deletion revokes the certificate a moment later, so do not act on the first miss
             current = await _register_again(client, node, clock) if missing > 1 else node
-        except (ApiError, OSError):
+        except (ApiError, OSError) as error:
+            if REVOKED in str(error) and (revoked := revoked + 1) == REVOKED_CHECKS:
+                log.warning("node_deleted", node=name, error=str(error))
+                remove_pods()
             continue
         if current["metadata"]["uid"] != node["metadata"]["uid"]:
             raise WindlassError(f"the Node {name} was replaced, so the host agent must start again")

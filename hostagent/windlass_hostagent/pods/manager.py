@@ -93,6 +93,12 @@ class PodManager:
         elif uid not in self._finished:
             self._adopt(new)
 
+    def remove_all(self) -> None:
+        """Terminate the API's pods as if they were deleted. Static pods keep running."""
+        for pod in self.pods():
+            if not is_static(pod):
+                self._forget(pod["metadata"]["uid"])
+
     def _is_mirror(self, pod: Obj) -> bool:
         """Return whether a pod is a mirror pod, and if so pass it to the mirror keeper."""
         if not is_mirror(pod):

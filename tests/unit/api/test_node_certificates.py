@@ -12,15 +12,15 @@ from windlass.api.config import ApiConfig
 from windlass.apis.scheme import builtin_scheme
 from windlass.apiserver.controllers.node_revocation import NodeRevocation, deletion_time
 from windlass.auth.authn.authenticators import CertificateAuthenticator
-from windlass.auth.authz.node_authorizer import NodeAuthorizer
 from windlass.auth.pki import CertificateAuthority, CertificateRequest
 from windlass.auth.revocation import JOIN_KEY, PREFIX
 from windlass.certificates import BACKDATE, LONG_BACKDATE
 from windlass.client.transport import peer_certificate
 from windlass.errors import UnauthorizedError
-from windlass.plugin.interfaces.authn import Attributes, Credentials
+from windlass.plugin.interfaces.authn import Credentials
 from windlass.registry.backend import Backend, CacheReader
-from windlass_hostagent.node.registration import RANGE_IN_USE
+from windlass.serving.websocket import PEER_CERTIFICATE
+from windlass_hostagent.node.registration import RANGE_IN_USE, REVOKED
 
 RENEWALS = "/apis/windlass.dev/v1/certificaterenewals"
 NODE = {"user": "system:node:n1", "groups": ("system:nodes",)}
@@ -49,7 +49,6 @@ async def delete_node(api):
     await api.ok("DELETE", "/api/v1/nodes/n1")
     await eventually(lambda: api.cache.lookup(PREFIX + "n1"))
     task.cancel()
-    return backend.reader
 
 
 async def test_a_node_renews_only_its_own_certificate_of_this_ca(renew, tmp_path):
@@ -77,26 +76,41 @@ def test_a_deletion_revokes_a_node_that_joined_before_the_clock_was_set_back():
     assert deletion_time(now, joined, {"deletionTime": "2026-01-01T13:00:00Z"}) > now.replace(hour=13)
 
 
-@pytest.mark.parametrize("backdate", [BACKDATE, LONG_BACKDATE])
-async def test_it_cannot_register_and_stops_working_when_the_name_is_used_again(api, backdate):
-    def authenticate(issued):
-        times = {"notBefore": issued - backdate, "notAfter": issued + timedelta(days=365)}
-        certificate = peer_certificate(**NODE) | {key: f"{at:%b %d %H:%M:%S %Y} GMT" for key, at in times.items()}
-        return CertificateAuthenticator(api.cache.lookup, reader).authenticate(Credentials(certificate))
+def certificate_of(issued, backdate=LONG_BACKDATE):
+    times = {"notBefore": issued - backdate, "notAfter": issued + timedelta(days=365)}
+    return peer_certificate(**NODE) | {key: f"{at:%b %d %H:%M:%S %Y} GMT" for key, at in times.items()}
 
-    def may(user, verb):
-        return NodeAuthorizer().authorize(Attributes(user, verb, "", "v1", "nodes"), reader).allowed
+
+@pytest.mark.parametrize("backdate", [BACKDATE, LONG_BACKDATE])
+async def test_a_revoked_certificate_does_not_authenticate(api, backdate):
+    def authenticate(issued):
+        return CertificateAuthenticator(api.cache.lookup).authenticate(Credentials(certificate_of(issued, backdate)))
 
     before = api.clock.now() - timedelta(seconds=1)
-    reader = await delete_node(api)
-    assert (may(authenticate(before), "create"), may(authenticate(before), "list")) == (False, True)
-    assert may(authenticate(api.clock.now()), "create")
-    as_ingress = Attributes(authenticate(before), "impersonate", "", "v1", "users")
-    assert NodeAuthorizer().authorize(as_ingress, reader).allowed is False
-    await api.ok("POST", "/api/v1/nodes", {"metadata": {"name": "n1"}})
-    await api.get("/api/v1/nodes")
-    with pytest.raises(UnauthorizedError, match="run `windlass join` with a new token"):
+    assert authenticate(before)
+    await delete_node(api)
+    assert authenticate(api.clock.now())
+    with pytest.raises(UnauthorizedError, match=f"{REVOKED}; run `windlass join` with a new token"):
         authenticate(before)
+
+
+async def test_a_revocation_ends_the_nodes_watches(api, monkeypatch):
+    certificate = certificate_of(api.clock.now() - timedelta(seconds=1))
+    scope = api.scope("GET", "/api/v1/nodes?watch=1")
+    with monkeypatch.context() as patch:
+        patch.setattr(api, "scope", lambda *_: scope | {"extensions": {PEER_CERTIFICATE: certificate}})
+        async with api.watch("") as watch:
+            patch.undo()
+            await delete_node(api)
+            await api.ok("POST", "/api/v1/nodes", {"metadata": {"name": "later"}})
+            while event := await watch.next():
+                assert event["object"]["metadata"]["name"] == "n1"
+
+
+async def test_a_renewal_in_the_second_of_the_deletion_is_revoked_too(renew, tmp_path):
+    renewed = base64.b64decode((await renew()).json["status"]["certificate"])
+    _, validity = CertificateAuthority(tmp_path / "pki").read_own(renewed)
+    assert validity.issued <= datetime.now(UTC) - timedelta(seconds=1)
 
 
 async def test_a_node_cannot_take_another_nodes_pod_range(api):

@@ -19,6 +19,7 @@ from windlass.api.http.streams import respond
 from windlass.api.proxy.container_logs import LogHandler
 from windlass.api.proxy.streaming import StreamingHandler
 from windlass.api.proxy.subresource import ProxyHandler
+from windlass.api.resources.node_watches import until_revoked
 from windlass.api.resources.watch import WatchHandler
 from windlass.apimachinery.field_errors import forbidden, not_supported
 from windlass.apimachinery.patches.patch import APPLY_PATCH, JSON_PATCH
@@ -84,10 +85,11 @@ class ResourceHandler:
         self._fixed = registries.fixed
         self._timeout = SharedTimeout(config.request_timeout_seconds)
         self._clock = clock
+        self._watches = WatchHandler(config, clock)
         self._main: dict[str, Handle] = {
             "get": self._get,
             "list": self._list,
-            "watch": WatchHandler(config, clock).handle,
+            "watch": self._watch,
             "create": self._create,
             "update": self._update,
             "patch": self._patch,
@@ -168,6 +170,9 @@ class ResourceHandler:
         renderer = self._renderer(request, registry.kind)
         listing = await registry.list(request.parsed_path.namespace, list_options(request))
         return await renderer.listing(listing, pretty=_is_pretty(request))
+
+    async def _watch(self, request: ApiRequest, registry: Registry) -> Response:
+        return until_revoked(await self._watches.handle(request, registry), request, registry.backend.cache.lookup)
 
     async def _create(self, request: ApiRequest, registry: Registry) -> ApiResponse:
         if request.parsed_path.name or (registry.kind.namespaced and not request.parsed_path.namespace):

@@ -1,6 +1,7 @@
 """`/apis/windlass.dev/v1/certificaterenewals`: a node exchanges its certificate for one with a later expiry."""
 
 import base64
+from datetime import timedelta
 from pathlib import Path
 
 import falcon.asgi
@@ -18,6 +19,9 @@ from windlass.errors import FieldError, ForbiddenError
 from windlass.registry.backend import Backend
 from windlass.registry.errors import invalid
 from windlass.registry.generic.decoding import decode_body
+
+RESOLUTION = timedelta(seconds=1)
+"""Of a certificate's times. Dated to the second of its Node's deletion, a renewal would escape the revocation."""
 
 
 class CertificateRenewalSpec(ObjectSchema):
@@ -82,5 +86,5 @@ class CertificateRenewalHandler:
         if validity.expires < self._backend.clock.now():
             raise ForbiddenError(f"the certificate of node {node} has expired; run `windlass join` with a new token")
         if not context.dry_run:
-            renewal["status"] = {"certificate": base64.b64encode(authority.renew(pem)).decode()}
+            renewal["status"] = {"certificate": base64.b64encode(authority.renew(pem, RESOLUTION)).decode()}
         resp.status, resp.media = 201, renewal

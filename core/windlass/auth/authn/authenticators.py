@@ -7,9 +7,9 @@ from pathlib import Path
 from typing import Any
 
 from windlass.auth.authn.token_file import read_token_file
-from windlass.auth.revocation import NODE_PREFIX, Lookup, check_node
+from windlass.auth.revocation import NODE_PREFIX, Lookup, check_certificate
 from windlass.errors import UnauthorizedError
-from windlass.plugin.interfaces.authn import Credentials, ObjectReader, UserInfo
+from windlass.plugin.interfaces.authn import Credentials, UserInfo
 
 MAX_TOKEN_BYTES = 16 * 1024
 AUTHENTICATED = "system:authenticated"
@@ -18,9 +18,9 @@ AUTHENTICATED = "system:authenticated"
 class CertificateAuthenticator:
     """CN is the user, each O a group. TLS has already verified the certificate against the cluster's CA."""
 
-    def __init__(self, lookup: Lookup | None = None, reader: ObjectReader | None = None) -> None:
-        """With `lookup` and `reader`, the certificates of deleted Nodes are revoked."""
-        self._lookup, self._reader = lookup, reader
+    def __init__(self, lookup: Lookup | None = None) -> None:
+        """With `lookup`, the certificates of deleted Nodes are revoked."""
+        self._lookup = lookup
         self._users: dict[tuple[Any, ...], UserInfo] = {}
 
     def authenticate(self, credentials: Credentials) -> UserInfo | None:
@@ -34,8 +34,8 @@ class CertificateAuthenticator:
             if len(self._users) > 10_000:
                 self._users.clear()
             user = self._users[subject] = _user_of(subject)
-        if user.name.startswith(NODE_PREFIX) and self._lookup is not None and self._reader is not None:
-            return check_node(user, certificate, self._lookup, self._reader)
+        if user.name.startswith(NODE_PREFIX) and self._lookup is not None:
+            check_certificate(user, certificate, self._lookup)
         return user
 
 

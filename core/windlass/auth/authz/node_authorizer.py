@@ -4,7 +4,6 @@ from collections.abc import Iterator, Mapping
 from typing import Any
 
 from windlass.auth.authz.node_storage import STORAGE, authorize_storage, pods_of
-from windlass.auth.revocation import REVOKED, revoked_message
 from windlass.plugin.interfaces.authn import Attributes, Decision, ObjectReader, Rules, UserInfo
 
 NODE_GROUP = "system:nodes"
@@ -39,9 +38,6 @@ class NodeAuthorizer:
         if not _is_node(user):
             return Decision(None)
         node = user.name.removeprefix(NODE_PREFIX)
-        renews = attributes.verb == "create" and attributes.resource in ("nodes", "certificaterenewals")
-        if REVOKED in user.extra and (renews or attributes.verb == "impersonate"):
-            return _denied(revoked_message(node))
         return self._authorize_node(attributes, node, reader)
 
     def _authorize_node(self, attributes: Attributes, node: str, reader: ObjectReader) -> Decision:

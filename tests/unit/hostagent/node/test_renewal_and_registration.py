@@ -2,13 +2,16 @@
 
 import asyncio
 import base64
+from unittest.mock import AsyncMock, Mock
 
 import pytest
 
 from tests.support.waiting import eventually
 from windlass import ForbiddenError, NotFoundError, WindlassError
 from windlass.auth.pki import CertificateAuthority, CertificateRequest
+from windlass.auth.revocation import revoked_message
 from windlass.certificates import read_validity
+from windlass.errors import UnauthorizedError
 from windlass.testing.clock import FakeClock
 from windlass_hostagent.node.certificate import NodeCertificate
 from windlass_hostagent.node.network import address_problems
@@ -67,17 +70,19 @@ class Restored:
 )
 async def test_a_lost_node_asks_for_its_range_again_and_restarts(rejections, requested):
     api, clock = Restored(*rejections), FakeClock()
-    task = asyncio.create_task(until_replaced(api, lambda: NODE, clock))
+    task = asyncio.create_task(until_replaced(api, lambda: NODE, clock, pytest.fail))
     await eventually(task.done, step=lambda: clock.advance(CHECK_SECONDS))
     with pytest.raises(WindlassError, match="must start again"):
         await task
     assert api.specs == requested
 
 
-async def test_the_agent_of_a_deleted_node_keeps_running():
-    api, clock = Restored(*["revoked"] * 9), FakeClock()
-    task = asyncio.create_task(until_replaced(api, lambda: NODE, clock))
-    await eventually(lambda: len(api.specs) >= 2, step=lambda: clock.advance(CHECK_SECONDS))
+async def test_the_agent_of_a_deleted_node_removes_its_pods_and_keeps_running():
+    api = Mock(get=AsyncMock(side_effect=UnauthorizedError(revoked_message("n1"))))
+    clock, remove_pods = FakeClock(), Mock()
+    task = asyncio.create_task(until_replaced(api, lambda: NODE, clock, remove_pods))
+    await eventually(lambda: api.get.call_count >= 5, step=lambda: clock.advance(CHECK_SECONDS))
+    remove_pods.assert_called_once()
     assert task.cancel()
 
 

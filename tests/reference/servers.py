@@ -59,7 +59,7 @@ def _commands(directory, token, ports):
         f"--etcd-servers={client} --bind-address={HOST} --advertise-address={HOST} --secure-port={ports[0]} --cert-dir=. "
         "--endpoint-reconciler-type=none --token-auth-file=tokens.csv --authorization-mode=Node,RBAC --allow-privileged "
         "--service-cluster-ip-range=10.96.0.0/12 --service-account-key-file=key.pem --service-account-signing-key-file=key.pem "
-        "--service-account-issuer=https://kubernetes.default.svc.cluster.local"
+        "--service-account-issuer=https://kubernetes.default.svc.cluster.local --enable-admission-plugins=NodeRestriction"
     )
     return [_program("etcd"), *etcd.split()], [_program("kube-apiserver"), *apiserver.split()]
 

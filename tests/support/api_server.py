@@ -21,14 +21,14 @@ class ApiServer:
     """Sends requests as an administrator."""
 
     def __init__(self, app):
-        self._transport = InProcessTransport(app, user="admin", groups=("system:masters",))
+        self.transport = InProcessTransport(app, user="admin", groups=("system:masters",))
 
     async def call(self, method, path, body=None):
         content = None if body is None else orjson.dumps(body)
         path, _, query = path.partition("?")
         query = parse_qsl(query, keep_blank_values=True)
         headers = {"Content-Type": "application/json"}
-        return await self._transport.request(HttpRequest(method, path, query, headers, content))
+        return await self.transport.request(HttpRequest(method, path, query, headers, content))
 
     async def ok(self, method, path, body=None):
         response = await self.call(method, path, body)

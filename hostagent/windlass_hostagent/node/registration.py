@@ -24,6 +24,8 @@ RETRY_SECONDS = 1.0
 CHECK_SECONDS = 20.0
 RANGE_IN_USE = "overlaps the pod CIDR of node"
 """Part of NodeRestriction's message. The node then registers without a range, and is allocated a free one."""
+RESERVED_LABELS = "may not change the labels "
+"""Part of NodeRestriction's message, followed by the keys. The node then registers without these labels."""
 REVOKED = "was revoked when its Node was deleted"
 """Part of the API server's message for every request with a revoked certificate."""
 REVOKED_CHECKS = 3
@@ -69,13 +71,18 @@ def joining_patch(node: Obj, wanted: Obj) -> Obj:
 async def register_node(client: Any, wanted: Obj, clock: Clock) -> Obj:
     """Create or adopt the Node, and retry until the API server responds. Raises ConfigError if it is denied."""
     name = wanted["metadata"]["name"]
+    reserved: set[str] = set()
     while True:
         try:
-            return await _register_once(client, wanted, name)
+            return await _register_once(client, wanted, reserved)
         except (UnauthorizedError, ForbiddenError) as error:
             if wanted["spec"] and RANGE_IN_USE in str(error):
                 log.warning("pod_cidr_not_kept", node=name, error=str(error))
                 wanted = {**wanted, "spec": {}}
+                continue
+            if rejected := set(str(error).partition(RESERVED_LABELS)[2].split()) - reserved:
+                _report_reserved(wanted, rejected)
+                reserved |= rejected
                 continue
             advice = "" if REVOKED in str(error) else f"; its kubeconfig must authenticate as system:node:{name}"
             raise ConfigError(f"node {name} is not allowed to register: {error}{advice}") from error
@@ -84,12 +91,27 @@ async def register_node(client: Any, wanted: Obj, clock: Clock) -> Obj:
             await clock.sleep(RETRY_SECONDS)
 
 
-async def _register_once(client: Any, wanted: Obj, name: str) -> Obj:
+def _report_reserved(wanted: Obj, keys: set[str]) -> None:
+    name, labels = wanted["metadata"]["name"], wanted["metadata"]["labels"]
+    changes = " ".join(f"{key}={labels[key]}" if key in labels else f"{key}-" for key in sorted(keys))
+    advice = f"only an administrator may change them: kubectl label --overwrite node {name} {changes}"
+    log.warning("node_labels_not_set", node=name, advice=advice)
+
+
+def _without_labels(obj: Obj, keys: set[str]) -> Obj:
+    labels = obj["metadata"].get("labels") or {}
+    kept = {key: value for key, value in labels.items() if key not in keys}
+    return {**obj, "metadata": {**obj["metadata"], "labels": kept}}
+
+
+async def _register_once(client: Any, wanted: Obj, reserved: set[str]) -> Obj:
+    """Create or patch the Node. The labels in `reserved` are neither set nor removed."""
+    name, wanted = wanted["metadata"]["name"], _without_labels(wanted, reserved)
     try:
         made: Obj = await client.create(NODES, wanted)
     except (AlreadyExistsError, ConflictError):
         node: Obj = await client.get(NODES, name)
-        patch = joining_patch(node, wanted)
+        patch = joining_patch(_without_labels(node, reserved), wanted)
         return dict(await client.patch(NODES, name, patch)) if patch else node
     return made
 

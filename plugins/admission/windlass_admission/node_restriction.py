@@ -2,14 +2,22 @@
 
 import ipaddress
 from contextlib import suppress
+from typing import Any
 
-from windlass import AdmissionRequest, ForbiddenError, ObjView
+from windlass import AdmissionRequest, AlreadyExistsError, ForbiddenError, ObjView
 from windlass_admission.node_volumes import check_claim, check_content, check_volume
 
 NODE_GROUP = "system:nodes"
 NODE_PREFIX = "system:node:"
-RESTRICTED_LABELS = ".node-restriction.kubernetes.io/"
-"""This domain and its subdomains."""
+RESERVED_DOMAINS = (".kubernetes.io", ".k8s.io")
+"""Labels in these domains and their subdomains are for administrators, except for the two sets below."""
+NODE_DOMAINS = (".node.kubernetes.io", ".kubelet.kubernetes.io")
+NODE_LABELS = frozenset({
+    "kubernetes.io/hostname", "kubernetes.io/os", "kubernetes.io/arch",
+    "topology.kubernetes.io/zone", "topology.kubernetes.io/region",
+    "beta.kubernetes.io/os", "beta.kubernetes.io/arch", "beta.kubernetes.io/instance-type",
+    "failure-domain.beta.kubernetes.io/zone", "failure-domain.beta.kubernetes.io/region",
+})  # fmt: skip
 MIRROR = "kubernetes.io/config.mirror"
 MIRROR_VOLUMES = frozenset({"name", "emptyDir", "hostPath", "downwardAPI"})
 """The volume types that a static pod may use. None of them lets its node read an API object."""
@@ -33,11 +41,11 @@ class NodeRestriction:
 
     def validate(self, request: AdmissionRequest) -> None:
         """Reject writes to another node's objects, and changes that would attract pods or claims to this node."""
-        if NODE_GROUP not in request.user.groups:
+        if NODE_GROUP not in request.user.groups or not request.user.name.startswith(NODE_PREFIX):
             return
         node = request.user.name.removeprefix(NODE_PREFIX)
         if request.resource == "nodes" and request.obj is not None:
-            self._check_node(request, node)
+            _check_node(request, node)
             _check_pod_cidrs(request, node)
         if request.resource in OF_ONE_NODE and request.name != node:
             # A create has no name in its path, so the authorizer cannot check it.
@@ -55,34 +63,47 @@ class NodeRestriction:
         if check is not None:
             check(request, node)
 
-    def _check_node(self, request: AdmissionRequest, node: str) -> None:
-        metadata = (request.obj or {}).get("metadata", {})
-        if metadata.get("name") != node:
-            raise ForbiddenError(
-                f'nodes "{metadata.get("name")}" is forbidden: node {node} may only write its own Node'
-            )
-        if metadata.get("ownerReferences"):
-            raise ForbiddenError(f'nodes "{node}" is forbidden: a node may not set ownerReferences on itself')
-        old = request.old or {}
-        restricted = {
-            key
-            for key in {*metadata.get("labels", {}), *old.get("metadata", {}).get("labels", {})}
-            if RESTRICTED_LABELS in f".{key}"
-            and metadata.get("labels", {}).get(key) != old.get("metadata", {}).get("labels", {}).get(key)
-        }
-        if restricted:
-            raise ForbiddenError(f'nodes "{node}" is forbidden: a node may not change label {min(restricted)}')
-        if request.old is not None and (request.obj or {}).get("spec", {}).get("taints") != old.get("spec", {}).get(
-            "taints"
-        ):
-            raise ForbiddenError(f'nodes "{node}" is forbidden: a node may not change its own taints')
+
+def _check_node(request: AdmissionRequest, node: str) -> None:
+    """Reject another Node, and changes to the fields with which administrators place pods."""
+    new, old = request.obj or {}, request.old or {}
+    labels, old_labels = (_field(one, "metadata", "labels") or {} for one in (new, old))
+    reserved = sorted(
+        key for key in {*labels, *old_labels} if labels.get(key) != old_labels.get(key) and _is_reserved(key)
+    )
+    reason = ""
+    if _field(new, "metadata", "name") != node:
+        reason = f"node {node} may only write its own Node"
+    elif reserved and request.old is None and request.reader.get("nodes", "", node) is not None:
+        # An agent tries to create its Node at each start. The existing one may already have these labels.
+        raise AlreadyExistsError(f'nodes "{node}" already exists')
+    elif reserved:
+        reason = f"a node may not change the labels {' '.join(reserved)}"  # the agent reads the keys from this
+    elif _is_changed(request, "metadata", "ownerReferences"):
+        reason = "a node may not change its own ownerReferences"
+    elif request.old is not None and _is_changed(request, "spec", "taints"):
+        reason = "a node may not change its own taints"
+    if reason:
+        raise ForbiddenError(f'nodes "{request.name}" is forbidden: {reason}')
+
+
+def _is_reserved(label: str) -> bool:
+    domain = f".{label.rpartition('/')[0]}"
+    return domain.endswith(RESERVED_DOMAINS) and not domain.endswith(NODE_DOMAINS) and label not in NODE_LABELS
+
+
+def _field(obj: ObjView | None, part: str, key: str) -> Any:
+    return ((obj or {}).get(part) or {}).get(key) or None
+
+
+def _is_changed(request: AdmissionRequest, part: str, key: str) -> bool:
+    return bool(_field(request.obj, part, key) != _field(request.old, part, key))
 
 
 def _check_status_metadata(request: AdmissionRequest, node: str) -> None:
     """Reject metadata changes through `status`: with a pod's labels, a node could attract a Service's traffic."""
-    new, old = (request.obj or {}).get("metadata", {}), (request.old or {}).get("metadata", {})
     for key in ("labels", "finalizers", "ownerReferences"):
-        if (new.get(key) or None) != (old.get(key) or None):
+        if _is_changed(request, "metadata", key):
             raise ForbiddenError(
                 f'{request.resource} "{request.name}" is forbidden: node {node} may not change its {key}'
             )
@@ -115,7 +136,6 @@ def _check_mirror(request: AdmissionRequest, node: str) -> None:
     spec, metadata = pod.get("spec", {}), pod.get("metadata", {})
     containers = [*(spec.get("initContainers") or ()), *(spec.get("containers") or ())]
     sources = [entry.get("valueFrom") or {} for c in containers for entry in c.get("env") or ()]
-    owners = metadata.get("ownerReferences") or ()
     reason = ""
     if not (metadata.get("annotations") or {}).get(MIRROR):
         reason = f"node {node} may only create mirrors of its static pods"
@@ -129,7 +149,16 @@ def _check_mirror(request: AdmissionRequest, node: str) -> None:
         {"configMapKeyRef", "secretKeyRef"} & set(s) for s in sources
     ):
         reason = "a mirror pod's environment may not refer to ConfigMaps or Secrets"
-    elif any((o.get("kind"), o.get("name")) != ("Node", node) for o in owners):
-        reason = f"a mirror pod may only be owned by node {node}"
+    elif not _is_owned_by(metadata, request.reader.get("nodes", "", node)):
+        reason = f"a mirror pod must be owned by node {node} alone, as its controller and without blockOwnerDeletion"
     if reason:
         raise ForbiddenError(f'pods "{request.name}" is forbidden: {reason}')
+
+
+def _is_owned_by(metadata: ObjView, node: ObjView | None) -> bool:
+    """Return whether an existing Node is the only owner. No workload can then adopt the pod, and it is deleted with the Node."""
+    if node is None:
+        return False
+    owner = {"apiVersion": "v1", "kind": "Node", "name": node["metadata"]["name"], "uid": node["metadata"]["uid"]}
+    found = [{key: value for key, value in one.items() if value} for one in metadata.get("ownerReferences") or ()]
+    return found == [{**owner, "controller": True}]

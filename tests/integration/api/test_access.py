@@ -87,7 +87,6 @@ FOREIGN = [
     ("POST", "/api/v1/nodes", {"metadata": {"name": "three"}}),
     ("GET", PODS, None),
     ("GET", "/api/v1/pods?fieldSelector=spec.nodeName%3Dtwo", None),
-    ("GET", "/api/v1/pods?fieldSelector=spec.nodeName%3Done,metadata.name%3Dx", None),
     ("GET", "/api/v1/pods?watch=1", None),
     ("GET", f"{PODS}/on-two", None),
     ("GET", f"{PODS}/on-two/log", None),

@@ -50,11 +50,12 @@ def test_a_deployment_runs_on_real_agents(windlass_cluster):
     windlass_cluster.wait_for("pods", pods[0]["metadata"]["name"], lambda it: not it)
 
 
-@pytest.mark.windlass(nodes=2, labels={"node2": {"disk": "ssd"}}, cpu="2")
+@pytest.mark.windlass(nodes=2, labels={"node2": {"disk": "ssd", "node-role.kubernetes.io/edge": ""}}, cpu="2")
 def test_nodes_are_as_the_marker_says(windlass_cluster):
     one, two = (windlass_cluster.get("nodes", name) for name in ("node1", "node2"))
     assert one["status"]["capacity"]["cpu"] == "2"
     assert two["metadata"]["labels"]["disk"] == "ssd"
+    assert "node-role.kubernetes.io/edge" in two["metadata"]["labels"]
 
 
 def test_yaml_is_applied_and_applied_again(windlass_cluster):

@@ -86,7 +86,7 @@ def test_default_tolerations_are_added_once():
         (
             {"metadata": {"name": "n1", "labels": {"node-restriction.kubernetes.io/x": "1"}}},
             None,
-            "may not change label",
+            "may not change the labels",
         ),
         (
             {"metadata": {"name": "n1", "labels": {"example.com.node-restriction.kubernetes.io/fips": "1"}}},
@@ -121,8 +121,7 @@ def mirror(*, metadata=None, **spec):
     return {"metadata": {**MIRROR_POD["metadata"], **(metadata or {})}, "spec": {**MIRROR_POD["spec"], **spec}}
 
 
-def test_a_node_may_create_mirrors_of_its_static_pods():
-    NodeRestriction().validate(request(obj=mirror(), user=NODE))
+def test_a_mirror_pod_gets_no_service_account():
     pod = mirror()
     ServiceAccount().admit(request(obj=pod))
     assert "serviceAccountName" not in pod["spec"]

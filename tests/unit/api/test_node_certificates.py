@@ -5,6 +5,7 @@ import base64
 from datetime import UTC, datetime, timedelta
 
 import pytest
+from structlog.testing import capture_logs
 
 from tests.support.waiting import eventually
 from windlass.admission.chain import AdmissionChain
@@ -15,12 +16,13 @@ from windlass.auth.authn.authenticators import CertificateAuthenticator
 from windlass.auth.pki import CertificateAuthority, CertificateRequest
 from windlass.auth.revocation import JOIN_KEY, PREFIX
 from windlass.certificates import BACKDATE, LONG_BACKDATE
-from windlass.client.transport import peer_certificate
+from windlass.client import Client
+from windlass.client.transport import InProcessTransport, peer_certificate
 from windlass.errors import UnauthorizedError
 from windlass.plugin.interfaces.authn import Credentials
 from windlass.registry.backend import Backend, CacheReader
 from windlass.serving.websocket import PEER_CERTIFICATE
-from windlass_hostagent.node.registration import RANGE_IN_USE, REVOKED
+from windlass_hostagent.node.registration import RANGE_IN_USE, REVOKED, register_node
 
 RENEWALS = "/apis/windlass.dev/v1/certificaterenewals"
 NODE = {"user": "system:node:n1", "groups": ("system:nodes",)}
@@ -111,6 +113,31 @@ async def test_a_renewal_in_the_second_of_the_deletion_is_revoked_too(renew, tmp
     renewed = base64.b64decode((await renew()).json["status"]["certificate"])
     _, validity = CertificateAuthority(tmp_path / "pki").read_own(renewed)
     assert validity.issued <= datetime.now(UTC) - timedelta(seconds=1)
+
+
+async def test_a_node_registers_without_reserved_labels_and_keeps_those_that_it_has(api):
+    client = Client(InProcessTransport(api.app, **NODE))
+    labels = {"node-role.kubernetes.io/worker": "", "zone": "a"}
+    wanted = {"apiVersion": "v1", "kind": "Node", "metadata": {"name": "n1", "labels": labels}, "spec": {}}
+    with capture_logs() as logs:
+        assert (await register_node(client, wanted, api.clock))["metadata"]["labels"] == {"zone": "a"}
+        assert (await register_node(client, wanted, api.clock))["metadata"]["labels"] == {"zone": "a"}
+    assert logs[0]["advice"].endswith("kubectl label --overwrite node n1 node-role.kubernetes.io/worker=")
+    await api.patch("/api/v1/nodes/n1", {"metadata": {"labels": labels}})
+    await api.get("/api/v1/nodes")
+    with capture_logs() as logs:
+        assert (await register_node(client, wanted, api.clock))["metadata"]["labels"] == labels
+    assert not logs
+
+
+async def test_a_node_registers_although_it_may_not_remove_a_former_provisioners_label(api):
+    labels = {"k8s.io/hostpath": "provisioner", "example.org/disk": "provisioner"}
+    await api.ok("POST", "/api/v1/nodes", {"metadata": {"name": "n1", "labels": labels}})
+    wanted = {"apiVersion": "v1", "kind": "Node", "metadata": {"name": "n1", "labels": {}}, "spec": {}}
+    with capture_logs() as logs:
+        node = await register_node(Client(InProcessTransport(api.app, **NODE)), wanted, api.clock)
+    assert list(node["metadata"]["labels"]) == ["k8s.io/hostpath"]
+    assert logs[0]["advice"].endswith("node n1 k8s.io/hostpath-")
 
 
 async def test_a_node_cannot_take_another_nodes_pod_range(api):

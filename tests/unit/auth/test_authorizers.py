@@ -138,7 +138,7 @@ def test_a_node_may_do_what_its_agent_needs(verb, attributes):
         ("list", {"resource": "pods"}),
         ("watch", {"resource": "pods", "field_selector": "spec.nodeName=n2"}),
         ("patch", {"resource": "pods", "subresource": "status", "namespace": "ns", "name": "theirs"}),
-        ("create", {"resource": "pods", "subresource": "eviction", "namespace": "ns", "name": "mine"}),
+        ("create", {"resource": "pods", "subresource": "eviction", "namespace": "ns", "name": "theirs"}),
         ("create", {"resource": "pods", "subresource": "binding", "namespace": "ns", "name": "mine"}),
         ("get", {"resource": "secrets", "namespace": "ns", "name": "s9"}),
         ("list", {"resource": "secrets", "namespace": "ns"}),

@@ -19,7 +19,7 @@ from windlass.api.virtual.reviews import user_info
 from windlass.apimachinery.decoding.nulls import with_nulls
 from windlass.apimachinery.types import Obj
 from windlass.apis.authentication.tokens import TOKEN_REQUESTS, TOKEN_REVIEWS
-from windlass.auth.authz.node_authorizer import NODE_GROUP, NODE_PREFIX
+from windlass.auth.authz.node_authorizer import NODE_PREFIX, is_node
 from windlass.auth.service_accounts.algorithm import ALGORITHM
 from windlass.auth.service_accounts.tokens import LEGACY_ISSUER, ServiceAccountTokens
 from windlass.clock import rfc3339
@@ -72,8 +72,8 @@ class TokenRequestHandler:
             registry.backend, context, Target(registry.kind, path.namespace, path.name, "token"), token_request
         )
         spec = token_request["spec"]
+        _check_node(request.context.user, spec.get("boundObjectRef") or {}, path.namespace, self._reader)
         bound = self._bound(spec, account)
-        _check_node(request.context.user, bound)
         metadata = {
             "name": path.name,
             "namespace": path.namespace,
@@ -217,15 +217,19 @@ def _invalid(field: str, value: Any, detail: str) -> FieldError:
     return FieldError(field, f"Invalid value: {orjson.dumps(value).decode()}: {detail}")
 
 
-def _check_node(user: UserInfo, bound: Bound | None) -> None:
+def _check_node(user: UserInfo, ref: Obj, namespace: str, reader: ObjectReader) -> None:
     """Let a node have tokens only for pods that are bound to it."""
-    if NODE_GROUP not in user.groups:
+    if not is_node(user):
         return
     node = user.name.removeprefix(NODE_PREFIX)
-    if bound is None or bound.key != "pod":
-        raise ForbiddenError(f"node {node} requested a token that is not bound to a pod")
-    if bound.obj["spec"].get("nodeName") != node:
+    if ref.get("kind") != "Pod" or not ref.get("name") or not ref.get("uid"):
+        raise ForbiddenError(f"node {node} requested a token that is not bound to a pod by its name and UID")
+    if (pod := reader.get("pods", namespace, ref["name"])) is None:
+        raise NotFoundError(f'pods "{ref["name"]}" not found')
+    if pod["spec"].get("nodeName") != node:
         raise ForbiddenError(f"node {node} requested a token bound to a pod scheduled on a different node")
+    if pod["metadata"]["uid"] != ref["uid"]:
+        raise ForbiddenError(f"node {node} requested a token for a pod that has been replaced")
 
 
 def _reference(obj: Mapping[str, Any]) -> dict[str, str]:

@@ -3,7 +3,7 @@
 from collections.abc import Iterator, Mapping
 from typing import Any
 
-from windlass.auth.authz.node_storage import STORAGE, authorize_storage, pods_of
+from windlass.auth.authz.node_storage import STORAGE, authorize_storage, pods_of, requested_name, selected
 from windlass.plugin.interfaces.authn import Attributes, Decision, ObjectReader, Rules, UserInfo
 
 NODE_GROUP = "system:nodes"
@@ -23,6 +23,15 @@ UNRESTRICTED = {
     ("authorization.k8s.io", "subjectaccessreviews"): frozenset({"create"}),
 }
 """The verbs that every node may use on all objects of a resource. It needs the reviews to protect its metrics."""
+SUBRESOURCES = {
+    "nodes/status": ("update", "patch"),
+    "pods/status": ("update", "patch"),
+    "pods/eviction": ("create",),
+    "persistentvolumeclaims/status": ("patch",),
+    "serviceaccounts/token": ("create",),
+    "volumesnapshotcontents/status": ("update", "patch"),
+}
+"""The only subresources that a node may use, on its own objects."""
 
 
 def _denied(reason: str) -> Decision:
@@ -35,10 +44,14 @@ class NodeAuthorizer:
     def authorize(self, attributes: Attributes, reader: ObjectReader) -> Decision:
         """Authorize a node's request. Has no opinion on other users' requests."""
         user = attributes.user
-        if not _is_node(user):
+        if not is_node(user):
             return Decision(None)
-        node = user.name.removeprefix(NODE_PREFIX)
-        return self._authorize_node(attributes, node, reader)
+        decision = self._authorize_node(attributes, user.name.removeprefix(NODE_PREFIX), reader)
+        if decision.allowed and attributes.subresource:
+            name = f"{attributes.resource}/{attributes.subresource}"
+            if attributes.verb not in SUBRESOURCES.get(name, ()):
+                return _denied(f"nodes may not {attributes.verb} {name}")
+        return decision
 
     def _authorize_node(self, attributes: Attributes, node: str, reader: ObjectReader) -> Decision:
         match attributes.group, attributes.resource:
@@ -68,24 +81,21 @@ class NodeAuthorizer:
 
     def rules(self, user: UserInfo, namespace: str, reader: ObjectReader) -> Rules:  # noqa: ARG002 - Protocol
         """Report that the rules are incomplete, because a node's permissions depend on its pods."""
-        return Rules(incomplete="node authorizer does not support user rule resolution" if _is_node(user) else "")
+        return Rules(incomplete="node authorizer does not support user rule resolution" if is_node(user) else "")
 
 
-def _is_node(user: UserInfo) -> bool:
-    return NODE_GROUP in user.groups and user.name.startswith(NODE_PREFIX)
+def is_node(user: UserInfo) -> bool:
+    """Return whether a user is a node."""
+    return NODE_GROUP in user.groups and user.name.startswith(NODE_PREFIX) and user.name != NODE_PREFIX
 
 
 def _own_node(attributes: Attributes, node: str) -> Decision:
-    if attributes.verb == "create" and not attributes.subresource:
+    if attributes.verb == "create":
         # NodeRestriction checks a new Node's name against the user's.
         return ALLOWED
-    if (
-        attributes.name == node
-        and attributes.verb in ("get", "update", "patch")
-        and attributes.subresource in ("", "status")
-    ):
+    if attributes.verb in ("update", "patch") and attributes.name == node:
         return ALLOWED
-    if attributes.verb in READ_VERBS and not attributes.subresource:
+    if attributes.verb in READ_VERBS:
         # A node needs the other nodes' addresses and pod ranges to create routes to them.
         return ALLOWED
     return _denied(f"node {node} may only update its own Node")
@@ -95,28 +105,29 @@ def _own_record(attributes: Attributes, node: str) -> Decision:
     """Allow a node's own Lease, CSINode and PluginReport. A create has no name in its path, so NodeRestriction checks it."""
     namespace = LEASE_NAMESPACE if attributes.resource == "leases" else ""
     own = attributes.namespace == namespace and (attributes.name == node or attributes.verb == "create")
-    if own and attributes.verb in ("get", "create", "update", "patch"):
+    if own and attributes.verb in ("get", "create", "update", "patch", "delete"):
         return ALLOWED
     return _denied(f"node {node} may only use {attributes.resource} {namespace}/{node}".replace(" /", " "))
 
 
 def _own_pods(attributes: Attributes, node: str, reader: ObjectReader) -> Decision:
-    if attributes.verb in ("list", "watch"):
-        if attributes.field_selector == f"spec.nodeName={node}":
-            return ALLOWED
-        return _denied(f"node {node} may only list pods with fieldSelector spec.nodeName={node}")
-    if attributes.verb == "create" and not attributes.subresource:
+    verb, name = attributes.verb, requested_name(attributes)
+    if verb in ("list", "watch") and selected(attributes, "spec.nodeName") == node:
+        return ALLOWED
+    if verb == "create" and not attributes.subresource:
         # Mirror pods. NodeRestriction checks their content.
         return ALLOWED
-    if (attributes.verb in ("get", "update", "patch") and attributes.subresource == "status") or (
-        attributes.verb in ("get", "delete") and not attributes.subresource
-    ):
-        pod = reader.get("pods", attributes.namespace, attributes.name)
-        if pod is None or pod.get("spec", {}).get("nodeName") == node:
+    if name and (attributes.subresource or verb in READ_VERBS or verb == "delete"):
+        pod = reader.get("pods", attributes.namespace, name)
+        if pod is not None and pod["spec"].get("nodeName") == node:
             return ALLOWED
+        if pod is None and verb in ("get", "update", "patch", "delete"):
+            # The agent learns from the 404 that its pod is deleted.
+            return ALLOWED
+    if verb in ("list", "watch"):
+        return _denied(f"node {node} may only list pods with fieldSelector spec.nodeName={node}")
     return _denied(
-        f"pod {attributes.namespace}/{attributes.name} is not bound to node {node}, or the operation is not allowed "
-        "for nodes"
+        f"pod {attributes.namespace}/{name} is not bound to node {node}, or the operation is not allowed for nodes"
     )
 
 
@@ -130,11 +141,7 @@ def _own_tokens(attributes: Attributes, node: str, reader: ObjectReader) -> Deci
 
 
 def _referenced(attributes: Attributes, node: str, reader: ObjectReader) -> Decision:
-    kind, name = attributes.resource, attributes.name
-    if attributes.verb in ("list", "watch"):
-        # Only single objects are allowed, so a list or watch must name one in its field selector.
-        field, _, name = attributes.field_selector.partition("metadata.name=")
-        name = "" if field or "," in name else name
+    kind, name = attributes.resource, requested_name(attributes)
     if attributes.verb in READ_VERBS and name and attributes.namespace:
         for pod in pods_of(node, attributes.namespace, reader):
             if name in set(_references(pod["spec"], kind)):

@@ -3,7 +3,9 @@
 from collections.abc import Iterator, Mapping
 from typing import Any
 
+from windlass.apimachinery.selectors import parse_field_selector
 from windlass.apis.core.v1.volumes.claimed_volumes import MADE_BY_NODE, SELECTED_NODE, annotations, claims_of
+from windlass.errors import BadRequestError
 from windlass.plugin.interfaces.authn import Attributes, Decision, ObjectReader
 
 CONTENTS, ATTACHMENTS = "volumesnapshotcontents", "volumeattachments"
@@ -32,14 +34,10 @@ def authorize_storage(attributes: Attributes, node: str, reader: ObjectReader) -
 
 def _may_use_claim(attributes: Attributes, node: str, reader: ObjectReader) -> bool:
     """Allow reading the claims of the node's pods, and provisioning the claims for which the node was selected."""
-    verb, name, namespace = attributes.verb, attributes.name, attributes.namespace
-    if verb in ("list", "watch"):
-        if attributes.field_selector == f"{SELECTED_NODE}={node}":
-            return True
-        # Only single objects are allowed, so a list or watch must name one in its field selector.
-        field, _, name = attributes.field_selector.partition("metadata.name=")
-        name = "" if field or "," in name else name
-    if verb == "patch" and attributes.subresource in ("", "status"):
+    verb, name, namespace = attributes.verb, requested_name(attributes), attributes.namespace
+    if verb in ("list", "watch") and selected(attributes, SELECTED_NODE) == node:
+        return True
+    if verb == "patch":
         claim = reader.get("persistentvolumeclaims", namespace, name)
         return claim is None or annotations(claim).get(SELECTED_NODE) == node
     return verb in ("get", "list", "watch") and _is_used(namespace, name, node, reader)
@@ -48,6 +46,21 @@ def _may_use_claim(attributes: Attributes, node: str, reader: ObjectReader) -> b
 def _is_used(namespace: str, claim: str, node: str, reader: ObjectReader) -> bool:
     pods = pods_of(node, namespace, reader) if namespace and claim else ()
     return any(claim in dict(claims_of(pod)) for pod in pods)
+
+
+def selected(attributes: Attributes, field: str) -> str:
+    """Return the value that the request's field selector requires of a field, or ''."""
+    try:
+        requirements = parse_field_selector(attributes.field_selector).requirements
+    except BadRequestError:
+        return ""
+    values = {value for name, operator, value in requirements if (name, operator) == (field, "=")}
+    return values.pop() if len(values) == 1 else ""
+
+
+def requested_name(attributes: Attributes) -> str:
+    """Return the name of the one object that a request is limited to, or ''."""
+    return selected(attributes, "metadata.name") if attributes.verb in ("list", "watch") else attributes.name
 
 
 def pods_of(node: str, namespace: str, reader: ObjectReader) -> Iterator[Mapping[str, Any]]:
@@ -59,7 +72,7 @@ def pods_of(node: str, namespace: str, reader: ObjectReader) -> Iterator[Mapping
 
 def _may_use_volume(attributes: Attributes, node: str, reader: ObjectReader) -> bool:
     """Allow the volumes that the node provisioned, and reading those that are bound to its pods' claims."""
-    if attributes.verb == "create" and not attributes.subresource:
+    if attributes.verb == "create":
         return True  # NodeRestriction checks the volume's owner and source
     if _is_own(attributes, node, reader, "persistentvolumes"):
         return True
@@ -85,7 +98,7 @@ def _may_read_attachment(attributes: Attributes, node: str, reader: ObjectReader
 
 def _is_own(attributes: Attributes, node: str, reader: ObjectReader, resource: str) -> bool:
     if attributes.verb in ("list", "watch"):
-        return attributes.field_selector == f"{MADE_BY_NODE}={node}"
+        return selected(attributes, MADE_BY_NODE) == node
     if attributes.verb not in ("get", "update", "patch", "delete") or not attributes.name:
         return False
     found = reader.get(resource, "", attributes.name)

@@ -169,6 +169,10 @@ class ClusterParts:
             if self._options.controllers is not None:  # the controller that removes the taint may not be among them
                 for node in (node for node in nodes if node["spec"].get("taints")):
                     await self.client.patch(NODES, node["metadata"]["name"], {"spec": {"taints": None}})
+            for node in nodes:  # a node may not give itself a reserved label, such as its role
+                name, present = node["metadata"]["name"], node["metadata"].get("labels") or {}
+                if not (labels := dict(self._options.labels.get(name, {}))).items() <= present.items():
+                    await self.client.patch(NODES, name, {"metadata": {"labels": labels}})
             missing -= {node["metadata"]["name"] for node in nodes if _is_ready(node)}
             if missing:
                 await asyncio.sleep(POLL_SECONDS)

@@ -6,6 +6,7 @@ import shutil
 import subprocess
 from collections.abc import Callable, Iterator
 from pathlib import Path
+from unittest.mock import patch
 
 import pytest
 from hypothesis import HealthCheck, settings
@@ -146,6 +147,18 @@ def isolated_network() -> Iterator[None]:
         for command in UPLINK:
             subprocess.run(["ip", *command.split()], check=True)
         yield
+
+
+@pytest.fixture(scope="session", autouse=True)
+def switched_on_features(isolated_network: None, tmp_path_factory: pytest.TempPathFactory) -> Iterator[bool]:
+    """With WINDLASS_ALL_FEATURES=1, every API server has full auditing, OIDC and a plugin's middleware."""
+    if os.environ.get("WINDLASS_ALL_FEATURES") != "1":
+        yield False
+        return
+    from tests.support.features import all_features
+
+    with all_features(tmp_path_factory.mktemp("features")) as features, patch.dict(os.environ, features.environment):
+        yield True
 
 
 @pytest.fixture(scope="session")

@@ -5,6 +5,7 @@ import base64
 import json
 import ssl
 from contextlib import asynccontextmanager
+from importlib.metadata import entry_points
 from typing import ClassVar
 from urllib.parse import unquote
 
@@ -20,6 +21,9 @@ from windlass.apiserver.controllers.bootstrap import create_system_objects
 from windlass.apiserver.controllers.crds import CrdController
 from windlass.auth.pki import CertificateAuthority, CertificateRequest
 from windlass.auth.plugin import register_authenticators, register_authorizers
+from windlass.config import load_config
+from windlass.plugin.files import find_files
+from windlass.plugin.loading.manager import GROUP, PluginManager
 from windlass.registry.backend import Backend, CacheReader
 from windlass.registry.crd.custom_kinds import CustomKinds
 from windlass.serving.websocket import PEER_CERTIFICATE
@@ -211,8 +215,12 @@ def store():
 
 
 @pytest.fixture
-def hooks():
-    return None
+def hooks(switched_on_features):
+    if not switched_on_features:
+        return None
+    manager = PluginManager(load_config(None).plugins, probes_imports=False)
+    manager.load([*entry_points(group=GROUP, name="windlass-audit"), *find_files(manager.config.directories)])
+    return manager
 
 
 @pytest.fixture

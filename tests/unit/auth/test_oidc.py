@@ -5,68 +5,27 @@ import ssl
 import threading
 import time
 import urllib.request
-from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
-import jwt
 import pytest
 from cryptography.hazmat.primitives.asymmetric import ec, rsa
 
+from tests.support.oidc import DISCOVERY, providing
 from windlass.auth.authn.oidc import OidcAuthenticator
 from windlass.auth.authn.oidc_options import OidcSchema
-from windlass.auth.pki import CertificateAuthority, CertificateRequest
 from windlass.errors import ConfigError, UnauthorizedError
 from windlass.plugin.interfaces.authn import Credentials, UserInfo
 from windlass.testing.clock import FakeClock
 from windlass.testing.conformance.auth import AuthenticatorConformance
 
-KEY, OTHER_KEY = (rsa.generate_private_key(65537, 2048) for _ in range(2))
-DISCOVERY = "/.well-known/openid-configuration"
-
-
-class Provider(ThreadingHTTPServer):
-    def __init__(self, directory):
-        super().__init__(("127.0.0.1", 0), Documents)
-        authority = CertificateAuthority(directory)
-        tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
-        tls.load_cert_chain(*authority.issue("provider", CertificateRequest("provider", hosts=("127.0.0.1",))))
-        self.socket = tls.wrap_socket(self.socket, server_side=True)
-        self.url = f"https://127.0.0.1:{self.server_port}"
-        self.options = {"issuer_url": self.url, "client_id": "windlass", "ca_file": str(authority.certificate_path)}
-        self.documents = {DISCOVERY: {"issuer": self.url, "jwks_uri": f"{self.url}/keys"}}
-        self.requests = []
-        self.publish(one=KEY)
-
-    def publish(self, **keys):
-        to_jwk = jwt.algorithms.RSAAlgorithm.to_jwk
-        listed = [{**to_jwk(key.public_key(), as_dict=True), "kid": name} for name, key in keys.items()]
-        self.documents["/keys"] = {"keys": listed}
-
-    def token(self, key=KEY, kid="one", algorithm="RS256", **claims):
-        claims = {"iss": self.url, "aud": "windlass", "sub": "u1", "exp": time.time() + 600, **claims}
-        present = {name: value for name, value in claims.items() if value is not None}
-        return jwt.encode(present, key, algorithm, {"kid": kid} if kid else None)
-
-
-class Documents(BaseHTTPRequestHandler):
-    def do_GET(self):
-        self.server.requests.append(self.path)
-        is_blocked = not self.headers["User-Agent"].startswith("windlass/")  # as a CDN blocks urllib
-        self.send_response(403 if is_blocked else 200 if self.path in self.server.documents else 503)
-        self.end_headers()
-        self.wfile.write(json.dumps(self.server.documents.get(self.path)).encode())
-
-    def log_message(self, *_):
-        pass
+OTHER_KEY = rsa.generate_private_key(65537, 2048)
 
 
 @pytest.fixture
 def provider(tmp_path, monkeypatch):
     monkeypatch.setenv("no_proxy", "127.0.0.1")
-    with Provider(tmp_path / "provider") as server:
-        threading.Thread(target=server.serve_forever, args=(0.01,)).start()
+    with providing(tmp_path / "provider") as server:
         yield server
         fetched()
-        server.shutdown()
 
 
 def fetched():

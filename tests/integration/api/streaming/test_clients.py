@@ -53,10 +53,28 @@ class TestExec:
         assert b"exit code 7" in done.stderr
         assert b"failed to start" in execute("--", "/no/such", check=False).stderr
 
+    def test_it_runs_once_and_is_audited(self, execute, features, tmp_path):
+        def events():
+            return [one for one in features.events() if tmp_path.name in one["requestURI"]]
+
+        execute("--", "sh", "-c", f"echo ran >>{tmp_path}/runs")
+        assert (tmp_path / "runs").read_text() == "ran\n"
+        wait_until(lambda: len(events()) > 1)
+        assert [one["stage"] for one in events()] == ["ResponseStarted", "ResponseComplete"]
+        assert {one["responseStatus"]["code"] for one in events()} == {101}
+
     def test_stdin_and_its_end(self, execute):
         data = os.urandom(2_000_000)
         done = execute("-i", "--", "sha256sum", data=data)
         assert done.stdout.split()[0].decode() == hashlib.sha256(data).hexdigest()
+
+    def test_an_oidc_user(self, api, kubectl, features):
+        user, server = f"{features.provider.url}#u1", f"--server=https://127.0.0.1:{api.port}"
+        kubectl("create", "rolebinding", "oidc", "--clusterrole=cluster-admin", f"--user={user}")
+        trust, token = f"--certificate-authority={api.data_dir.pki}/ca.crt", f"--token={features.provider.token()}"
+        done = kubectl("--kubeconfig=/dev/null", server, trust, token, "exec", "web", "-c", "main", "--", "echo", "hi")
+        assert done.stdout == b"hi\n"
+        assert (user, 101) in [(one["user"]["username"], one["responseStatus"]["code"]) for one in features.events()]
 
     def test_large_output(self, execute):
         assert execute("--", "head", "-c", "30000000", "/dev/zero").stdout == bytes(30_000_000)
@@ -163,6 +181,7 @@ class TestSpdy:
         return environment | {"KUBECTL_REMOTE_COMMAND_WEBSOCKETS": "false", "KUBECTL_PORT_FORWARD_WEBSOCKETS": "false"}
 
     test_output_exit_code_and_errors = TestExec.test_output_exit_code_and_errors
+    test_it_runs_once_and_is_audited = TestExec.test_it_runs_once_and_is_audited
     test_stdin_and_its_end = TestExec.test_stdin_and_its_end
     test_terminal = TestExec.test_terminal
     test_a_killed_client_ends_its_process = TestExec.test_a_killed_client_ends_its_process

@@ -33,6 +33,7 @@ SMALL_HEAP_BLOCKS = 300_000
 """A heap with fewer blocks than this, besides those of the start, is collected in a few tens of milliseconds."""
 FULL_INTERVAL_SECONDS, FULL_GROWTH = 3600.0, 1.25
 """A larger heap is collected at most this often, and only if it has grown by this factor since the last time."""
+M_ARENA_MAX = -8
 _lock = threading.Lock()
 _thresholds: list[tuple[int, int, int]] = []
 """The thresholds that each open `seldom_collecting` block found."""
@@ -70,6 +71,16 @@ def release_memory_periodically() -> None:
         loop.call_later(RELEASE_INTERVAL_SECONDS, release, collected_at, blocks_then)
 
     loop.call_later(RELEASE_INTERVAL_SECONDS, release, loop.time(), sys.getallocatedblocks())
+
+
+def use_one_heap() -> None:
+    """Have all threads allocate from the main heap. Call it before the first thread starts.
+
+    glibc gives each thread a heap of its own, and `malloc_trim` does not shrink those. Each keeps the largest block
+    that its thread ever freed, such as an old copy of Python's table of interned strings.
+    """
+    if set_option := getattr(ctypes.CDLL(None), "mallopt", None):
+        set_option(M_ARENA_MAX, 1)
 
 
 def _trim_heap() -> None:

@@ -15,6 +15,7 @@ from windlass.client import Client, load_kubeconfig
 from windlass.client.failover import Failover
 from windlass.clock import SystemClock
 from windlass.config import load_config
+from windlass.gc_tuning import release_memory_periodically, use_one_heap
 from windlass.logs import get_logger
 from windlass.plugin import hookspecs
 from windlass.plugin.hostfs.files import read_or_empty, write_atomically
@@ -303,6 +304,7 @@ async def run_until_signal(config: AgentConfig) -> None:
     plugins = load_plugins(config)
     agent = build_agent(config, client, plugins)
     plugins.check_required()
+    release_memory_periodically()
     stop = stop_signal()
     startup = plugins.start(PROCESS, lambda: client)
     try:
@@ -326,5 +328,6 @@ async def run_until_signal(config: AgentConfig) -> None:
 def run_agent(config: AgentConfig) -> None:
     """Run the agent in this process until a signal. Raises ConfigError when it cannot start."""
     reset_process()
+    use_one_heap()
     arm_from_environment()
     asyncio.run(run_until_signal(config))

@@ -2,6 +2,8 @@
 
 import asyncio
 import gc
+import subprocess
+import sys
 import weakref
 from functools import lru_cache
 from types import SimpleNamespace
@@ -101,3 +103,26 @@ def test_a_large_heap_is_collected_hourly_and_only_after_it_has_grown(fire, monk
     assert not is_collected_within(1800, 10**12)
     assert is_collected_within(1800, 10**12)
     assert not is_collected_within(7200, 10**12)
+
+
+FREED_BY_A_THREAD = """
+import threading
+from pathlib import Path
+from windlass import gc_tuning
+
+def resident_pages():
+    gc_tuning._trim_heap()
+    return int(Path("/proc/self/statm").read_text().split()[1])
+
+gc_tuning.use_one_heap()
+b"x" * (16 << 20)  # glibc maps a large block separately only until one of that size has been freed
+before = resident_pages()
+thread = threading.Thread(target=bytearray, args=[8 << 20])
+thread.start()
+thread.join()
+print(resident_pages() - before)
+"""
+
+
+def test_memory_that_another_thread_freed_is_returned_to_the_kernel():
+    assert int(subprocess.check_output([sys.executable, "-c", FREED_BY_A_THREAD])) < 256

@@ -39,6 +39,7 @@ MAX_DELAY_SECONDS = 30.0
 LISTS = Counter("windlass_informer_lists", "List requests made by informers", ["resource"])
 WATCHES = Counter("windlass_informer_watches", "Watches opened by informers", ["resource"])
 EVENTS = Counter("windlass_informer_events", "Watch events received by informers", ["resource", "type"])
+EVENT_TYPES = ("ADDED", "MODIFIED", "DELETED", "BOOKMARK")
 _VERSION_FIELDS = ("resourceVersion", "uid")
 log = get_logger(__name__)
 
@@ -79,7 +80,7 @@ class Informer:
         self._last_event_at = 0.0
         self._failures = 0
         self._counts = {"lists": 0, "watches": 0, "events": 0, "errors": 0}
-        self._counters: dict[str, Counter] = {}
+        self._counters = {name: EVENTS.labels(resource.qualified, name) for name in EVENT_TYPES}
 
     # -- reading
 
@@ -299,10 +300,8 @@ class Informer:
         elif event.type in {"ADDED", "MODIFIED"}:
             self._set(event.object)
         self._counts["events"] += 1
-        counter = self._counters.get(event.type)
-        if counter is None:  # found once: there are thousands a second
-            counter = self._counters[event.type] = EVENTS.labels(self.resource.qualified, event.type)
-        counter.inc()
+        if counter := self._counters.get(event.type):
+            counter.inc()
 
     def _set(self, obj: Obj) -> None:
         key = key_of(obj)
@@ -397,7 +396,7 @@ class InformerFactory:
         if all(other.resource.qualified != name for other in self._users):
             LISTS.remove(name)
             WATCHES.remove(name)
-            for event_type in ("ADDED", "MODIFIED", "DELETED", "BOOKMARK"):
+            for event_type in EVENT_TYPES:
                 EVENTS.remove(name, event_type)
 
     async def run(self) -> None:

@@ -14,6 +14,7 @@ from windlass.errors import ApiError, ConflictError
 from windlass.logs import get_logger
 
 RECONCILES = Counter("windlass_reconciles", "Reconciliations, by controller and result", ["controller", "result"])
+RESULTS = ("ok", "conflict", "namespace_going", "error")
 RECONCILE_SECONDS = Histogram("windlass_reconcile_seconds", "Duration of one reconciliation", ["controller"])
 KEYS_PER_TURN = 4
 """How many keys a worker takes before it lets other tasks run: a reconcile with nothing to write never suspends."""
@@ -30,6 +31,10 @@ async def reconcile_loop(queue: WorkQueue, reconcile: Reconcile, *, controller: 
     cache is stale, so it does not count as a failure. A key whose namespace is terminating is not retried: its deletion
     enqueues it again.
     """
+    # A series that first appears at 1 has no rate, so an alert would miss the first error.
+    RECONCILE_SECONDS.labels(controller)
+    for result in RESULTS:
+        RECONCILES.labels(controller, result)
     with QUEUES.exporting(queue, controller):
         async with asyncio.TaskGroup() as group:
             group.create_task(queue.run())

@@ -11,7 +11,6 @@ from collections import OrderedDict, deque
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 from datetime import datetime
-from functools import cache, partial
 from typing import Any
 
 from prometheus_client import Counter
@@ -33,6 +32,7 @@ ATTEMPTS = 3
 PAUSE_PER_WRITE, MAX_PAUSE_SECONDS = 4.0, 1.0
 """How long a recorder rests after a write, in times of what that took: the busier the API server, the more."""
 DROPPED = Counter("windlass_events_dropped", "Events that were not written, by reason", ["component", "reason"])
+DROP_REASONS = ("queue", "rate", "namespace_going", "refused")
 log = get_logger(__name__)
 Key = tuple[str, ...]
 
@@ -81,7 +81,7 @@ class EventRecorder:
         self._queue: deque[_Record] = deque()
         self._has_pending = asyncio.Event()
         self._counts = {"recorded": 0, "written": 0, "dropped": 0}
-        self._dropped = cache(partial(DROPPED.labels, component))
+        self._dropped = {reason: DROPPED.labels(component, reason) for reason in DROP_REASONS}
 
     def event(self, obj: Mapping[str, Any], event_type: str, reason: str, message: str) -> None:
         """Queue an Event about an object. `event_type` is Normal or Warning. Never blocks."""
@@ -134,7 +134,7 @@ class EventRecorder:
 
     def _drop(self, reason: str) -> None:
         self._counts["dropped"] += 1
-        self._dropped(reason).inc()
+        self._dropped[reason].inc()
 
     def _forget_before(self, time: float) -> None:
         while self._records and next(iter(self._records.values())).writes.filled_at < time:

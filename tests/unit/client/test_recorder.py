@@ -1,6 +1,7 @@
 import asyncio
 
 import pytest
+from prometheus_client import REGISTRY
 
 from windlass.client.recorder import BURST, KNOWN_SECONDS, MAX_PAUSE_SECONDS, PAUSE_PER_WRITE, QUEUE, EventRecorder
 
@@ -15,6 +16,12 @@ def recorder(client, clock):
 
 def written(api):
     return [obj for key, obj in api.objects.items() if key.startswith(WHERE)]
+
+
+def test_the_series_of_dropped_events_start_at_zero(client, clock):
+    EventRecorder(client, "new", clock)
+    labels = {"component": "new", "reason": "namespace_going"}
+    assert REGISTRY.get_sample_value("windlass_events_dropped_total", labels) == 0
 
 
 async def test_the_same_news_raises_both_counts_of_one_event(api, recorder):

@@ -130,6 +130,8 @@ async def test_a_served_queue_exports_the_metrics_of_client_go():
     await clock.advance(3)
     names = ("depth", "adds_total", "queue_duration_seconds_sum", "unfinished_work_seconds")
     assert [REGISTRY.get_sample_value(f"workqueue_{name}", labels) for name in names] == [1, 2, 2, 3]
+    errors = {"controller": labels["name"], "result": "error"}
+    assert REGISTRY.get_sample_value("windlass_reconciles_total", errors) == 0
     task.cancel()
     await asyncio.wait({task})
     assert REGISTRY.get_sample_value("workqueue_depth", labels) is None

@@ -21,8 +21,8 @@ CREATE TABLE compaction (id INTEGER PRIMARY KEY CHECK (id = 1), revision INTEGER
 INSERT INTO compaction VALUES (1, 0);
 """
 BUSY_TIMEOUT_MS = 5000
-PAGE_BYTES = 16384
-"""Of new files. A pod fits into such a page several times; by SQLite's own 4096 bytes it would be cut up, at twice the work."""
+PAGE_BYTES = 4096
+"""Of new files. Even the renewal of a Lease writes at least three pages, so larger ones wear out flash storage sooner."""
 STATEMENTS = 160
 """How many are kept prepared: inserts of 1 to 64 rows into two tables, and the few others."""
 LAST = "\U0010ffff"

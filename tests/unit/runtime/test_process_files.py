@@ -180,8 +180,8 @@ def test_a_group_of_version_2(unified):
     assert (made / "pids.max").read_text() == "42"
     assert not (made / "memory.swap.max").exists(), "the kernel of this machine accounts no swap"
     assert (unified / "kubepods/burstable/cgroup.subtree_control").read_text() == "+cpu +memory +pids"
-    cgroups.join(group, 123, unified)
-    assert (made / "cgroup.procs").read_text() == "123"
+    cgroups.join(group, unified)
+    assert (made / "cgroup.procs").read_text() == "0"
     (made / "memory.events").write_text("low 0\noom 2\noom_kill 1\n")
     assert cgroups.oom_kills(group, unified) == 1
 

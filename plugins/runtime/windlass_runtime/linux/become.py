@@ -13,7 +13,7 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Any
 
-from windlass_runtime.linux import capabilities, identity
+from windlass_runtime.linux import capabilities, defaults, identity
 from windlass_runtime.linux import syscalls as sys_
 
 PATH = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
@@ -43,11 +43,9 @@ def use_streams(*descriptors: int) -> None:
 
 
 def reset_signals() -> None:
-    """Give every signal its default effect again; Python ignores some, and exec would keep that."""
-    for number in range(1, signal.NSIG):
-        if number not in (signal.SIGKILL, signal.SIGSTOP):
-            sys_.default_signal_action(number)
-    signal.pthread_sigmask(signal.SIG_SETMASK, ())
+    """Restore the signals that the launcher ignores. exec would keep them ignored."""
+    for number in defaults.IGNORED_SIGNALS:
+        signal.signal(number, signal.SIG_DFL)
 
 
 def become(config: Config, argv: Sequence[str]) -> None:

@@ -130,9 +130,7 @@ def _create_v1(group: str, resources: Mapping[str, int], devices: Sequence[str] 
         if not (root / controller).is_dir():
             _require(values, available=(), hint=f"mount it at {root / controller}")
             continue
-        made = root / controller
-        for part in group.split("/"):
-            made = _make_child(made, part)
+        made = _make_tree(root / controller / group)
         _fill(made, values)
         if controller == "devices" and devices is not None:
             _confine_devices(made, devices)
@@ -149,7 +147,7 @@ def _create_v2(group: str, resources: Mapping[str, int], devices: Sequence[str] 
     made = root
     for part in group.split("/"):
         available = _enable(made, available)
-        made = _make_child(made, part)
+        made = _make_tree(made / part)
     _require(values, available, hint)
     _fill(made, {file: value for file, value in values.items() if file.partition(".")[0] in available})
     if devices is not None:
@@ -190,13 +188,25 @@ def _words(file: Path) -> list[str]:
         return []
 
 
-def _make_child(parent: Path, name: str) -> Path:
-    child = parent / name
+def _make_tree(directory: Path) -> Path:
+    """Create a group and its missing parents, and mark them as ours."""
+    if not directory.parent.is_dir():
+        _make_tree(directory.parent)
     with contextlib.suppress(FileExistsError):
-        child.mkdir()
+        directory.mkdir()
         with contextlib.suppress(OSError):
-            os.setxattr(child, OWNED, b"1")
-    return child
+            os.setxattr(directory, OWNED, b"1")
+    return directory
+
+
+def _write(file: str, *values: str) -> None:
+    """Write each value with one call. In a newly forked shim, `Path.write_text` costs more than the kernel's work."""
+    descriptor = os.open(file, os.O_WRONLY | os.O_CREAT | os.O_TRUNC, 0o644)
+    try:
+        for value in values:
+            os.write(descriptor, value.encode())
+    finally:
+        os.close(descriptor)
 
 
 def _enable(directory: Path, controllers: Sequence[str]) -> list[str]:
@@ -231,16 +241,15 @@ def _fill(group: Path, values: Mapping[str, str]) -> None:
         if file in OPTIONAL and not (group / file).exists():
             continue
         try:
-            (group / file).write_text(value)
+            _write(f"{group}/{file}", value)
         except OSError as error:
             cause = error.strerror if (group / file).exists() else "the kernel does not support it"
             raise OSError(f"cannot set {file} to {value}: {cause}") from error
 
 
 def _confine_devices(group: Path, devices: Sequence[str]) -> None:
-    (group / "devices.deny").write_text("a")
-    for rule in (*DEVICES, *devices):
-        (group / "devices.allow").write_text(rule)
+    _write(f"{group}/devices.deny", "a")
+    _write(f"{group}/devices.allow", *DEVICES, *devices)
 
 
 def device_rules(devices: Sequence[Mapping[str, str]]) -> list[str]:
@@ -254,22 +263,25 @@ def device_rules(devices: Sequence[Mapping[str, str]]) -> list[str]:
     return rules
 
 
-def join(group: str, pid: int, root: Path = ROOT) -> None:
-    """Put a process into the groups. Raises OSError."""
+def join(group: str, root: Path = ROOT) -> None:
+    """Move this process, which must have one thread, into the groups. Raises OSError."""
     for directory in folders(group, root):
-        (directory / "cgroup.procs").write_text(str(pid))
+        _enter(directory, root)
 
 
-def join_child(group: str, name: str, pid: int, root: Path = ROOT) -> Path:
-    """Put a process into the groups, and in one hierarchy into a group of its own below; return that one.
+def join_child(group: str, own: Path, root: Path = ROOT) -> None:
+    """Like `join`, but in the hierarchy TRACKING into a new group `own` below.
 
     What the process starts stays there, so that all of it can be found and killed.
     """
-    join(group, pid, root)
-    own = folder(group, TRACKING, root) / name
     own.mkdir(exist_ok=True)
-    (own / "cgroup.procs").write_text(str(pid))
-    return own
+    for directory in folders(group, root):
+        _enter(own if directory == own.parent else directory, root)
+
+
+def _enter(directory: Path, root: Path) -> None:
+    # The kernel waits 10 ms or more for RCU before it moves a process, but not for a thread that moves itself.
+    _write(f"{directory}/{'cgroup.procs' if is_unified(root) else 'tasks'}", "0")
 
 
 def members(directory: Path) -> Iterator[int]:
@@ -353,10 +365,8 @@ def remove(group: str, root: Path = ROOT) -> None:
 def create_parents(group: str, root: Path = ROOT) -> None:
     """Create a group's parents in all hierarchies. If runc created them, `prune` would have to leave them."""
     for hierarchy in hierarchies(root):
-        made = hierarchy
         with contextlib.suppress(OSError):
-            for part in group.split("/")[:-1]:
-                made = _make_child(made, part)
+            _make_tree((hierarchy / group).parent)
 
 
 def prune(group: str, root: Path = ROOT) -> None:
@@ -370,6 +380,9 @@ def prune(group: str, root: Path = ROOT) -> None:
 
 def _remove_tree(directory: Path) -> bool:
     """Remove a tree and return whether that succeeded. The kernel may keep a group briefly after its last process."""
+    with contextlib.suppress(OSError):  # most groups have none below them, and dozens of files to list
+        directory.rmdir()
+        return True
     for place, _, _ in os.walk(directory, topdown=False):
         with contextlib.suppress(OSError):
             Path(place).rmdir()

@@ -4,6 +4,7 @@ import contextlib
 import fcntl
 import os
 import resource
+import signal
 import socket
 import struct
 from pathlib import Path
@@ -26,12 +27,19 @@ LIMITS = {
 """Soft and hard limits. CPU, memory and processes are limited by cgroups instead."""
 NETWORK_SYSCTLS = {"net.ipv4.ip_unprivileged_port_start": "0", "net.ipv4.ping_group_range": "0 2147483647"}
 """Every user may listen on any port and send pings, as with Docker and containerd 2."""
+IGNORED_SIGNALS = (signal.SIGCHLD, signal.SIGINT, signal.SIGPIPE, signal.SIGXFSZ)
+"""What the launcher ignores: the first so that the kernel reaps its children, and the last two as Python does."""
 SIOCSIFFLAGS, IFF_UP = 0x8914, 1
 
 
 def apply() -> None:
-    """Set the umask, priority and resource limits that this process and its children will have."""
+    """Set the umask, priority, signals and resource limits that this process and its children will have."""
     os.umask(UMASK)
+    for number in set(range(1, signal.NSIG)) - {signal.SIGKILL, signal.SIGSTOP, *IGNORED_SIGNALS}:
+        sys_.default_signal_action(number)
+    for number in IGNORED_SIGNALS:
+        signal.signal(number, signal.SIG_IGN)
+    signal.pthread_sigmask(signal.SIG_SETMASK, ())
     with contextlib.suppress(PermissionError):
         os.setpriority(os.PRIO_PROCESS, 0, 0)
     for kind, (soft, hard) in LIMITS.items():

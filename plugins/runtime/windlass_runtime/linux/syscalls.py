@@ -44,7 +44,9 @@ _NUMBERS = {
     },
 }
 _EVERYWHERE = {"open_tree": 428, "move_mount": 429, "openat2": 437, "mount_setattr": 442}
+_MACHINE = os.uname().machine
 _libc = ctypes.CDLL(None, use_errno=True)
+_libc.syscall.restype = ctypes.c_long
 
 
 def _check(result: int, what: str) -> int:
@@ -55,8 +57,7 @@ def _check(result: int, what: str) -> int:
 
 
 def _call(name: str, *arguments: object, what: str = "") -> int:
-    number = _EVERYWHERE.get(name) or _NUMBERS[os.uname().machine][name]
-    _libc.syscall.restype = ctypes.c_long
+    number = _EVERYWHERE.get(name) or _NUMBERS[_MACHINE][name]
     return _check(_libc.syscall(ctypes.c_long(number), *arguments), what or name)
 
 

@@ -36,20 +36,17 @@ def run_exec(
     container = os.pidfd_open(pid)
     if config["namespaces"]:
         sys_.enter(container, sys_.CLONE_NEWPID)
-    own = None
-
-    def place(pid: int) -> None:
-        nonlocal own
-        if config["cgroups"]:
-            own = cgroups.join_child(config["cgroup"], f"exec-{os.getpid()}", pid)
-        with contextlib.suppress(OSError):
-            Path(f"/proc/{pid}/oom_score_adj").write_text(str(config["oom_score_adj"]))
+    own = cgroups.folder(config["cgroup"], cgroups.TRACKING) / f"exec-{os.getpid()}" if config["cgroups"] else None
 
     def enter() -> None:
+        if own is not None:
+            cgroups.join_child(config["cgroup"], own)
+        with contextlib.suppress(OSError):
+            Path("/proc/self/oom_score_adj").write_text(str(config["oom_score_adj"]))
         if config["namespaces"]:
             sys_.enter(container, INSIDE)
 
-    child = spawn(config, request["command"], streams, place=place, enter=enter)
+    child = spawn(config, request["command"], streams, enter=enter)
     os.close(container)
     if child.terminal >= 0:
         socket.send_fds(report, [b"T"], [child.terminal])

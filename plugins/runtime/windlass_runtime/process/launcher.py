@@ -31,8 +31,6 @@ MAX_REQUEST = 128 * 1024
 
 def serve(requests: socket.socket) -> None:
     """Fork for each request until the driver closes the socket."""
-    signal.signal(signal.SIGCHLD, signal.SIG_IGN)  # the kernel reaps the children
-    signal.signal(signal.SIGINT, signal.SIG_IGN)
     defaults.apply()
     gc.collect()
     gc.freeze()

@@ -103,12 +103,10 @@ def _log_writer(config: Config) -> LogWriter:
 def _spawn(directory: Path, config: Config, lock: int) -> tuple[Child, Streams]:
     """Fork the container, and return it with the shim's ends of its streams. Raises OSError."""
 
-    def place(pid: int) -> None:
-        if config["cgroups"]:
-            cgroups.join(config["cgroup"], pid)
-        Path(f"/proc/{pid}/oom_score_adj").write_text(str(config["oom_score_adj"]))
-
     def enter() -> None:
+        if config["cgroups"]:
+            cgroups.join(config["cgroup"])
+        Path("/proc/self/oom_score_adj").write_text(str(config["oom_score_adj"]))
         os.close(lock)
         if config["namespaces"]:
             rootfs.enter(directory, config)
@@ -122,7 +120,7 @@ def _spawn(directory: Path, config: Config, lock: int) -> tuple[Child, Streams]:
     if config["namespaces"]:
         _join_namespaces(config)
     ours, theirs = ((-1, -1, -1), ()) if config.get("tty") else open_pipes(stdin=bool(config.get("stdin")))
-    child = spawn(config, config["argv"], theirs, place=place, enter=enter)
+    child = spawn(config, config["argv"], theirs, enter=enter)
     return child, Streams(*ours) if theirs else Streams(child.terminal, child.terminal, terminal=True)
 
 

@@ -1,7 +1,6 @@
 """Fork a container's program or an exec command, and wait until it runs. Standard library only."""
 
 import os
-import signal
 import socket
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any, NamedTuple
@@ -29,25 +28,17 @@ def exit_code(status: int) -> int:
 
 
 def spawn(
-    config: Mapping[str, Any],
-    command: Sequence[str],
-    streams: Sequence[int],
-    *,
-    place: Callable[[int], None],
-    enter: Callable[[], None],
+    config: Mapping[str, Any], command: Sequence[str], streams: Sequence[int], *, enter: Callable[[], None]
 ) -> Child:
     """Run a command with three standard streams, which this call closes. Without `streams` it gets a terminal.
 
-    The child waits until the parent has called `place` with its pid, to put it into its cgroups. It then calls `enter`.
+    The child first calls `enter`, to move into its cgroups and namespaces.
     """
-    go_read, go_write = os.pipe()
     reports, report = socket.socketpair(socket.AF_UNIX, socket.SOCK_SEQPACKET)
     pid = os.fork()
     if pid == 0:
         try:
-            os.close(go_write)
             reports.close()
-            os.read(go_read, 1)
             os.setsid()
             enter()
             _connect(streams, report)
@@ -57,16 +48,9 @@ def spawn(
         finally:
             os._exit(127)
     report.close()
-    for descriptor in (go_read, *streams):
+    for descriptor in streams:
         os.close(descriptor)
     terminal, problem = -1, b""
-    try:
-        place(pid)
-        os.write(go_write, b"x")
-    except OSError as error:
-        problem = become.failure(error)
-        os.kill(pid, signal.SIGKILL)
-    os.close(go_write)
     with reports:  # exec closes the other end
         while (received := receive(reports, 4096, 1))[0]:
             message, descriptors = received

@@ -28,6 +28,7 @@ from windlass.client.kubeconfig import load_kubeconfig
 from windlass.client.transport import HttpRequest
 
 PODS, JOBS = "/api/v1/namespaces/default/pods", "/apis/batch/v1/namespaces/default/jobs"
+EVENTS = "/api/v1/namespaces/default/events"
 TRIES, MANY, COMPLETIONS, PARALLELISM, LOG_LINES = 10, 60, 50, 10, 50_000
 SETTLE_SECONDS, IDLE_SECONDS = 5, 30
 """The periodic work of both nodes runs every 10, 15 or 30 seconds."""
@@ -185,8 +186,17 @@ class Measurement:
         await asyncio.gather(*(self._delete(f"one{number}", 1) for number in range(TRIES + 1)))
         return figures
 
+    async def _settle(self):
+        """Wait until no Event has been written for a while. Both nodes write those of a burst with a delay."""
+        watch = HttpRequest("GET", EVENTS, [("watch", "1")])
+        async with asyncio.timeout(STEP_SECONDS), self._transport.stream(watch) as stream:
+            with suppress(TimeoutError):
+                async with asyncio.timeout(SETTLE_SECONDS) as quiet:
+                    async for _ in stream.chunks:
+                        quiet.reschedule(asyncio.get_running_loop().time() + SETTLE_SECONDS)
+
     async def _idle(self):
-        await asyncio.sleep(SETTLE_SECONDS)
+        await self._settle()
         processes = cluster_processes()
         before = read_each(cpu_seconds_with_children, processes)
         await asyncio.sleep(IDLE_SECONDS)

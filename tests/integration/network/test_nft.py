@@ -41,6 +41,15 @@ async def test_a_small_transaction_starts_no_process(table, monkeypatch):
     assert await table.rules() == {"one": 0, "two": 0}
 
 
+async def test_rules_are_listed_again_only_after_a_transaction(table, namespace, monkeypatch):
+    assert await table.rules() == {}
+    with monkeypatch.context() as without_nft:
+        without_nft.setenv("PATH", "")
+        assert await table.rules() == {}
+    await Nft(table=TABLE, namespace=namespace).commit([f"add chain {TABLE} foreign"])
+    assert await table.rules() == {"foreign": 0}
+
+
 @pytest.mark.parametrize("small", [0, 1000], ids=["command", "library"])
 async def test_an_error_comes_in_nft_s_words_and_changes_nothing(table, monkeypatch, small):
     monkeypatch.setattr(nft, "SMALL", small)

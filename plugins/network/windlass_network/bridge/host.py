@@ -26,6 +26,7 @@ from windlass_network.bridge import forwarding, links, ruleset
 from windlass_network.bridge.peers_plan import NO_OVERLAY, VXLAN, VXLAN_PORT, overlay_interface, spans_hosts
 from windlass_network.bridge.plan import VETH_PREFIX
 from windlass_network.host_routes import HostRoutes, overlap_degradations, read_host_routes
+from windlass_network.nftables.generation import read_generation
 from windlass_network.nftables.monitor import TableMonitor
 
 DOCKER_BRIDGE = re.compile(r"docker\w+|br-[0-9a-f]{12}")
@@ -53,6 +54,10 @@ class HostIntegration:
         self._lock = threading.Lock()
         self._applied = ""
         """The ruleset that is in the kernel, '' if there is none."""
+        self._intact_in: int | None = None
+        """The nftables generation in which that ruleset was last found."""
+        self._opened: tuple[int, ClusterTraffic] | None = None
+        """The nftables generation in which the firewall was last found open, and for which traffic."""
         chains = [iptables.chain_name(hook, bridge) for hook in iptables.HOOKS]
         self.monitor = TableMonitor(ruleset.table_name(bridge), chains=chains, namespace=namespace)
         self.degradations: Sequence[Degradation] = ()
@@ -89,7 +94,7 @@ class HostIntegration:
         with self._lock:
             host = self.read_routes(netlink, config)
             found = self._sync_table(self._table_plan(netlink, config, underlay, peers), host, force=force)
-            problems = open_firewall(self._traffic(config, underlay, peers))
+            problems = self._open_firewall(self._traffic(config, underlay, peers), force=force)
             found += [Degradation(DegradedCondition.NETWORK, "HostFirewall", problem) for problem in problems]
             for cidr in config.cluster_cidrs or config.pod_cidrs:
                 # In mode `none` the administrator makes the routes to other nodes' pods.
@@ -97,6 +102,16 @@ class HostIntegration:
             for one in set(found) - set(self.degradations):
                 log.warning("network_degraded", reason=one.reason, detail=one.message)
             self.degradations = found
+
+    def _open_firewall(self, traffic: ClusterTraffic, *, force: bool) -> list[str]:
+        """Open the firewall, unless it was open and no rule has changed. Rules of legacy iptables have no generation."""
+        generation = read_generation()
+        has_legacy = any(not one.endswith("-nft") for version in traffic.versions for one in iptables.backends(version))
+        if self._opened == (generation, traffic) and not (force or has_legacy):
+            return []
+        problems = open_firewall(traffic)
+        self._opened = None if problems or generation is None else (generation, traffic)
+        return problems
 
     def _table_plan(
         self, netlink: Any, config: NodeNetworkConfig, underlay: str, peers: Sequence[NodePeer]
@@ -168,11 +183,17 @@ class HostIntegration:
                 return ""
             if self.monitor.is_tampered:
                 return f"the nftables table of bridge {self._bridge} was changed or removed by another program"
+            generation = read_generation()
+            if generation is not None and generation == self._intact_in:
+                return ""
             try:
                 listing = run_tool("nft", "list", "table", "inet", ruleset.table_name(self._bridge))
             except NetworkDriverError:
                 listing = ""
-            return "" if "reject" in listing else f"the masquerade rules of bridge {self._bridge} have been removed"
+            if "reject" not in listing:
+                return f"the masquerade rules of bridge {self._bridge} have been removed"
+            self._intact_in = generation
+            return ""
 
     def remove(self, netlink: Any, state_dir: str) -> None:
         """Undo everything. Without `state_dir`, forwarding was never enabled. Raises NetworkDriverError."""

@@ -7,6 +7,8 @@ from contextlib import suppress
 
 from windlass import NetworkDriverError
 from windlass.logs import get_logger
+from windlass.plugin.hostnet.namespaces import entered
+from windlass_network.nftables.generation import read_generation
 from windlass_network.nftables.library import Session
 from windlass_network.nftables.monitor import TableMonitor
 from windlass_network.nftables.ruleset import TABLE
@@ -27,6 +29,8 @@ class Nft:
         self.namespace = namespace
         self.monitor = TableMonitor(table.rsplit(maxsplit=1)[-1], namespace=namespace)
         self._session: Session | None = Session(namespace)
+        self._listed: tuple[int, Mapping[str, int] | None] | None = None
+        """A generation of the ruleset, and what `rules` returned in it."""
 
     async def _run(self, *arguments: str, text: str = "") -> tuple[int, str, str]:
         try:
@@ -85,6 +89,15 @@ class Nft:
 
     async def rules(self) -> Mapping[str, int] | None:
         """Return how many rules each chain of our table has; None when there is no table."""
+        with entered(self.namespace):
+            generation = read_generation()
+        if self._listed is not None and self._listed[0] == generation:
+            return self._listed[1]
+        rules = await self._count_rules()
+        self._listed = None if generation is None else (generation, rules)
+        return rules
+
+    async def _count_rules(self) -> Mapping[str, int] | None:
         code, out, err = await self._run("-j", "-t", "list", "table", *self._table.split())
         if code:
             if "No such file or directory" in err:

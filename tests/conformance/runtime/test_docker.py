@@ -60,9 +60,9 @@ class TestDocker(RuntimeConformance):
             container_id = await self.run(driver, sandbox_id, self.container(script, tty=tty))
             await self.wait_state(driver, container_id, ContainerState.EXITED)
             expected = [b"first", b"0" * 40_000, b"0" * 39_999 + b"1"]
-            for tail, count in ((-1, 3), (0, 0), (1, 1), (2, 2), (3, 3), (9, 3)):
-                lines = [line async for line in driver.container_logs(container_id, follow=tail == 2, tail=tail)]
-                assert [line.content.rstrip() for line in lines] == expected[3 - count :]
+            for tail, count in ((-1, 3), (0, 0), (3, 1), (6, 2), (9, 3)):  # a long line is three entries
+                lines = [line async for line in driver.container_logs(container_id, follow=tail == 6, tail=tail)]
+                assert [line.content for line in lines] == [text + b"\n" for text in expected[3 - count :]]
         finally:
             await driver.remove_pod_sandbox(sandbox_id)
 

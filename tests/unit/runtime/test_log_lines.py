@@ -2,7 +2,6 @@
 
 from windlass.plugin.interfaces.runtime import LogLine
 from windlass_runtime.log_lines import MAX_LINE_BYTES, LineJoiner
-from windlass_runtime.process.logfile import Wanted
 
 PIECES = [LogLine("1", "stdout", b"lo"), LogLine("2", "stderr", b"other\n"), LogLine("3", "stdout", b"ng\n")]
 
@@ -15,7 +14,3 @@ def test_an_endless_line_is_not_buffered_whole():
     piece, joiner = LogLine("1", "stdout", b"x" * (MAX_LINE_BYTES // 2)), LineJoiner()
     assert [len(line.content) for line in joiner.feed([piece] * 3)] == [MAX_LINE_BYTES]
     assert list(joiner.flush()) == [piece]
-
-
-def test_the_process_runtimes_tail_counts_lines():
-    assert [line.content for line in Wanted(tail=1).of(iter(PIECES))] == [b"long\n"]

@@ -20,12 +20,8 @@ from windlass_runtime.process.logfile import LogReader, Wanted, read_log
 HOST = LocalImage("sha256:1", "host", "/", (), {}, 0)
 
 
-async def over():
-    return True
-
-
 async def read(path, **wanted):
-    return [line async for line in read_log(path, Wanted(**wanted), watch=None, ended=over)]
+    return [line async for line in read_log(path, Wanted(**wanted), watch=None, exited=None)]
 
 
 @pytest.fixture
@@ -117,24 +113,24 @@ async def test_the_last_lines_of_an_endless_file(log):
 
 
 async def test_following_ends_with_the_container(log):
-    writer, watch, state = LogWriter(log), DirectoryWatch(), {"ended": False}
-
-    async def ended():
-        return state["ended"]
-
-    async def follow():
-        return [line.content async for line in read_log(log, Wanted(), watch=watch, ended=ended)]
-
-    writer.feed("stdout", b"one\n")
-    following = asyncio.ensure_future(follow())
-    async with asyncio.timeout(20):
-        await asyncio.sleep(0)
-        writer.feed("stdout", b"two\n")
-        await asyncio.sleep(0.01)
-        state["ended"] = True
-        (log.parent / "exit.json").write_text("{}")
-        assert await following == [b"one\n", b"two\n"]
+    """The exit changes nothing in the log's directory."""
+    writer, watch, exited = LogWriter(log), DirectoryWatch(), asyncio.Event()
+    lines = read_log(log, Wanted(), watch=watch, exited=exited.wait)
+    async with asyncio.timeout(60):
+        for text in (b"one\n", b"two\n"):
+            writer.feed("stdout", text)
+            assert (await anext(lines)).content == text
+        rest = asyncio.ensure_future(anext(lines, None))
+        exited.set()
+        assert await rest is None
     watch.close()
+
+
+async def test_a_carriage_return_is_dropped_only_before_a_newline(log):
+    writer = LogWriter(log)
+    for data in (b"a\r\n\rb\r\r", b"\n"):
+        writer.feed("stdout", data)
+    assert [line.content for line in await read(log)] == [b"a\n", b"\rb\r\n"]
 
 
 async def test_a_full_disk_loses_output_and_nothing_else(log, monkeypatch):

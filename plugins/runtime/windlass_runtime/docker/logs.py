@@ -1,11 +1,10 @@
 """Read a container's log from Docker as whole lines.
 
 Docker stores a line of more than 16 KiB as several entries. It prefixes each of them with the line's timestamp, and
-its `tail` parameter counts entries.
+its `tail` parameter counts entries, as the kubelet's does.
 """
 
 import struct
-from collections import deque
 from collections.abc import AsyncGenerator, Iterator, Mapping
 from contextlib import aclosing
 
@@ -14,7 +13,6 @@ from windlass_runtime.docker.engine import DockerEngine
 from windlass_runtime.log_lines import MAX_LINE_BYTES, LineJoiner
 
 HEADER = 8
-TAIL_GROWTH = 8
 _STREAMS = {1: "stdout", 2: "stderr"}
 
 
@@ -62,7 +60,9 @@ class TerminalParser:
 
 
 def parse_line(stream: str, raw: bytes) -> LogLine:
-    """Split `2026-01-01T00:00:00.000000000Z text`."""
+    """Split `2026-01-01T00:00:00.000000000Z text`. As in containerd, CR LF ends a line like LF."""
+    if raw.endswith(b"\r\n"):
+        raw = raw[:-2] + b"\n"
     stamp, space, content = raw.partition(b" ")
     if not space or not stamp[:4].isdigit() or not stamp.endswith((b"Z", b"Z\n")):
         return LogLine("", stream, raw)
@@ -79,8 +79,7 @@ class ContainerLog:
 
     async def lines(self, *, follow: bool, since: float, tail: int) -> AsyncGenerator[LogLine]:
         """Yield lines, with the arguments of `RuntimeDriver.container_logs`."""
-        count = await self._entries_in_last(tail) if tail > 0 else tail
-        params = {"follow": str(int(follow)), "tail": str(count) if count >= 0 else "all"}
+        params = {"follow": str(int(follow)), "tail": str(tail) if tail >= 0 else "all"}
         if since > 0:
             params["since"] = f"{since:.9f}"
         joiner = LineJoiner()
@@ -90,25 +89,6 @@ class ContainerLog:
                     yield line
         for line in joiner.flush():
             yield line
-
-    async def _entries_in_last(self, lines: int) -> int:
-        """Return how many entries hold the last lines."""
-        window = lines + 1
-        while True:
-            starts: deque[int] = deque(maxlen=lines)
-            continues: dict[str, bool] = {}
-            total = 0
-            async for entries in self._entries({"tail": str(window)}):
-                for entry in entries:
-                    if total and not continues.get(entry.stream):  # the window may open in the middle of a line
-                        starts.append(total)
-                    continues[entry.stream] = not entry.content.endswith(b"\n")
-                    total += 1
-            if len(starts) == lines:
-                return total - starts[0]
-            if total < window:
-                return max(total, lines)
-            window *= TAIL_GROWTH
 
     async def _entries(self, params: Mapping[str, str]) -> AsyncGenerator[list[LogLine]]:
         parser = TerminalParser() if self._tty else FrameParser()

@@ -54,9 +54,9 @@ class LogWriter:
         self._size = os.fstat(self._file).st_size
 
     def feed(self, stream: str, data: bytes) -> None:
-        """Take output as it comes."""
+        """Take output as it comes. As in containerd, CR LF ends a line like LF, so a terminal leaves no trace."""
         head = f"{stamp(time.time_ns())} {stream} ".encode()
-        *lines, rest = (self._partial[stream] + data).split(b"\n")
+        *lines, rest = (self._partial[stream] + data).replace(b"\r\n", b"\n").split(b"\n")
         out = bytearray()
         for line in lines:
             last = _write_pieces(out, head, line) if len(line) > MAX_PIECE else line

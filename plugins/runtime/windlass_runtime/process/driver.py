@@ -331,13 +331,10 @@ class ProcessDriver:
         config = read_json(directory / "config.json")
         if config is None:
             raise RuntimeDriverError(f"container {container_id[:12]} not found", reason="NotFound")
-
-        async def ended() -> bool:
-            found = self._records.container(container_id)
-            return found is None or found.state is not ContainerState.RUNNING
-
-        watch = self._directories if follow else None
-        async for line in read_log(Path(config["log_path"]), Wanted(since, tail), watch=watch, ended=ended):
+        if follow:
+            await self._adopt_container(container_id)  # if it is starting, it is not watched yet
+        watch, exited = self._directories if follow else None, partial(self._watch.wait, container_id)
+        async for line in read_log(Path(config["log_path"]), Wanted(since, tail), watch=watch, exited=exited):
             yield line
 
     async def exec_sync(

@@ -6,12 +6,12 @@ import os
 from collections import deque
 from collections.abc import AsyncIterator, Awaitable, Callable, Iterator
 from dataclasses import dataclass
-from itertools import chain, islice
+from itertools import islice
 from pathlib import Path
 
+from windlass.aio import first
 from windlass.clock import parse_rfc3339
 from windlass.plugin.interfaces.runtime import LogLine
-from windlass_runtime.log_lines import LineJoiner
 from windlass_runtime.process.crilog import MAX_FILES, MAX_PIECE, open_log, parse_line, rotated
 from windlass_runtime.process.events import DirectoryWatch
 
@@ -85,7 +85,10 @@ class LogReader:
 
 @dataclass(frozen=True, slots=True)
 class Wanted:
-    """What of a log is wanted: lines since a time (UNIX seconds), at most the last `tail` (-1: all)."""
+    """What of a log is wanted: lines since a time (UNIX seconds), at most the last `tail` (-1: all).
+
+    As in the kubelet, each piece of a long line counts as a line.
+    """
 
     since: float = 0.0
     tail: int = -1
@@ -93,10 +96,7 @@ class Wanted:
     def of(self, lines: Iterator[LogLine]) -> Iterator[LogLine]:
         """Return those lines."""
         wanted = (line for line in lines if self.since <= 0 or _seconds(line.timestamp) >= self.since)
-        if self.tail < 0:
-            return wanted
-        joiner = LineJoiner()
-        return iter(deque(chain(joiner.feed(wanted), joiner.flush()), maxlen=self.tail))
+        return wanted if self.tail < 0 else iter(deque(wanted, maxlen=self.tail))
 
 
 def _history(path: Path, reader: LogReader, most: int) -> Iterator[LogLine]:
@@ -111,26 +111,23 @@ def _history(path: Path, reader: LogReader, most: int) -> Iterator[LogLine]:
 
 
 async def read_log(
-    path: Path, wanted: Wanted, *, watch: DirectoryWatch | None, ended: Callable[[], Awaitable[bool]]
+    path: Path, wanted: Wanted, *, watch: DirectoryWatch | None, exited: Callable[[], Awaitable[None]]
 ) -> AsyncIterator[LogLine]:
-    """Yield the log, rotated files first. With a `watch` of its directory, follow it until `ended` returns True."""
+    """Yield the log, rotated files first. With a `watch` of its directory, follow it until `exited` returns."""
     most = TAIL_BYTES if wanted.tail >= 0 else -1
     reader = LogReader(path, most)
     try:
         with watch.changes(str(path.parent)) if watch else contextlib.nullcontext() as changed:
             lines = wanted.of(_history(path, reader, most))
-            while batch := await asyncio.to_thread(list, islice(lines, BATCH)):
-                for line in batch:
-                    yield line
-            while changed is not None:
-                changed.clear()
-                over = await ended()
-                lines = reader.read()
+            is_over = False
+            while True:
                 while batch := await asyncio.to_thread(list, islice(lines, BATCH)):
                     for line in batch:
                         yield line
-                if over:
+                if changed is None or is_over:
                     return
-                await changed.wait()
+                is_over = 0 in await first(exited(), changed.wait())
+                changed.clear()
+                lines = reader.read()
     finally:
         reader.close()

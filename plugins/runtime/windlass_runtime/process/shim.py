@@ -111,6 +111,8 @@ def _spawn(directory: Path, config: Config, lock: int) -> tuple[Child, Streams]:
         if config["namespaces"]:
             rootfs.enter(directory, config)
 
+    if not config["working_dir"].startswith("/"):
+        raise OSError(f"the working directory {config['working_dir']} must be an absolute path")
     with contextlib.closing(_log_writer(config)) as log:
         if log.problem:
             raise OSError(log.problem)
@@ -263,8 +265,8 @@ def kill_leftovers(config: Config) -> None:
 
 
 def record_exit(directory: Path, config: Config, code: int) -> None:
-    """Write the exit status of a container that has run."""
-    oom = config["cgroups"] and code != 0 and cgroups.oom_kills(config["cgroup"]) > 0
+    """Write the exit status. As in containerd, the OOM kill of any process is the reason, whatever the exit code."""
+    oom = config["cgroups"] and cgroups.oom_kills(config["cgroup"]) > 0
     _write_exit(directory, code, "OOMKilled" if oom else "Completed" if code == 0 else "Error", "")
 
 

@@ -314,6 +314,12 @@ async def test_a_fork_bomb_meets_its_bound(box):
     await box.end(container)
 
 
+async def test_a_child_that_runs_out_of_memory_is_the_reason_of_a_clean_exit(box):
+    resources = ContainerResources(memory_limit_bytes=16 << 20)
+    status = await box.end(await box.start("busybox tail /dev/zero; exit 0", resources=resources))
+    assert status.reason == "OOMKilled"
+
+
 async def test_out_of_memory_is_said_and_told(box):
     """N66: OOMKilled, and an event while it happens."""
     seen = []

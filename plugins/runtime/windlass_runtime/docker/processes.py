@@ -21,11 +21,16 @@ RESIZE_TRIES = 10
 STARTING_POLLS = 40
 STARTING_POLL_SECONDS = 0.05
 HANGUP_SECONDS = 1.0
+START_FAILED = b"OCI runtime exec failed"
+"""Docker reports a command that it cannot start as that command's output, which begins with this."""
 log = get_logger(__name__)
 
 
 class DockerStream:
-    """A ContainerStream over a hijacked connection. `exit_code` waits for the process's end, `hang_up` brings it."""
+    """A ContainerStream over a hijacked connection. `exit_code` waits for the process's end, `hang_up` brings it.
+
+    `check_start` receives the first output, and raises if that is Docker's error.
+    """
 
     def __init__(
         self,
@@ -35,18 +40,20 @@ class DockerStream:
         exit_code: Callable[[], Awaitable[int]],
         resize: Callable[[int, int], Awaitable[None]],
         hang_up: Callable[[], Awaitable[None]] | None = None,
+        check_start: Callable[[bytes], Awaitable[None]] | None = None,
     ) -> None:
         self._reader, self._writer = connection
         self._tty = tty
         self._exit_code = exit_code
         self._resize = resize
         self._hang_up = hang_up
+        self._check_start = check_start
         self._ended = False
         self._closed = False
 
     async def output(self) -> AsyncIterator[tuple[str, bytes]]:
         """Yield what the process writes, until it has ended or the connection is closed."""
-        parser = FrameParser()
+        parser, check_start = FrameParser(), self._check_start
         while not self._closed:
             try:
                 chunk = await self._reader.read(CHUNK)
@@ -54,11 +61,11 @@ class DockerStream:
                 chunk = b""
             if not chunk:
                 break
-            if self._tty:
-                yield "stdout", chunk
-                continue
-            for frame in parser.feed(chunk):
-                yield frame
+            for name, data in [("stdout", chunk)] if self._tty else parser.feed(chunk):
+                if check_start:
+                    await check_start(data)
+                    check_start = None
+                yield name, data
         self._ended = True
 
     async def write(self, data: bytes) -> None:
@@ -121,6 +128,7 @@ class Processes:
             exit_code=lambda: self._exit_code(exec_id),
             resize=lambda width, height: self._resize(f"/exec/{exec_id}", width, height),
             hang_up=lambda: self._hang_up(exec_id),
+            check_start=lambda output: self._check_start(exec_id, output),
         )
 
     async def attach(
@@ -161,7 +169,13 @@ class Processes:
             raise
         finally:
             connection[1].close()
+        await self._check_start(exec_id, bytes(output))
         return ExecResult(code, bytes(output))
+
+    async def _check_start(self, exec_id: str, output: bytes) -> None:
+        """Raise RuntimeDriverError if a command was not started. One that prints the same words has a process."""
+        if output.startswith(START_FAILED) and not await self._pid(exec_id, or_exited=True):
+            raise RuntimeDriverError(output.decode(errors="replace").strip(), reason="ExecFailed")
 
     async def _inspect(self, exec_id: str) -> Mapping[str, Any]:
         try:
@@ -181,8 +195,8 @@ class Processes:
             await asyncio.sleep(pause)
             pause = min(pause * 2, LONGEST_POLL_SECONDS)
 
-    async def _pid(self, exec_id: str) -> int:
-        """Return the process of a command, 0 when it has ended. One that is only just starting is waited for."""
+    async def _pid(self, exec_id: str, *, or_exited: bool = False) -> int:
+        """Return the process of a command, 0 when it has ended unless `or_exited`. A start is waited for."""
         for _ in range(STARTING_POLLS):
             try:
                 found = await self._inspect(exec_id)
@@ -191,7 +205,7 @@ class Processes:
                 return 0
             pid = int(found.get("Pid") or 0)
             if found.get("ExitCode") is not None:
-                return 0
+                return pid if or_exited else 0
             if pid > 1:
                 return pid
             await asyncio.sleep(STARTING_POLL_SECONDS)

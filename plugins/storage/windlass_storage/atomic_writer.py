@@ -129,10 +129,12 @@ def _swap(top: Path, version: str) -> None:
 
 
 def _link(top: Path, payload: Payload) -> None:
-    """Show the first part of each path, and hide what is no longer there."""
+    """Show the first part of each path, and hide what is no longer there. A directory is another volume's mount point."""
     wanted = {path.split("/")[0] for path in payload}
     for shown in top.iterdir():
-        if not shown.name.startswith("..") and shown.name not in wanted:
+        if not shown.is_symlink() and shown.is_dir():
+            wanted.discard(shown.name)
+        elif not shown.name.startswith("..") and shown.name not in wanted:
             shown.unlink()
     for name in wanted:
         link, goal = top / name, f"{DATA}/{name}"

@@ -55,6 +55,15 @@ def test_the_layout_is_the_kubelets(tmp_path):
     assert files(tmp_path) == {"a/b": FileContent(b"x", 0o400), "c": FileContent(b"y", 0o644)}
 
 
+def test_a_mount_point_outlasts_updates(tmp_path):
+    write(str(tmp_path), simple(a="1"))
+    (tmp_path / "nested").mkdir()
+    for payload in (simple(a="2"), simple(a="3", nested="hidden")):
+        assert write(str(tmp_path), payload)
+        assert (tmp_path / "nested").is_dir()
+    assert (tmp_path / "a").read_text() == "3"
+
+
 def test_the_same_payload_is_not_written_again(tmp_path):
     assert write(str(tmp_path), simple(a="1"))
     version = goal(tmp_path / "..data")

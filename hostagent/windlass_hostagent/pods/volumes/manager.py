@@ -2,6 +2,7 @@
 
 import asyncio
 from collections.abc import Awaitable, Callable, Mapping, Sequence
+from contextlib import suppress
 from dataclasses import dataclass, replace
 from functools import partial
 from pathlib import Path
@@ -12,7 +13,7 @@ from windlass.aio import every, wait_event
 from windlass.aio.timeouts import clock_jump
 from windlass.apis.core.v1.volumes.claimed_volumes import claim_of, source_of
 from windlass.logs import get_logger
-from windlass.plugin.hostfs import trees
+from windlass.plugin.hostfs import beneath, trees
 from windlass.plugin.hostfs.threads import in_own_thread
 from windlass.plugin.interfaces.runtime import Device, Mount
 from windlass.plugin.interfaces.volume import NodeVolumeDriver, Published, PublishRequest, VolumeAccess
@@ -25,7 +26,7 @@ from windlass_hostagent.pods.volumes.objects import WatchedObjects
 from windlass_hostagent.pods.volumes.records import PodVolume, PodVolumes
 from windlass_hostagent.pods.volumes.subpaths import bind_subpath
 from windlass_hostagent.pods.volumes.tokens import PodTokens
-from windlass_hostagent.pods.volumes.translate import plan_devices, plan_mounts
+from windlass_hostagent.pods.volumes.translate import nested_mount_points, plan_devices, plan_mounts
 from windlass_hostagent.pods.volumes.uses import CLAIMS, Use, VolumeUses
 
 VOLUMES, SUBPATHS = "volumes", "volume-subpaths"
@@ -112,8 +113,11 @@ class VolumeManager:
         """Return a container's mounts, parts of volumes (subPath) made ready. Raises RuntimeDriverError."""
         entry = self._entry(pod)
         published = {name: v.published for name, v in entry.volumes.items() if v.published is not None}
-        found = []
-        for index, planned in enumerate(plan_mounts(container, published, env)):
+        found, plan = [], plan_mounts(container, published, env)
+        for volume, path in nested_mount_points(pod, plan):
+            with suppress(OSError):  # a file is mounted on one of the volume's own, or the start reports the conflict
+                beneath.make_directories(volume, path)
+        for index, planned in enumerate(plan):
             mount = planned.mount
             if planned.subpath:
                 where = (

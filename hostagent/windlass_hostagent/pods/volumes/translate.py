@@ -1,7 +1,8 @@
 """A container's `volumeMounts` and `volumeDevices` as the runtime wants them. Pure."""
 
+import posixpath
 import re
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 
 from windlass import Obj, RuntimeDriverError
@@ -11,6 +12,7 @@ from windlass_hostagent.pods.config.env import expand
 
 CONFIG_ERROR = "CreateContainerConfigError"
 PROPAGATIONS = {"HostToContainer": "rslave", "Bidirectional": "rshared"}
+PROJECTED = frozenset({"configMap", "secret", "downwardAPI", "projected"})
 _REFERENCE = re.compile(r"(?<!\$)(?:\$\$)*\$\(([^)]*)\)")
 
 
@@ -26,6 +28,18 @@ class PlannedMount:
 def plan_mounts(container: Obj, published: Mapping[str, Published], env: Mapping[str, str]) -> list[PlannedMount]:
     """Plan a container's mounts. Raises RuntimeDriverError(CreateContainerConfigError)."""
     return [_plan_mount(mount, container, published, env) for mount in container.get("volumeMounts") or ()]
+
+
+def nested_mount_points(pod: Obj, planned: Sequence[PlannedMount]) -> list[tuple[str, str]]:
+    """Return (volume's path, relative path) of the mounts inside projected volumes, where the runtime cannot create them."""
+    projected = {one["name"] for one in pod["spec"].get("volumes") or () if not PROJECTED.isdisjoint(one)}
+    relative = (
+        (outer.mount.host_path, posixpath.relpath(inner.mount.container_path, outer.mount.container_path))
+        for outer in planned
+        if outer.volume in projected and not outer.subpath
+        for inner in planned
+    )
+    return [(volume, path) for volume, path in relative if path.split("/")[0] not in (".", "..")]
 
 
 def plan_devices(container: Obj, published: Mapping[str, Published]) -> list[Device]:

@@ -21,6 +21,7 @@ from windlass_hostagent.pods.probes.spec import ProbeError, http_headers, resolv
 MAX_ANSWER_BYTES = 64 * 1024
 MAX_BODY_BYTES = 10 * 1024
 MAX_REDIRECTS = 10
+DEFAULTS = {"User-Agent": "kube-probe/1.32", "Accept": "*/*"}
 SAFE = "/%?&=:;,+~@!$'()*#[]-._"
 
 
@@ -90,10 +91,11 @@ def http_target(action: Mapping[str, Any], container: Mapping[str, Any], ip: str
 def request_bytes(target: HttpTarget) -> bytes:
     """Write the request. Raises ProbeError for a header that would be more than one. Pure."""
     given = {name.lower() for name, _ in target.headers}
-    headers = [(n, v) for n, v in target.headers if n.lower() != "connection"]
+    # An empty value removes one of the default headers.
+    headers = [(n, v) for n, v in target.headers if n.lower() != "connection" and (v or n.title() not in DEFAULTS)]
     if "host" not in given:
         headers.insert(0, ("Host", f"{host_text(target.host)}:{target.port}"))
-    for name, value in (("User-Agent", "kube-probe/1.32"), ("Accept", "*/*")):
+    for name, value in DEFAULTS.items():
         if name.lower() not in given:
             headers.append((name, value))
     headers.append(("Connection", "close"))

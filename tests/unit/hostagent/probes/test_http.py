@@ -75,6 +75,11 @@ async def test_headers_port_names_and_the_user_agent():
     assert sum(line.lower().startswith("host:") for line in lines) == 1
 
 
+def test_an_empty_value_removes_a_default_header():
+    headers = [{"name": name, "value": ""} for name in ("accept", "User-Agent", "X-Own")]
+    assert request_bytes(target(80, httpHeaders=headers)).splitlines()[2:] == [b"X-Own: ", b"Connection: close", b""]
+
+
 def test_no_header_becomes_two():
     evil = target(80, httpHeaders=[{"name": "X", "value": "a\r\nHost: other"}])
     with pytest.raises(ProbeError):

@@ -104,7 +104,7 @@ async def create_container(
 ) -> str:
     """Create one container and return its id. Raises RuntimeDriverError whose reason is shown as waiting."""
     name = start.spec["name"]
-    image = await ensure_image(context, pod, start.spec)
+    image = await ensure_image(context, pod, start.spec, is_restart=start.attempt > 0)
     fail_point("agent.after_pull_image")
     try:
         env = await resolve_env(context, pod, start.spec, ips)

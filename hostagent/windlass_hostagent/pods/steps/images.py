@@ -126,10 +126,10 @@ async def pull_credentials(context: AgentContext, pod: Obj, image: str) -> list[
     return list(credentials(image, secrets))
 
 
-async def ensure_image(context: AgentContext, pod: Obj, container: Obj) -> Image | None:
+async def ensure_image(context: AgentContext, pod: Obj, container: Obj, *, is_restart: bool) -> Image | None:
     """Pull the image if needed, and describe it. Raises RuntimeDriverError: ErrImageNeverPull, ErrImagePull, InvalidImageName."""
     try:
-        return await _ensure_image(context, pod, container)
+        return await _ensure_image(context, pod, container, is_restart=is_restart)
     except RuntimeDriverError as error:
         context.event(pod, "Warning", "Failed", f"Error: {error.reason}", container["name"])
         raise
@@ -149,13 +149,15 @@ async def _ensure_other_form(context: AgentContext, pod: Obj, container: Obj) ->
     raise RuntimeDriverError(message, reason="InvalidImageName")
 
 
-async def _ensure_image(context: AgentContext, pod: Obj, container: Obj) -> Image | None:
+async def _ensure_image(context: AgentContext, pod: Obj, container: Obj, *, is_restart: bool) -> Image | None:
     image, name = container["image"], container["name"]
     if not REFERENCE.fullmatch(image):
         return await _ensure_other_form(context, pod, container)
     policy = pull_policy(container)
     if policy != "Always":
         if (found := await context.images.status(image)) is not None:
+            if not is_restart:  # a restart must not wait for the API server
+                await pull_credentials(context, pod, image)  # report a missing Secret before another node needs it
             message = f'Container image "{image}" already present on machine'
             context.event(pod, "Normal", "Pulled", message, name)
             return found

@@ -35,6 +35,9 @@ class AgentServer(threading.Thread):
     def pods(self):
         return [{"metadata": {"name": "web"}}]
 
+    def status(self, _namespace, _name):
+        return {}
+
     def sandbox_ids(self, _namespace, _name):
         return ["s1"]
 

@@ -10,6 +10,7 @@ from typing import Any
 from windlass import NetworkDriverError, Obj, RuntimeDriverError
 from windlass.aio import every, first
 from windlass.apis.resources import NODES
+from windlass.client.indexer import key_of
 from windlass.clock import rfc3339
 from windlass.logs import get_logger
 from windlass.plugin.interfaces.runtime import SandboxStatus
@@ -65,6 +66,11 @@ class PodManager:
     def pods(self) -> list[Obj]:
         """Return the pods of this node as the workers know them."""
         return [w.pod for w in self._workers.values()]
+
+    def status(self, namespace: str, name: str) -> Obj:
+        """Return the status of the newest pod with this name, empty if there is none."""
+        named = (w for w in reversed(self._workers.values()) if key_of(w.pod) == (namespace, name))
+        return next((worker.status for worker in named), {})
 
     def sandbox_ids(self, namespace: str, name: str) -> list[str] | None:
         """Return the sandboxes of the pods with this name, removed ones included; None before the workers have started."""

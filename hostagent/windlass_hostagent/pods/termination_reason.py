@@ -7,7 +7,7 @@ from typing import Any
 
 @dataclass(frozen=True, slots=True)
 class TerminationReason:
-    """The pod will be Failed with this reason. `grace_seconds` None: the pod's own; `conditions` are added to its own.
+    """A pod that fails has this reason. `grace_seconds` None: the pod's own; `conditions` are added to its own.
 
     `is_rejection` means that the node never admitted the pod.
     """
@@ -17,6 +17,12 @@ class TerminationReason:
     grace_seconds: float | None = None
     conditions: Sequence[Mapping[str, Any]] = ()
     is_rejection: bool = False
+
+
+DEADLINE_EXCEEDED = TerminationReason(
+    "DeadlineExceeded", "Pod was active on the node longer than the specified deadline"
+)
+"""The pod is Failed whatever its exit codes. After an eviction or a shutdown, they decide, as after a deletion."""
 
 
 def disruption_target(message: str) -> Mapping[str, str]:

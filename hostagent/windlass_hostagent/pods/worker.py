@@ -30,18 +30,15 @@ from windlass_hostagent.pods.status.pod import Ending, build_status
 from windlass_hostagent.pods.status.writer import StatusWriter
 from windlass_hostagent.pods.steps import network, sandbox, teardown, volumes
 from windlass_hostagent.pods.steps.node_files import SIMULATED
-from windlass_hostagent.pods.steps.termination import GONE_GRACE_SECONDS, Terminator, deletion_grace, pod_grace
+from windlass_hostagent.pods.steps.termination import LEAST_GRACE_SECONDS, Terminator, deletion_grace, pod_grace
 from windlass_hostagent.pods.steps.termination_message import remove_attempt, remove_pod_files
-from windlass_hostagent.pods.termination_reason import TerminationReason
+from windlass_hostagent.pods.termination_reason import DEADLINE_EXCEEDED, TerminationReason
 from windlass_hostagent.static.manifest import is_static
 
 RETRY_SECONDS = 1.0
 MAX_RETRY_SECONDS = 30.0
 ABANDON_SECONDS = 2.0
 """How long a pod that must terminate waits for a network or volume driver. A call that does not hang finishes undisturbed."""
-DEADLINE_EXCEEDED = TerminationReason(
-    "DeadlineExceeded", "Pod was active on the node longer than the specified deadline"
-)
 log = get_logger(__name__)
 
 
@@ -64,6 +61,8 @@ class PodWorker:
         sandboxes: Sequence[SandboxStatus] = (),
     ) -> None:
         self.pod = pod
+        self.status: Obj = pod.get("status") or {}
+        """The last status that was built, which is never older than the API's."""
         self.done = False
         self.ended = asyncio.Event()
         """Set when all containers have exited for good, and the API server has accepted or failed to accept that status."""
@@ -133,10 +132,10 @@ class PodWorker:
     def gone(self) -> None:
         """Note that the pod was deleted from the API. The worker stops it quickly and reports no status."""
         self.is_gone = True
-        self._end_within(GONE_GRACE_SECONDS)
+        self._end_within(LEAST_GRACE_SECONDS)
 
     def fail(self, cause: TerminationReason) -> None:
-        """Terminate the pod because of a rejection, an eviction or a node shutdown. It is Failed, unless it has completed."""
+        """Terminate the pod because of a rejection, an eviction or a node shutdown."""
         if self._cause is None and not (self._is_complete or self._ending):
             self._cause = cause
             if not is_static(self.pod):  # a static pod runs again after a shutdown
@@ -149,7 +148,7 @@ class PodWorker:
         self._interrupt.set()
         self._must_end.set()
         if self._stopping is not None:
-            self._stopping.shorten(grace_seconds)
+            self._stopping.shorten(max(grace_seconds, LEAST_GRACE_SECONDS))
         self._request_sync()
 
     def _request_sync(self) -> None:
@@ -357,10 +356,11 @@ class PodWorker:
         observed = self._observed._replace(health=self._probes.health(self._uid))
         if not self._deleted():
             observed = observed._replace(waiting=self._starter.waiting)
-        if not (self._mounted.ready or observed.containers):
-            observed = observed._replace(ips=())  # the kubelet creates the sandbox only after the volumes
+        if not (observed.containers or self._starter.waiting):
+            observed = observed._replace(ips=())  # the kubelet reports them after it has tried to start a container
         now = rfc3339(self._context.clock.now())
-        return build_status(pod, observed, self._context.facts, now, began=self._began, ending=self._ending)
+        self.status = build_status(pod, observed, self._context.facts, now, began=self._began, ending=self._ending)
+        return self.status
 
     async def _report(self) -> None:
         """Bring the API's status up to date."""
@@ -402,6 +402,7 @@ class PodWorker:
         """Stop every container for good. A deletion or a shutdown meanwhile may shorten the grace period."""
         if self._cause is not None and self._cause.grace_seconds is not None:
             grace_seconds = min(grace_seconds, self._cause.grace_seconds)
+        grace_seconds = max(grace_seconds, LEAST_GRACE_SECONDS)
         if self._stopping is None:
             self._stopping = Deadline(self._context.clock, grace_seconds)
         self._stopping.shorten(grace_seconds)
@@ -446,7 +447,7 @@ class PodWorker:
         """Stop the containers within the grace period, report the status, remove everything, and delete the Pod."""
         self._announcer.cancel(self._uid)
         await self._observe()
-        await self._stop_all(GONE_GRACE_SECONDS if self.is_gone else deletion_grace(self.pod))
+        await self._stop_all(LEAST_GRACE_SECONDS if self.is_gone else deletion_grace(self.pod))
         await self._report_end()
         fail_point("agent.after_final_status")
         await teardown.remove_sandboxes(self._context, self._observed.sandboxes)

@@ -9,10 +9,11 @@ import falcon.asgi
 import orjson
 from prometheus_client import CollectorRegistry, generate_latest
 
-from windlass import ApiError, Clock, RuntimeDriverError
+from windlass import ApiError, Clock, Obj, RuntimeDriverError
 from windlass.plugin.interfaces.runtime import ContainerStatus, RuntimeDriver
 from windlass_hostagent.pods.manager import PodManager
 from windlass_hostagent.pods.observation import LABEL_UID
+from windlass_hostagent.pods.plan import status_entries
 from windlass_hostagent.server.access import Access
 from windlass_hostagent.server.disconnect import until_disconnect
 from windlass_hostagent.server.images import ImageImport, Images
@@ -77,27 +78,25 @@ class ContainerLogs:
         resp.content_type = "text/plain; charset=utf-8"
         resp.stream = _quiet(stream(lines, options))
 
-    def _absent(self, namespace: str, pod: str, container: str) -> falcon.HTTPError:
-        """Return the error for a container without a log: it is waiting, or is unknown on this node."""
-        for known in self._pods.pods():
-            if (known["metadata"].get("namespace"), known["metadata"]["name"]) != (namespace, pod):
-                continue
-            status = known.get("status") or {}
-            for entry in (*(status.get("initContainerStatuses") or ()), *(status.get("containerStatuses") or ())):
-                waiting = (entry.get("state") or {}).get("waiting")
-                if entry["name"] == container and waiting:
-                    message = f'container "{container}" in pod "{pod}" is waiting to start: {waiting.get("reason", "")}'
-                    return falcon.HTTPBadRequest(description=message)
-        return falcon.HTTPNotFound(description=f'container "{container}" in pod "{pod}" is unknown on this node')
-
     async def _find(self, namespace: str, pod: str, container: str, *, previous: bool) -> ContainerStatus:
+        """Return the attempt that the status shows as `state`, or with `previous` as `lastState`."""
+        entries = status_entries({"status": self._pods.status(namespace, pod)})
+        entry: Obj = next((one for one in entries if one["name"] == container), {})
+        waiting = (entry.get("state") or {}).get("waiting")
+        if waiting and not entry.get("lastState"):
+            message = f'container "{container}" in pod "{pod}" is waiting to start: {waiting.get("reason", "")}'
+            raise falcon.HTTPBadRequest(description=message)
         mine = await self._lookup.attempts(namespace, pod, container)
-        chosen = choose_attempt(mine, previous=previous)
+        if previous and waiting:
+            last_id = entry["lastState"]["terminated"].get("containerID", "").partition("://")[2]
+            chosen = next((one for one in mine if one.id == last_id), None)
+        else:
+            chosen = choose_attempt(mine, previous=previous)
         if chosen is None and previous and mine:
             message = f'previous terminated container "{container}" in pod "{pod}" not found'
             raise falcon.HTTPBadRequest(description=message)
         if chosen is None:
-            raise self._absent(namespace, pod, container)
+            raise falcon.HTTPNotFound(description=f'container "{container}" in pod "{pod}" is unknown on this node')
         return chosen
 
 

@@ -60,9 +60,8 @@ def test_a_pod_that_fills_its_emptydir_is_evicted_and_others_are_not(pods):
     pods.create("neighbour", host(RUN))
     scratch = {"name": "scratch", "emptyDir": {"sizeLimit": "1Mi"}}
     mount = [{"name": "scratch", "mountPath": "/scratch"}]
-    pods.create(
-        "greedy", host(f"head -c 5000000 /dev/zero > /scratch/big; {RUN}", volumeMounts=mount), volumes=[scratch]
-    )
+    script = "head -c 5000000 /dev/zero > /scratch/big; sleep 3600"
+    pods.create("greedy", host(script, volumeMounts=mount), volumes=[scratch])
     status = pods.until_phase("greedy", "Failed")
     assert status["reason"] == "Evicted"
     assert 'Usage of EmptyDir volume "scratch" exceeds the limit "1Mi"' in status["message"]

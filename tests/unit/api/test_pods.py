@@ -143,7 +143,7 @@ class TestLogs:
             assert (await api.call("GET", f"{PODS}/web/log?container=a&{query}")).status == 400, query
         assert (await api.call("GET", f"{PODS}/none/log")).status == 404
         empty = await api.call("GET", f"{PODS}/web/log?container=a")
-        assert (empty.status, empty.body) == (200, b"")
+        assert (empty.status, empty.body) == (204, b"")
         assert not log_backend.targets
 
 

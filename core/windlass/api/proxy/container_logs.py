@@ -64,7 +64,7 @@ class LogHandler:
         container = choose_container(pod, request.value("container"))
         node_name = pod["spec"].get("nodeName")
         if not node_name:
-            return Stream(_nothing, content_type=TEXT)
+            return Stream(_nothing, content_type=TEXT, status=204)
         node = self._reader.get("nodes", "", node_name)
         if node is None:
             raise NotFoundError(f'nodes "{node_name}" not found')

@@ -5,6 +5,8 @@ from collections.abc import Mapping, Sequence
 from windlass import Obj
 from windlass_hostagent.pod_fields import TERMINAL_PHASES
 
+OWNED = frozenset({"PodScheduled", "PodReadyToStartContainers", "Initialized", "ContainersReady", "Ready"})
+
 
 def condition(
     kind: str,

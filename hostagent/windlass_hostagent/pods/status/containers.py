@@ -7,6 +7,7 @@ from windlass import Obj
 from windlass.clock import rfc3339
 from windlass.plugin.interfaces.runtime import ContainerState, ContainerStatus
 from windlass_hostagent.pods.observation import HEALTHY, KILLED, LOST, LOST_MESSAGE, PodObservation, Waiting
+from windlass_hostagent.pods.restart import should_restart
 
 EPOCH = "1970-01-01T00:00:00Z"
 """The start time that a kubelet reports for a container that could not be started."""
@@ -54,15 +55,25 @@ def _state(last: ContainerStatus | None, waiting: Waiting | None, default: Waiti
     return (waits, True) if waiting is not None else (terminated_state(last, scheme), False)
 
 
-def build_container_status(container: Obj, observed: PodObservation, *, default: Waiting, scheme: str) -> Obj:
-    """Build one entry. `default` is the state of a container that has no other."""
+def _shown_waiting(waiting: Waiting | None, last: ContainerStatus | None, policy: str) -> Waiting | None:
+    """Return why a container waits. The kubelet shows a sidecar's back-off only where it would restart an init container."""
+    if waiting and last and waiting.reason == "CrashLoopBackOff" and not should_restart(policy, last.exit_code):
+        return None
+    return waiting
+
+
+def build_container_status(
+    container: Obj, observed: PodObservation, *, policy: str, default: Waiting, scheme: str
+) -> Obj:
+    """Build one entry. `policy` is the restart policy to show, and `default` the state of a container that has no other."""
     name = container["name"]
     history = observed.history(name)
     last = history[0] if history else None
-    state, past = _state(last, observed.waiting.get(name), default, scheme)
+    state, past = _state(last, _shown_waiting(observed.waiting.get(name), last, policy), default, scheme)
     running = last is not None and "running" in state
     health = observed.health_of(last) if last is not None else HEALTHY
-    previous = last if past else (history[1] if len(history) > 1 and "terminated" not in state else None)
+    is_done = "terminated" in state and name not in observed.waiting
+    previous = last if past else (history[1] if len(history) > 1 and not is_done else None)
     made: Obj = {
         "name": name,
         "state": state,

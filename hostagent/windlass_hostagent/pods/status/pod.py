@@ -2,15 +2,16 @@
 
 from collections.abc import Sequence
 from dataclasses import dataclass
+from functools import partial
 
 from windlass import Obj
 from windlass.apis.core.v1.pods.qos import pod_qos_class
-from windlass_hostagent.pod_fields import is_terminal
+from windlass_hostagent.pod_fields import is_terminal, restart_policy
 from windlass_hostagent.pods.observation import NodeFacts, PodObservation, Waiting
 from windlass_hostagent.pods.plan import has_init_failed, has_succeeded, is_sidecar, pending_init
 from windlass_hostagent.pods.status import conditions
 from windlass_hostagent.pods.status.containers import build_container_status, has_run, lost_state, sorted_by_name
-from windlass_hostagent.pods.termination_reason import TerminationReason
+from windlass_hostagent.pods.termination_reason import DEADLINE_EXCEEDED, TerminationReason
 
 
 @dataclass(frozen=True, slots=True)
@@ -30,12 +31,14 @@ def build_status(
     spec, before = pod["spec"], pod.get("status") or {}
     cause = ending.cause if ending else None
     status: Obj = {"startTime": before.get("startTime") or began, "qosClass": pod_qos_class(pod)}
-    if cause:
-        status.update(reason=cause.reason, message=cause.message)
-        if cause.is_rejection:
-            return {**status, "phase": "Failed"}
+    if cause and cause.is_rejection:
+        if before.get("conditions"):
+            status["conditions"] = [one for one in before["conditions"] if one["type"] not in conditions.OWNED]
+        return {**status, "phase": "Failed", "reason": cause.reason, "message": cause.message}
     init, apps, ephemeral = _container_statuses(pod, observed, node)
     phase = _phase(pod, observed, apps, ending)
+    if cause and phase != "Succeeded":
+        status.update(reason=cause.reason, message=cause.message)
     incomplete = _incomplete(pod, observed, init, apps)
     is_networked = ending is None and observed.sandbox is not None and bool(observed.ips)
     made = [
@@ -68,16 +71,22 @@ def _container_statuses(pod: Obj, observed: PodObservation, node: NodeFacts) -> 
     """Build the entries of the init, regular and ephemeral containers, in the order of the spec."""
     spec = pod["spec"]
     default = Waiting("PodInitializing" if spec.get("initContainers") else "ContainerCreating")
-    init, apps, ephemeral = (
-        [build_container_status(c, observed, default=default, scheme=node.scheme) for c in spec.get(field) or ()]
-        for field in ("initContainers", "containers", "ephemeralContainers")
-    )
+    policy = restart_policy(pod)
+    init_policy = "OnFailure" if policy == "Always" else policy
+    build = partial(build_container_status, observed=observed, default=default, scheme=node.scheme)
+    init = [build(container, policy=init_policy) for container in spec.get("initContainers") or ()]
+    apps = [build(container, policy=policy) for container in spec["containers"]]
+    ephemeral = [build(container, policy=policy) for container in spec.get("ephemeralContainers") or ()]
     for container, entry in zip(spec.get("initContainers") or (), init, strict=True):
         if not is_sidecar(container):
             entry["ready"] = (entry["state"].get("terminated") or {}).get("exitCode") == 0
     for entry in ephemeral:
         entry["ready"] = False  # nothing waits for them
         del entry["started"]
+        ended = entry["state"].get("terminated") or {}
+        if ended.get("reason") == "StartError" and policy != "Never":  # as in the kubelet, although it never restarts
+            waiting = {"reason": "RunContainerError", "message": ended.get("message", "StartError")}
+            entry.update(state={"waiting": waiting}, lastState=entry["state"])
     return init, apps, ephemeral
 
 
@@ -85,10 +94,11 @@ def _phase(pod: Obj, observed: PodObservation, apps: Sequence[Obj], ending: Endi
     """Return the phase by the kubelet's rules. A pod that has ended before all its containers ran is still Pending here."""
     if is_terminal(pod):
         return str(pod["status"]["phase"])
-    if ending and (ending.cause or has_init_failed(pod, observed)):
+    reason = ending.cause.reason if ending and ending.cause else ""
+    if ending and (reason == DEADLINE_EXCEEDED.reason or has_init_failed(pod, observed)):
         return "Failed"
     if not all(map(has_run, apps)):
-        return "Pending"
+        return "Failed" if reason else "Pending"
     if ending is None:
         return "Pending" if pending_init(pod, observed) else "Running"
     return "Succeeded" if all(has_succeeded(pod, observed, observed.latest(s["name"])) for s in apps) else "Failed"

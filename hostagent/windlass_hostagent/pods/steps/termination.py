@@ -19,8 +19,8 @@ from windlass_hostagent.pods.steps.hooks import pre_stop
 DEFAULT_GRACE_SECONDS = 30.0
 MINIMUM_SECONDS = 2.0
 """The time between SIGTERM and SIGKILL, even without a grace period, or if a hook or other containers have used it up."""
-GONE_GRACE_SECONDS = 1.0
-"""The grace period of a pod that was force-deleted."""
+LEAST_GRACE_SECONDS = 1.0
+"""What the preStop hooks of a terminating pod get even without a grace period, as after a forced deletion."""
 
 
 def pod_grace(pod: Obj) -> float:

@@ -113,6 +113,23 @@ async def test_a_pod_is_running_until_its_sidecar_has_stopped_and_stays_complete
     assert last_status(node)["phase"] == "Succeeded"
 
 
+@pytest.mark.parametrize(
+    ("reason", "code", "expected"),
+    [
+        ("Evicted", 0, ("Succeeded", None)),
+        ("Evicted", 1, ("Failed", "Evicted")),
+        ("DeadlineExceeded", 0, ("Failed", "DeadlineExceeded")),
+    ],
+)
+async def test_exit_codes_decide_the_phase_except_after_the_deadline(boxes, pod, reason, code, expected):
+    node = await run(boxes, pod(annotations={STOP: "20"}))
+    node.manager.fail("uid-1", TerminationReason(reason, "test"))
+    await node.advance(1)
+    node.runtime._finish(next(iter(node.runtime._containers.values())), code, "")
+    await node.advance(20)
+    assert (last_status(node)["phase"], last_status(node).get("reason")) == expected
+
+
 async def test_a_terminating_pod_turns_unready_when_its_probe_fails(boxes, pod):
     node = await run(boxes, pod(containers=[container("a", readinessProbe=PROBE)], annotations={STOP: "20"}))
     await delete(node)

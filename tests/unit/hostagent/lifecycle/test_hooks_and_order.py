@@ -304,13 +304,13 @@ async def test_a_forced_deletion_does_not_wait(boxes, pod):
     assert await node.runtime.list_pod_sandboxes() == []
 
 
-async def test_a_grace_period_of_zero_skips_the_hook_but_not_sigterm(boxes, pod):
+async def test_a_grace_period_of_zero_skips_neither_the_hook_nor_sigterm(boxes, pod):
     node, journal = await begin(boxes)
     node.api.put(PODS, pod(containers=[container("main", lifecycle={"preStop": hook("drain")})]))
     await node.settle()
     delete(node, grace=0)
     await node.settle()
-    assert journal.order("exec") == []
+    assert journal.order("exec") == ["drain"]
     assert [name for name, _ in journal.of("stop")] == ["main 2"]
 
 

@@ -93,19 +93,32 @@ class Tokens:
             raise UnauthorizedError("Unauthorized")
 
 
-class NoPods:
+class Pods:
+    def __init__(self):
+        self.entries = {"slow": {"name": "main", "state": {"waiting": {"reason": "ImagePullBackOff"}}}}
+
     def sandbox_ids(self, _namespace, _name):
         return None
 
+    def status(self, _namespace, name):
+        return {"containerStatuses": [self.entries[name]]} if name in self.entries else {}
+
     def pods(self):
-        waiting = [{"name": "main", "state": {"waiting": {"reason": "ImagePullBackOff"}}}]
-        slow = {"metadata": {"name": "slow", "namespace": "default"}, "status": {"containerStatuses": waiting}}
-        return [{"metadata": {"name": "web"}}, slow]
+        return [{"metadata": {"name": "web"}}]
 
 
 @pytest.fixture
-async def server(pki):
-    runtime = build({"output": "one\ntwo", "local_images": ["app"]})
+def pods():
+    return Pods()
+
+
+@pytest.fixture
+def runtime():
+    return build({"output": "one\ntwo", "local_images": ["app"]})
+
+
+@pytest.fixture
+async def server(pki, pods, runtime):
     sandbox = await runtime.run_pod_sandbox(SandboxConfig("web", "default", "u1", labels=LABELS))
     container = await runtime.create_container(sandbox, ContainerConfig("main", 0, "app", labels=LABELS))
     await runtime.start_container(container)
@@ -113,9 +126,7 @@ async def server(pki):
     collector = StatsCollector(
         node_name="n1", data_dir=pki, runtime=runtime, clock=SystemClock(), pods=lambda: PODS, volumes=no_volumes
     )
-    app = build_app(
-        runtime, NoPods(), SystemClock(), CollectorRegistry(), collector, pki, access=Access("n1", Tokens())
-    )
+    app = build_app(runtime, pods, SystemClock(), CollectorRegistry(), collector, pki, access=Access("n1", Tokens()))
     config = make_config(app, (pki / "node.crt", pki / "node.key", pki / "ca.crt"))
     task = asyncio.ensure_future(serve(config, listener))
     yield f"https://127.0.0.1:{listener.getsockname()[1]}"
@@ -159,6 +170,16 @@ async def test_previous_without_one_is_400(server, pki):
     status, body = await ask(server, pki, "apiserver", "/containerLogs/default/web/main?previous=true")
     assert status == 400
     assert "previous terminated container" in body
+
+
+async def test_the_status_selects_the_attempt(server, pki, pods, runtime):
+    """During a back-off, the previous attempt is the one that has just crashed."""
+    path, [container] = "/containerLogs/default/web/main", await runtime.list_containers()
+    pods.entries["web"] = {"name": "main", "state": {"waiting": {"reason": "ContainerCreating"}}}
+    assert (await ask(server, pki, "apiserver", path))[0] == 400
+    pods.entries["web"]["lastState"] = {"terminated": {"containerID": f"hollow://{container.id}"}}
+    for query in ("", "?previous=true"):
+        assert await ask(server, pki, "apiserver", path + query) == (200, "one\ntwo\n")
 
 
 async def test_bad_parameters_are_400(server, pki):

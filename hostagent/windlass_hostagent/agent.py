@@ -11,7 +11,7 @@ from prometheus_client import REGISTRY, CollectorRegistry, Gauge
 from windlass import Clock, ConfigError, Obj, RuntimeDriverError
 from windlass.aio import wait_event
 from windlass.apimachinery.quantity import int_value
-from windlass.apis.resources import ENDPOINTSLICES, NETWORKPOLICIES, NODES, PODS, SERVICES
+from windlass.apis.resources import ENDPOINTSLICES, NAMESPACES, NETWORKPOLICIES, NODES, PODS, SERVICES
 from windlass.client import EventRecorder, Informer
 from windlass.client.delegation import DelegatedAccess
 from windlass.logs import get_logger
@@ -398,7 +398,9 @@ class HostAgent:
             context.options = replace(context.options, dns=ClusterDns(servers, config.domain))
 
         dns = NodeDns(self.settings.dns, context.degraded, use)
-        view = InformerView(context.services, context.endpoint_slices)
+        namespaces = Informer(context.client, NAMESPACES, clock=self._clock)
+        view = InformerView(context.services, context.endpoint_slices, namespaces)
+        group.create_task(namespaces.run(), name="namespaces")
         group.create_task(dns.run(config, view, self._clock), name="dns")
         await wait_event(dns.tried, self._clock, START_SECONDS)
 

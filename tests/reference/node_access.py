@@ -334,6 +334,7 @@ def _others():
         yield get(path, 200)
     for path in ("/apis/discovery.k8s.io/v1/endpointslices", "/apis/networking.k8s.io/v1/networkpolicies"):
         yield get(path, 403, (200, SHARED))
+    yield get("/api/v1/namespaces", 403, (200, SHARED))
     yield get(f"{STORAGE}/storageclasses", 403, (200, SHARED))
     yield get(f"{NS}/endpoints/absent", 404, (403, UNUSED))
     yield get("/apis/certificates.k8s.io/v1/certificatesigningrequests", 200, (403, UNUSED))

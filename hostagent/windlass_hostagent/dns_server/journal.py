@@ -1,7 +1,7 @@
 """A copy of the DNS view on disk, from which the standby responds while no agent runs.
 
-Each line of the file has one Service with its EndpointSlices, and a later line replaces an earlier one. So a change costs
-one line however large the cluster is. The file is rewritten once it has doubled.
+Each line of the file has a namespace, or a Service with its EndpointSlices, and a later line replaces an earlier one. So a
+change costs one line however large the cluster is. The file is rewritten once it has doubled.
 """
 
 import asyncio
@@ -60,7 +60,7 @@ class Journal:
     async def _write_generation(self) -> None:
         """Write the whole view, then append changes until the file is due to be rewritten."""
         self._changed.clear()
-        lines = await self._encode(self._view.service_keys())
+        lines = await self._encode(self._view.all_keys())
         await asyncio.to_thread(write_atomically, self._path, lines)
         free_bytes = max(len(lines), MIN_GROWTH_BYTES)
         while free_bytes > 0:
@@ -82,6 +82,8 @@ class Journal:
 
     def _line(self, namespace: str, name: str) -> bytes:
         service = self._view.service(namespace, name)
+        if not name and self._view.has_namespace(namespace):
+            service = {}  # a namespace is stored as a Service without a name
         spec = None if service is None else _only(service.get("spec") or {}, SERVICE_FIELDS)
         slices = [
             {
@@ -122,7 +124,7 @@ class SavedView:
         return self._is_ready
 
     def has_namespace(self, namespace: str) -> bool:
-        """Return whether the namespace has a Service."""
+        """Return whether a namespace exists."""
         return namespace in self._namespaces
 
     def service(self, namespace: str, name: str) -> ObjView | None:

@@ -3,7 +3,7 @@
     SERVICE.NAMESPACE.svc.DOMAIN              A, AAAA: cluster IPs; headless: every ready endpoint; ExternalName: CNAME
     HOST.SERVICE.NAMESPACE.svc.DOMAIN         A, AAAA of one endpoint, by its hostname or its address with dashes
     _PORT._PROTOCOL.SERVICE.NAMESPACE.svc...  SRV
-    10-0-0-1.NAMESPACE.pod.DOMAIN             A by arithmetic, within the pods' ranges only
+    10-0-0-1.NAMESPACE.pod.DOMAIN             A by arithmetic, in any namespace that exists
     4.3.2.1.in-addr.arpa, ...ip6.arpa         PTR of cluster IPs and endpoints
 
 A name without any record does not exist (NXDOMAIN); one with records of other types, or with names below it, has no data.
@@ -24,7 +24,6 @@ from windlass_hostagent.dns_server.records import (
     Record,
     Zone,
     address_record,
-    is_within,
     labels_of,
     reverse_address,
     undashed,
@@ -85,8 +84,9 @@ class Resolver:
                 return [], []
             case (*parts, "svc"):
                 return self._service_records(name, tuple(parts))
-            case (label, _, "pod"):
-                return self._pod_records(name, label)
+            case (label, namespace, "pod") if self._view.has_namespace(namespace):
+                address = undashed(label)
+                return None if address is None else ([address_record(name, str(address))], [])
             case (namespace, "pod"):
                 return ([], []) if self._view.has_namespace(namespace) else None
         return None
@@ -95,12 +95,6 @@ class Resolver:
         """Return the zone's SOA record. Its serial is constant, because zone transfers are rejected."""
         domain, ttl = self.zone.domain, self.zone.ttl
         return Record(self._origin, "SOA", (f"ns.dns.{domain}", f"hostmaster.{domain}", 1, 7200, 1800, 86400, ttl))
-
-    def _pod_records(self, name: Labels, label: str) -> "_Found":
-        address = undashed(label)
-        if address is None or not is_within(address, self.zone.pod_ranges):
-            return None
-        return [address_record(name, str(address))], []
 
     def _service_records(self, name: Labels, parts: Labels) -> "_Found":
         if len(parts) == 1:

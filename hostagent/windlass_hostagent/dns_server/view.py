@@ -1,4 +1,4 @@
-"""The resolver's view of the cluster: informers for Services and EndpointSlices, indexed for DNS lookups.
+"""The resolver's view of the cluster: informers for Services, EndpointSlices and Namespaces, indexed for DNS lookups.
 
 While the API server is unreachable, the resolver responds from the last cached state.
 """
@@ -12,7 +12,7 @@ if TYPE_CHECKING:  # the standby starts faster without the API client
     from windlass.client import Informer
 
 ServiceKey: TypeAlias = tuple[str, str]
-"""Namespace and name."""
+"""Namespace and name. With an empty name, it stands for the namespace itself."""
 SERVICE_NAME = "kubernetes.io/service-name"
 BY_ADDRESS = "dns-address"
 BY_SERVICE = "dns-service"
@@ -44,38 +44,42 @@ def slice_addresses(one: ObjView) -> Iterable[str]:
 
 
 class InformerView:
-    """The `ServiceView` over two informers."""
+    """The `ServiceView` over informers."""
 
-    def __init__(self, services: "Informer", slices: "Informer") -> None:
+    def __init__(self, services: "Informer", slices: "Informer", namespaces: "Informer") -> None:
         self._changed: Callable[[Iterable[ServiceKey]], None] = lambda _keys: None
         self._services = services
         self._slices = slices
+        self._namespaces = namespaces
         services.add_index(BY_ADDRESS, cluster_ips)
         slices.add_index(BY_ADDRESS, slice_addresses)
         slices.add_index(BY_SERVICE, lambda one: map("/".join, _owner(one)))
         services.on_event(lambda _, old, new: self._changed({_key(one) for one in (old, new) if one}))
         slices.on_event(lambda _, old, new: self._changed({key for one in (old, new) if one for key in _owner(one)}))
+        namespaces.on_event(
+            lambda _, old, new: self._changed({(one["metadata"]["name"], "") for one in (old, new) if one})
+        )
 
     def on_change(self, callback: Callable[[Iterable[ServiceKey]], None]) -> None:
         """Set the function that receives the changed Services."""
         self._changed = callback
 
     def ready(self) -> bool:
-        """Return whether both informers have synced."""
+        """Return whether Services and EndpointSlices have synced."""
         return self._services.has_synced and self._slices.has_synced
 
     async def wait_ready(self) -> None:
-        """Wait until both informers have synced."""
+        """Wait until Services and EndpointSlices have synced."""
         await self._services.wait_synced()
         await self._slices.wait_synced()
 
-    def service_keys(self) -> list[ServiceKey]:
-        """Return the keys of all Services."""
-        return list(self._services.keys)
+    def all_keys(self) -> list[ServiceKey]:
+        """Return the keys of all Services and namespaces."""
+        return [*self._services.keys, *((name, "") for _, name in self._namespaces.keys)]
 
     def has_namespace(self, namespace: str) -> bool:
-        """Return whether the namespace has a Service."""
-        return bool(namespace and self._services.list(namespace))
+        """Return whether a namespace may exist. An API server of an earlier release does not let a node list them."""
+        return not self._namespaces.has_synced or self._namespaces.get("", namespace) is not None
 
     def service(self, namespace: str, name: str) -> ObjView | None:
         """Return a Service."""

@@ -8,7 +8,7 @@ import threading
 import pytest
 from dnslib import DNSRecord
 
-from windlass.apis.resources import ENDPOINTSLICES, SERVICES
+from windlass.apis.resources import ENDPOINTSLICES, NAMESPACES, SERVICES
 from windlass.client.informer import Informer
 from windlass.clock import SystemClock
 from windlass.plugin.hostnet.namespaces import entered
@@ -82,7 +82,7 @@ class _Node(threading.Thread):
         settings = NodeDnsConfig(
             self._addresses, "cluster.local", [POD_CIDR, "10.201.0.0/16"], [SERVICE_CIDR], self._resolv_conf
         )
-        view = InformerView(services, slices)
+        view = InformerView(services, slices, Informer(None, NAMESPACES, clock=clock))
         for informer, objects in ((services, [WEB, BIG]), (slices, [BIG_SLICE])):
             for obj in objects:
                 informer._set(obj)

@@ -12,6 +12,7 @@ LEASE_NAMESPACE = "kube-node-lease"
 ALLOWED = Decision(True)
 READ_VERBS = frozenset({"get", "list", "watch"})
 UNRESTRICTED = {
+    ("", "namespaces"): frozenset({"list", "watch"}),  # for the cluster DNS, as CoreDNS
     ("", "services"): READ_VERBS,
     ("discovery.k8s.io", "endpointslices"): READ_VERBS,
     ("networking.k8s.io", "networkpolicies"): READ_VERBS,

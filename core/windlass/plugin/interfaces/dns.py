@@ -35,7 +35,7 @@ class ServiceView(Protocol):
         ...
 
     def has_namespace(self, namespace: str) -> bool:
-        """Return whether a namespace has a Service."""
+        """Return whether a namespace exists."""
         ...
 
     def service(self, namespace: str, name: str) -> ObjView | None:
@@ -55,7 +55,10 @@ class ServiceView(Protocol):
         ...
 
     def on_change(self, callback: Callable[[Iterable[tuple[str, str]]], None]) -> None:
-        """Set the function that receives the (namespace, name) of Services that changed, or whose endpoints did."""
+        """Set the function that receives the (namespace, name) of Services that changed, or whose endpoints did.
+
+        The name is empty if the namespace itself changed.
+        """
         ...
 
 

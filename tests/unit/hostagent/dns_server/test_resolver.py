@@ -42,6 +42,7 @@ NODATA, NO_NAME = (0, []), (NXDOMAIN, [])
         (f"elsewhere.shop.{SVC}", "A", ["example.com"]),
         (f"elsewhere.shop.{SVC}", "CNAME", ["example.com"]),
         ("10-244-3-4.shop.pod.cluster.local", "A", ["10.244.3.4"]),
+        ("192-0-2-1.shop.pod.cluster.local", "A", ["192.0.2.1"]),
         ("fd00-10--7.shop.pod.cluster.local", "AAAA", ["fd00:10::7"]),
         ("20.0.96.10.in-addr.arpa", "PTR", [f"web.shop.{SVC}"]),
         ("5.1.244.10.in-addr.arpa", "PTR", [f"db-0.db.shop.{SVC}"]),
@@ -73,13 +74,13 @@ def test_a_name_without_such_records_has_no_data(ask, name, kind):
     [
         f"web.other.{SVC}", f"none.shop.{SVC}", f"other.{SVC}", f"db-2.db.shop.{SVC}", f"empty.shop.{SVC}",
         f"_none._tcp.web.shop.{SVC}", f"_http._udp.web.shop.{SVC}", f"_udp.db.shop.{SVC}", f"x.y.z.web.shop.{SVC}",
-        "8-8-8-8.shop.pod.cluster.local", "999-1-1-1.shop.pod.cluster.local", "x.shop.pod.cluster.local",
+        "10-244-3-4.other.pod.cluster.local", "999-1-1-1.shop.pod.cluster.local", "x.shop.pod.cluster.local",
         "a.10-244-3-4.shop.pod.cluster.local", "nothing.cluster.local", f"http._tcp.web.shop.{SVC}",
         "7.1.244.10.in-addr.arpa", "99.0.96.10.in-addr.arpa", f"a.elsewhere.shop.{SVC}", f"*.shop.{SVC}",
     ],
 )  # fmt: skip
 def test_a_name_that_nothing_has_does_not_exist(ask, name):
-    """K82: a spoofed suffix, a pod's name outside the pods' ranges, another namespace."""
+    """K82: a spoofed suffix, a namespace that does not exist."""
     for kind in ("A", "AAAA", "SRV", "PTR"):
         assert ask(name, kind) == NO_NAME
 

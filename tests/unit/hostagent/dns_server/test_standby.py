@@ -5,7 +5,7 @@ import asyncio
 import pytest
 
 from tests.support.waiting import eventually
-from windlass.apis.resources import ENDPOINTSLICES, SERVICES
+from windlass.apis.resources import ENDPOINTSLICES, NAMESPACES, SERVICES
 from windlass.client.informer import Informer
 from windlass.plugin.interfaces.dns import NodeDnsConfig
 from windlass.testing.clock import FakeClock
@@ -19,7 +19,8 @@ from windlass_hostagent.dns_server.view import InformerView
 class Cache:
     def __init__(self):
         self.services, self.slices = (Informer(None, one, clock=FakeClock()) for one in (SERVICES, ENDPOINTSLICES))
-        self.view = InformerView(self.services, self.slices)
+        self.namespaces = Informer(None, NAMESPACES, clock=FakeClock())
+        self.view = InformerView(self.services, self.slices, self.namespaces)
 
     def put(self, name, cluster_ip, *endpoints):
         metadata = {"name": name, "namespace": "shop", "uid": name, "resourceVersion": cluster_ip}
@@ -35,6 +36,7 @@ class Cache:
     def sync(self):
         self.services._synced.set()
         self.slices._synced.set()
+        self.namespaces._synced.set()
 
 
 @pytest.fixture
@@ -54,12 +56,16 @@ async def test_names_resolve_without_an_agent_and_until_the_next_has_synced(conf
     async with serving(BuiltinDns(tmp_path), config, first.view):
         await eventually(journal.exists)
         first.services._drop(("shop", "gone"), None)
+        assert await query(config, "10-244-0-7.empty.pod.test") == ("NXDOMAIN", [])
+        first.namespaces._set({"metadata": {"name": "empty", "uid": "empty", "resourceVersion": "1"}})
+        assert await query(config, "10-244-0-7.empty.pod.test") == ("NOERROR", ["10.244.0.7"])
         first.put("db", "None", "10.244.0.7")
         await eventually(lambda: SavedView(journal).slices("shop", "db"))
     assert await query(config, "web.shop.svc.test") == ("NOERROR", ["10.96.0.20"])
     assert await query(config, "db-0.db.shop.svc.test", tcp=True) == ("NOERROR", ["10.244.0.7"])
     assert await query(config, "7.0.244.10.in-addr.arpa", "PTR") == ("NOERROR", ["db-0.db.shop.svc.test."])
     assert await query(config, "gone.shop.svc.test") == ("NXDOMAIN", [])
+    assert await query(config, "10-244-0-7.empty.pod.test") == ("NOERROR", ["10.244.0.7"])
 
     async with serving(BuiltinDns(tmp_path), config, second.view):
         assert await query(config, "web.shop.svc.test") == ("NOERROR", ["10.96.0.20"])

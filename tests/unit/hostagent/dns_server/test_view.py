@@ -1,6 +1,6 @@
 """The view over informers: whose names it says have changed."""
 
-from windlass.apis.resources import ENDPOINTSLICES, SERVICES
+from windlass.apis.resources import ENDPOINTSLICES, NAMESPACES, SERVICES
 from windlass.client.informer import Informer
 from windlass.testing.clock import FakeClock
 from windlass_hostagent.dns_server.view import InformerView
@@ -14,7 +14,9 @@ def _object(name, version, **labels):
 def test_a_service_changes_by_itself_and_by_slices_that_come_and_go():
     changed = []
     services, slices = (Informer(None, resource, clock=FakeClock()) for resource in (SERVICES, ENDPOINTSLICES))
-    InformerView(services, slices).on_change(lambda keys: changed.append(set(keys)))
+    InformerView(services, slices, Informer(None, NAMESPACES, clock=FakeClock())).on_change(
+        lambda keys: changed.append(set(keys))
+    )
     services._set(_object("web", "1"))
     slices._set(_object("web-x", "1", **{"kubernetes.io/service-name": "web"}))
     slices._set(_object("web-x", "2", **{"kubernetes.io/service-name": "db"}))

@@ -12,6 +12,9 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
+import pytest
+
+from windlass.errors import RuntimeDriverError
 from windlass.plugin.interfaces.runtime import ContainerResources, ContainerState, Mount, RuntimeDriver
 from windlass.testing.conformance.runtime_security import RuntimeSecurityConformance
 from windlass.testing.dockerd import busybox_layer
@@ -81,6 +84,22 @@ class RuntimeImagesConformance(RuntimeSecurityConformance):
         """
         text = await self.printed(driver, script, env={"HOME": ""})
         assert text.split() == ["101", "102", "103", "/home/app", "out", "bound", "0", "2147483647"]
+
+    async def test_when_a_container_fails(self, driver: RuntimeDriver, tmp_path: Path) -> None:
+        """An unknown user fails the creation, which is retried. A bad working directory fails the start, which counts."""
+        await self._use_image(driver, tmp_path)
+        sandbox_id = await driver.run_pod_sandbox(self.sandbox())
+        try:
+            with pytest.raises(RuntimeDriverError, match="stranger"):
+                await driver.create_container(sandbox_id, self.container(user="stranger"))
+            for attempt, path in enumerate(("/etc/passwd", "relative")):
+                config = self.container(working_dir=path, attempt=attempt)
+                container_id = await driver.create_container(sandbox_id, config)
+                with pytest.raises(RuntimeDriverError):
+                    await driver.start_container(container_id)
+                assert (await self.wait_state(driver, container_id, ContainerState.EXITED)).reason == "StartError"
+        finally:
+            await driver.remove_pod_sandbox(sandbox_id)
 
     async def test_mounts_on_dangling_symlinks(self, driver: RuntimeDriver, tmp_path: Path) -> None:
         """The targets of the links are created, inside the container's root."""

@@ -221,7 +221,12 @@ class DockerDriver:
         place = translate.place_in(sandbox, replace(self._place, seccomp=await read_profile(config.seccomp_profile)))
         body = translate.container_body(await self._users.apply_group_policy(config), place)
         async with self._slots.take():
-            container_id = await self._create(name, body, "CreateContainerError")
+            try:
+                container_id = await self._create(name, body, "CreateContainerError")
+            except RuntimeDriverError as error:
+                if not translate.BAD_WORKING_DIR.search(str(error)):
+                    raise
+                container_id = await self._create(name, translate.unstartable(body, str(error)), "CreateContainerError")
         self._inventory.created(container_id, sandbox_id)
         return container_id
 

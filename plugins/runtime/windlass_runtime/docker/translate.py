@@ -1,5 +1,6 @@
 """Translates CRI configurations to Docker request bodies, and inspect results to CRI statuses. Pure."""
 
+import re
 from collections.abc import Mapping
 from dataclasses import dataclass, field, replace
 from datetime import UTC, datetime
@@ -40,6 +41,8 @@ MASKED_PATHS = (
 )  # fmt: skip
 """The kubelet's list. Docker's own depends on its version."""
 START_ERROR_CODE = 128
+BAD_WORKING_DIR = re.compile(r"mkdir.* not a directory|the working directory .* is invalid")
+"""Docker's errors for a working directory that is a file or relative."""
 UNKNOWN = "unknown"
 """The status of a container that does not respond. Docker has no such status."""
 _SANDBOX_NAME = "POD"
@@ -262,6 +265,15 @@ def container_body(config: ContainerConfig, place: Place) -> dict[str, Any]:
     if config.user:
         body["User"] = config.user
     return body
+
+
+def unstartable(body: Mapping[str, Any], problem: str) -> dict[str, Any]:
+    """Return the body of a container whose start fails with a problem that Docker rejects at the creation.
+
+    containerd finds it at the start, which fails a pod with the restart policy Never instead of leaving it Pending.
+    The problem takes the place of the program, so that the runtime's error quotes it.
+    """
+    return {**body, "WorkingDir": "/", "Entrypoint": [f"invalid workingDir: {problem}"]}
 
 
 def parse_time(text: str) -> float:

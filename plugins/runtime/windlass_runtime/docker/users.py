@@ -1,7 +1,8 @@
 """A container's user and groups, where Docker would choose them differently from containerd.
 
 Docker adds the groups that the image's /etc/group lists for the user only if no primary group is given. In Kubernetes that
-depends on `supplementalGroupsPolicy` alone. Where the two rules disagree, the image's files are read here.
+depends on `supplementalGroupsPolicy` alone. Where the two rules disagree, the image's files are read here. So they are
+for a user's name, because Docker would notice an unknown one only at the start.
 """
 
 import asyncio
@@ -10,7 +11,7 @@ import tarfile
 import tempfile
 from contextlib import aclosing
 from dataclasses import replace
-from pathlib import Path
+from pathlib import Path, PurePosixPath
 from urllib.parse import quote
 
 from windlass import RuntimeDriverError
@@ -22,6 +23,7 @@ from windlass_runtime.linux import identity
 FILES = ("etc/passwd", "etc/group")
 READ_SECONDS = 30.0
 CACHED = 256
+MAX_LINKS = 8
 
 
 class Users:
@@ -34,7 +36,8 @@ class Users:
 
     async def apply_group_policy(self, config: ContainerConfig) -> ContainerConfig:
         """Return a configuration from which Docker derives the right groups. Raises RuntimeDriverError."""
-        if (":" in config.user) == config.strict_groups:
+        rules_agree = (":" in config.user) == config.strict_groups
+        if rules_agree and not identity.is_named(config.user):
             return config
         try:
             image = await self._engine.request("GET", f"/images/{quote(config.image)}/json")
@@ -42,6 +45,8 @@ class Users:
         except (OSError, RuntimeDriverError, tarfile.TarError) as error:
             message = f'cannot resolve the user in image "{config.image}": {str(error) or "no response"}'
             raise RuntimeDriverError(message, reason="CreateContainerError") from error
+        if rules_agree:
+            return config
         if config.strict_groups:
             return replace(config, user=f"{found.uid}:{found.gid}")
         return replace(config, supplemental_groups=sorted({*config.supplemental_groups, *found.groups} - {found.gid}))
@@ -59,8 +64,8 @@ class Users:
         async with self._scratch.container(image_id) as container_id, asyncio.timeout(READ_SECONDS):
             return {name: await self._read_file(container_id, f"/{name}") for name in FILES}
 
-    async def _read_file(self, container_id: str, path: str) -> bytes:
-        """Return a regular file's content. Anything else, and a huge file, counts as empty."""
+    async def _read_file(self, container_id: str, path: str, links: int = MAX_LINKS) -> bytes:
+        """Return a regular file's content, following symlinks. Anything else, and a huge file, counts as empty."""
         archive = io.BytesIO()
         try:
             async with aclosing(self._engine.stream(f"/containers/{container_id}/archive", {"path": path})) as chunks:
@@ -73,6 +78,8 @@ class Users:
         archive.seek(0)
         with tarfile.open(fileobj=archive, mode="r:") as tar:
             entry = tar.next()
+            if entry and entry.issym() and links:
+                return await self._read_file(container_id, str(PurePosixPath(path).parent / entry.linkname), links - 1)
             content = tar.extractfile(entry) if entry and entry.isfile() else None
             return content.read(identity.MAX_FILE) if content else b""
 

@@ -20,12 +20,14 @@ class Identity:
 
 def _entries(file: Path, fields: int) -> Iterator[list[str]]:
     """Yield the well-formed lines of a passwd or group file. A file that is none, or is huge, has none."""
+    if not file.is_file():  # opening a device of the image could have effects
+        return
     try:
         descriptor = os.open(file, os.O_RDONLY | os.O_NONBLOCK | os.O_CLOEXEC)
     except OSError:
         return
     with os.fdopen(descriptor, "rb") as opened:
-        text = opened.read(MAX_FILE).decode(errors="replace") if os.path.isfile(file) else ""  # noqa: PTH113 - slim
+        text = opened.read(MAX_FILE).decode(errors="replace")
     for line in text.splitlines():
         parts = line.split(":")
         if len(parts) >= fields and parts[2].isdigit():
@@ -37,15 +39,31 @@ def _matches(name: str, entry: Sequence[str]) -> bool:
     return name == entry[2 if name.isdigit() else 0]
 
 
-def resolve(user: str, supplemental: Sequence[int], root: Path = Path("/"), *, strict: bool = False) -> Identity:
-    """Look `user[:group]` up in the container's files; numbers need no entry. Raises OSError for unknown names."""
+def is_named(user: str) -> bool:
+    """Return whether `user[:group]` has a user's name, which only the image's files can resolve. Pure."""
+    name = user.partition(":")[0]
+    return bool(name) and not name.isdigit()
+
+
+def resolve(
+    user: str,
+    supplemental: Sequence[int],
+    root: Path = Path("/"),
+    *,
+    group_root: Path | None = None,
+    strict: bool = False,
+) -> Identity:
+    """Look `user[:group]` up in the container's files; numbers need no entry. Raises OSError for unknown names.
+
+    `group_root` is the layer that has /etc/group, if that is not `root`.
+    """
     name, _, group = (user or "0").partition(":")
     entry = next((e for e in _entries(root / "etc/passwd", 6) if _matches(name, e)), None)
     if entry is None and not name.isdigit():
         raise OSError(f"unable to find user {name}: no matching entries in passwd file")
     uid = int(entry[2] if entry else name)
     gid = int(entry[3]) if entry and entry[3].isdigit() else 0
-    listed = list(_entries(root / "etc/group", 3))
+    listed = list(_entries((group_root or root) / "etc/group", 3))
     if group:
         found = next((int(e[2]) for e in listed if _matches(group, e)), None)
         if found is None and not group.isdigit():

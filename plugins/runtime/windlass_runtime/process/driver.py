@@ -43,7 +43,7 @@ from windlass_runtime.process.logfile import Wanted, read_log
 from windlass_runtime.process.records import Records, alive
 from windlass_runtime.process.stats import StatsReader
 from windlass_runtime.process.streams import AttachStream, ExecStream
-from windlass_runtime.process.translate import Settings, container_record, sandbox_record, stop_signal
+from windlass_runtime.process.translate import Settings, container_record, numeric_user, sandbox_record, stop_signal
 
 KILL_WAIT_SECONDS = 10.0
 
@@ -225,6 +225,8 @@ class ProcessDriver:
         record = read_json(self._records.sandbox_dir(sandbox_id) / "config.json") or {}
         run = read_json(self._records.sandbox_dir(sandbox_id) / "run.json") or {}
         made = container_record(config, image, record, self._settings)
+        if self._settings.isolated:
+            made |= numeric_user(made, *(self._images.layer_with(image, name) for name in ("passwd", "group")))
         made |= {
             "id": container_id,
             "sandbox_id": sandbox_id,

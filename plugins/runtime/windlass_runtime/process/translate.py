@@ -1,17 +1,17 @@
-"""From the interface's configurations to the records that shims read. Pure but for looking at devices."""
+"""From the interface's configurations to the records that shims read. Pure but for reading devices and users."""
 
 import base64
 import os
 import signal
 from collections.abc import Mapping
 from dataclasses import asdict, dataclass
-from pathlib import PurePosixPath
+from pathlib import Path, PurePosixPath
 from typing import Any
 
 from windlass import RuntimeDriverError
 from windlass.objects.pods import TOKEN_MOUNT_PATH
 from windlass.plugin.interfaces.runtime import ContainerConfig, SandboxConfig
-from windlass_runtime.linux import capabilities, cgroups, seccomp
+from windlass_runtime.linux import capabilities, cgroups, identity, seccomp
 from windlass_runtime.linux import syscalls as sys_
 from windlass_runtime.oom import lowest_oom_score_adj
 from windlass_runtime.process.images.store import LocalImage
@@ -154,6 +154,21 @@ def container_record(
         "log_max_bytes": settings.log_max_bytes,
         "log_max_files": settings.log_max_files,
     }
+
+
+def numeric_user(record: Record, passwd_layer: Path | None, group_layer: Path | None) -> Record:
+    """Return a record's user and groups as the image has them, whatever the pod mounts or writes. Raises RuntimeDriverError.
+
+    Without the layers, the container resolves them when it starts.
+    """
+    if passwd_layer is None or group_layer is None:
+        return {}
+    user, groups, strict = record["user"], record["supplemental_groups"], record["strict_groups"]
+    try:
+        found = identity.resolve(user, groups, passwd_layer, group_root=group_layer, strict=strict)
+    except OSError as error:
+        raise RuntimeDriverError(str(error), reason=FAILED) from error
+    return {"user": f"{found.uid}:{found.gid}", "supplemental_groups": list(found.groups), "strict_groups": True}
 
 
 def stop_signal(text: str) -> int:

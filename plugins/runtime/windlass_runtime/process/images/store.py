@@ -79,6 +79,16 @@ class ImageStore:
             return next((found for found in self._all() if found.id == image), None)
         return None
 
+    def layer_with(self, image: LocalImage, name: str) -> Path | None:
+        """Return the layer that determines a file in the image's /etc. None if only a container could follow its symlink."""
+        for layer in [self.layers_dir / one for one in reversed(image.layers)] or [Path(image.lower)]:
+            file = layer / "etc" / name
+            if file.parent.is_symlink() or file.is_symlink():
+                return None
+            if file.exists():
+                break
+        return layer
+
     def _read(self, directory: Path) -> LocalImage | None:
         record = read_json(directory / "image.json")
         if record is not None:

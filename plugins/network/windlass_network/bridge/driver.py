@@ -117,7 +117,7 @@ class BridgeDriver:
         self._plan = plan
 
     def _set_up(self, netlink: Any, config: NodeNetworkConfig, plan: NodePlan) -> int:
-        if conflict := self._host.find_conflict(netlink, config):
+        if conflict := self._host.find_conflict(self._host.read_routes(netlink, config), config):
             links.remove_link(netlink, overlay_interface(self._bridge))
             links.remove_link(netlink, self._bridge)
             raise NetworkDriverError(conflict)
@@ -134,7 +134,8 @@ class BridgeDriver:
         else:
             links.remove_link(netlink, overlay_interface(self._bridge))
         self._mtu = choose_mtu(self._configured_mtu, path_mtu, overlay=self._overlay)
-        self._host.sync(netlink, config, self._underlay, self._peers, force=True)
+        host = self._host.read_routes(netlink, config)
+        self._host.sync(netlink, host, config, self._underlay, self._peers, force=True)
         return links.ensure_bridge(netlink, plan, self._mtu, config.state_dir)
 
     async def set_peers(self, peers: Sequence[NodePeer]) -> None:
@@ -147,7 +148,7 @@ class BridgeDriver:
             host = self._host.read_routes(netlink, config)
             plan = plan_peers(self._mode, config.node_ip, node.ranges, peers, host)
             self._peers = plan.peers
-            self._host.sync(netlink, config, self._underlay, self._peers)
+            self._host.sync(netlink, host, config, self._underlay, self._peers)
             if self._mode == NO_OVERLAY:
                 return
             if plan.skipped and plan.skipped != self._skipped:
@@ -232,12 +233,13 @@ class BridgeDriver:
         assert config is not None
 
         def work(netlink: Any) -> None:
-            damage = self._host.find_conflict(netlink, config) or links.find_damage(netlink, plan)
+            host = self._host.read_routes(netlink, config)
+            damage = self._host.find_conflict(host, config) or links.find_damage(netlink, plan)
             if damage := damage or self._host.find_damage():
                 raise NetworkDriverError(damage)
             if tunnel and links.index_of(tunnel.interface) is None:
                 raise NetworkDriverError(f"interface {tunnel.interface} no longer exists")
-            self._host.sync(netlink, config, self._underlay, self._peers)
+            self._host.sync(netlink, host, config, self._underlay, self._peers)
 
         await self._run(work)
 

@@ -1,7 +1,7 @@
 """Fits a node's bridge into its host: forwarding, the driver's nftables table, and the host's firewall.
 
 The host changes while the node runs: a laptop joins another network, Docker restarts, a firewall is reloaded. So `sync`
-reads the host each time and writes only what differs. What it cannot fix does not stop pods; it is reported instead.
+is repeated, and writes only what differs. What it cannot fix does not stop pods; it is reported instead.
 All methods block.
 """
 
@@ -78,9 +78,8 @@ class HostIntegration:
     def _is_pod_link(self, name: str) -> bool:
         return self._pod_links is not None and self._pod_links.fullmatch(name) is not None
 
-    def find_conflict(self, netlink: Any, config: NodeNetworkConfig) -> str:
+    def find_conflict(self, host: HostRoutes, config: NodeNetworkConfig) -> str:
         """Return why the bridge would take the host off its network, or ''. The host has priority over its pods."""
-        host = self.read_routes(netlink, config)
         for cidr in config.pod_cidrs:
             if address := host.vital_address_in(cidr):
                 self.degradations = overlap_degradations("pod", cidr, host.overlapping(cidr))
@@ -88,11 +87,17 @@ class HostIntegration:
         return ""
 
     def sync(
-        self, netlink: Any, config: NodeNetworkConfig, underlay: str, peers: Sequence[NodePeer], *, force: bool = False
+        self,
+        netlink: Any,
+        host: HostRoutes,
+        config: NodeNetworkConfig,
+        underlay: str,
+        peers: Sequence[NodePeer],
+        *,
+        force: bool = False,
     ) -> None:
         """Apply everything. `underlay` is the link of the Node address, or ''; `force` rewrites the table."""
         with self._lock:
-            host = self.read_routes(netlink, config)
             found = self._sync_table(self._table_plan(netlink, config, underlay, peers), host, force=force)
             problems = self._open_firewall(self._traffic(config, underlay, peers), force=force)
             found += [Degradation(DegradedCondition.NETWORK, "HostFirewall", problem) for problem in problems]

@@ -261,6 +261,14 @@ class TestNftables(ProxyConformance):
         assert "mod 64 " in network.run(network.node, "nft", "list", "chain", "inet", "windlass", "pick4-64")
         assert await reach("10.96.0.40", 80) == f"{TWO}:8080"
 
+    async def test_an_endpoint_that_returns_does_not_get_its_clients_back(self, proxy, reach):
+        """The rule of ONE comes first, and the set still has the client's old element."""
+        await proxy.sync(keyed(state(endpoint(ONE), sessionAffinity="ClientIP")))
+        for ips, pinned in [((ONE,), ONE), ((ONE, TWO), ONE), ((TWO,), TWO), ((ONE, TWO), TWO)]:
+            await proxy.apply({WEB: state(*map(endpoint, ips), sessionAffinity="ClientIP")})
+            assert {await reach(VIP, 80) for _ in range(8)} == {f"{pinned}:8080"}
+        await proxy.check()
+
     async def test_two_agents_in_one_namespace_do_not_fight(self, proxy, network, reach):
         """The second is told; what it removes is not the first one's."""
         await proxy.sync(keyed(state(endpoint(ONE))))

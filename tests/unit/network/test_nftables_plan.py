@@ -7,7 +7,7 @@ import pytest
 from pyroute2.netlink.nfnetlink.nfctsocket import IPS_DST_NAT
 
 from windlass.plugin.hostnet.traffic import SERVICE_CONNECTION_MARK
-from windlass.plugin.interfaces.proxy import NodeProxyConfig, ServiceState
+from windlass.plugin.interfaces.proxy import NodeProxyConfig, ProxyProblem, ServiceState
 from windlass.testing.conformance.proxy import (
     NODE,
     ONE,
@@ -207,6 +207,21 @@ def test_the_chains_for_a_large_service_grow_with_the_logarithm_of_its_size():
     large = rendered(state(*(endpoint(f"10.8.{number // 250}.{number % 250 + 1}") for number in range(4000))))
     assert large.picks == {("pick4", 4096)}
     assert picks_for([large]) - first_picks() == {("pick4", 2**power) for power in range(5, 14)}
+
+
+def test_a_service_with_affinity_has_one_set_for_all_its_endpoints():
+    """The kernel searches a list of the table's sets for each rule that names one."""
+    ends = [endpoint(f"10.8.0.{number + 1}") for number in range(200)]
+    lines, _ = TableState(first_picks()).change({WEB: rendered(state(*ends, sessionAffinity="ClientIP"))})
+    assert sum(line.startswith("add set") for line in lines) == 1
+
+
+def test_each_rejected_endpoint_is_compared_with_no_other(monkeypatch):
+    compared = []
+    monkeypatch.setattr(ProxyProblem, "__eq__", lambda one, other: compared.append(one) or one.message == other.message)
+    ends = [endpoint(f"127.0.0.{number + 1}") for number in range(100)]
+    _, problems = plan_frontends(state(*ends, *ends), CONFIG)
+    assert len(problems) == len(compared) == 100
 
 
 def test_the_skeletons_rules_are_counted():

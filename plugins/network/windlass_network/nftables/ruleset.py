@@ -7,7 +7,7 @@ the frontends with session affinity. Kubernetes' own proxy makes a chain per Ser
 """
 
 import ipaddress
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any
 
@@ -29,6 +29,8 @@ FIRST_PICKS = 16
 """Each number of endpoints up to this one has its own chain. Larger numbers share the chain of the next power of two."""
 DRAWS = 10
 """How often a shared chain draws an index. More than half of the indexes exist, so under 0.1% of connections miss all."""
+AFFINITY_CLIENTS = 1 << 18
+"""The clients that a frontend remembers. The kernel preallocates by the low 16 bits of the size, so these are 0."""
 Pick = tuple[str, int]
 """A chain that picks an endpoint, and among how many indexes."""
 
@@ -38,7 +40,7 @@ Element = tuple[str, str]
 
 @dataclass(frozen=True, slots=True)
 class AffinityChain:
-    """A frontend with session affinity: its chain, and per endpoint a chain and a set of the clients that belong to it."""
+    """A frontend with session affinity: its chain, a set of clients with the same name, and a chain per endpoint."""
 
     name: str
     family: int
@@ -147,30 +149,29 @@ def _ip(family: str | int) -> str:
     return "ip" if int(family) == 4 else "ip6"
 
 
-def affinity_names(chain: AffinityChain) -> tuple[list[str], list[str]]:
-    """Return the chains and the sets that an affinity chain consists of, itself last."""
-    members = [name for name, _ in chain.members()]
-    return [*members, chain.name], members
+def affinity_rules(chain: AffinityChain, serials: Mapping[str, int]) -> list[str]:
+    """Return the commands that make an affinity chain, whether or not it was there; clients that stay are kept.
 
-
-def affinity_rules(chain: AffinityChain) -> list[str]:
-    """Return the commands that make an affinity chain, whether or not it was there; clients that stay are kept."""
-    ip, lines = _ip(chain.family), list[str]()
-    address = "ipv4_addr" if chain.family == 4 else "ipv6_addr"
-    members = chain.members()
+    One set holds each client with the serial number of its endpoint. A set per endpoint would cost quadratic time, because
+    the kernel searches a list for each set that a rule names.
+    """
+    ip, members = _ip(chain.family), chain.members()
+    # A concatenation cannot contain a constant, but a counter modulo 1 is one.
+    keys = {name: f"{ip} saddr . numgen inc mod 1 offset {serials[name]}" for name, _ in members}
+    key_type = f"typeof {ip} saddr . numgen inc mod 1"
+    lines = [f"add set {TABLE} {chain.name} {{ {key_type}; size {AFFINITY_CLIENTS}; flags dynamic,timeout; }}"]
     for name, end in members:
         target = f"{end.address}:{end.port}" if chain.family == 4 else f"[{end.address}]:{end.port}"
         lines += [
-            f"add set {TABLE} {name} {{ type {address}; size 65535; flags dynamic,timeout; }}",
             f"add chain {TABLE} {name}",
             f"flush chain {TABLE} {name}",
-            f"add rule {TABLE} {name} update @{name} {{ {ip} saddr timeout {chain.seconds}s }}",
+            f"add rule {TABLE} {name} update @{chain.name} {{ {keys[name]} timeout {chain.seconds}s }}",
             f"add rule {TABLE} {name} meta l4proto {chain.protocol} {MARK_CONNECTION} dnat {ip} to {target}",
         ]
     lines += [f"add chain {TABLE} {chain.name}", f"flush chain {TABLE} {chain.name}"]
     if chain.masquerade:
         lines.append(f"add rule {TABLE} {chain.name} meta mark set meta mark or {MARK:#x}")
-    lines += [f"add rule {TABLE} {chain.name} {ip} saddr @{name} goto {name}" for name, _ in members]
+    lines += [f"add rule {TABLE} {chain.name} {key} @{chain.name} goto {name}" for name, key in keys.items()]
     choices = ", ".join(f"{index} : goto {name}" for index, (name, _) in enumerate(members))
     lines.append(f"add rule {TABLE} {chain.name} numgen random mod {len(members)} vmap {{ {choices} }}")
     return lines

@@ -1,5 +1,6 @@
 """Tracks the table's content, and computes the transactions that update it. Pure; the cost depends only on the change."""
 
+import itertools
 from collections import Counter, defaultdict
 from collections.abc import Collection, Iterable, Mapping
 from dataclasses import dataclass, field
@@ -11,7 +12,6 @@ from windlass_network.nftables.ruleset import (
     Element,
     Pick,
     Rendered,
-    affinity_names,
     affinity_rules,
 )
 from windlass_network.nftables.syntax import element_commands
@@ -38,6 +38,8 @@ class TableState:
         """The Services that wait for each place, the oldest claim first."""
         self._members: Counter[Element] = Counter()
         self._picks = frozenset(picks)
+        self._serials: dict[str, int] = defaultdict(itertools.count(1).__next__)
+        """By the chain of an affinity endpoint. One that returns gets a new number, and so not its former clients."""
 
     def keep_claims(self, former: "TableState") -> None:
         """Take over who has and who waits for each place, before the same Services come by `change`."""
@@ -123,13 +125,23 @@ class TableState:
         """Write the transaction: what refers comes after what it refers to, and goes before it."""
         lines: list[str] = []
         for chain in delta.rebuilt.values():
-            lines += affinity_rules(chain)
+            lines += affinity_rules(chain, self._serials)
         same = {element for element, value in delta.removed.items() if delta.added.get(element) == value}
         lines += _element_commands("delete", ((element, "") for element in delta.removed if element not in same))
         lines += _element_commands("add", (one for one in delta.added.items() if one[0] not in same))
         for name, chain in delta.dropped.items():
-            lines += _drop_affinity(chain, delta.rebuilt.get(name))
+            lines += self._drop_affinity(chain, delta.rebuilt.get(name))
         return lines
+
+    def _drop_affinity(self, former: AffinityChain, now: AffinityChain | None) -> list[str]:
+        """Remove an affinity chain, or those of its endpoints that it has no more."""
+        kept = dict(now.members()) if now else {}
+        gone = [name for name, _ in former.members() if name not in kept]
+        for name in gone:
+            del self._serials[name]
+        chains = gone if now else [former.name, *gone]
+        lines = [f"{verb} chain {TABLE} {name}" for verb in ("flush", "delete") for name in chains]
+        return lines if now else [*lines, f"delete set {TABLE} {former.name}"]
 
     def lacks(self, rendered: Iterable[Rendered | None]) -> set[Pick]:
         """Return the chains that these Services need and the table has not."""
@@ -173,13 +185,3 @@ def _element_commands(verb: str, elements: Iterable[tuple[Element, str]]) -> lis
     for (name, key), value in elements:
         by_map[name].append(f"{key} : {value}" if value else key)
     return [line for name, found in sorted(by_map.items()) for line in element_commands(verb, TABLE, name, found)]
-
-
-def _drop_affinity(former: AffinityChain, now: AffinityChain | None) -> list[str]:
-    """Remove an affinity chain, or those of its endpoints that it has no more."""
-    chains, sets = affinity_names(former)
-    kept_chains, kept_sets = affinity_names(now) if now is not None else ([], [])
-    gone = [name for name in chains if name not in kept_chains]
-    lines = [f"flush chain {TABLE} {name}" for name in gone]
-    lines += [f"delete chain {TABLE} {name}" for name in reversed(gone)]
-    return lines + [f"delete set {TABLE} {name}" for name in sets if name not in kept_sets]

@@ -101,7 +101,7 @@ def plan_pod_ports(pod: ObjView, node: NodeProxyConfig) -> tuple[list[Frontend],
                 for family, ip in ips.items()
                 if not host_ip or family == family_of(host_ip)
             ]  # fmt: skip
-    return found, checker.problems
+    return found, list(checker.problems)
 
 
 def plan_service(state: ServiceState, node: NodeProxyConfig) -> tuple[list[Frontend], list[ProxyProblem]]:
@@ -127,7 +127,7 @@ def plan_service(state: ServiceState, node: NodeProxyConfig) -> tuple[list[Front
             found += reach.external(_of_family(balanced, family), sources)
             found += [replace(one, on_node=True) for one in reach.external(_of_family(own, family), sources)]
             found += reach.node_port()
-    return found, checker.problems
+    return found, list(checker.problems)
 
 
 def family_of(text: str) -> int:
@@ -232,7 +232,7 @@ class _Checker:
     def __init__(self, node: NodeProxyConfig, service: ServiceKey) -> None:
         self._node = node
         self._service = service
-        self.problems: list[ProxyProblem] = []
+        self.problems: dict[ProxyProblem, None] = {}
 
     def may_be_endpoint(self, text: str) -> bool:
         return self._allow("endpoint", text, "InvalidEndpoint", self._why_no_machine(text))
@@ -271,7 +271,5 @@ class _Checker:
     def _allow(self, what: str, text: str, reason: str, why: str) -> bool:
         if not why:
             return True
-        problem = ProxyProblem(self._service, reason, f"{what} {text} is not served: it is {why}")
-        if problem not in self.problems:
-            self.problems.append(problem)
+        self.problems[ProxyProblem(self._service, reason, f"{what} {text} is not served: it is {why}")] = None
         return False

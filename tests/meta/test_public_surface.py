@@ -70,7 +70,8 @@ def test_released_drivers_need_no_new_method_or_parameter(hook):
 def public_modules():
     contracts = tomllib.loads((ROOT / "pyproject.toml").read_text())["tool"]["importlinter"]["contracts"]
     (allowed,) = (one["allowed_imports"] for one in contracts if "public modules" in one["name"])
-    return {one.removeprefix("** -> ").removesuffix(".*") for one in allowed} | {"windlass.testing"}
+    for_all = (one.removeprefix("** -> ") for one in allowed if one.startswith("** -> "))
+    return {one.removesuffix(".*") for one in for_all} | {"windlass.testing"}
 
 
 def test_the_documented_public_modules_are_those_that_the_linter_allows():

@@ -13,7 +13,11 @@ from windlass.plugin.isolation.contracts import KINDS
 from windlass.plugin.loading.contract import COMPLETE_DRIVERS
 
 ROOT = Path(__file__).parents[2]
-RECORDED = json.loads(public_surface.RECORD.read_text())
+MOVED = {
+    "registration windlass-auth register_authenticators oidc": "registration windlass-auth-oidc register_authenticators oidc"
+}
+"""Registrations that moved to another built-in plugin. `disabled` and `replaces` name them as before."""
+RECORDED = {MOVED.get(key, key): value for key, value in json.loads(public_surface.RECORD.read_text()).items()}
 
 
 def is_compatible(old, new):

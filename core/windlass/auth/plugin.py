@@ -4,41 +4,15 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Any
 
-from marshmallow import Schema, fields
-
 from windlass.auth.authn.authenticators import CertificateAuthenticator, TokenFileAuthenticator
 from windlass.auth.authn.bootstrap_tokens import BootstrapAuthorizer, BootstrapTokenAuthenticator
-from windlass.auth.authn.oidc_options import OidcSchema
 from windlass.auth.authz.authorizers import AdminAuthorizer, HealthAuthorizer
 from windlass.auth.authz.node_authorizer import NodeAuthorizer
 from windlass.auth.rbac.authorizer import RbacAuthorizer
 from windlass.auth.service_accounts.authenticator import ServiceAccountAuthenticator
 from windlass.auth.service_accounts.tokens import ServiceAccountTokens
 from windlass.plugin.hookspecs import hookimpl
-from windlass.plugin.interfaces.authn import Authenticator
 from windlass.plugin.registration import DriverRegistration
-
-
-class AuthSchema(Schema):
-    """Settings of authentication."""
-
-    oidc = fields.Nested(
-        OidcSchema, metadata={"description": "An OpenID Connect provider whose ID tokens are accepted."}
-    )
-
-
-@hookimpl
-def register_config_schema() -> Mapping[str, Any]:
-    """Register the section `windlass-auth`."""
-    return {"section": "windlass-auth", "schema": AuthSchema}
-
-
-def _build_oidc(config: Mapping[str, Any]) -> Authenticator | None:
-    if not config.get("oidc"):
-        return None
-    from windlass.auth.authn.oidc import OidcAuthenticator  # noqa: PLC0415 - imports cryptography
-
-    return OidcAuthenticator(config["oidc"], config["clock"])
 
 
 def _build_token_file(config: Mapping[str, Any]) -> TokenFileAuthenticator | None:
@@ -61,7 +35,7 @@ def _build_bootstrap_tokens(config: Mapping[str, Any]) -> BootstrapTokenAuthenti
 
 @hookimpl
 def register_authenticators() -> Sequence[DriverRegistration]:
-    """Register the authenticators. `oidc` and `token-file` are built only if they are configured."""
+    """Register the authenticators. `token-file` is built only if it is configured."""
     return (
         DriverRegistration(
             "certificate",
@@ -69,7 +43,6 @@ def register_authenticators() -> Sequence[DriverRegistration]:
             "client certificates: CN is the user, O the groups",
         ),
         DriverRegistration("service-account", _build_service_accounts, "service account tokens issued by this cluster"),
-        DriverRegistration("oidc", _build_oidc, "ID tokens of an OpenID Connect provider"),
         DriverRegistration("token-file", _build_token_file, "static bearer tokens from a file"),
         DriverRegistration("bootstrap-token", _build_bootstrap_tokens, "bootstrap tokens for joining nodes"),
     )

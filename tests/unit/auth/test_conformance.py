@@ -14,7 +14,7 @@ from windlass.testing.conformance.auth import AuthenticatorConformance, Authoriz
 from windlass.testing.reader import FakeReader
 
 TOKEN = "abcdef.0123456789abcdef"
-AUTHENTICATORS = {one.name: one.build for one in plugin.register_authenticators() if one.name != "oidc"}
+AUTHENTICATORS = {one.name: one.build for one in plugin.register_authenticators()}
 AUTHORIZERS = {one.name: one.build for one in plugin.register_authorizers()}
 ADA, NODE = UserInfo("ada"), UserInfo("system:node:n1", ("system:nodes",))
 JOINER = UserInfo("system:bootstrap:abcdef", ("system:bootstrappers",))

@@ -259,7 +259,15 @@ class PluginManager:
 
     def section(self, plugin: str) -> dict[str, Any]:
         """Return a plugin's configuration, validated by its schema. Raises ConfigError that names the plugin."""
-        return validate_section(plugin, self._schema(plugin), self.config.config)
+        declared = self._schema(plugin)
+        if declared is None and plugin in self.config.config and self._is_section_of_another(plugin):
+            return {}
+        return validate_section(plugin, declared, self.config.config)
+
+    def _is_section_of_another(self, plugin: str) -> bool:
+        """Return whether another built-in plugin has a section of this name, as `windlass-auth-oidc` has."""
+        others = (name for name in self._modules if name != plugin and not self.records[name].is_third_party)
+        return any(self.section_name(name) == plugin for name in others)
 
     def overridden_section(self, plugin: str, options: Mapping[str, Any]) -> dict[str, Any]:
         """Return a plugin's section with a scheduler profile's options. Raises ConfigError if they do not fit its schema.

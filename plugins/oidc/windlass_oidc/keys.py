@@ -15,9 +15,9 @@ from typing import Any
 
 import jwt
 
+from windlass import __version__
 from windlass.clock import Clock
 from windlass.logs import get_logger
-from windlass.version import __version__
 
 MIN_INTERVAL_SECONDS = 10.0
 """Anyone can send a token with an unknown key ID, so this limits the requests to the provider."""

@@ -10,12 +10,12 @@ import pytest
 from cryptography.hazmat.primitives.asymmetric import ec, rsa
 
 from tests.support.oidc import DISCOVERY, providing
-from windlass.auth.authn.oidc import OidcAuthenticator
-from windlass.auth.authn.oidc_options import OidcSchema
 from windlass.errors import ConfigError, UnauthorizedError
 from windlass.plugin.interfaces.authn import Credentials, UserInfo
 from windlass.testing.clock import FakeClock
 from windlass.testing.conformance.auth import AuthenticatorConformance
+from windlass_oidc.authenticator import OidcAuthenticator
+from windlass_oidc.options import OidcSchema
 
 OTHER_KEY = rsa.generate_private_key(65537, 2048)
 

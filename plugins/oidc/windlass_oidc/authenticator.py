@@ -7,13 +7,14 @@ from typing import Any
 
 import jwt
 
-from windlass.auth.authn.oidc_keys import ProviderKeys
-from windlass.auth.service_accounts.tokens import CLOCK_SKEW_SECONDS
 from windlass.clock import Clock
 from windlass.errors import ConfigError, UnauthorizedError
 from windlass.plugin.interfaces.authn import Credentials, UserInfo
+from windlass_oidc.keys import ProviderKeys
 
 RESERVED_PREFIX = "system:"
+CLOCK_SKEW_SECONDS = 60
+"""How far the provider's clock may be ahead, as in kube-apiserver. Expiry is exact."""
 
 
 class OidcAuthenticator:

@@ -6,7 +6,6 @@ module does not import `cryptography`, which the host agent and the manager othe
 
 import asyncio
 import base64
-import os
 import re
 import ssl
 import time
@@ -17,6 +16,7 @@ from pathlib import Path
 from typing import NamedTuple
 
 from windlass.errors import ConfigError
+from windlass.files import write_atomically
 
 LIFETIME_SECONDS = 365 * 86400
 BACKDATE = timedelta(minutes=5)
@@ -117,21 +117,8 @@ def replace_certificate(path: Path, renewed: bytes, kubeconfigs: Iterable[Path])
 
 
 def write_private(path: Path, content: bytes) -> None:
-    """Write a file that only its owner may read, replacing an older one atomically."""
-    with suppress(FileNotFoundError):
-        if path.stat().st_mode & 0o777 == 0o600 and path.read_bytes() == content:
-            return  # so that a start succeeds on a full disk
-    temporary = path.with_name(f".{path.name}.{os.getpid()}.new")
-    temporary.unlink(missing_ok=True)
-    descriptor = os.open(temporary, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600)
-    try:
-        with os.fdopen(descriptor, "wb") as file:
-            file.write(content)
-            file.flush()
-            os.fsync(file.fileno())
-        temporary.replace(path)
-    finally:
-        temporary.unlink(missing_ok=True)
+    """Replace a file that only its owner may read, and that must survive a power failure."""
+    write_atomically(path, content, sync=True)
 
 
 class Reloader:

@@ -15,6 +15,7 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 
 from windlass.caches import clear_transient
+from windlass.libc import libc
 
 YOUNG = 50_000
 """The first threshold of a process that has no latency to keep."""
@@ -79,7 +80,7 @@ def use_one_heap() -> None:
     glibc gives each thread a heap of its own, and `malloc_trim` does not shrink those. Each keeps the largest block
     that its thread ever freed, such as an old copy of Python's table of interned strings.
     """
-    if set_option := getattr(ctypes.CDLL(None), "mallopt", None):
+    if set_option := getattr(libc, "mallopt", None):
         set_option(M_ARENA_MAX, 1)
 
 

@@ -3,10 +3,8 @@
 This module runs in the arbiter, which only supervises workers. The application is imported in each worker after the fork.
 """
 
-import ctypes
 import ipaddress
 import os
-import signal
 import socket
 import ssl
 import sys
@@ -19,6 +17,7 @@ from gunicorn.app.base import BaseApplication
 from gunicorn.workers.base import Worker as GunicornWorker
 from gunicorn.workers.workertmp import WorkerTmp
 
+from windlass import libc
 from windlass.aio import liveness
 from windlass.apiserver.arbiter_log import START_FAILED, ArbiterLogger, report_failure
 from windlass.apiserver.options import GRACE_SECONDS, ServerOptions
@@ -27,14 +26,12 @@ from windlass.gc_tuning import importing_for_life
 from windlass.serving import handover
 
 KEEP_ALIVE_SECONDS = 75
-PR_SET_PDEATHSIG = 1
 SHARED_MEMORY = Path("/dev/shm")  # noqa: S108 - for private, unlinked files
 
 
 def die_with_parent(arbiter: Any, _worker: Any) -> None:
     """Have the kernel kill a worker whose arbiter has died, so that it releases the port."""
-    libc = ctypes.CDLL(None, use_errno=True)
-    libc.prctl(PR_SET_PDEATHSIG, signal.SIGKILL)
+    libc.die_with_parent()
     if os.getppid() != arbiter.pid:
         os._exit(1)
 

@@ -1,11 +1,12 @@
 """Network namespaces for tests that change links and routes, so that the host's are not affected. Requires root."""
 
-import ctypes
 import os
 import subprocess
 from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
+
+from windlass.libc import checked, libc
 
 CLONE_NEWNET = 0x40000000
 HOLDER_SECONDS = 600
@@ -13,19 +14,12 @@ _private: set[Path] = set()
 """The namespaces that `private_network` currently provides."""
 
 
-def _checked(result: int) -> None:
-    if result:
-        number = ctypes.get_errno()
-        raise OSError(number, f"network namespace: {os.strerror(number)}")
-
-
 @contextmanager
 def private_network() -> Iterator[str]:
     """Move the calling thread, and the processes that it starts, into a new namespace for the context. Yield its path."""
-    libc = ctypes.CDLL(None, use_errno=True)
     home = os.open("/proc/thread-self/ns/net", os.O_RDONLY)
     try:
-        _checked(libc.unshare(CLONE_NEWNET))
+        checked(libc.unshare(CLONE_NEWNET), "network namespace")
         subprocess.run(["ip", "link", "set", "lo", "up"], check=True)  # noqa: S607 - iproute2, wherever it is
         created = _current()
         _private.add(created)
@@ -34,7 +28,7 @@ def private_network() -> Iterator[str]:
         finally:
             _private.discard(created)
     finally:
-        _checked(libc.setns(home, CLONE_NEWNET))
+        checked(libc.setns(home, CLONE_NEWNET), "network namespace")
         os.close(home)
 
 

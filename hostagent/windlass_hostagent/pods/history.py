@@ -23,6 +23,7 @@ from typing import Any
 from windlass import Obj
 from windlass.aio import offload
 from windlass.clock import parse_rfc3339
+from windlass.files import sync_file
 from windlass.logs import get_logger
 from windlass.plugin.hostfs.files import write_atomically
 from windlass.plugin.interfaces.runtime import ContainerState, ContainerStatus, SandboxStatus
@@ -108,7 +109,8 @@ class PodHistory:
     async def sync(self) -> None:
         """Make what was saved survive a power failure. Raises OSError."""
         if self._path is not None:
-            await offload(_sync, self._path)
+            # On ext4, XFS and Btrfs this also flushes the directory entries that lead to a new file.
+            await offload(sync_file, self._path)
 
     def remove(self) -> None:
         """Remove the file. Safe to repeat."""
@@ -154,12 +156,6 @@ def _append(path: Path, line: str) -> None:
         size = file.tell()
     if size > MAX_FILE_BYTES:
         write_atomically(path, line, sync=True)
-
-
-def _sync(path: Path) -> None:
-    """Flush a file. On ext4, XFS and Btrfs that includes the directory entries that lead to a new one."""
-    with path.open("rb") as file:
-        os.fsync(file.fileno())
 
 
 def _has_succeeded(container: ContainerStatus) -> bool:

@@ -2,10 +2,10 @@
 
 import fcntl
 import os
-from contextlib import suppress
 from pathlib import Path
 
 from windlass import ConfigError
+from windlass.files import shift_backups
 
 
 class LogFile:
@@ -48,7 +48,7 @@ class LogFile:
             if not self._is_at_path(opened):
                 return False
             if opened.st_size and opened.st_size + len(line) > self._max_bytes:
-                self._rotate()
+                self._path.replace(shift_backups(self._path, self._backups))
                 return False
             if os.write(descriptor, line) < len(line):
                 os.ftruncate(descriptor, opened.st_size)
@@ -62,9 +62,3 @@ class LogFile:
             return os.path.samestat(opened, self._path.stat())
         except FileNotFoundError:
             return False
-
-    def _rotate(self) -> None:
-        names = [self._path, *(Path(f"{self._path}.{number}") for number in range(1, self._backups + 1))]
-        for older, newer in zip(reversed(names), reversed(names[:-1]), strict=False):
-            with suppress(FileNotFoundError):
-                newer.replace(older)

@@ -1,8 +1,8 @@
 """Makes a file or tree durable before it gets its final name, which marks it as complete. Blocks."""
 
-import os
 from pathlib import Path
 
+from windlass.files import sync_directory, sync_file
 from windlass_storage.commands import run_blocking
 
 
@@ -12,15 +12,7 @@ def move_into_place(unfinished: Path, final: Path) -> None:
         # One wait for the disk, instead of an fsync for each file.
         run_blocking(f"sync of {unfinished}", "/usr/bin/sync", "--file-system", "--", str(unfinished))
     else:
-        _sync(unfinished)
-    _sync(final.parent.parent)  # the folder itself may be new
+        sync_file(unfinished)
+    sync_directory(final.parent.parent)  # the folder itself may be new
     unfinished.rename(final)
-    _sync(final.parent)
-
-
-def _sync(path: Path) -> None:
-    descriptor = os.open(path, os.O_RDONLY | os.O_CLOEXEC)
-    try:
-        os.fsync(descriptor)
-    finally:
-        os.close(descriptor)
+    sync_directory(final.parent)

@@ -6,8 +6,8 @@ the last token that it signed has expired.
 
 import base64
 import hashlib
-import os
 from collections.abc import Mapping
+from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -16,6 +16,7 @@ from cryptography.hazmat.primitives.asymmetric import ec
 
 from windlass.auth.service_accounts.algorithm import ALGORITHM
 from windlass.errors import ConfigError
+from windlass.files import atomic_file
 
 KEY_FILE = "service-account.key"
 OLD_KEYS = "service-account-*"
@@ -61,17 +62,8 @@ def _create(path: Path) -> None:
         serialization.Encoding.PEM, serialization.PrivateFormat.PKCS8, serialization.NoEncryption()
     )
     path.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
-    temporary = path.with_name(f".{path.name}.{os.getpid()}")
-    descriptor = os.open(temporary, os.O_WRONLY | os.O_CREAT | os.O_TRUNC, 0o600)
-    with os.fdopen(descriptor, "wb") as file:
+    with suppress(FileExistsError), atomic_file(path, sync=True, exclusive=True) as file:
         file.write(content)
-        os.fsync(file.fileno())
-    try:
-        path.hardlink_to(temporary)
-    except FileExistsError:
-        return
-    finally:
-        temporary.unlink()
 
 
 def _load(path: Path) -> ec.EllipticCurvePrivateKey | ec.EllipticCurvePublicKey:

@@ -13,12 +13,13 @@ import stat
 from collections.abc import Iterator
 from contextlib import contextmanager
 
+from windlass.libc import libc
+
 RESOLVE_NO_MAGICLINKS, RESOLVE_BENEATH = 0x02, 0x08
 SYS_OPENAT2 = 437
 """The same number on every architecture."""
 RACES = 128
 """The number of attempts when the kernel reports that a directory moved during the lookup."""
-_libc = ctypes.CDLL(None, use_errno=True)
 
 
 class _OpenHow(ctypes.Structure):
@@ -37,7 +38,7 @@ def open_beneath(root: int, path: str, flags: int, mode: int = 0) -> int:
         raise OSError(errno.EINVAL, f"{path!r}: a path must not contain NUL")
     number = 0
     for _ in range(RACES):
-        descriptor = _libc.syscall(SYS_OPENAT2, root, name, ctypes.byref(how), ctypes.sizeof(how))
+        descriptor = libc.syscall(SYS_OPENAT2, root, name, ctypes.byref(how), ctypes.sizeof(how))
         if descriptor >= 0:
             return int(descriptor)
         number = ctypes.get_errno()

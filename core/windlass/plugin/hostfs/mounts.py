@@ -5,9 +5,10 @@ import os
 from dataclasses import dataclass
 from pathlib import Path
 
+from windlass.libc import checked, libc
+
 MS_RDONLY, MS_NOSUID, MS_NODEV, MS_NOEXEC, MS_REMOUNT, MS_BIND = 1, 2, 4, 8, 32, 4096
 UMOUNT_NOFOLLOW = 8
-_libc = ctypes.CDLL(None, use_errno=True)
 
 
 @dataclass(frozen=True, slots=True)
@@ -26,12 +27,10 @@ def can_mount() -> bool:
 
 def mount(source: str, target: str, kind: str = "", flags: int = 0, data: str = "") -> None:
     """Mount a file system. Raises OSError that names the target."""
-    result = _libc.mount(
+    result = libc.mount(
         os.fsencode(source), os.fsencode(target), kind.encode() or None, ctypes.c_ulong(flags), data.encode() or None
     )
-    if result != 0:
-        number = ctypes.get_errno()
-        raise OSError(number, f"mount {target}: {os.strerror(number)}")
+    checked(result, f"mount {target}")
 
 
 def bind(source: str, target: str) -> None:
@@ -47,9 +46,7 @@ def mount_tmpfs(target: str, *, size_bytes: int = 0, mode: int = 0o755) -> None:
 
 def unmount(target: str) -> None:
     """Remove the topmost mount at a path. Raises OSError, with EBUSY if it is in use."""
-    if _libc.umount2(os.fsencode(target), UMOUNT_NOFOLLOW) != 0:
-        number = ctypes.get_errno()
-        raise OSError(number, f"unmount {target}: {os.strerror(number)}")
+    checked(libc.umount2(os.fsencode(target), UMOUNT_NOFOLLOW), f"unmount {target}")
 
 
 def mount_points(text: str | None = None, *, containing: str = "") -> list[MountPoint]:

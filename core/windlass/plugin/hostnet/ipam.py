@@ -8,12 +8,12 @@ file serializes the processes that share a state directory.
 import fcntl
 import ipaddress
 import os
-import tempfile
 from collections.abc import Collection, Iterator
 from contextlib import contextmanager, suppress
 from pathlib import Path
 
 from windlass.errors import NetworkDriverError
+from windlass.files import atomic_file, write_atomically
 
 Network = ipaddress.IPv4Network | ipaddress.IPv6Network
 MAX_ID_BYTES = 4096
@@ -67,21 +67,10 @@ class FileIpam:
             chosen = choose_address(self._network, taken.keys(), last)
             if chosen is None:
                 raise NetworkDriverError(f"no free address in pod range {self._network}: {len(taken)} in use")
-            self._write(self._path(chosen), sandbox_id, exclusive=True)
-            self._write(last_file, chosen, exclusive=False)
+            with atomic_file(self._path(chosen), exclusive=True) as file:
+                file.write(sandbox_id.encode())
+            write_atomically(last_file, chosen)
             return chosen
-
-    def _write(self, path: Path, text: str, *, exclusive: bool) -> None:
-        descriptor, name = tempfile.mkstemp(dir=self._directory, prefix=".new-")
-        try:
-            with os.fdopen(descriptor, "w") as file:
-                file.write(text)
-            if exclusive:
-                os.link(name, path)
-            else:
-                Path(name).replace(path)
-        finally:
-            Path(name).unlink(missing_ok=True)
 
     def release(self, sandbox_id: str) -> None:
         """Release the sandbox's address, if it has one."""

@@ -1,20 +1,17 @@
 """Run a thread in another network namespace."""
 
-import ctypes
-import os
 from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
 from typing import BinaryIO
 
+from windlass.libc import checked, libc
+
 _CLONE_NEWNET = 0x40000000
-_libc = ctypes.CDLL(None, use_errno=True)
 
 
 def _setns(namespace: BinaryIO) -> None:
-    if _libc.setns(namespace.fileno(), _CLONE_NEWNET) != 0:
-        number = ctypes.get_errno()
-        raise OSError(number, f"cannot enter the network namespace {namespace.name}: {os.strerror(number)}")
+    checked(libc.setns(namespace.fileno(), _CLONE_NEWNET), f"cannot enter the network namespace {namespace.name}")
 
 
 @contextmanager

@@ -1,20 +1,18 @@
 """An isolated driver's process: `python -m windlass.plugin.isolation.child FD`. It exits with its parent."""
 
 import asyncio
-import ctypes
 import signal
 import socket
 import sys
 from typing import Any
 
+from windlass.libc import die_with_parent
 from windlass.logs import configure_logging
 from windlass.plugin.files import load_module
 from windlass.plugin.introspection import implementations
 from windlass.plugin.isolation.contracts import KINDS, DriverKind, is_plain
 from windlass.plugin.isolation.peer import Peer
 from windlass.plugin.isolation.wire import LENGTH_BYTES, decode, encode, reject_reference
-
-PR_SET_PDEATHSIG = 1
 
 
 def describe(kind: DriverKind, driver: Any) -> dict[str, Any]:
@@ -58,7 +56,7 @@ async def _serve(connection: socket.socket) -> None:
 
 def main() -> None:
     """Serve the driver to the parent process over the inherited socket."""
-    ctypes.CDLL(None).prctl(PR_SET_PDEATHSIG, signal.SIGKILL)
+    die_with_parent()
     signal.signal(signal.SIGINT, signal.SIG_IGN)  # the parent handles Ctrl-C, and then closes the socket
     configure_logging("info")
     asyncio.run(_serve(socket.socket(fileno=int(sys.argv[1]))))

@@ -3,14 +3,14 @@
 import asyncio
 import io
 import os
-import tempfile
 from collections.abc import Callable, Iterator, Mapping
-from contextlib import contextmanager
+from contextlib import ExitStack, contextmanager
 from pathlib import Path
 from typing import IO
 
 from windlass.clock import Clock
 from windlass.errors import BackupError
+from windlass.files import atomic_file
 from windlass.store.backup import encryption
 from windlass.store.backup.format import Summary
 from windlass.store.backup.transfer import back_up
@@ -43,20 +43,16 @@ async def save_backup(
 ) -> Summary:
     """Replace `path` with a backup that only its owner can read. `keys` need a passphrase. Raises BackupError."""
     try:
-        handle, name = tempfile.mkstemp(prefix=f".{path.name}.", dir=path.parent)
-        temporary = Path(name)
-        try:
-            with os.fdopen(handle, "w+b") as file:
-                if passphrase:
-                    plain = io.BytesIO()
-                    summary = await back_up(store, plain, clock)
-                    content = await asyncio.to_thread(encryption.encrypt, plain.getvalue(), keys or {}, passphrase)
-                    await asyncio.to_thread(file.write, content)
-                else:
-                    summary = await back_up(store, file, clock)
-                await asyncio.to_thread(_publish, file, temporary, path)
-        finally:
-            _remove(temporary)
+        with ExitStack() as unfinished:
+            file = unfinished.enter_context(atomic_file(path, sync=True))
+            if passphrase:
+                plain = io.BytesIO()
+                summary = await back_up(store, plain, clock)
+                content = await asyncio.to_thread(encryption.encrypt, plain.getvalue(), keys or {}, passphrase)
+                await asyncio.to_thread(file.write, content)
+            else:
+                summary = await back_up(store, file, clock)
+            await asyncio.to_thread(unfinished.pop_all().close)  # waits for the disk
     except OSError as error:
         raise BackupError(f"cannot write {path}: {error.strerror}") from error
     return summary
@@ -71,13 +67,3 @@ def open_backup(path: Path, passphrase: Callable[[], str]) -> Iterator[tuple[IO[
             yield io.BytesIO(backup), keys
         else:
             yield file, {}
-
-
-def _publish(file: IO[bytes], temporary: Path, path: Path) -> None:
-    file.flush()
-    os.fsync(file.fileno())
-    temporary.replace(path)
-
-
-def _remove(path: Path) -> None:
-    path.unlink(missing_ok=True)

@@ -9,6 +9,7 @@ from contextlib import closing, contextmanager
 from pathlib import Path
 
 from windlass.errors import CorruptStoreError, StoreUnavailableError, UnusableStoreError
+from windlass.files import sync_directory
 from windlass.store.sqlite import database
 
 FILE_NAME = "state.db"
@@ -108,11 +109,7 @@ def _create_unless_present(path: Path) -> None:
     temporary.touch(0o600)
     database.initialize(temporary)
     temporary.rename(target)
-    directory = os.open(target.parent, os.O_RDONLY)
-    try:
-        os.fsync(directory)
-    finally:
-        os.close(directory)
+    sync_directory(target.parent)
 
 
 def _check(connection: sqlite3.Connection, path: Path, *, verify: bool) -> None:

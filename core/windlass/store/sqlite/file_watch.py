@@ -6,6 +6,7 @@ import os
 from collections.abc import Callable
 from pathlib import Path
 
+from windlass.libc import libc
 from windlass.logs import get_logger
 
 _IN_MODIFY = 0x2
@@ -18,7 +19,6 @@ class FileWatch:
     def __init__(self, path: Path, on_ring: Callable[[], None]) -> None:
         self._on_ring = on_ring
         self._loop = asyncio.get_running_loop()
-        libc = ctypes.CDLL(None, use_errno=True)
         try:
             self._descriptor = int(libc.inotify_init1(os.O_NONBLOCK | os.O_CLOEXEC))
             watched = libc.inotify_add_watch(self._descriptor, os.fsencode(path), _IN_MODIFY) >= 0

@@ -1,0 +1,78 @@
+"""Replace files atomically, flush them, and number the backups of logs. The functions block and raise OSError."""
+
+import errno
+import os
+import tempfile
+from collections.abc import Iterator
+from contextlib import contextmanager, suppress
+from pathlib import Path
+from typing import BinaryIO
+
+PRIVATE = 0o600
+NAME_CHARACTERS = 50
+"""How much of a file's name its temporary file keeps. A name has at most 255 bytes."""
+
+
+def write_atomically(path: Path, content: str | bytes, *, mode: int = 0o600, sync: bool = False) -> None:
+    """Replace a file so that a crash leaves the old or the new content. Creates its directory if needed. Raises OSError.
+
+    A crash may leave a temporary file, whose name starts with a dot. With `sync`, the new content survives a power
+    failure too.
+    """
+    path.parent.mkdir(parents=True, exist_ok=True, mode=0o700)
+    with atomic_file(path, mode=mode, sync=sync) as file:
+        file.write(content.encode() if isinstance(content, str) else content)
+
+
+@contextmanager
+def atomic_file(path: Path, *, mode: int = PRIVATE, sync: bool = False, exclusive: bool = False) -> Iterator[BinaryIO]:
+    """Yield a new file, which gets the name `path` if the block succeeds. Several processes may do so at once.
+
+    With `exclusive`, an existing file is kept, and FileExistsError is raised.
+    """
+    descriptor, name = tempfile.mkstemp(prefix=f".{path.name[:NAME_CHARACTERS]}.", dir=path.parent)
+    temporary = Path(name)
+    try:
+        with os.fdopen(descriptor, "w+b") as file:
+            if mode != PRIVATE:  # which it already has; FAT, where a backup may go, rejects any chmod
+                os.fchmod(descriptor, mode)
+            yield file
+            if sync:
+                file.flush()
+                os.fsync(descriptor)
+        if exclusive:
+            path.hardlink_to(temporary)
+        else:
+            temporary.replace(path)
+    finally:
+        temporary.unlink(missing_ok=True)
+    if sync:
+        sync_directory(path.parent)
+
+
+def sync_file(path: Path) -> None:
+    """Wait until a file is on the disk."""
+    descriptor = os.open(path, os.O_RDONLY)
+    try:
+        os.fsync(descriptor)
+    finally:
+        os.close(descriptor)
+
+
+def sync_directory(path: Path) -> None:
+    """Wait until the names in a directory are on the disk, if the directory is readable and its file system can do so."""
+    try:
+        sync_file(path)
+    except OSError as error:
+        if error.errno not in (errno.EACCES, errno.EINVAL):
+            raise
+
+
+def shift_backups(log: Path, count: int) -> Path:
+    """Rename a log's backup `NAME.1` to `NAME.2` and so on, up to `NAME.{count}`. Return `NAME.1`, for the next one."""
+    newest = Path(f"{log}.1")
+    if newest.exists():
+        for number in range(count - 1, 0, -1):
+            with suppress(FileNotFoundError):
+                Path(f"{log}.{number}").replace(f"{log}.{number + 1}")
+    return newest

@@ -17,11 +17,16 @@ def write_atomically(path: Path, content: str | bytes, *, mode: int = 0o600, syn
     """Replace a file so that a crash leaves the old or the new content. Creates its directory if needed. Raises OSError.
 
     A crash may leave a temporary file, whose name starts with a dot. With `sync`, the new content survives a power
-    failure too.
+    failure too. Writing what the file already has works on a full disk.
     """
+    data = content.encode() if isinstance(content, str) else content
     path.parent.mkdir(parents=True, exist_ok=True, mode=0o700)
-    with atomic_file(path, mode=mode, sync=sync) as file:
-        file.write(content.encode() if isinstance(content, str) else content)
+    try:
+        with atomic_file(path, mode=mode, sync=sync) as file:
+            file.write(data)
+    except OSError as error:
+        if error.errno not in (errno.ENOSPC, errno.EDQUOT) or not path.is_file() or path.read_bytes() != data:
+            raise
 
 
 @contextmanager

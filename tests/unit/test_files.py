@@ -1,5 +1,8 @@
 """Atomic writes leave the old or the new file, and nothing else."""
 
+import errno
+import os
+
 import pytest
 
 from windlass.files import atomic_file, shift_backups, write_atomically
@@ -18,10 +21,15 @@ def test_a_write_sets_the_mode_and_accepts_the_longest_name(tmp_path):
     assert contents(path.parent) == {path.name: "second"}
 
 
-def test_a_failed_write_keeps_the_old_file(tmp_path):
+def test_a_full_disk_keeps_the_old_file_and_fails_only_a_change(tmp_path, monkeypatch):
+    def full(_descriptor):
+        raise OSError(errno.ENOSPC, "No space left on device")
+
     write_atomically(tmp_path / "key", "old")
-    with pytest.raises(TypeError):
-        write_atomically(tmp_path / "key", None)
+    monkeypatch.setattr(os, "fsync", full)
+    write_atomically(tmp_path / "key", "old", sync=True)
+    with pytest.raises(OSError, match="No space"):
+        write_atomically(tmp_path / "key", "new", sync=True)
     assert contents(tmp_path) == {"key": "old"}
 
 

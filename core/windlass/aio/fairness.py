@@ -11,12 +11,13 @@ import sys
 import threading
 from collections.abc import AsyncIterator, Callable, Iterator, Sequence
 from concurrent.futures import Future, ThreadPoolExecutor
-from contextlib import contextmanager
+from contextlib import contextmanager, nullcontext
 from functools import cache
 from itertools import islice
 from typing import Any, TypeVar, TypeVarTuple
 
 from windlass.aio.tasks import yield_to_loop
+from windlass.aio.turns import PARTY
 
 T = TypeVar("T")
 Args = TypeVarTuple("Args")
@@ -96,10 +97,12 @@ async def offload(function: Callable[[*Args], T], *args: *Args, when: bool = Tru
         with _working_for(loop):
             return context.run(function, *args)
 
-    call = loop.run_in_executor(_pool(os.getpid()), work)
-    _calls.add(call)
-    call.add_done_callback(_calls.discard)
-    return await call
+    party = PARTY.get()
+    async with nullcontext() if party is None else party.thread:
+        call = loop.run_in_executor(_pool(os.getpid()), work)
+        _calls.add(call)
+        call.add_done_callback(_calls.discard)
+        return await call
 
 
 async def wait_for_offloaded() -> bool:

@@ -24,6 +24,7 @@ from windlass.apiserver.options import GRACE_SECONDS, ServerOptions
 from windlass.errors import ConfigError, WindlassError
 from windlass.gc_tuning import importing_for_life
 from windlass.serving import handover
+from windlass.serving.open_files import raise_open_files_limit
 
 KEEP_ALIVE_SECONDS = 75
 SHARED_MEMORY = Path("/dev/shm")  # noqa: S108 - for private, unlinked files
@@ -140,6 +141,7 @@ def serve(options: ServerOptions) -> None:
     for name in ("apiserver.crt", "apiserver.key", "ca.crt"):
         if not (options.data_dir / "pki" / name).exists():
             raise ConfigError(f"{options.data_dir / 'pki' / name} is missing; `windlass up` creates it")
+    raise_open_files_limit()
     liveness.beat()  # before the fork, so that the workers' heartbeats count for this process
     arbiter = os.getpid()
     try:

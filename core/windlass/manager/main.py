@@ -34,6 +34,7 @@ from windlass.plugin.isolation.watchdog import watched_loop
 from windlass.plugin.loading.manager import PluginManager
 from windlass.plugin.reports.publishing import publish_manager_report
 from windlass.serving.listener import bind
+from windlass.serving.open_files import raise_open_files_limit
 
 DEFAULT_PORT = 10257
 PROCESS = "manager"
@@ -162,6 +163,7 @@ async def run_until_signal(options: ManagerOptions) -> None:
 
 def run_manager(options: ManagerOptions) -> None:
     """Run the manager in this process until a signal. Raises ConfigError when it cannot start."""
+    raise_open_files_limit()
     # Most of what the manager does is HTTPS, which uvloop does in half the time.
     with asyncio.Runner(loop_factory=uvloop.new_event_loop) as runner:
         runner.run(run_until_signal(options))

@@ -10,10 +10,11 @@ from prometheus_client import CONTENT_TYPE_LATEST, generate_latest
 
 from windlass.client.delegation import DelegatedAccess
 from windlass.errors import ApiError
+from windlass.serving.acceptor import Acceptor
 
 Check = Callable[[], Awaitable[str] | str]
 """Returns the reason why a check fails, or '' if it passes."""
-Handler = Callable[[web.Request], Awaitable[web.Response]]
+Handler = Callable[[web.Request], Awaitable[web.StreamResponse]]
 READ_METRICS = {"nonResourceAttributes": {"verb": "get", "path": "/metrics"}}
 
 
@@ -42,6 +43,14 @@ def _metrics_handler(access: DelegatedAccess | None) -> Handler:
     return handle
 
 
+@web.middleware
+async def _one_request(request: web.Request, handler: Handler) -> web.StreamResponse:
+    """Close the connection after the response. Its deadline could otherwise interrupt a later request."""
+    response = await handler(request)
+    response.force_close()
+    return response
+
+
 @asynccontextmanager
 async def serve_probes(
     listener: socket.socket,
@@ -52,15 +61,19 @@ async def serve_probes(
     access: DelegatedAccess | None = None,
 ) -> AsyncIterator[int]:
     """Serve until the context ends, and yield the port. With `access`, `/metrics` requires a token."""
-    app = web.Application()
+    app = web.Application(middlewares=[_one_request])
     app.router.add_get("/livez", _checks_handler(live))
     app.router.add_get("/healthz", _checks_handler(live))
     app.router.add_get("/readyz", _checks_handler(ready))
     app.router.add_get("/metrics", _metrics_handler(access))
     runner = web.AppRunner(app, access_log=None)
     await runner.setup()
+    assert runner.server is not None
+    new_protocol = runner.server
+    acceptor = Acceptor([listener], tls, lambda _link: new_protocol())
     try:
-        await web.SockSite(runner, listener, ssl_context=tls).start()
         yield int(listener.getsockname()[1])
     finally:
+        acceptor.close()
+        listener.close()
         await runner.cleanup()

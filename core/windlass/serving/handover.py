@@ -159,10 +159,12 @@ class Keeper:
     def lend(self, seconds: float = float("inf")) -> None:
         """Lend the sockets until the keeper is replaced or dismissed, but for at most `seconds`. Blocks."""
         deadline = time.monotonic() + seconds
+        poll = select.poll()  # `select` fails for descriptors above 1,023, which a busy server hands over
+        poll.register(self._listener, select.POLLIN)
         while self._is_current():
             if time.monotonic() > deadline:
                 self._path.unlink(missing_ok=True)
-            elif select.select([self._listener], [], [], POLL_SECONDS)[0]:
+            elif poll.poll(POLL_SECONDS * 1000):
                 # The connection stays open: its end shows `dismiss` that this process has exited.
                 with suppress(OSError):
                     self._client, _ = self._listener.accept()

@@ -11,15 +11,16 @@ uvicorn version is pinned.
 
 import asyncio
 from collections.abc import Mapping
-from typing import Any
+from typing import Any, cast
 from urllib.parse import unquote
 
 import httptools
 from uvicorn.protocols.http.httptools_impl import STATUS_LINE, HttpToolsProtocol, RequestResponseCycle
 
 from windlass.aio import yield_to_loop
+from windlass.serving.links import LINK, Link
 from windlass.serving.spdy.upgrade import SpdyUpgrade
-from windlass.serving.websocket import PEER_CERTIFICATE, peer_certificate
+from windlass.serving.websocket import PEER_CERTIFICATE, PeerWebSocketProtocol, peer_certificate
 
 FIRST_REQUEST_SECONDS = 0.5
 HEAD_SECONDS = 30.0
@@ -32,6 +33,8 @@ PIECE_BYTES = 1 << 19
 """Longer bodies are written in pieces of this size. A chunk of a stream is not, so that cancellation cannot truncate it."""
 WRITE_SECONDS = 30.0
 """How long a client may leave a full send buffer unread before it is disconnected."""
+MAX_PIPELINED = 256
+"""The requests that may wait on one connection. Each costs a hundred times its size in memory."""
 NEWLINE, RETURN = b"\n\r"
 BODILESS = frozenset({204, 304})
 
@@ -57,6 +60,7 @@ class Exchange(RequestResponseCycle):
             connection.on_response_complete,
         )
         self._head = b""
+        self._link = connection.link
 
     async def serve(self, app: Any, tasks: set[asyncio.Task[None]]) -> None:
         """Run the application, and leave `tasks` afterwards. A response that it did not complete is a failure."""
@@ -144,12 +148,13 @@ class Exchange(RequestResponseCycle):
 
     def _write(self, data: bytes) -> None:
         head, self._head = self._head, b""
+        write = self._link.write if self._link is not None and self._link.is_limited else self.transport.write
         if head and len(data) <= JOIN_BYTES:
-            self.transport.write(head + data)
+            write(head + data)
             return
         if head:
-            self.transport.write(head)
-        self.transport.write(data)
+            write(head)
+        write(data)
 
     def _end(self) -> None:
         self.response_complete = True
@@ -162,10 +167,14 @@ class Exchange(RequestResponseCycle):
 class PeerCertificateProtocol(HttpToolsProtocol):
     """HTTP/1.1 with the peer certificate, and limits on headers, idle time and clients that do not read."""
 
+    link: Link | None = None
+
     def connection_made(self, transport: asyncio.Transport) -> None:  # type: ignore[override]
         """Read the client certificate and start the timer for the first request's headers."""
         super().connection_made(transport)
-        self._extensions: Mapping[str, Any] = {PEER_CERTIFICATE: peer_certificate(transport)}
+        self._extensions: Mapping[str, Any] = {PEER_CERTIFICATE: peer_certificate(transport), LINK: self.link}
+        if self.link is not None:
+            self.link.transport = transport
         self._in_head = True
         self._head_bytes = 0
         self._idle_until: float | None = None
@@ -176,6 +185,8 @@ class PeerCertificateProtocol(HttpToolsProtocol):
     def data_received(self, data: bytes) -> None:
         """Parse data. The header timer starts only if the headers are incomplete, which is rare."""
         self._head_bytes += len(data)
+        if self.link is not None:
+            self.link.received(len(data))
         super().data_received(data)
         if self._head_bytes > HEAD_BYTES:
             self.send_400_response(f"the request's headers are longer than {HEAD_BYTES} bytes")
@@ -192,6 +203,8 @@ class PeerCertificateProtocol(HttpToolsProtocol):
         """Serve the request, after any earlier ones on this connection."""
         self._in_head, self._head_bytes, self._idle_until = False, 0, None
         self._stop_timer()
+        if self.link is not None:
+            self.link.renew_deadline()
         scope = self.scope
         scope["method"] = self.parser.get_method().decode("ascii")
         scope["http_version"] = version = self.parser.get_http_version()
@@ -205,6 +218,8 @@ class PeerCertificateProtocol(HttpToolsProtocol):
         self.cycle = Exchange(self, keep_alive=version != "1.0" and self.parser.should_keep_alive())
         if before is None or before.response_complete:
             self._start_asgi_task(self.cycle, self.app)
+        elif len(self.pipeline) >= MAX_PIPELINED:
+            raise ValueError("too many pipelined requests")  # uvicorn responds with 400 and closes the connection
         else:
             self.flow.pause_reading()
             self.pipeline.appendleft((self.cycle, self.app))
@@ -223,9 +238,10 @@ class PeerCertificateProtocol(HttpToolsProtocol):
         """Hand the connection over to the protocol that the client requested: WebSocket or SPDY."""
         if self._get_upgrade() == b"websocket":
             super().handle_websocket_upgrade()
+            cast("PeerWebSocketProtocol", self.transport.get_protocol()).adopt(self.link)
             return
         self.connections.discard(self)
-        SpdyUpgrade(self).start()
+        SpdyUpgrade(self, self.link).start()
 
     def on_body(self, body: bytes) -> None:
         """Receive part of the body. The application limits its size."""
@@ -234,6 +250,8 @@ class PeerCertificateProtocol(HttpToolsProtocol):
 
     def on_response_complete(self) -> None:
         """Serve the next request or wait for one. One idle timer is reused; uvicorn sets one per request."""
+        if self.link is not None:
+            self.link.consumed()
         if self.pipeline or self.transport.is_closing():
             super().on_response_complete()
             return
@@ -261,6 +279,8 @@ class PeerCertificateProtocol(HttpToolsProtocol):
         """Cancel the timers."""
         self._in_head = False
         self._stop_timer()
+        if self.link is not None:
+            self.link.forget()
         for timer in (self._write_timer, self._idle_timer):
             if timer is not None:
                 timer.cancel()

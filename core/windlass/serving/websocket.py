@@ -17,6 +17,7 @@ from wsproto.connection import ConnectionState
 from wsproto.events import Ping
 
 from windlass.errors import UnauthorizedError, WindlassError
+from windlass.serving.links import LINK, Link
 
 PEER_CERTIFICATE = "windlass.peercert"
 """Key in the ASGI scope's extensions under which the server puts `ssl.getpeercert()`."""
@@ -78,6 +79,20 @@ class HangUp:
 class PeerWebSocketProtocol(WSProtocol):
     """WebSockets with the peer certificate and the end of the connection in the scope's extensions."""
 
+    _link: Link | None = None
+
+    def adopt(self, link: Link | None) -> None:
+        """Take over the limits of the connection from HTTP, before the application starts."""
+        self._link = link
+        if hasattr(self, "scope"):  # a malformed handshake has none
+            self.scope["extensions"][LINK] = link  # type: ignore[assignment]
+
+    def pause_writing(self) -> None:
+        """Count the data that the client has not read."""
+        super().pause_writing()
+        if self._link is not None:
+            self.loop.call_soon(self._link.check_memory)
+
     def handle_connect(self, event: Any) -> None:
         """Begin a WebSocket; the application starts only after this returns."""
         super().handle_connect(event)
@@ -105,6 +120,8 @@ class PeerWebSocketProtocol(WSProtocol):
         if lost is not None:
             lost.set()
             self._hang_up.close()
+        if self._link is not None:
+            self._link.forget()
         super().connection_lost(exc)
 
 

@@ -13,6 +13,7 @@ import falcon.asgi
 from windlass import ApiError, ForbiddenError
 from windlass.client.delegation import DelegatedAccess
 from windlass.errors import UnauthorizedError
+from windlass.serving.links import link_of
 from windlass.serving.websocket import PEER_CERTIFICATE
 
 API_SERVER_GROUP = "system:masters"
@@ -54,7 +55,11 @@ class Access:
             if self._tokens and subresource in TOKEN_SUBRESOURCES and not peer_subject(req.scope)[0]:
                 wanted = {"verb": "get", "resource": "nodes", "subresource": subresource, "name": self._node_name}
                 await self._tokens.check(req.auth or "", {"resourceAttributes": wanted})
+                owner: str | None = "a bearer token"
             else:
                 check_peer(req.scope)
+                owner = None
         except ApiError as error:
             raise falcon.HTTPError(error.code, description=error.message) from error
+        if (link := link_of(req.scope)) is not None:
+            link.identify(owner)

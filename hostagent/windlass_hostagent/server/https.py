@@ -9,6 +9,7 @@ import uvicorn
 
 from windlass.certificates import Reloader
 from windlass.serving.http import PeerCertificateProtocol
+from windlass.serving.server import LimitedServer
 from windlass.serving.websocket import SETTINGS, PeerWebSocketProtocol
 
 
@@ -35,7 +36,7 @@ def make_config(app: Any, tls: tuple[Path, Path, Path]) -> uvicorn.Config:
 
 async def serve(config: uvicorn.Config, listener: socket.socket) -> None:
     """Serve until cancelled, then close connections within 2 s."""
-    server = uvicorn.Server(config)
+    server = LimitedServer(config)
     config.load()
     server.lifespan = config.lifespan_class(config)
     await server.startup(sockets=[listener])
@@ -47,6 +48,5 @@ async def serve(config: uvicorn.Config, listener: socket.socket) -> None:
         if server.server_state.connections or server.server_state.tasks:
             await server.shutdown(sockets=[listener])
         else:  # uvicorn would sleep for 0.1 s all the same, at the end of each test that has a cluster
-            for acceptor in server.servers:
-                acceptor.close()
+            server.acceptor.close()
             listener.close()

@@ -12,6 +12,7 @@ from urllib.parse import unquote
 
 from uvicorn.protocols.http.httptools_impl import STATUS_LINE, HttpToolsProtocol
 
+from windlass.serving.links import Link
 from windlass.serving.spdy import frames
 from windlass.serving.websocket import DENIAL, LOST, SPDY, HangUp
 
@@ -25,7 +26,8 @@ PING = frames.ping(2)
 class SpdyUpgrade(asyncio.Protocol):
     """Takes a connection over from HTTP after the request's headers. It reads only while the application receives."""
 
-    def __init__(self, http: HttpToolsProtocol) -> None:
+    def __init__(self, http: HttpToolsProtocol, link: Link | None) -> None:
+        self._link = link
         self.transport = http.transport
         self._state = http.server_state
         self._app = http.app
@@ -63,6 +65,8 @@ class SpdyUpgrade(asyncio.Protocol):
         self._state.connections.discard(self)  # type: ignore[arg-type, unused-ignore]
         self._connected = False
         self._hang_up.close()
+        if self._link is not None:
+            self._link.forget()
         for timer in (self._linger, self._ping_timer):
             if timer is not None:
                 timer.cancel()
@@ -72,6 +76,8 @@ class SpdyUpgrade(asyncio.Protocol):
     def pause_writing(self) -> None:
         """Make senders wait."""
         self._writable.clear()
+        if self._link is not None:
+            self._loop.call_soon(self._link.check_memory)
 
     def resume_writing(self) -> None:
         """Let senders continue."""

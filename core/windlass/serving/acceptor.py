@@ -1,0 +1,82 @@
+"""Accepts connections under the limits of `links`.
+
+`loop.create_server` reveals a connection only after its TLS handshake, so idle ones can neither be counted nor closed.
+With uvloop it also hides that the process has run out of file descriptors.
+"""
+
+import asyncio
+import resource
+import socket
+import ssl
+from collections.abc import Callable, Sequence
+from typing import Any
+
+from windlass.logs import get_logger
+from windlass.serving.links import Link, Links
+
+BACKLOG = 2048
+ACCEPTED_AT_ONCE = 8
+"""Each is followed by a TLS handshake, which blocks the loop for about a millisecond."""
+RETRY_SECONDS = 0.1
+log = get_logger(__name__)
+
+
+class Acceptor:
+    """Serves listening sockets from its creation until `close`. `protocol_of` returns the protocol of a new connection."""
+
+    def __init__(
+        self, listeners: Sequence[Any], tls: ssl.SSLContext | None, protocol_of: Callable[[Link], asyncio.Protocol]
+    ) -> None:
+        self._listeners = listeners
+        self._tls = tls
+        self._protocol_of = protocol_of
+        self._loop = asyncio.get_running_loop()
+        self._links = Links(resource.getrlimit(resource.RLIMIT_NOFILE)[0])
+        self._handshakes: set[asyncio.Task[None]] = set()
+        self._retry: asyncio.TimerHandle | None = None
+        for listener in listeners:
+            listener.setblocking(False)
+            listener.listen(BACKLOG)
+        self._resume()
+
+    def close(self) -> None:
+        """Stop accepting. The caller closes the sockets afterwards."""
+        if self._retry is not None:
+            self._retry.cancel()
+        for listener in self._listeners:
+            self._loop.remove_reader(listener.fileno())
+
+    def _resume(self) -> None:
+        for listener in self._listeners:
+            self._loop.add_reader(listener.fileno(), self._accept, listener)
+
+    def _accept(self, listener: socket.socket) -> None:
+        for _ in range(ACCEPTED_AT_ONCE):
+            try:
+                connection, address = listener.accept()
+            except (BlockingIOError, ConnectionAbortedError):
+                return
+            except OSError as error:
+                limit = resource.getrlimit(resource.RLIMIT_NOFILE)[0]
+                self._links.warn("connection_not_accepted", error=str(error), max_open_files=limit)
+                self.close()
+                self._retry = self._loop.call_later(RETRY_SECONDS, self._resume)
+                return
+            link = Link(self._links, address[0])
+            link.handshake = self._loop.create_task(self._open(connection, link))
+            self._handshakes.add(link.handshake)
+            link.handshake.add_done_callback(self._handshakes.discard)
+            self._loop.call_soon(self._links.enforce, self._links.unauthenticated)  # once the task owns the socket
+
+    async def _open(self, connection: socket.socket, link: Link) -> None:
+        try:
+            connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+            transport, _ = await self._loop.connect_accepted_socket(
+                lambda: self._protocol_of(link), connection, ssl=self._tls
+            )
+        except OSError as error:
+            log.debug("handshake_failed", client=link.owner, error=str(error))
+            link.forget()
+        else:
+            if link.handshake is not None:  # otherwise the connection has ended already
+                link.transport, link.handshake = transport, None

@@ -77,3 +77,4 @@ nav:
           - decisions/0012-normal-form.md
           - decisions/0013-slices-and-threads.md
           - decisions/0014-no-compiled-extensions.md
+          - decisions/0015-fair-shares.md

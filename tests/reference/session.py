@@ -109,8 +109,7 @@ class Session:
             conditions = obj.get("status", {}).get("conditions") or ()
             return any(one["type"] == kind.settled and one.get("reason") != "Installing" for one in conditions)
 
-        is_written = kind.settled and (self._is_reference or kind.name != "FlowSchema")
-        return await self._poll(path, is_settled) if is_written else created
+        return await self._poll(path, is_settled) if kind.settled else created
 
     async def _with_status(self, path, stored, status, resource):
         for subresource in sorted(resource.subresources & {"approval", "status"}):

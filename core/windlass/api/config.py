@@ -9,6 +9,8 @@ from windlass.certificates import LIFETIME_SECONDS
 class ApiConfig:
     """Times are in seconds, sizes in bytes.
 
+    `max_read_requests`, `max_write_requests`: their sum is the number of seats that the priority levels share.
+    `max_watches`: the watches and other streams of all users together. No limit applies to `system:masters`.
     `agent_certificate`, `agent_key`: the client certificate for host agents. `agent_ca`: the CA that agents must have.
     `front_proxy`: the directory of the client certificate for aggregated API servers, or ''.
     `certificate_seconds`: the lifetime of the certificates that the cluster issues to its own processes.

@@ -4,12 +4,13 @@ from collections.abc import Callable, Mapping, Sequence
 from typing import Any
 
 from windlass.admission.chain import AdmissionChain
+from windlass.aio.turns import Turns
 from windlass.api.aggregator.aggregation import Aggregation
 from windlass.api.config import ApiConfig
 from windlass.api.discovery.served_kinds import ServedKinds
 from windlass.api.filters.auth import Authentication, Authorization
 from windlass.api.filters.compression import Compression
-from windlass.api.filters.max_in_flight import MaxInFlight
+from windlass.api.filters.flow_control import FlowControl
 from windlass.api.filters.request_info import RequestInfo
 from windlass.api.health import Health
 from windlass.api.http.app import ApiApp
@@ -84,8 +85,11 @@ def build_app(  # noqa: PLR0913 - the parts of a server, all by keyword
     resources = ResourceHandler(registries, connections, config, clock, authorization.check)
     extensions = Extensions(hooks or PluginManager(), [*scheme, *virtual], config, clock)
     extensions.metrics.register(StoreMetrics(scheme, cache))
-    app = ApiApp(config, [RequestInfo(), Compression(config.gzip_threshold_bytes)])
-    app.add_middleware([authentication, MaxInFlight(config, extensions.metrics), authorization])
+    turns = Turns(clock)
+    flow_control = FlowControl(cache, config, turns)
+    extensions.metrics.register(flow_control)
+    app = ApiApp(config, [RequestInfo(), Compression(config.gzip_threshold_bytes)], turns)
+    app.add_middleware([authentication, flow_control, authorization])
     extensions.add_middleware(app)
     app.add_middleware(aggregation)
     routes.add_documents(app, ServedKinds(scheme, custom, aggregation, virtual, address))

@@ -21,6 +21,7 @@ from windlass.apiserver.controllers.bootstrap import create_component_roles, cre
 from windlass.apiserver.controllers.certificate_signer import CertificateSigner
 from windlass.apiserver.controllers.crds import CrdController
 from windlass.apiserver.controllers.dns_service import DnsService
+from windlass.apiserver.controllers.flow_control import FlowControlObjects
 from windlass.apiserver.controllers.kubernetes_service import KubernetesService, advertised_address
 from windlass.apiserver.controllers.node_revocation import NodeRevocation
 from windlass.apiserver.controllers.plugin_reports import PluginReports
@@ -143,6 +144,7 @@ def _controllers(
         CrdController(backend, custom).run,
         ApiServiceController(backend, aggregation, config).run,
         CertificateSigner(backend, options.data_dir / "pki").run,
+        FlowControlObjects(backend).run,
         NodeRevocation(backend).run,
         UnservedObjects(backend).run,
         Retention(backend).run,

@@ -3,10 +3,12 @@
 import asyncio
 import logging
 import os
+import sys
 from collections.abc import Mapping
 from pathlib import Path
 from typing import Any
 
+from gunicorn.arbiter import Arbiter
 from uvicorn_worker import UvicornWorker
 
 from windlass.aio import liveness
@@ -22,6 +24,7 @@ from windlass.logs import configure_logging
 from windlass.plugin.loading.manager import PluginManager
 from windlass.serving import handover
 from windlass.serving.http import PeerCertificateProtocol
+from windlass.serving.server import LimitedServer
 from windlass.serving.websocket import SETTINGS, PeerWebSocketProtocol
 
 
@@ -74,11 +77,15 @@ class Worker(UvicornWorker):  # type: ignore[misc]  # untyped library
         renewal = CertificateRenewal(options.data_dir, options.limits.certificate_seconds, SystemClock())
         background = (reloader.run(), renewal.run(), self._leave_keeper(options.keeper), self._beat())
         tasks = [asyncio.create_task(work) for work in background]
+        server = LimitedServer(self.config)
+        self._install_sigquit_handler()
         try:
-            await super()._serve()
+            await server.serve(sockets=self.sockets)
         finally:
             for task in tasks:
                 task.cancel()
+        if not server.started:
+            sys.exit(Arbiter.WORKER_BOOT_ERROR)
 
 
 def build_server(options: ServerOptions) -> Any:

@@ -7,11 +7,8 @@ import ssl
 from collections import Counter
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack
-from functools import partial
 
 import pytest
-
-from tests.support.waiting import wait_until
 
 JSON = {"Host": "api", "Content-Type": "application/json"}
 MADE_UP = int(os.environ.get("WINDLASS_MADE_UP", "4000"))
@@ -51,23 +48,18 @@ def test_slow_heads_and_bodies_hold_nobody_up(api, lease, configmaps):
     slow = []
     with ExitStack() as stack:
         for number in range(450):
-            in_body = number < 250  # these first: the server cuts off a head after half a minute
-            connection = stack.enter_context(api.connect("admin" if in_body else ""))
+            in_body = number < 250  # these first: the server cuts off a head after ten seconds
+            connection = stack.enter_context(api.connect("node-one" if in_body else ""))
             slow.append(connection)
             if not in_body:
                 connection.sendall(b"GET /api/v1/pods HTTP/1.1\r\nHost: a")
             else:
-                connection.sendall(api.head("POST", configmaps, {**JSON, "Content-Length": "100"}) + b'{"meta')
+                connection.sendall(api.head("PUT", lease, {**JSON, "Content-Length": "100"}) + b'{"meta')
         for number in range(5):
             healthy(api)
             renew(api, lease, number)
-        # More writes than the bound wait for their bodies; one more is told to come back, not left to wait.
-        probe = partial(api.request, "POST", f"{configmaps}?dryRun=All", {"metadata": {"name": "one-more"}})
-        refused = wait_until(lambda: (answer := probe()).status != 201 and answer)
-        assert refused.expect(429)["details"]["retryAfterSeconds"] >= 1
-        assert int(refused.headers["retry-after"]) >= 1
+        api.request("POST", configmaps, {"metadata": {"name": "one-more"}}).expect(201)
         assert sum(map(is_open, slow)) > 200
-    wait_until(lambda: api.request("POST", configmaps, {"metadata": {"name": "one-more"}}).status == 201)
 
 
 def test_everybody_lists_everything_and_leases_are_renewed(api, lease, configmaps):

@@ -1,4 +1,4 @@
-"""FlowSchemas and PriorityLevelConfigurations: served whole, and said to be obeyed by nobody."""
+"""FlowSchemas and PriorityLevelConfigurations: their verbs, defaults, validation and columns."""
 
 import pytest
 
@@ -19,15 +19,20 @@ BODIES = {SCHEMAS: SCHEMA, LEVELS: LEVEL}
 
 
 @pytest.mark.parametrize("where", BODIES, ids=("FlowSchema", "PriorityLevelConfiguration"))
-async def test_every_verb_and_a_warning(api, where):
+async def test_every_verb(api, where):
     """C001, C002."""
     assert "flowcontrol.apiserver.k8s.io/v1" in [
         group["preferredVersion"]["groupVersion"] for group in (await api.get("/apis"))["groups"]
     ]
     plural = where.rpartition("/")[2]
     assert {plural, f"{plural}/status"} <= {one["name"] for one in (await api.get(GROUP))["resources"]}
-    (warning,) = await api.live(where, BODIES[where])
-    assert "not enforced" in warning
+    assert await api.live(where, BODIES[where]) == []
+
+
+async def test_borrowing_gets_a_warning(api):
+    spec = {"type": "Limited", "limited": {**LEVEL["spec"]["limited"], "borrowingLimitPercent": 50}}
+    (warning,) = (await api.call("POST", LEVELS, {"metadata": {"name": "one"}, "spec": spec})).warnings
+    assert "borrowingLimitPercent: has no effect" in warning
 
 
 @pytest.mark.parametrize("where", BODIES, ids=("FlowSchema", "PriorityLevelConfiguration"))
@@ -84,7 +89,7 @@ async def test_refusals_name_the_field(api, where, spec, field):
     [
         (
             SCHEMAS,
-            "Name PriorityLevel MatchingPrecedence DistinguisherMethod Age",
+            "Name PriorityLevel MatchingPrecedence DistinguisherMethod Age MissingPL",
             ["one", "global-default", 9000, "<none>"],
         ),
         (
@@ -98,4 +103,4 @@ async def test_columns(api, where, heads, cells):
     await api.ok("POST", where, {**BODIES[where], "metadata": {"name": "one"}})
     table = await api.get(where, headers={"accept": "application/json;as=Table;v=v1;g=meta.k8s.io"})
     assert [column["name"] for column in table["columnDefinitions"]] == heads.split()
-    assert table["rows"][0]["cells"][:-1] == cells
+    assert table["rows"][0]["cells"][: len(cells)] == cells

@@ -1,4 +1,4 @@
-"""Who may ask, how many at once, and what an unforeseen error looks like."""
+"""Who may ask, and what an unforeseen error looks like."""
 
 import asyncio
 
@@ -82,37 +82,6 @@ async def test_a_store_in_trouble(api, make, error, code):
     answer = await api.call("POST", CMS, make.config_map())
     assert answer.status == code
     assert answer.header("retry-after") == "1"
-
-
-class TestFewRequests:
-    @pytest.fixture
-    def config(self):
-        return ApiConfig(max_read_requests=2, max_write_requests=1)
-
-    async def test_too_many_requests_leave_room_for_health_and_leases(self, api, make, monkeypatch):
-        """A38."""
-        monkeypatch.setattr(type(api.store), "known_revision", None)
-        release, barrier = asyncio.Event(), api.store.barrier
-
-        async def held():
-            await release.wait()
-            return await barrier()
-
-        api.store.barrier = held
-        waiting = [asyncio.create_task(api.call("GET", CMS)) for _ in range(2)]
-        for _ in range(20):
-            await asyncio.sleep(0)
-        refused = await api.call("GET", CMS)
-        assert (refused.status, refused.json["reason"]) == (429, "TooManyRequests")
-        assert refused.header("retry-after") == "1"
-        assert (await api.call("GET", "/livez")).status == 200
-        renewal = {"metadata": {"name": "n1"}, "spec": {"holderIdentity": "n1"}}
-        assert (
-            await api.call("POST", "/apis/coordination.k8s.io/v1/namespaces/kube-node-lease/leases", renewal)
-        ).status == 201
-        release.set()
-        assert [answer.status for answer in await asyncio.gather(*waiting)] == [200, 200]
-        assert (await api.call("GET", CMS)).status == 200
 
 
 class TestLittleTime:

@@ -1,6 +1,5 @@
 """The manifests endpoint: whole files applied and deleted with the caller's own rights."""
 
-import asyncio
 import json
 
 import pytest
@@ -248,12 +247,6 @@ async def test_size_limits(api, monkeypatch):
     assert (await send(api, config_map(value="a" * 3000))).status == 413
     assert (await send(api, *(config_map(name) for name in "abc"))).status == 413
     assert await config_maps(api) == {}
-
-
-@pytest.mark.parametrize("config", [ApiConfig(max_write_requests=2)])
-async def test_concurrent_requests_leave_room_for_their_subrequests(api):
-    answers = await asyncio.gather(*(send(api, config_map(name)) for name in "ab"))
-    assert [(answer.status, answer.json["kind"]) for answer in answers] == [(200, "Manifests"), (429, "Status")]
 
 
 @pytest.fixture

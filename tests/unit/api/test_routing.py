@@ -4,8 +4,6 @@ import asyncio
 
 import pytest
 
-from windlass.api.config import ApiConfig
-
 
 @pytest.mark.parametrize(
     ("method", "path", "status", "allow"),
@@ -34,19 +32,3 @@ async def test_query_that_is_not_utf8_gets_400(api):
     events, sent = asyncio.Queue(), asyncio.Queue()
     await api.app(api.scope("GET", "/api/v1/pods") | {"query_string": b"a=\xff"}, events.get, sent.put)
     assert sent.get_nowait()["status"] == 400
-
-
-@pytest.mark.parametrize("config", [ApiConfig(max_write_requests=1)])
-async def test_cancelled_request_frees_its_slot(api, make):
-    path, reading = "/api/v1/namespaces/default/configmaps", asyncio.Event()
-
-    async def never():
-        reading.set()
-        await asyncio.Event().wait()
-
-    stuck = asyncio.create_task(api.app(api.scope("POST", path), never, asyncio.Queue().put))
-    await reading.wait()
-    assert (await api.call("POST", path, make.config_map())).status == 429
-    stuck.cancel()
-    await asyncio.wait([stuck])
-    assert (await api.call("POST", path, make.config_map())).status == 201

@@ -5,6 +5,7 @@ import asyncio
 import orjson
 
 from tests.support.pods import build_pod
+from windlass.aio.turns import Turns
 from windlass.api.config import ApiConfig
 from windlass.api.filters.request_info import RequestInfo
 from windlass.api.http.app import ApiApp
@@ -68,7 +69,7 @@ class Agents:
 
 async def ask(handler, path, query="", method="GET"):
     """Send a request to the handler's routes, without authentication."""
-    app = ApiApp(ApiConfig(), [RequestInfo()])
+    app = ApiApp(ApiConfig(), [RequestInfo()], Turns(FakeClock()))
     add_resource_metrics(app, handler)
     _, _, body = await whole_answer(app, asgi_scope(method, path, query, {}, b""), b"")
     return orjson.loads(body)

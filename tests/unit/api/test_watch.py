@@ -6,7 +6,6 @@ import json
 
 import pytest
 
-from windlass.api.config import ApiConfig
 from windlass.api.resources import watch as watching
 from windlass.store.cache import kindcache, watcher
 
@@ -252,21 +251,3 @@ async def test_many_watches_share_lines_and_all_get_everything(api, make):
         assert [event["object"]["metadata"]["name"] for event in read.result()] == expected
     for stream in streams:
         await stream.__aexit__(None, None, None)
-
-
-class TestFewWatches:
-    @pytest.fixture
-    def config(self):
-        return ApiConfig(max_watches=2)
-
-    async def test_watches_are_bounded_and_places_come_back(self, api):
-        path = f"{CMS}?watch=1"
-        async with api.watch(path), api.watch(path):
-            refused = await api.call("GET", path)
-            assert refused.status == 429
-            assert refused.header("retry-after") == "1"
-            assert json.loads(refused.body)["reason"] == "TooManyRequests"
-        for _ in range(3):
-            assert (await api.call("HEAD", path)).status == 200
-        async with api.watch(path), api.watch(path):
-            pass

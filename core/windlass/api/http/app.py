@@ -14,6 +14,7 @@ import falcon.media
 import falcon.routing
 import orjson
 
+from windlass.aio.turns import Turns, take_turns
 from windlass.api.config import ApiConfig
 from windlass.api.http.connection import Connection
 from windlass.api.http.context import APP
@@ -30,11 +31,12 @@ Responder = Callable[..., Awaitable[None]]
 class ApiApp(falcon.asgi.App):  # type: ignore[type-arg, unused-ignore]  # its arguments have defaults since Python 3.13
     """Serves HTTP requests, and WebSocket handshakes as GET requests, through the same middleware and routes."""
 
-    def __init__(self, config: ApiConfig, middleware: Iterable[Any]) -> None:
+    def __init__(self, config: ApiConfig, middleware: Iterable[Any], turns: Turns) -> None:
         router = _Router(config.request_timeout_seconds)
         super().__init__(request_type=MediaRequest, middleware=middleware, router=router)
         self.prefixes: set[str] = set()
         """The first path segment of every route."""
+        self._turns = turns
         self._max_body_bytes = config.max_body_bytes
         dumps = partial(orjson.dumps, option=orjson.OPT_NON_STR_KEYS)
         self.resp_options.media_handlers[JSON] = falcon.media.JSONHandler(dumps=dumps)
@@ -59,9 +61,11 @@ class ApiApp(falcon.asgi.App):  # type: ignore[type-arg, unused-ignore]  # its a
             return
         scope[APP] = self
         try:
-            await super().__call__(scope, connection, send)
+            await take_turns(super().__call__(scope, connection, send), self._turns)
         finally:
             connection.occupy(None)
+            if connection.ticket is not None:
+                connection.ticket.close()
             if (on_end := connection.on_end) is not None:
                 connection.on_end = None  # it refers to the request, which would be a cycle
                 on_end()

@@ -1,10 +1,13 @@
 """The ASGI side of one request: its body, the client's disconnect, and what to release when it ends."""
 
 from collections.abc import AsyncIterator, Awaitable, Callable
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from windlass.errors import BadRequestError, TooLargeError
 from windlass.serving.websocket import Receive, Send
+
+if TYPE_CHECKING:
+    from windlass.api.flowcontrol.ticket import Ticket
 
 
 class Connection:
@@ -14,7 +17,19 @@ class Connection:
     request can be rejected by its headers alone, and the request timeout also covers a body that never arrives.
     """
 
-    __slots__ = ("_body", "_events", "_more", "_receive", "_slots", "limit", "on_close", "on_end", "send", "session")
+    __slots__ = (
+        "_body",
+        "_events",
+        "_more",
+        "_receive",
+        "_slots",
+        "limit",
+        "on_close",
+        "on_end",
+        "send",
+        "session",
+        "ticket",
+    )
 
     def __init__(self, receive: Receive, send: Send, limit: int) -> None:
         self._receive = receive
@@ -25,6 +40,7 @@ class Connection:
         """Called when the request ends, even if it is cancelled. The audit log sets it."""
         self.session: Any = None
         """Runs the WebSocket once its handshake is accepted."""
+        self.ticket: Ticket | None = None
         self._body = bytearray()
         self._more = True
         self._events = 0
@@ -45,14 +61,22 @@ class Connection:
         return not self._more and bool(self._body)
 
     async def body(self) -> bytes:
-        """Return the whole body. It is kept, so both middleware and the responder can read it. Raises 400, 413."""
+        """Return the whole body. It is kept, so both middleware and the responder can read it. Raises 400, 413, 429.
+
+        The request gives up its seat meanwhile, because the client may stall.
+        """
+        ticket = self.ticket if self._more and self.ticket is not None and self.ticket.release_seat() else None
         while self._more and len(self._body) <= self.limit:
             self._body += await self._next_chunk()
         self.check_size(len(self._body))
+        if ticket is not None:
+            await ticket.take_seat()
         return bytes(self._body)
 
     async def chunks(self) -> AsyncIterator[bytes]:
-        """Yield the body as it arrives, without a size limit. Raises 400 if it is truncated."""
+        """Yield the body as it arrives, without a size limit or a seat. Raises 400 if it is truncated."""
+        if self.ticket is not None:
+            self.ticket.release_seat()
         if self._body:
             yield bytes(self._body)
         while self._more:
@@ -76,7 +100,7 @@ class Connection:
             continue
 
     def occupy(self, slots: "set[Connection] | None") -> None:
-        """Leave the current max-in-flight class, if any, and join another one unless it is None."""
+        """Leave the current set of requests in flight, if any, and join another one unless it is None."""
         if self._slots is not None:
             self._slots.discard(self)
         self._slots = slots

@@ -7,6 +7,7 @@ from typing import Any
 import falcon.asgi
 
 from windlass.aio import first
+from windlass.aio.turns import paced
 from windlass.api.http.connection import Connection
 from windlass.api.http.request import HANDSHAKE, ApiRequest
 from windlass.api.http.response import ApiResponse, LongBody, Response, SendChunk, Stream, StreamAbortedError, Upgraded
@@ -51,7 +52,7 @@ async def _push(stream: Stream, connection: Connection) -> AsyncIterator[bytes]:
 
     yield b""
     try:
-        await first(stream.run(send), connection.disconnected())
+        await first(paced(stream.run, send), connection.disconnected())
     except StreamAbortedError:
         raise  # an exception is the only way in ASGI to abort a connection
     except Exception as error:
@@ -107,7 +108,7 @@ def _upgraded(req: ApiRequest, result: Response) -> Upgraded:
 
 def _as_websocket(stream: Stream, protocol: str, sender: Callable[[WebSocketPeer], SendChunk]) -> Upgraded:
     async def run(peer: WebSocketPeer) -> None:
-        await first(stream.run(sender(peer)), _discard_messages(peer), peer.lost())
+        await first(paced(stream.run, sender(peer)), paced(_discard_messages, peer), peer.lost())
         await peer.close()
 
     return Upgraded(run, protocol)

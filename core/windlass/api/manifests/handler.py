@@ -7,13 +7,13 @@ import orjson
 
 from windlass.aio.fairness import offload
 from windlass.api.config import ApiConfig
+from windlass.api.flowcontrol.levels import Pool
 from windlass.api.http.body import read_bytes
 from windlass.api.http.request import ApiRequest
 from windlass.api.manifests.body import parse_body
 from windlass.api.manifests.results import summarize
 from windlass.api.resources.handler import context_of
 from windlass.apimachinery.types import Obj
-from windlass.errors import ErrorDetails, TooManyRequestsError
 
 FIELD_MANAGER = "windlass-apply"
 BODY_LIMIT_FACTOR = 3
@@ -28,18 +28,12 @@ class ManifestsHandler:
     def __init__(self, config: ApiConfig) -> None:
         self._max_bytes = config.max_body_bytes * BODY_LIMIT_FACTOR
         self._seconds = config.request_timeout_seconds * TIME_SHARE
-        # Each request holds one write slot and needs another for its subrequests, so they must never take all of them.
-        self._slots = asyncio.Semaphore(max(1, config.max_write_requests // 8))
-        self._parsing = asyncio.Lock()
+        # Each one keeps its parsed objects in memory until it ends.
+        self._batches = Pool("manifests requests", max(1, config.max_write_requests // 8))
 
     async def on_post(self, req: ApiRequest, resp: falcon.asgi.Response) -> None:
         """Respond with a result per object. Raises 400, 413 and 429 before any object is written."""
-        if self._slots.locked():
-            raise TooManyRequestsError(
-                "too many manifests requests are in progress; try again", details=ErrorDetails(retry_after_seconds=1)
-            )
-        async with self._slots:
-            resp.status, summary = await self._process(req)
+        resp.status, summary = await self._process(req)
         resp.data = orjson.dumps(summary, option=orjson.OPT_INDENT_2 | orjson.OPT_APPEND_NEWLINE)
 
     on_delete = on_post
@@ -61,8 +55,9 @@ class ManifestsHandler:
         deadline = asyncio.get_running_loop().time() + self._seconds
         request.connection.limit = self._max_bytes
         body = await read_bytes(request)
-        async with self._parsing:  # more threads would only compete with the event loop for the GIL
-            manifests = await offload(parse_body, body, request.header(b"content-type"), self._max_bytes)
+        if request.connection.ticket is not None:
+            request.connection.ticket.enter(self._batches)
+        manifests = await offload(parse_body, body, request.header(b"content-type"), self._max_bytes)
         batch = Batch(Subrequests(request), options, deadline)
         results = await (batch.apply(manifests) if request.method == "POST" else batch.delete(manifests))
         return summarize(results, dry_run=options.dry_run)

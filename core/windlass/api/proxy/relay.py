@@ -9,6 +9,7 @@ import struct
 from typing import TYPE_CHECKING
 
 from windlass.aio import first
+from windlass.aio.turns import paced
 from windlass.api.proxy.spdy_channels import SpdyChannels
 from windlass.logs import get_logger
 from windlass.serving.websocket import GOING_AWAY, INTERNAL_ERROR, NORMAL, PeerGoneError, WebSocketPeer
@@ -38,7 +39,7 @@ class Relay:
         """Relay until either side closes, then close the other."""
         try:
             async with asyncio.timeout(self._idle_seconds) as self._deadline:
-                await first(self._to_backend(), self._to_client(), self._peer.lost())
+                await first(paced(self._to_backend), paced(self._to_client), self._peer.lost())
         except PeerGoneError:
             log.debug("relay_client_disconnected")
         except TimeoutError:

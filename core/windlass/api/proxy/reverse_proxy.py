@@ -19,6 +19,7 @@ from windlass.api.proxy.relay import Relay
 from windlass.api.proxy.rules import Headers, request_headers, response_headers
 from windlass.errors import BadRequestError, UnavailableError
 from windlass.logs import get_logger
+from windlass.serving.links import link_of
 from windlass.serving.websocket import WebSocketPeer
 
 if TYPE_CHECKING:  # aiohttp is imported where it is used
@@ -190,7 +191,7 @@ class _Body:
 
     async def chunks(self) -> AsyncIterator[bytes]:
         """Yield the body. If the client stops halfway, fail, so that the backend does not treat it as complete."""
-        pieces = self._request.connection.chunks()
+        pieces, link = self._request.connection.chunks(), link_of(self._request.scope)
         while True:
             async with asyncio.timeout(self._idle_seconds):
                 piece = await anext(pieces, None)
@@ -198,6 +199,8 @@ class _Body:
                 break
             if piece:
                 yield piece
+            if link is not None:
+                link.consumed()
         self.ended.set()
 
 

@@ -17,6 +17,7 @@ from prometheus_client import Counter, Gauge
 
 from windlass.aio import SharedTimeout, first
 from windlass.aio.fairness import slices
+from windlass.aio.turns import paced
 from windlass.api.config import ApiConfig
 from windlass.api.http.errors import as_api_error
 from windlass.api.http.negotiation import negotiate
@@ -38,6 +39,8 @@ SEND_TIMEOUT_SECONDS = 30.0
 CROWD = 50
 PAUSE_PER_WATCH_SECONDS = 0.0001
 MAX_PAUSE_SECONDS = 0.1
+EAGER_WATCHES = 100
+"""Further watches of one flow evaluate their selectors in its own turns. Otherwise every write would wait for them."""
 INITIAL_EVENTS_END = "k8s.io/initial-events-end"
 LIST_BLUEPRINT = "kubernetes.io/initial-events-list-blueprint"
 WATCHES = Gauge("apiserver_longrunning_requests", "Open watches.", ["verb", "group", "resource"])
@@ -55,6 +58,7 @@ class WatchOptions:
     announce_end: bool
     bookmarks: bool
     timeout_seconds: float
+    is_lazy: bool
 
 
 class WatchHandler:
@@ -106,6 +110,7 @@ class WatchHandler:
         if wants_initial:
             await registry.backend.cache.kind_cache(registry.kind).build_indexes(selection.fields)
         await wait_for_version(registry.backend, version)
+        ticket = request.connection.ticket
         return WatchOptions(
             selection,
             since=None if wants_initial or version in ("", "0") else parse_revision(version),
@@ -113,6 +118,7 @@ class WatchHandler:
             announce_end=bool(send_initial) and bookmarks,
             bookmarks=bookmarks,
             timeout_seconds=timeout if timeout > 0 else minimum * (1 + random.random()),  # noqa: S311 - spreads load
+            is_lazy=ticket is not None and ticket.open_in_flow > EAGER_WATCHES,
         )
 
 
@@ -143,6 +149,7 @@ def _open(handler: WatchHandler, registry: Registry, renderer: Renderer, options
         watcher = kind_cache.watch(since, selection.namespace, selection.labels, selection.fields)
     except CompactedError as error:
         raise too_old(since, error) from error
+    watcher.is_lazy = options.is_lazy
     return Watch(handler, watcher, _Lines(renderer), options, (initial, since, lambda: cache.revision))
 
 
@@ -246,7 +253,7 @@ class Watch:
         self._handler.active += 1
         try:
             # Not a TaskGroup: in Python 3.11, a cancelled one leaves a reference cycle that holds the whole connection.
-            await first(self._pump(send), self._tick(send))
+            await first(paced(self._pump, send), self._tick(send))
         finally:
             self._handler.active -= 1
 

@@ -1,13 +1,9 @@
-"""flowcontrol.apiserver.k8s.io/v1: API Priority and Fairness.
-
-Both kinds are stored for clients that manage them, with a warning that they have no effect.
-`windlass.api.filters.max_in_flight` limits requests instead.
-"""
+"""flowcontrol.apiserver.k8s.io/v1: API Priority and Fairness. `windlass.api.flowcontrol` enforces both kinds."""
 
 import math
 import re
 from abc import ABC, abstractmethod
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from datetime import datetime
 from typing import Any
 
@@ -19,15 +15,16 @@ from windlass.apimachinery.scheme import Column, Strategy
 from windlass.apimachinery.table import AGE
 from windlass.apimachinery.types import Obj
 from windlass.apis.builtin import builtin_kind
+from windlass.apis.flowcontrol.defaults import AUTO_UPDATE, EXEMPT, LEVELS, MANDATORY, SCHEMAS
 from windlass.apis.meta.v1 import ApiObject, StatusCondition
 from windlass.apis.resources import FLOWSCHEMAS, PRIORITYLEVELCONFIGURATIONS
 from windlass.errors import FieldError
 
 OPENAPI_PREFIX = "io.k8s.api.flowcontrol.v1"
-EXEMPT = "exempt"
+DANGLING = "Dangling"
 SUBJECTS = {"User": "user", "Group": "group", "ServiceAccount": "serviceAccount"}
 SHARES = "Share of the server's concurrency, relative to other levels."
-LENDABLE = "Percentage of its share that other levels can borrow."
+LENDABLE = "Percentage of its share that other levels can borrow. Windlass lends no seats."
 VERBS = ("*", "create", "delete", "deletecollection", "get", "list", "patch", "proxy", "update", "watch")
 MAX_QUEUES = 10_000_000
 MAX_ENTROPY_BITS = 60
@@ -152,7 +149,7 @@ class FlowSchemaStatus(ObjectSchema):
 
 
 class FlowSchema(ApiObject):
-    """Assigns API requests to a priority level. Windlass stores it but does not enforce it."""
+    """Assigns API requests to a priority level."""
 
     openapi_name = f"{OPENAPI_PREFIX}.FlowSchema"
 
@@ -208,7 +205,7 @@ class PriorityLevelConfigurationStatus(ObjectSchema):
 
 
 class PriorityLevelConfiguration(ApiObject):
-    """Defines a priority level's share of API server concurrency. Windlass stores it but does not enforce it."""
+    """Defines a priority level's share of API server concurrency."""
 
     spec = Nested("Concurrency settings of the level.", PriorityLevelConfigurationSpec)
     status = Nested("Observed state of the priority level.", PriorityLevelConfigurationStatus)
@@ -222,6 +219,7 @@ class FlowControlStrategy(Strategy, ABC):
     """Behaviour of both kinds."""
 
     has_generation = True
+    defaults: Sequence[Obj]
 
     def validate(self, obj: Obj) -> list[FieldError]:
         """Require a spec: the schema as Kubernetes publishes it does not."""
@@ -241,14 +239,26 @@ class FlowControlStrategy(Strategy, ABC):
     def validate_spec(self, name: str | None, spec: Mapping[str, Any]) -> Iterator[FieldError]:
         """Check across the fields of the spec."""
 
-    def warnings(self, obj: Obj) -> list[str]:  # noqa: ARG002
-        """Warn that the object does not affect how requests are limited."""
-        return ["spec: stored but not enforced: the API server applies the same limits to all users"]
+    def warnings(self, obj: Obj) -> list[str]:
+        """Warn about a change that is going to be reverted."""
+        metadata = obj["metadata"]
+        name, is_managed = metadata.get("name"), (metadata.get("annotations") or {}).get(AUTO_UPDATE) == "true"
+        if not any(one["metadata"]["name"] == name and one["spec"] != _spec(obj) for one in self.defaults):
+            return []
+        if name in MANDATORY:
+            return [f"spec: the change will be reverted: the spec of {name!r} is fixed"]
+        return [f"spec: the change will be reverted: set the annotation {AUTO_UPDATE} to false"] if is_managed else []
+
+
+def _is_dangling(obj: Obj, _now: datetime) -> str:
+    conditions = (obj.get("status") or {}).get("conditions") or ()
+    return next((one.get("status", "?") for one in conditions if one.get("type") == DANGLING), "?")
 
 
 class FlowSchemaStrategy(FlowControlStrategy):
     """Behaviour of flow schemas."""
 
+    defaults = SCHEMAS
     columns = (
         Column("PriorityLevel", lambda obj, _now: (_spec(obj).get("priorityLevelConfiguration") or {}).get("name", ""),
                description="Priority level of the requests."),
@@ -257,6 +267,7 @@ class FlowSchemaStrategy(FlowControlStrategy):
         Column("DistinguisherMethod", lambda obj, _now: (_spec(obj).get("distinguisherMethod") or {}).get("type", "<none>"),
                description="How requests are divided into flows."),
         AGE,
+        Column("MissingPL", _is_dangling, description="Whether its priority level does not exist."),
     )  # fmt: skip
 
     def validate_spec(self, name: str | None, spec: Mapping[str, Any]) -> Iterator[FieldError]:
@@ -323,6 +334,7 @@ def _queuing(name: str, field: str, description: str) -> Column:
 class PriorityLevelStrategy(FlowControlStrategy):
     """Behaviour of priority levels."""
 
+    defaults = LEVELS
     columns = (
         Column("Type", lambda obj, _now: _spec(obj).get("type", ""), description="Limited or Exempt."),
         Column("NominalConcurrencyShares", lambda obj, _now: _limited(obj).get("nominalConcurrencyShares", "<none>"),
@@ -338,6 +350,12 @@ class PriorityLevelStrategy(FlowControlStrategy):
         spec = obj.get("spec") or {}
         if spec.get("type") == "Exempt" and spec.get("exempt") is None:
             spec["exempt"] = {"lendablePercent": 0, "nominalConcurrencyShares": 0}
+
+    def warnings(self, obj: Obj) -> list[str]:
+        """Also warn that borrowing has no effect."""
+        borrows = _limited(obj).get("borrowingLimitPercent")
+        ignored = ["spec.limited.borrowingLimitPercent: has no effect: a level never exceeds its nominal seats"]
+        return super().warnings(obj) + (ignored if borrows else [])
 
     def validate_spec(self, name: str | None, spec: Mapping[str, Any]) -> Iterator[FieldError]:
         """Check that the fields match the type, and that only `exempt` is unlimited."""
@@ -360,7 +378,8 @@ def _validate_hand(queuing: Mapping[str, int], path: str) -> Iterator[FieldError
         yield invalid(path, size, f"choosing that many of {queues} queues needs more than {MAX_ENTROPY_BITS} hash bits")
 
 
-KINDS = (
-    builtin_kind(FLOWSCHEMAS, FlowSchema, FlowSchemaStrategy(), subresources=("status",)),
-    builtin_kind(PRIORITYLEVELCONFIGURATIONS, PriorityLevelConfiguration, PriorityLevelStrategy(), subresources=("status",)),
-)  # fmt: skip
+SCHEMA_KIND = builtin_kind(FLOWSCHEMAS, FlowSchema, FlowSchemaStrategy(), subresources=("status",))
+LEVEL_KIND = builtin_kind(
+    PRIORITYLEVELCONFIGURATIONS, PriorityLevelConfiguration, PriorityLevelStrategy(), subresources=("status",)
+)
+KINDS = (SCHEMA_KIND, LEVEL_KIND)

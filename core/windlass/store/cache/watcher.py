@@ -38,6 +38,8 @@ class Watcher:
         self._failure: WindlassError | None = None
         self._closed = False
         self._on_close = on_close
+        self.is_lazy = False
+        """Whether `next_batch` evaluates the selectors, so that the reader pays for them instead of the cache."""
 
     @property
     def pending(self) -> int:
@@ -51,9 +53,20 @@ class Watcher:
             for name, operator, value in self.fields.requirements:
                 if operator == "=" and value:
                     return name, value
-        return None
+        return ("metadata.namespace", self.namespace) if self.namespace else None
 
     def offer(self, events: ChangeEvents) -> None:
+        """Buffer a change."""
+        if not self.is_lazy:
+            self._filter(events)
+        elif len(self._past) < BUFFER_EVENTS:
+            self._past.append(events.change)
+            if self._waiter is not None:
+                self._wake()
+        else:
+            self._overflow()
+
+    def _filter(self, events: ChangeEvents) -> None:
         """Buffer the events of a change by which an object enters the selection, changes in it or leaves it."""
         change = events.change
         before = change.old is not None and (self._selects_all or self._selects(change.old))
@@ -70,26 +83,27 @@ class Watcher:
     def _replay_some(self) -> list[CacheEvent]:
         live, self._events = self._events, deque()
         for _ in range(min(len(self._past), REPLAYED_AT_ONCE)):
-            self.offer(self._events_of(self._past.popleft()))
+            self._filter(self._events_of(self._past.popleft()))
         replayed, self._events = list(self._events), live
         return replayed
 
     async def next_batch(self) -> list[CacheEvent]:
         """Wait for events and take the next ones. [] when closed. Raises SlowWatcherError, CompactedError."""
-        while self._past:
-            await yield_to_loop()
-            batch = self._replay_some()
-            if not self._past:
-                self._events.extendleft(reversed(batch))
-            elif batch:
-                return batch
-        while not self._events:
-            if self._failure is not None:
+        while self._past or not self._events:
+            if self._past:
+                await yield_to_loop()
+                batch = self._replay_some()
+                if not self._past:
+                    self._events.extendleft(reversed(batch))
+                elif batch:
+                    return batch
+            elif self._failure is not None:
                 raise self._failure
-            if self._closed:
+            elif self._closed:
                 return []
-            self._waiter = asyncio.get_running_loop().create_future()
-            await self._waiter
+            else:
+                self._waiter = asyncio.get_running_loop().create_future()
+                await self._waiter
         batch = list(self._events)
         self._events.clear()
         return batch
@@ -124,11 +138,14 @@ class Watcher:
         if self._failure is not None:
             return
         if len(self._events) >= BUFFER_EVENTS:
-            self.fail(SlowWatcherError(f"the watcher is too slow: its buffer of {BUFFER_EVENTS} events is full"))
+            self._overflow()
             return
         self._events.append(event)
         if self._waiter is not None:
             self._wake()
+
+    def _overflow(self) -> None:
+        self.fail(SlowWatcherError(f"the watcher is too slow: its buffer of {BUFFER_EVENTS} events is full"))
 
     def _wake(self) -> None:
         if self._waiter is not None and not self._waiter.done():

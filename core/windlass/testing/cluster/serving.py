@@ -10,6 +10,7 @@ from typing import Any
 import uvicorn
 
 from windlass.serving.http import PeerCertificateProtocol
+from windlass.serving.server import LimitedServer
 from windlass.serving.websocket import SETTINGS, PeerWebSocketProtocol
 
 
@@ -37,7 +38,7 @@ async def served(app: Any, listener: socket.socket, pki: Path) -> AsyncIterator[
         ssl_ca_certs=str(pki / "ca.crt"),
         ssl_cert_reqs=ssl.CERT_OPTIONAL,
     )
-    server = uvicorn.Server(config)
+    server = LimitedServer(config)
     config.load()
     if config.ssl is not None:
         config.ssl.num_tickets = 0  # tickets are a third of the server's handshake cost, and no test resumes a session
@@ -47,8 +48,7 @@ async def served(app: Any, listener: socket.socket, pki: Path) -> AsyncIterator[
         yield
     finally:
         # uvicorn's shutdown would wait for the watches, which never finish.
-        for acceptor in server.servers:
-            acceptor.close()
+        server.acceptor.close()
         listener.close()
         for connection in list(server.server_state.connections):
             connection.transport.abort()

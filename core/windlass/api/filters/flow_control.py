@@ -1,0 +1,135 @@
+"""The middleware that admits requests, and its metrics."""
+
+from collections import Counter
+from collections.abc import Iterator
+
+import falcon.asgi
+from prometheus_client import Metric
+from prometheus_client.core import CounterMetricFamily, GaugeMetricFamily
+from prometheus_client.registry import Collector
+
+from windlass.aio import yield_to_loop
+from windlass.aio.turns import Turns
+from windlass.api.config import ApiConfig
+from windlass.api.flowcontrol.levels import Pool
+from windlass.api.flowcontrol.schemas import Classifier, Schema
+from windlass.api.flowcontrol.ticket import Ticket
+from windlass.api.http.connection import Connection
+from windlass.api.http.context import PARENT
+from windlass.api.http.paths import CREATED_STREAMS
+from windlass.api.http.request import READ_VERBS, ApiRequest
+from windlass.api.http.response import LongBody
+from windlass.apis.flowcontrol.defaults import EXEMPT
+from windlass.auth.authz.authorizers import ADMIN_GROUP
+from windlass.plugin.interfaces.authn import ANONYMOUS
+from windlass.serving.links import link_of
+from windlass.store.cache.watchcache import WatchCache
+
+MONITORING_PATHS = ("/healthz/", "/livez/", "/readyz/", "/metrics/")
+KUBERNETES_KINDS = {"readOnly": "read", "mutating": "write"}
+LONG_RUNNING = CREATED_STREAMS | {"log", "proxy"}
+
+
+class FlowControl(Collector):
+    """Gives each request a ticket. A request has a seat from here until its response begins, except while it reads its body."""
+
+    def __init__(self, cache: WatchCache, config: ApiConfig, turns: Turns) -> None:
+        self._classifier = Classifier(cache, config, turns)
+        self._turns = turns
+        self._streams = Pool("watches and streams", config.max_watches)
+        self._open: dict[str, set[Connection]] = {kind: set() for kind in ("read", "write", "watch", "exempt")}
+
+    async def process_request(self, req: ApiRequest, resp: falcon.asgi.Response) -> None:
+        """Wait for a turn and a seat. Raises 429."""
+        user, kind, classifier = req.context.user, _request_kind(req), self._classifier
+        classifier.refresh()
+        is_admin = ADMIN_GROUP in user.groups
+        schema = classifier.schemas[EXEMPT] if is_admin else classifier.classify(req.context.attributes)
+        resp.set_header("x-kubernetes-pf-flowschema-uid", schema.uid)
+        resp.set_header("x-kubernetes-pf-prioritylevel-uid", schema.level.uid)
+        req.connection.occupy(self._open[kind])
+        if user is not ANONYMOUS and (link := link_of(req.scope)) is not None:
+            link.identify(None if is_admin else user.name)
+        if not is_admin:
+            await self._admit(req, schema, is_stream=kind == "watch")
+        schema.dispatched += 1
+
+    async def _admit(self, req: ApiRequest, schema: Schema, *, is_stream: bool) -> None:
+        ticket = req.connection.ticket = Ticket(schema, req.context.attributes)
+        if self._turns.is_busy:
+            await yield_to_loop()  # the next step waits for its turn, so that even rejections are paced
+        if is_stream:
+            ticket.enter(self._streams)
+        # A subrequest uses the seat of its parent. With one of its own, a level full of parents would deadlock.
+        if req.parsed_path.subresource not in LONG_RUNNING and PARENT not in req.scope:
+            await ticket.take_seat()
+
+    async def process_response(self, req: ApiRequest, resp: falcon.asgi.Response, *_outcome: object) -> None:
+        """Free the seat, because the client may never read. Raises 429 if a plugin's stream is one too many."""
+        connection, ticket = req.connection, req.connection.ticket
+        if ticket is not None:
+            ticket.release_seat()
+        if resp.stream is None and resp.sse is None and connection.session is None:
+            connection.occupy(None)
+        elif not isinstance(resp.stream, LongBody):
+            connection.occupy(self._open["watch"])
+            if ticket is not None:
+                ticket.enter(self._streams)
+
+    def collect(self) -> Iterator[Metric]:
+        """Yield the metrics for the registry."""
+        in_flight = GaugeMetricFamily(
+            "apiserver_current_inflight_requests",
+            "Requests in flight: readOnly, mutating, watch or exempt. read and write repeat the first two.",
+            labels=["request_kind"],
+        )
+        for label, kind in ({kind: kind for kind in self._open} | KUBERNETES_KINDS).items():
+            in_flight.add_metric([label], len(self._open[kind]))
+        seats = GaugeMetricFamily(
+            "apiserver_flowcontrol_nominal_limit_seats", "Seats of each priority level.", labels=["priority_level"]
+        )
+        for name, level in self._classifier.levels.items():
+            seats.add_metric([name], 0 if name == EXEMPT else level.seats)
+        yield from (in_flight, seats, *self._schema_metrics())
+
+    def _schema_metrics(self) -> list[Metric]:
+        tickets = [connection.ticket for connections in self._open.values() for connection in connections]
+        seated = Counter(ticket.schema for ticket in tickets if ticket and ticket.has_seat)
+        waiting = Counter(ticket.schema for ticket in tickets if ticket and ticket.is_queued)
+        dispatched = CounterMetricFamily(
+            "apiserver_flowcontrol_dispatched_requests",
+            "Requests that were admitted.",
+            labels=["flow_schema", "priority_level"],
+        )
+        rejected = CounterMetricFamily(
+            "apiserver_flowcontrol_rejected_requests",
+            "Requests that got 429. The reason is concurrency-limit, queue-full or time-out.",
+            labels=["flow_schema", "priority_level", "reason"],
+        )
+        executing = GaugeMetricFamily(
+            "apiserver_flowcontrol_current_executing_requests",
+            "Requests that have a seat.",
+            labels=["flow_schema", "priority_level"],
+        )
+        queued = GaugeMetricFamily(
+            "apiserver_flowcontrol_current_inqueue_requests",
+            "Requests that wait for a seat.",
+            labels=["flow_schema", "priority_level"],
+        )
+        for schema in self._classifier.schemas.values():
+            labels = [schema.name, schema.level.name]
+            dispatched.add_metric(labels, schema.dispatched)
+            executing.add_metric(labels, seated[schema])
+            queued.add_metric(labels, waiting[schema])
+            for reason, count in schema.rejected.items():
+                rejected.add_metric([*labels, reason], count)
+        return [dispatched, rejected, executing, queued]
+
+
+def _request_kind(req: ApiRequest) -> str:
+    path, verb = req.parsed_path, req.context.verb
+    if not path.plural and f"{path.text}/".startswith(MONITORING_PATHS):
+        return "exempt"
+    if verb == "watch" or path.subresource in LONG_RUNNING:
+        return "watch"
+    return "read" if verb in READ_VERBS else "write"

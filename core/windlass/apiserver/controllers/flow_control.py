@@ -1,0 +1,92 @@
+"""Keeps the default FlowSchemas and priority levels in place, and sets each FlowSchema's condition `Dangling`."""
+
+from collections.abc import Callable, Iterable
+from contextlib import suppress
+
+from windlass.aio import every, first
+from windlass.apimachinery.apply import envelope
+from windlass.apimachinery.meta import new_uid
+from windlass.apimachinery.scheme import KindDefinition
+from windlass.apimachinery.types import Obj
+from windlass.apis.flowcontrol.defaults import AUTO_UPDATE, LEVELS, MANDATORY, SCHEMAS
+from windlass.apis.flowcontrol.v1 import DANGLING, LEVEL_KIND, SCHEMA_KIND
+from windlass.clock import rfc3339
+from windlass.errors import CompactedError, KeyExistsError, RevisionMismatchError
+from windlass.logs import get_logger
+from windlass.registry.backend import Backend
+
+log = get_logger(__name__)
+
+
+class FlowControlObjects:
+    """Every API server runs this. A write that loses to another one is followed by that one's event."""
+
+    def __init__(self, backend: Backend) -> None:
+        self._backend = backend
+        self._levels = backend.cache.kind_cache(LEVEL_KIND)
+        self._schemas = backend.cache.kind_cache(SCHEMA_KIND)
+
+    async def run(self) -> None:
+        """Reconcile after each change of either kind."""
+        cache = self._backend.cache
+        while True:
+            await cache.wait_synced()
+            watchers = [kind_cache.watch(cache.revision) for kind_cache in (self._levels, self._schemas)]
+            try:
+                await every(
+                    self._keep(LEVEL_KIND, LEVELS, dict), self._keep(SCHEMA_KIND, SCHEMAS, self._with_condition)
+                )
+                with suppress(CompactedError):  # the cache lists the store again
+                    await first(*(watcher.next_batch() for watcher in watchers))
+            finally:
+                for watcher in watchers:
+                    watcher.close()
+
+    async def _keep(self, kind: KindDefinition, defaults: Iterable[Obj], with_status: Callable[[Obj], Obj]) -> None:
+        missing = {obj["metadata"]["name"]: obj for obj in defaults}
+        writes = []
+        for cached in self._backend.cache.kind_cache(kind).select():
+            current = envelope.parse(cached.encoded)
+            del current.obj["metadata"]["resourceVersion"]
+            wanted = with_status(_restored(current.obj, missing.pop(cached.name, None)))
+            if wanted != current.obj:
+                writes.append(self._write(kind, cached.name, current.with_obj(wanted).encode(), cached.revision))
+        for name, default in missing.items():
+            identity = {"uid": new_uid(), "creationTimestamp": rfc3339(self._backend.clock.now())}
+            created = with_status(default | {"metadata": default["metadata"] | identity})
+            writes.append(self._write(kind, name, envelope.dump_object(created), None))
+        await every(*writes)
+
+    async def _write(self, kind: KindDefinition, name: str, value: bytes, revision: int | None) -> None:
+        store, key = self._backend.store, f"{kind.storage_prefix}_/{name}"
+        try:
+            await (store.create(key, value) if revision is None else store.update(key, value, revision=revision))
+        except (KeyExistsError, RevisionMismatchError):
+            log.debug("changed_by_another_server", key=key)
+
+    def _with_condition(self, schema: Obj) -> Obj:
+        level = schema["spec"]["priorityLevelConfiguration"]["name"]
+        exists = self._levels.get("", level) is not None or any(obj["metadata"]["name"] == level for obj in LEVELS)
+        wanted = {
+            "type": DANGLING,
+            "status": "False" if exists else "True",
+            "reason": "Found" if exists else "NotFound",
+            "message": f'priority level "{level}" '
+            + ("exists" if exists else "does not exist, so this schema is ignored"),
+        }
+        conditions = schema.get("status", {}).get("conditions") or []
+        if any(wanted.items() <= condition.items() for condition in conditions):
+            return schema
+        others = [condition for condition in conditions if condition.get("type") != DANGLING]
+        wanted["lastTransitionTime"] = rfc3339(self._backend.clock.now())
+        return schema | {"status": {"conditions": [*others, wanted]}}
+
+
+def _restored(obj: Obj, default: Obj | None) -> Obj:
+    """Return an object with the default spec, unless an administrator has taken it over."""
+    metadata = obj["metadata"]
+    if default is None or obj["spec"] == default["spec"]:
+        return obj
+    if metadata["name"] not in MANDATORY and metadata.get("annotations", {}).get(AUTO_UPDATE) != "true":
+        return obj
+    return obj | {"metadata": metadata | {"generation": metadata.get("generation", 0) + 1}, "spec": default["spec"]}

@@ -32,13 +32,15 @@ class Report:
     """Collects unknown fields and errors, at most MAX_FINDINGS of each. `root` is the name of the decoded type.
 
     `trusted` is a part of the input that comes from the store. An `often_equal` field with that value is only copied.
+    `is_partial` marks an applied configuration, for which a schema's hooks do not run.
     """
 
-    __slots__ = ("errors", "root", "trusted", "unknown")
+    __slots__ = ("errors", "is_partial", "root", "trusted", "unknown")
 
     def __init__(self, root: str) -> None:
         self.root = root
         self.trusted: Any = None
+        self.is_partial = False
         self.errors: list[FieldError] = []
         self.unknown: list[str] = []
 

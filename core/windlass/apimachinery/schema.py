@@ -24,6 +24,7 @@ import sys
 from collections.abc import Callable, Mapping, Sequence
 from datetime import datetime
 from functools import lru_cache
+from types import MappingProxyType
 from typing import Any, ClassVar
 
 import marshmallow
@@ -56,11 +57,23 @@ def _run_checks(checks: Sequence[FieldCheck], value: Any, path: str) -> None:
         raise marshmallow.ValidationError(messages)
 
 
+def _as_check(validator: Callable[[Any], Any]) -> FieldCheck:
+    def check(value: Any, path: str) -> list[FieldError]:
+        try:
+            validator(value)
+        except marshmallow.ValidationError as error:
+            return [field_errors.invalid(path, value, str(message)) for message in error.messages]
+        return []
+
+    return check
+
+
 class ApiField(fields.Field[Any]):
     """Common part of every field.
 
     `description`: one sentence of our own for `kubectl explain`. `default`: constant filled in when absent (copied).
-    `checks`: further checks. `patch_strategy`/`patch_merge_key`: strategic merge (`merge`, `replace`,
+    `checks` and marshmallow's `validate`: further checks.
+    `patch_strategy`/`patch_merge_key`: strategic merge (`merge`, `replace`,
     `retainKeys`, combined by comma). `list_type`/`list_map_keys`: server-side apply. `immutable`: may not be changed
     or removed once set. List items and map entries may still be added and removed; items are matched by their merge
     keys, or else by position. An explicit null counts as absent, as in Kubernetes. In a built-in kind so does an
@@ -75,6 +88,10 @@ class ApiField(fields.Field[Any]):
     """What a null means as a list item or a map value; None if the item is dropped."""
     keeps_empty = False
     """Set on the few lists and maps of built-in kinds where Kubernetes rejects an empty one but accepts none."""
+    origin: fields.Field[Any] | None = None
+    """The marshmallow field that this one was translated from; see `windlass.apimachinery.plain`."""
+    published: Mapping[str, Any] = MappingProxyType({})
+    """The OpenAPI keywords of `origin`."""
 
     def __init__(  # noqa: PLR0913
         self,
@@ -86,6 +103,7 @@ class ApiField(fields.Field[Any]):
         checks: Sequence[FieldCheck] = (),
         immutable: bool = False,
         allow_empty: bool = False,
+        validate: Callable[[Any], Any] | Sequence[Callable[[Any], Any]] = (),
     ) -> None:
         super().__init__(
             data_key=data_key,
@@ -98,7 +116,7 @@ class ApiField(fields.Field[Any]):
         self.default_value = default
         # A required field with a default is never missing here, but OpenAPI still publishes it as required.
         self.published_required = required
-        self.checks = tuple(checks)
+        self.checks = (*checks, *map(_as_check, [validate] if callable(validate) else validate))
         self.immutable = immutable
         self.allow_empty = allow_empty
 

@@ -33,6 +33,17 @@ class Section(Schema):
 def register_config_schema():
     return {"section": "odd", "schema": Section}
 """
+KIND = """
+from marshmallow import post_dump
+from windlass.kinds import ApiObject, KindDefinition
+
+class Pool(ApiObject):
+    %s
+
+@hookimpl
+def register_kinds():
+    return [KindDefinition("example.org", "v1", "Pool", "pools", "pool", True, Pool)]
+"""
 PROFILE = "[plugins.config.windlass-scheduler.profiles.batch.plugins.%s]\n%s"
 
 
@@ -72,6 +83,10 @@ def check(tmp_path, monkeypatch):
     [
         ("def register_controllers(): ...", "register_controllers is never called: mark it with @windlass.hookimpl"),
         (SCHEMA + "def on_startup(): ...", "on_startup is never called"),
+        (KIND % "size = fields.Function(len)", "kind Pool: Pool.size: a field that is only dumped is ignored"),
+        (KIND % "token = fields.String(load_only=True)", "Pool.token: load_only has no effect"),
+        (KIND % "spec = fields.Nested('Missing')", "Pool.spec is ignored: RegistryError"),
+        (KIND % "wrap = post_dump(lambda self, data, **_: data)", "Pool.wrap is never called"),
         ("def register_controler(): ...", "implements no hook"),
         (driver("scheduler_plugins", "async def filter(self, pod, nodes): ..."), "Mine.filter must not be `async def`"),
         (driver("scheduler_plugins", "def permit(self, pod, node): ..."), "Mine.permit must be `async def`"),

@@ -8,6 +8,7 @@ from windlass.apimachinery.apply.steps import FIELD
 from windlass.apimachinery.apply.structural import UNTYPED, OpenFieldsShape, shape_of_structure
 from windlass.apimachinery.decoding.decode import KNOWN_SCHEMAS, struct_of
 from windlass.apimachinery.decoding.normal import empty_object
+from windlass.apimachinery.plain.values import reads_undeclared
 from windlass.apimachinery.schema import ApiField, ListOf, MapOf, Nested, ObjectSchema, Structured
 from windlass.caches import transient
 
@@ -54,13 +55,14 @@ class _Lazy(FieldsShape):
     def __init__(self, schema: type[ObjectSchema]) -> None:
         super().__init__({})
         self._fields = schema.wire_fields()
+        self._is_open = reads_undeclared(schema)
 
     def typed(self, name: str) -> tuple[str, Typed] | None:
         """Return the step to a field and its shape."""
         known = self._steps.get(name)
         if known is None and name in self._fields:
             known = self._steps[name] = (FIELD + name, field_shape(self._fields[name]))
-        return known
+        return (FIELD + name, UNTYPED) if known is None and self._is_open else known
 
 
 UNOWNED_METADATA = frozenset(
@@ -87,7 +89,7 @@ def object_shape(schema: type[ObjectSchema], *, has_status: bool) -> FieldsShape
     excluded = ("apiVersion", "kind", *(("status",) if has_status else ()))
     fields = {name: field_shape(field) for name, field in schema.wire_fields().items() if name not in excluded}
     fields["metadata"] = FieldsShape(_metadata_fields(schema))
-    shape = OpenFieldsShape(fields, excluded) if schema.keeps_unknown else FieldsShape(fields)
+    shape = OpenFieldsShape(fields, excluded) if reads_undeclared(schema) else FieldsShape(fields)
     shape.empty = {**empty_object(struct_of(schema)), "metadata": {}}
     return shape
 

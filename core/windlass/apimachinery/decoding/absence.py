@@ -12,6 +12,7 @@ from typing import Any
 import orjson
 
 from windlass.apimachinery import field_errors
+from windlass.apimachinery.decoding import translated
 from windlass.apimachinery.decoding.gotypes import GoField
 from windlass.apimachinery.decoding.leaves import Decoder
 from windlass.apimachinery.report import Node, Report, path_of
@@ -35,6 +36,8 @@ def absent_type(field: ApiField, go: GoField | None) -> type | None:
 
 def filler(name: str, field: ApiField, go: GoField | None, decoder: Decoder) -> Filler | None:
     """Return the handler for a field that is absent; None if the field just stays absent."""
+    if field.origin is not None:
+        return translated.filler(name, field, field.origin, decoder)
     default = field.default_value
     if go is None:
         if default is None:

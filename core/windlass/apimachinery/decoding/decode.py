@@ -16,12 +16,14 @@ from typing import Any, NamedTuple
 import orjson
 
 from windlass.apimachinery import field_errors
+from windlass.apimachinery.decoding import translated
 from windlass.apimachinery.decoding.absence import absent_type, filler
 from windlass.apimachinery.decoding.gotypes import json_fields, object_struct, structs, zero_of
 from windlass.apimachinery.decoding.leaves import Decoder, leaf_decoder, plain_type
 from windlass.apimachinery.field_errors import TYPE_INVALID
 from windlass.apimachinery.memoize import once_for_equals
 from windlass.apimachinery.meta import deep_copy_json
+from windlass.apimachinery.plain.values import TranslatedSchema
 from windlass.apimachinery.report import DROP, Node, Report, path_of
 from windlass.apimachinery.schema import (
     AnyValue,
@@ -65,6 +67,7 @@ def decode(
 def decode_as_sent(schema: type[ObjectSchema], raw: Mapping[str, Any]) -> Decoded:
     """Like `decode`, but keep zero values as they are. In an applied configuration, they differ from absent fields."""
     report = Report(_type_name(schema))
+    report.is_partial = True
     obj = _object_decoder(schema, "")(raw, report, None)
     return Decoded({} if obj is DROP else obj, report.unknown, report.errors)
 
@@ -94,6 +97,13 @@ def _type_name(schema: type[ObjectSchema]) -> str:
 
 def field_decoder(field: ApiField, go_type: str = "") -> Decoder:
     """Compile the decoder of one field's values (never null)."""
+    if field.origin is None:
+        return _declared_decoder(field, go_type)
+    container = _declared_decoder(field, go_type) if isinstance(field, Nested | ListOf | MapOf) else None
+    return translated.field_decoder(field, field.origin, container)
+
+
+def _declared_decoder(field: ApiField, go_type: str) -> Decoder:
     if isinstance(field, Nested):
         return _with_checks(field, _nested_decoder(field, object_struct(go_type)))
     if isinstance(field, ListOf):
@@ -154,6 +164,8 @@ def _either_decoder(field: Either, struct: str) -> Decoder:
 def _item_decoder(item: "type[ObjectSchema] | ApiField", go_type: str) -> Decoder:
     """Compile the decoder of a list's items or a map's values. In a Go type, null is the zero value and is checked."""
     decoder = field_decoder(Nested("", item) if isinstance(item, type) else item, go_type)
+    if not isinstance(item, type) and item.origin is not None:
+        return decoder  # `allow_none` decides about null
     zero = zero_of(go_type) if go_type else None
     unchecked = DROP if isinstance(item, type) or item.zero is None else item.zero
 
@@ -218,7 +230,14 @@ def _map_decoder(field: MapOf, value_type: str) -> Decoder:
 
 @transient
 @lru_cache(maxsize=KNOWN_SCHEMAS)
-def _object_decoder(schema: type[ObjectSchema], struct: str) -> ObjectDecoder:  # noqa: C901 - one closure, for speed
+def _object_decoder(schema: type[ObjectSchema], struct: str) -> ObjectDecoder:
+    decoder = _fields_decoder(schema, struct)
+    if issubclass(schema, TranslatedSchema) and schema.has_hooks:
+        return translated.hooks_decoder(schema, decoder)
+    return decoder
+
+
+def _fields_decoder(schema: type[ObjectSchema], struct: str) -> ObjectDecoder:  # noqa: C901 - one closure, for speed
     fields, go_fields = schema.wire_fields(), json_fields(struct) if struct else {}
     plain = {name: found for name, field in fields.items() if (found := plain_type(field)) is not None}
     decoders = {

@@ -153,6 +153,13 @@ class Definitions:
 
     def _value(self, field: ApiField) -> Json:
         """Return what a field's values look like, without the field's own description."""
+        if field.origin is None:
+            return self._declared_value(field)
+        if isinstance(field, Nested | ListOf | MapOf):
+            return {**field.published, **self._declared_value(field)}
+        return dict(field.published) or {KEEPS_UNKNOWN: True}
+
+    def _declared_value(self, field: ApiField) -> Json:
         for cls, name in _NAMED_SCALARS:
             if isinstance(field, cls):
                 return self.reference(name)
@@ -174,7 +181,7 @@ class Definitions:
         if isinstance(item, type):
             return self.reference(self.add(item))
         made = self._value(item)
-        return made if "$ref" in made else {**made, **({"default": ""} if made == {"type": "string"} else {})}
+        return {**made, "default": ""} if made == {"type": "string"} and item.origin is None else made
 
 
 def _scalar(field: ApiField) -> Json:

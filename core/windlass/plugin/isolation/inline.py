@@ -84,6 +84,15 @@ class NamedAuthorizer:
             self.rules = _named(calls, "rules", driver.rules, shows_text=False)
 
 
+def translated_kind(kind: KindDefinition) -> tuple[KindDefinition, list[str]]:
+    """Return a third-party kind whose ordinary marshmallow features work, and those that cannot."""
+    from windlass.apimachinery.plain.schemas import translate  # noqa: PLC0415 - agents load no schemas
+    from windlass.apis.meta.v1 import ApiObject  # noqa: PLC0415
+
+    schema, mistakes = translate(kind.schema, ApiObject)
+    return replace(kind, schema=schema), [f"kind {kind.kind}: {mistake}" for mistake in mistakes]
+
+
 def named_kind(kind: KindDefinition, calls: PluginCalls) -> KindDefinition:
     """Return a copy of a third-party kind whose strategy, columns and conversions name the plugin when they fail."""
     from windlass.apimachinery.decoding.decode import struct_of  # noqa: PLC0415 - agents load no schemas

@@ -27,7 +27,7 @@ from windlass.plugin import hookspecs
 from windlass.plugin.files import find_files
 from windlass.plugin.introspection import REGISTERING_HOOKS, SPECS, implementations
 from windlass.plugin.isolation.guarding import GuardedAdmission, GuardedMethods, PluginCalls
-from windlass.plugin.isolation.inline import NamedAuthenticator, NamedAuthorizer, named_kind
+from windlass.plugin.isolation.inline import NamedAuthenticator, NamedAuthorizer, named_kind, translated_kind
 from windlass.plugin.isolation.startup import call_with_deadline
 from windlass.plugin.loading.config import ISOLATE, validate_section
 from windlass.plugin.loading.contract import COMPLETE_DRIVERS, protocol_mismatch, unknown_hook_error
@@ -356,7 +356,9 @@ class PluginManager:
         """Make a third-party registration check its driver and guard it; see `windlass.plugin.isolation.guarding`."""
         guard = GUARDS.get(hook)
         if author.is_third_party and isinstance(registration, KindDefinition):
-            return named_kind(registration, self.calls_of(author.name))
+            kind, mistakes = translated_kind(registration)
+            author.note_mistakes(mistakes)
+            return named_kind(kind, self.calls_of(author.name))
         if not author.is_third_party or (guard is None and (hook not in HOST_DRIVERS or self.records[owner].isolated)):
             return registration
 

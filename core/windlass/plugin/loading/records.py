@@ -1,5 +1,6 @@
 """The records of plugins and of hook calls."""
 
+from collections.abc import Iterable
 from dataclasses import dataclass, field
 from enum import StrEnum
 from typing import Any
@@ -81,6 +82,13 @@ class PluginRecord:
         self.state, self.reason, self.traceback = PluginState.FAILED, reason, trace
         self.breaks_contract = breaks_contract
         log.error("plugin_failed", plugin=self.name, distribution=self.distribution, reason=reason)
+
+    def note_mistakes(self, mistakes: Iterable[str]) -> None:
+        """Add the mistakes that are new, and log them."""
+        for mistake in mistakes:
+            if mistake not in self.mistakes:
+                self.mistakes.append(mistake)
+                log.warning("plugin_mistake", detail=f"{self.title}: {mistake}")
 
     def as_dict(self) -> dict[str, Any]:
         """Return the record in wire form, for the API and `plugins list -o json`."""

@@ -14,6 +14,7 @@ from windlass.apimachinery.apply.envelope import Envelope
 from windlass.apimachinery.decoding.decode import struct_of
 from windlass.apimachinery.immutability import immutable_changes
 from windlass.apimachinery.meta import deep_copy_json
+from windlass.apimachinery.plain.values import TranslatedSchema
 from windlass.apimachinery.scheme import KindDefinition, Strategy
 from windlass.apimachinery.types import Obj
 from windlass.clock import rfc3339
@@ -165,7 +166,8 @@ def _decode(
     carry_over(target.kind, new, current.obj)
     if target.subresource != "status":
         context.warnings += target.kind.strategy.drop_disabled_fields(new, current.obj)
-    if errors:
+    # A marshmallow hook may compare the part that this endpoint writes with the stored rest, which it has not seen yet.
+    if errors or issubclass(target.kind.schema, TranslatedSchema):
         _check_schema(backend, target, new, current.obj)
     return new
 

@@ -11,7 +11,7 @@ from windlass.apimachinery.apply.fieldset import (
     intersection,
     paths,
     recursive_difference,
-    union,
+    union_of,
 )
 from windlass.apimachinery.apply.managers import (
     APPLY,
@@ -123,9 +123,8 @@ def _abandoned(last: Entry, owners: Sequence[Entry]) -> FieldSet:
     A nested object stays while a field below it has an owner. A list item is removed with all its fields once the item
     itself has none.
     """
-    kept: FieldSet = {"f:metadata": LEAF}  # the name is in there: whoever applies names it
-    for entry in owners:
-        kept = union(kept, entry["fieldsV1"])
+    named: FieldSet = {"f:metadata": LEAF}  # the name is in there: whoever applies names it
+    kept = union_of([named, *(entry["fieldsV1"] for entry in owners)])
     return difference(with_parents(last["fieldsV1"]), with_parents(kept))
 
 

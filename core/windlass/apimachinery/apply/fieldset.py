@@ -9,7 +9,7 @@ a node without members does not occur. The root is no member itself: `{}` there 
 Nodes are shared between sets, so they must never be changed: every function returns new nodes, or the old ones.
 """
 
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from typing import Any
 
 from windlass.apimachinery.apply.steps import step_text
@@ -56,17 +56,38 @@ def _union_nodes(one: FieldSet, other: FieldSet) -> FieldSet:
     return _union(one, other)
 
 
+def union_of(sets: Iterable[FieldSet]) -> FieldSet:
+    """Return what is in any of the sets. Unlike repeated `union`, it does not copy the result for each of them."""
+    by_step: dict[str, list[FieldSet]] = {}
+    for one in sets:
+        for step, node in one.items():
+            by_step.setdefault(step, []).append(node)
+    return {step: _union_of_nodes(nodes) for step, nodes in by_step.items()}
+
+
+def _union_of_nodes(nodes: list[FieldSet]) -> FieldSet:
+    if len(nodes) == 1 or not any(nodes):
+        return nodes[0]
+    return union_of(node or {SELF: LEAF} for node in nodes)
+
+
 def difference(one: FieldSet, other: FieldSet) -> FieldSet:
     """Return what is in the first set and not, itself, in the second; fields below a member of the second stay."""
     kept = one
-    for step, node in other.items():
-        known = kept.get(step)
-        if known is None:
+    # A large change is compared with each manager, and a large manager with each change: walk the smaller set.
+    for step in one if len(one) < len(other) else other:
+        known, node = one.get(step), other.get(step)
+        if known is None or node is None:
             continue
-        left = _node(difference(_below(known), _below(node)), member=is_member(known) and not is_member(node))
+        left = _node(difference(_below(known), node), member=is_member(known) and not is_member(node))
         if left is known or left == known:
             continue
-        kept = {key: value for key, value in kept.items() if key != step} if left is None else {**kept, step: left}
+        if kept is one:
+            kept = dict(one)  # mostly nothing is removed, and the set stays what it was
+        if left is None:
+            del kept[step]
+        else:
+            kept[step] = left
     return kept
 
 
@@ -93,7 +114,7 @@ def intersection(one: FieldSet, other: FieldSet) -> FieldSet:
         known = other.get(step)
         if known is None:
             continue
-        shared = _node(intersection(_below(node), _below(known)), member=is_member(node) and is_member(known))
+        shared = _node(intersection(_below(node), known), member=is_member(node) and is_member(known))
         if shared is not None:
             both[step] = shared
     return both

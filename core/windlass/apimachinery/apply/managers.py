@@ -108,8 +108,8 @@ def capped(entries: list[Entry]) -> list[Entry]:
         buckets[version] = Writer(ANCIENT_CHANGES, UPDATE, version).entry(fields, entry.get("time", ""))
         excess -= 1
     dropped = {id(entry) for entry in gone}
-    merged = [entry for entry in buckets.values() if id(entry) not in dropped and entry not in entries]
-    return [entry for entry in entries if id(entry) not in dropped] + merged
+    candidates = {id(entry): entry for entry in (*entries, *buckets.values())}
+    return [entry for key, entry in candidates.items() if key not in dropped]
 
 
 def _order(entry: Entry) -> tuple[str, str, str, str, str]:

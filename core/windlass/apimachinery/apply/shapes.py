@@ -242,7 +242,8 @@ class SetShape:
             return applied
         ours = {value_step(item): item for item in live}
         theirs = {value_step(item): item for item in applied}
-        return [{**ours, **theirs}[step] for step in _order(list(ours), list(theirs))]
+        both = ours | theirs
+        return [both[step] for step in _order(list(ours), list(theirs))]
 
     def prune(self, value: Any, fields: FieldSet) -> Any:
         """Return the list without the members of the set."""

@@ -128,7 +128,8 @@ class _Merge:
         try:
             return attempt(force=self._context.force)
         except ConflictsError as error:
-            left = [found for found in error.conflicts if found.path not in self._client_side_fields(old)]
+            client_side = self._client_side_fields(old)
+            left = [found for found in error.conflicts if found.path not in client_side]
             if left:
                 raise _conflict_error(left) from None
             return attempt(force=True)

@@ -100,24 +100,25 @@ def _convert(obj: Obj, source: KindDefinition, target: KindDefinition) -> Obj:
 
 def _has_new_errors(kind: KindDefinition, new: Obj, old: Obj) -> bool:
     errors = decode_update(kind.schema, new, old).errors
-    known = decode_update(kind.schema, old, old).errors if errors else ()
-    return any(error not in known for error in errors)
+    return bool(errors) and not set(errors) <= set(decode_update(kind.schema, old, old).errors)
 
 
 def _largest_part(fields: FieldSet, is_allowed: Callable[[FieldSet], bool]) -> FieldSet:
-    """Return as much of a set as is allowed. A part is split up only if it is not allowed as a whole."""
-    if is_allowed(fields):
-        return fields
+    """Return as much of a set as is allowed. A part that is not is halved, because each check converts the whole object."""
     allowed: FieldSet = {}
-    pending: list[tuple[tuple[str, ...], FieldSet]] = [((step,), node) for step, node in fields.items()]
-    for path, node in pending:
-        part = node
+    pending: list[tuple[tuple[str, ...], list[tuple[str, FieldSet]]]] = [((), list(fields.items()))]
+    for path, nodes in pending:
+        part = dict(nodes)
         for step in reversed(path):
             part = {step: part}
         if is_allowed(union(allowed, part)):
             allowed = union(allowed, part)
+        elif half := len(nodes) // 2:
+            pending += [(path, nodes[:half]), (path, nodes[half:])]
         else:
-            pending += [((*path, step), child) for step, child in node.items() if not _identifies(step, path[-1])]
+            for parent, node in nodes:
+                if children := [(step, child) for step, child in node.items() if not _identifies(step, parent)]:
+                    pending.append(((*path, parent), children))
     return allowed
 
 

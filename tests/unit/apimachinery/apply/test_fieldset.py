@@ -13,6 +13,7 @@ from windlass.apimachinery.apply.fieldset import (
     paths,
     recursive_difference,
     union,
+    union_of,
 )
 
 PATHS = st.sets(
@@ -49,6 +50,7 @@ def flatten(fields, prefix=()):
 def test_the_algebra(one, other):
     a, b = build(one), build(other)
     assert flatten(union(a, b)) == one | other
+    assert union_of([a, {}, b]) == union(a, b)
     assert flatten(difference(a, b)) == one - other
     assert flatten(intersection(a, b)) == one & other
     below = {path for path in one if any(path[:length] in other for length in range(1, len(path) + 1))}

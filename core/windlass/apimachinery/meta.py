@@ -33,20 +33,17 @@ def deep_copy_json(value: Any) -> Any:
     return orjson.loads(orjson.dumps(value))
 
 
-def name_of(obj: Mapping[str, Any]) -> str:
-    """Return `metadata.name`, empty when absent."""
-    return str((obj.get("metadata") or {}).get("name") or "")
-
-
-def namespace_of(obj: Mapping[str, Any]) -> str:
-    """Return `metadata.namespace`, empty when absent."""
-    return str((obj.get("metadata") or {}).get("namespace") or "")
-
-
 def key_of(obj: Mapping[str, Any]) -> str:
     """Return `namespace/name`, or just `name` for objects of the whole cluster: the key of work queues."""
-    namespace, name = namespace_of(obj), name_of(obj)
-    return f"{namespace}/{name}" if namespace else name
+    metadata = obj["metadata"]
+    namespace = metadata.get("namespace")
+    return f"{namespace}/{metadata['name']}" if namespace else str(metadata["name"])
+
+
+def namespaced_name(obj: Mapping[str, Any]) -> tuple[str, str]:
+    """Return the namespace, which may be empty, and the name: the key of informers."""
+    metadata = obj["metadata"]
+    return metadata.get("namespace") or "", metadata["name"]
 
 
 def is_being_deleted(obj: Mapping[str, Any]) -> bool:
@@ -98,6 +95,11 @@ def is_condition_true(conditions: Iterable[Mapping[str, Any]] | None, condition_
     """Return whether the condition exists and is `True`."""
     found = find_condition(conditions, condition_type)
     return found is not None and found.get("status") == "True"
+
+
+def is_ready(obj: Mapping[str, Any]) -> bool:
+    """Return whether the Ready condition of a pod or node is `True`."""
+    return is_condition_true((obj.get("status") or {}).get("conditions"), "Ready")
 
 
 def set_condition(conditions: Sequence[Mapping[str, Any]] | None, condition: Mapping[str, Any], now: str) -> list[Obj]:

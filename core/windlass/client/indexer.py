@@ -13,12 +13,6 @@ IndexFunction = Callable[[Mapping[str, Any]], Iterable[str]]
 SelectionsFunction = Callable[[Mapping[str, Any]], Sequence[Selection]]
 
 
-def key_of(obj: Mapping[str, Any]) -> Key:
-    """Return namespace and name."""
-    metadata = obj["metadata"]
-    return str(metadata.get("namespace") or ""), str(metadata["name"])
-
-
 class Indexer:
     """A table of objects; looking up by any index costs what it returns. Objects are shared: never mutate them."""
 

@@ -16,10 +16,11 @@ from prometheus_client import Counter
 from windlass.aio import each, first, slices
 from windlass.apimachinery.apply.envelope import SharingParser
 from windlass.apimachinery.label_index import Selection
+from windlass.apimachinery.meta import namespaced_name
 from windlass.apimachinery.scheme import Resource
 from windlass.apimachinery.types import Obj
 from windlass.client.client import Client, WatchEvent, list_pages
-from windlass.client.indexer import Indexer, IndexFunction, Key, Objects, SelectionsFunction, key_of
+from windlass.client.indexer import Indexer, IndexFunction, Key, Objects, SelectionsFunction
 from windlass.client.sharing import SharedParts
 from windlass.clock import Clock
 from windlass.errors import ApiError, GoneError, NotFoundError, UnavailableError
@@ -156,7 +157,7 @@ class Informer:
         pending = self._indexer.copy()
 
         def forward(event_type: str, old: Obj | None, new: Obj | None) -> None:
-            if not pending or key_of(new or old or {}) not in pending:
+            if not pending or namespaced_name(new or old or {}) not in pending:
                 handler(event_type, old, new)
 
         stop = self.on_event(forward)
@@ -254,7 +255,7 @@ class Informer:
         async for page in list_pages(self._client, self.resource, self._namespace, **self._options):
             version = str((page.get("metadata") or {}).get("resourceVersion") or "")
             async for obj in each(_typed_items(page), OBJECT_COST):
-                key = key_of(obj)
+                key = namespaced_name(obj)
                 gone.pop(key, None)
                 if not _is_same_version(self._indexer.get(key), obj):
                     changed[key] = self._parts.share(obj)
@@ -296,7 +297,7 @@ class Informer:
         if version:
             self._version = version
         if event.type == "DELETED":
-            self._drop(key_of(event.object), event.object)
+            self._drop(namespaced_name(event.object), event.object)
         elif event.type in {"ADDED", "MODIFIED"}:
             self._set(event.object)
         self._counts["events"] += 1
@@ -304,7 +305,7 @@ class Informer:
             counter.inc()
 
     def _set(self, obj: Obj) -> None:
-        key = key_of(obj)
+        key = namespaced_name(obj)
         old = self._indexer.get(key)
         if old is not None and old["metadata"].get("uid") != obj["metadata"].get("uid"):
             self._drop(key, None)

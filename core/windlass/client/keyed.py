@@ -4,6 +4,7 @@ import asyncio
 from collections.abc import Awaitable, Callable, Iterable, Mapping, Sized
 from typing import Any
 
+from windlass.apimachinery.meta import key_of
 from windlass.apimachinery.types import Obj
 from windlass.client.informer import Handler, Informer
 from windlass.client.reconcile import reconcile_loop
@@ -74,9 +75,7 @@ class KeyedLoop:
 
 def own_key(obj: Mapping[str, Any]) -> list[str]:
     """Return an object's own key, for use as the `keys` of `KeyedLoop.feed`."""
-    metadata = obj["metadata"]
-    namespace = metadata.get("namespace")
-    return [f"{namespace}/{metadata['name']}" if namespace else metadata["name"]]
+    return [key_of(obj)]
 
 
 def split_key(key: str) -> tuple[str, str]:

@@ -7,6 +7,7 @@ from collections.abc import Callable, Iterable, Sequence
 from typing import TYPE_CHECKING, TypeAlias
 
 from windlass import ObjView
+from windlass.apimachinery.meta import namespaced_name
 
 if TYPE_CHECKING:  # the standby starts faster without the API client
     from windlass.client import Informer
@@ -34,10 +35,6 @@ def _owner(one: ObjView) -> list[ServiceKey]:
     return [(meta["namespace"], name)] if name else []
 
 
-def _key(service: ObjView) -> ServiceKey:
-    return service["metadata"]["namespace"], service["metadata"]["name"]
-
-
 def slice_addresses(one: ObjView) -> Iterable[str]:
     """Return the addresses of an EndpointSlice."""
     return {str(ip) for endpoint in one.get("endpoints") or () for ip in endpoint.get("addresses") or ()}
@@ -54,7 +51,7 @@ class InformerView:
         services.add_index(BY_ADDRESS, cluster_ips)
         slices.add_index(BY_ADDRESS, slice_addresses)
         slices.add_index(BY_SERVICE, lambda one: map("/".join, _owner(one)))
-        services.on_event(lambda _, old, new: self._changed({_key(one) for one in (old, new) if one}))
+        services.on_event(lambda _, old, new: self._changed({namespaced_name(one) for one in (old, new) if one}))
         slices.on_event(lambda _, old, new: self._changed({key for one in (old, new) if one for key in _owner(one)}))
         namespaces.on_event(
             lambda _, old, new: self._changed({(one["metadata"]["name"], "") for one in (old, new) if one})

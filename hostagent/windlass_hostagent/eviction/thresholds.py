@@ -4,11 +4,11 @@ A threshold is written as kubelet's: `memory.available<100Mi`, `nodefs.available
 has a grace period, written apart: `memory.available=1m30s`.
 """
 
-import re
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 
 from windlass import ConfigError
+from windlass.apimachinery import durations
 from windlass.apimachinery.quantity import int_value
 from windlass_hostagent.stats.sample import NodeSample
 
@@ -31,9 +31,6 @@ RESOURCES: Mapping[str, str] = {
     "imagefs.inodesFree": "inodes",
     "pid.available": "pids",
 }
-
-
-DURATION = re.compile(r"(?=\d)(?:(\d+)h)?(?:(\d+)m)?(?:(\d+)s)?")
 
 
 @dataclass(frozen=True, slots=True)
@@ -92,18 +89,21 @@ def _parse(part: str) -> Threshold:
     return Threshold(signal, fraction=percent / 100)
 
 
+def _grace_period(text: str) -> tuple[str, float]:
+    signal, _, value = text.partition("=")
+    problem = f"eviction grace period {text!r}: expected SIGNAL=DURATION, such as memory.available=1m30s"
+    try:
+        seconds = durations.parse(value)
+    except ValueError as error:
+        raise ConfigError(problem) from error
+    if signal not in CONDITIONS or seconds < 0:
+        raise ConfigError(problem)
+    return signal, seconds
+
+
 def parse_soft_thresholds(text: str, grace_periods: str) -> list[Threshold]:
     """Parse soft thresholds and their grace periods, `SIGNAL=1m30s`. Raises ConfigError for one without the other."""
-    periods: dict[str, float] = {}
-    for part in (part.strip() for part in grace_periods.split(",") if part.strip()):
-        signal, _, value = part.partition("=")
-        match = DURATION.fullmatch(value)
-        if match is None or signal not in CONDITIONS:
-            raise ConfigError(
-                f"eviction grace period {part!r}: expected SIGNAL=DURATION, such as memory.available=1m30s"
-            )
-        hours, minutes, seconds = (int(number or 0) for number in match.groups())
-        periods[signal] = hours * 3600.0 + minutes * 60 + seconds
+    periods = dict(_grace_period(part.strip()) for part in grace_periods.split(",") if part.strip())
     found = parse_thresholds(text)
     missing = {threshold.signal for threshold in found} ^ periods.keys()
     if missing:

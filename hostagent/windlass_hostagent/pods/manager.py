@@ -9,8 +9,8 @@ from typing import Any
 
 from windlass import NetworkDriverError, Obj, RuntimeDriverError
 from windlass.aio import every, first
+from windlass.apimachinery.meta import key_of, namespaced_name
 from windlass.apis.resources import NODES
-from windlass.client.indexer import key_of
 from windlass.clock import rfc3339
 from windlass.logs import get_logger
 from windlass.plugin.interfaces.runtime import SandboxStatus
@@ -69,7 +69,7 @@ class PodManager:
 
     def status(self, namespace: str, name: str) -> Obj:
         """Return the status of the newest pod with this name, empty if there is none."""
-        named = (w for w in reversed(self._workers.values()) if key_of(w.pod) == (namespace, name))
+        named = (w for w in reversed(self._workers.values()) if namespaced_name(w.pod) == (namespace, name))
         return next((worker.status for worker in named), {})
 
     def sandbox_ids(self, namespace: str, name: str) -> list[str] | None:
@@ -159,7 +159,7 @@ class PodManager:
         if rejection is not None:
             worker.fail(replace(rejection, is_rejection=True))
         self._workers[uid] = worker
-        name = f"{pod['metadata']['namespace']}/{pod['metadata']['name']}"
+        name = key_of(pod)
         earlier = self._static.get(name)
         task = self._group.create_task(self._work(uid, worker, earlier), name=f"pod-{uid}")
         if is_static(pod):
@@ -196,7 +196,7 @@ class PodManager:
             self._context.policies.release(worker.pod)
         del self._workers[uid]
         if is_static(worker.pod):
-            name = f"{worker.pod['metadata']['namespace']}/{worker.pod['metadata']['name']}"
+            name = key_of(worker.pod)
             if self._static.get(name) is asyncio.current_task():
                 del self._static[name]
         elif not worker.is_gone:  # else its last event has come already

@@ -10,8 +10,8 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 
 from windlass import Clock, NetworkDriverError, Obj
 from windlass.aio import first, wait_event
+from windlass.apimachinery.meta import namespaced_name
 from windlass.apis.networking.policy_peers import PEER_LABEL, POLICY_LABEL
-from windlass.client.indexer import key_of
 from windlass.logs import get_logger
 from windlass.objects import Selection, from_label_selector
 from windlass.plugin.interfaces.degradation import Degradation, DegradedCondition
@@ -74,7 +74,7 @@ class PolicyEnforcer:
         self._failures = 0
         sources.slices.add_index(PEER_INDEX, peer_of)
         sources.policies.add_selector_index(POD_INDEX, _pod_selection)
-        sources.policies.on_event(lambda _, old, new: self._mark(key_of(one) for one in (old, new) if one))
+        sources.policies.on_event(lambda _, old, new: self._mark(namespaced_name(one) for one in (old, new) if one))
         sources.slices.on_event(self._on_slice)
         sources.pods.on_event(self._on_pod)
 
@@ -95,11 +95,11 @@ class PolicyEnforcer:
 
     def _policies_of(self, pod: Mapping[str, Any]) -> set[PolicyKey]:
         """Return the policies that select any known version of a pod: the cached and attached ones may have other labels."""
-        namespace, name = key_of(pod)
+        namespace, name = namespaced_name(pod)
         attached = self._attached.get(pod["metadata"]["uid"])
         versions = (pod, self._sources.pods.get(namespace, name), attached.pod if attached else None)
         return {
-            key_of(policy)
+            namespaced_name(policy)
             for one in filter(None, versions)
             for policy in self._sources.policies.selecting(POD_INDEX, namespace, one["metadata"].get("labels"))
         }
@@ -155,7 +155,7 @@ class PolicyEnforcer:
         async with self._lock:
             self._dirty.clear()
             self._applied, self._has_begun = None, True
-            states = {key_of(one): self._state(key_of(one)) for one in self._sources.policies.list()}
+            states = {namespaced_name(one): self._state(namespaced_name(one)) for one in self._sources.policies.list()}
             wanted = {key: state for key, state in states.items() if state is not None}
             await self._driver.sync(wanted)
             self._applied = wanted

@@ -9,6 +9,7 @@ from collections.abc import Callable, Iterable, Mapping
 from typing import Any
 
 from windlass import AlreadyExistsError, NotFoundError, Obj, VolumeDriverError
+from windlass.apimachinery.meta import key_of
 from windlass.apis.core.v1.volumes.access_modes import storage_class_of
 from windlass.apis.core.v1.volumes.claimed_volumes import (
     MADE_BY_NODE,
@@ -20,7 +21,7 @@ from windlass.apis.core.v1.volumes.claimed_volumes import (
 )
 from windlass.apis.core.v1.volumes.matching import claim_ref
 from windlass.apis.resources import PERSISTENTVOLUMECLAIMS, PERSISTENTVOLUMES, STORAGECLASSES, VOLUMESNAPSHOTCONTENTS
-from windlass.client import Informer, WorkQueue, own_key, reconcile_loop
+from windlass.client import Informer, WorkQueue, reconcile_loop
 from windlass.logs import get_logger
 from windlass.plugin.interfaces.volume import CreatedVolume, CreateVolumeRequest, VolumeProvisioner
 from windlass_hostagent.driver_calls import PROVISION_SECONDS, UnknownOutcomeError, call_driver
@@ -91,9 +92,9 @@ class Provisioner:
             node.client, VOLUMESNAPSHOTCONTENTS, clock=node.clock, field_selector=f"{MADE_BY_NODE}={self._name}"
         )
         self._snapshots = NodeSnapshots(node.client, node.clock, provisioners, lambda name: self._volumes.get("", name))
-        self._contents.on_event(lambda _type, old, new: self._queue.add(SNAPSHOT + _key(new or old or {})))
-        self._claims.on_event(lambda _type, old, new: self._queue.add(CLAIM + _key(new or old or {})))
-        self._volumes.on_event(lambda _type, old, new: self._queue.add(VOLUME + _key(new or old or {})))
+        self._contents.on_event(lambda _type, old, new: self._queue.add(SNAPSHOT + key_of(new or old or {})))
+        self._claims.on_event(lambda _type, old, new: self._queue.add(CLAIM + key_of(new or old or {})))
+        self._volumes.on_event(lambda _type, old, new: self._queue.add(VOLUME + key_of(new or old or {})))
 
     async def run(self) -> None:
         """Work until cancelled."""
@@ -145,7 +146,7 @@ class Provisioner:
             self._queue.add(f"{CLAIM}{reference['namespace']}/{reference['name']}")
 
     async def _provision(self, claim: Obj, provisioner: VolumeProvisioner) -> None:
-        class_name, key = storage_class_of(claim), _key(claim)
+        class_name, key = storage_class_of(claim), key_of(claim)
         storage_class: Obj = {}
         text = f'External provisioner is provisioning volume for claim "{key}"'
         self._recorder.event(claim, "Normal", "Provisioning", text)
@@ -247,7 +248,3 @@ class Provisioner:
         if problem:
             self._recorder.event(volume, "Warning", "VolumeFailedDelete", problem)
             raise VolumeDriverError(problem)
-
-
-def _key(obj: Mapping[str, Any]) -> str:
-    return own_key(obj)[0]

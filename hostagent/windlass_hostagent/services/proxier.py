@@ -10,8 +10,8 @@ from typing import TYPE_CHECKING, Any
 
 from windlass import Clock, NetworkDriverError, Obj
 from windlass.aio import first, wait_event
+from windlass.apimachinery.meta import namespaced_name
 from windlass.apis.core.v1.services.node_dns import local_slices
-from windlass.client.indexer import key_of
 from windlass.logs import get_logger
 from windlass.plugin.interfaces.degradation import Degradation, DegradedCondition
 from windlass.plugin.interfaces.proxy import (
@@ -93,7 +93,7 @@ class ServiceProxier:
         return {**self._counts, "waiting": len(self._dirty)}
 
     def _on_service(self, _event_type: str, old: Obj | None, new: Obj | None) -> None:
-        self._mark(key_of(new or old or {}))
+        self._mark(namespaced_name(new or old or {}))
 
     def _on_slice(self, _event_type: str, old: Obj | None, new: Obj | None) -> None:
         for obj in (old, new):
@@ -143,7 +143,7 @@ class ServiceProxier:
 
     async def _sync(self) -> None:
         self._dirty.clear()
-        services = map(key_of, self._services.list())
+        services = map(namespaced_name, self._services.list())
         pods = [pod_key(pod) for pod in self._pods.list()]
         states = {key: state for key in (*services, *pods) if (state := self._state(key)) is not None}
         problems = await self._driver.sync(states)

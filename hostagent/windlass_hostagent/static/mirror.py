@@ -4,8 +4,8 @@ import asyncio
 from typing import Any
 
 from windlass import AlreadyExistsError, ApiError, Clock, ConflictError, NotFoundError, Obj
+from windlass.apimachinery.meta import namespaced_name
 from windlass.apis.resources import PODS
-from windlass.client.indexer import key_of
 from windlass.logs import get_logger
 from windlass.objects import normal_status
 from windlass_hostagent.static.manifest import HASH, MIRROR, is_mirror
@@ -43,17 +43,17 @@ class MirrorKeeper:
 
     def note(self, pod: Obj) -> None:
         """Record a static pod, or a newer status of it."""
-        self._wanted[key_of(pod)] = pod
+        self._wanted[namespaced_name(pod)] = pod
         self.seen(pod)
 
     def forget(self, pod: Obj) -> None:
         """Record that a static pod was removed."""
-        self._wanted.pop(key_of(pod), None)
+        self._wanted.pop(namespaced_name(pod), None)
         self.seen(pod)
 
     def seen(self, mirror: Obj) -> None:
         """Queue a mirror pod for a sync, which restores it if it was deleted or changed."""
-        self._open.add(key_of(mirror))
+        self._open.add(namespaced_name(mirror))
         self._wake.set()
 
     async def run(self) -> None:

@@ -1,7 +1,7 @@
 """TaintNodesByCondition: keep pods off a new Node until the node lifecycle controller has seen that it is ready."""
 
 from windlass import AdmissionRequest
-from windlass.objects import is_condition_true
+from windlass.apimachinery.meta import is_ready
 
 NOT_READY = {"key": "node.kubernetes.io/not-ready", "effect": "NoSchedule"}
 
@@ -19,7 +19,7 @@ class TaintNodesByCondition:
         node = request.obj
         if node is None or (request.operation, request.group, request.resource) != ("CREATE", "", "nodes"):
             return
-        if request.subresource or is_condition_true((node.get("status") or {}).get("conditions"), "Ready"):
+        if request.subresource or is_ready(node):
             return
         taints = node["spec"].setdefault("taints", [])
         if not any(NOT_READY.items() <= taint.items() for taint in taints):

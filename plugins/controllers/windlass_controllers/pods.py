@@ -5,8 +5,9 @@ from datetime import datetime
 from typing import Any
 
 from windlass import Obj
+from windlass.apimachinery.meta import is_ready
 from windlass.clock import parse_rfc3339
-from windlass.objects import find_condition, is_being_deleted, is_condition_true, new_controller_ref
+from windlass.objects import find_condition, is_being_deleted, new_controller_ref
 
 Pod = Mapping[str, Any]
 
@@ -19,11 +20,6 @@ def is_active(pod: Pod) -> bool:
 def phase_of(pod: Pod) -> str:
     """Return status.phase."""
     return str((pod.get("status") or {}).get("phase") or "Pending")
-
-
-def is_ready(pod: Pod) -> bool:
-    """Return whether the Ready condition is true."""
-    return is_condition_true((pod.get("status") or {}).get("conditions"), "Ready")
 
 
 def ready_since(pod: Pod) -> datetime | None:

@@ -4,6 +4,7 @@ from collections.abc import Mapping, Sequence
 from datetime import datetime, timedelta
 from typing import Any
 
+from windlass.apimachinery.meta import is_ready
 from windlass.clock import parse_rfc3339
 
 Taint = Mapping[str, Any]
@@ -60,6 +61,4 @@ def taint_time(taint: Taint, first_seen: Mapping[tuple[str, str], datetime]) -> 
 def is_out_of_service(node: Mapping[str, Any]) -> bool:
     """Return whether an operator has confirmed that an unreachable node is shut down, which frees its volumes."""
     taints = (node.get("spec") or {}).get("taints") or ()
-    conditions = (node.get("status") or {}).get("conditions") or ()
-    ready = any(one["type"] == "Ready" and one["status"] == "True" for one in conditions)
-    return not ready and any(taint["key"] == OUT_OF_SERVICE for taint in taints)
+    return not is_ready(node) and any(taint["key"] == OUT_OF_SERVICE for taint in taints)

@@ -4,7 +4,8 @@ import random
 
 import pytest
 
-from windlass.client.indexer import Indexer, key_of
+from windlass.apimachinery.meta import namespaced_name
+from windlass.client.indexer import Indexer
 from windlass.objects import LabelSelector, Selection, from_label_selector, from_labels
 
 KEYS, VALUES, NAMESPACES = "abc", ["x", "y", ""], ["one", "two", "three"]
@@ -33,7 +34,7 @@ def build(namespace, name, labels, selections=()):
 
 
 def keys(objects):
-    return sorted(map(key_of, objects))
+    return sorted(map(namespaced_name, objects))
 
 
 @pytest.mark.parametrize("seed", range(20))
@@ -47,7 +48,7 @@ def test_indexes_agree_with_a_scan(seed):
             selections = [random_selection(dice) for _ in range(dice.randint(0, 2))]
             indexer.put(key, build(*key, random_labels(dice) or None, selections))
         selection, objects = random_selection(dice), indexer.list()
-        scanned = [obj for obj in objects if selection.matches(key_of(obj)[0], obj["metadata"]["labels"])]
+        scanned = [obj for obj in objects if selection.matches(namespaced_name(obj)[0], obj["metadata"]["labels"])]
         assert keys(indexer.select(selection)) == keys(scanned)
         if step >= 10:
             indexer.add_selector_index("selects", lambda obj: obj["selections"])

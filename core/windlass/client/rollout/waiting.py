@@ -5,7 +5,7 @@ Polling needs only the rights to get and list, and it carries on after an API se
 
 from collections.abc import Callable, Sequence
 
-from windlass.apimachinery.meta import is_condition_true
+from windlass.apimachinery.meta import is_ready
 from windlass.apimachinery.types import Obj
 from windlass.client.client import Client
 from windlass.client.manifests import ObjectResult
@@ -58,7 +58,7 @@ class Rollout:
         """Record the state of the object and its pods."""
         self.progress = progress_of(obj)
         self.problems = [] if self.progress.failed else problems_of(obj, pods.current, pods.owned)
-        unready = [pod for pod in pods.current if not is_condition_true(pod["status"].get("conditions"), "Ready")]
+        unready = [pod for pod in pods.current if not is_ready(pod)]
         self.suspects = [*unready[:MAX_SUSPECTS], obj]
         self._since = {problem.key: self._since.get(problem.key, now) for problem in self.problems}
         if self.progress.failed and (cause := describe_failed_pod(pods.current)):

@@ -9,7 +9,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from typing import Any
 
-from windlass.apimachinery.meta import find_condition, is_condition_true, set_condition
+from windlass.apimachinery.meta import find_condition, is_ready, set_condition
 from windlass.apimachinery.scheme import KindDefinition
 from windlass.apimachinery.types import Obj
 from windlass.apis.policy.v1 import ALWAYS_ALLOW, DISRUPTION_ALLOWED, SYNC_FAILED, covers, disruption_condition
@@ -81,7 +81,7 @@ async def _budget_of(backend: Backend, pod: Mapping[str, Any]) -> Mapping[str, A
 
 def can_evict_unready(budget: Mapping[str, Any], pod: Mapping[str, Any]) -> bool:
     """Return whether a pod that is not ready may go without being counted, by the budget's unhealthyPodEvictionPolicy."""
-    if is_condition_true((pod.get("status") or {}).get("conditions"), "Ready"):
+    if is_ready(pod):
         return False
     if budget["spec"].get("unhealthyPodEvictionPolicy") == ALWAYS_ALLOW:
         return True

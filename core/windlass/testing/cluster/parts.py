@@ -10,6 +10,7 @@ from types import ModuleType
 from typing import Any
 
 from windlass.api.config import ApiConfig
+from windlass.apimachinery.meta import is_ready
 from windlass.apis.resources import NODES
 from windlass.apiserver.composition import compose
 from windlass.apiserver.options import ServerOptions
@@ -173,12 +174,10 @@ class ClusterParts:
                 name, present = node["metadata"]["name"], node["metadata"].get("labels") or {}
                 if not (labels := dict(self._options.labels.get(name, {}))).items() <= present.items():
                     await self.client.patch(NODES, name, {"metadata": {"labels": labels}})
-            missing -= {node["metadata"]["name"] for node in nodes if _is_ready(node)}
+            missing -= {node["metadata"]["name"] for node in nodes if _is_schedulable(node)}
             if missing:
                 await asyncio.sleep(POLL_SECONDS)
 
 
-def _is_ready(node: dict[str, Any]) -> bool:
-    conditions = node.get("status", {}).get("conditions") or ()
-    ready = any(one["type"] == "Ready" and one["status"] == "True" for one in conditions)
-    return ready and not node["spec"].get("taints")
+def _is_schedulable(node: dict[str, Any]) -> bool:
+    return is_ready(node) and not node["spec"].get("taints")

@@ -11,7 +11,7 @@ from contextlib import suppress
 from dataclasses import dataclass
 from typing import Any
 
-from windlass.apimachinery.meta import is_being_deleted, is_condition_true
+from windlass.apimachinery.meta import is_being_deleted, is_condition_true, key_of
 from windlass.apimachinery.types import Obj
 from windlass.apis.resources import LEASES, NODES, PODS
 from windlass.client.client import STRATEGIC_MERGE_PATCH, Client
@@ -57,7 +57,7 @@ class SimulatedNodes:
             self._alive[name] = node["metadata"]["uid"]
             for pod in self._pods.list():
                 if pod["spec"].get("nodeName") == name:
-                    self._queue.add(_key(pod))
+                    self._queue.add(key_of(pod))
 
     async def vanish(self, name: str) -> None:
         """Remove a machine permanently with everything on it, as a cloud provider might. Raises ApiError."""
@@ -73,7 +73,7 @@ class SimulatedNodes:
 
     async def run(self) -> None:
         """Send heartbeats and run pods until cancelled."""
-        self._pods.on_event(lambda _type, _old, new: self._queue.add(_key(new)) if new else None)
+        self._pods.on_event(lambda _type, _old, new: self._queue.add(key_of(new)) if new else None)
         async with asyncio.TaskGroup() as group:
             group.create_task(self._pods.run())
             group.create_task(self._heartbeats())
@@ -205,7 +205,3 @@ def _status(pod: Mapping[str, Any], phase: str, containers: list[Obj], now: str,
     claims = dict.fromkeys(ours, str(is_ready)) | {"Initialized": "True"}
     conditions = [{"type": kind, "status": status, "lastTransitionTime": now} for kind, status in claims.items()]
     return {**before, "phase": phase, "conditions": [*others, *conditions], "containerStatuses": containers}
-
-
-def _key(pod: Mapping[str, Any]) -> str:
-    return f"{pod['metadata']['namespace']}/{pod['metadata']['name']}"

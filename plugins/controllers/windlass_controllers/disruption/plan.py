@@ -6,10 +6,11 @@ from datetime import datetime, timedelta
 from typing import Any
 
 from windlass import Obj
+from windlass.apimachinery.meta import is_ready
 from windlass.clock import parse_rfc3339, rfc3339
 from windlass.objects import is_being_deleted, set_condition
 from windlass.objects.workloads import DISRUPTION_ALLOWED, SYNC_FAILED, disruption_condition
-from windlass_controllers.pods import is_ready, pod_count
+from windlass_controllers.pods import pod_count
 
 DELETION_SECONDS = 120.0
 """How long a pod whose eviction was granted counts as disrupted while it still exists."""

@@ -4,8 +4,9 @@ from collections.abc import Iterable, Mapping, Sequence
 from typing import Any, NamedTuple
 
 from windlass import Obj
+from windlass.apimachinery.meta import is_ready
 from windlass.objects import is_being_deleted, validate_qualified_name
-from windlass_controllers.pods import is_ready, phase_of
+from windlass_controllers.pods import phase_of
 
 FAMILIES = ("IPv4", "IPv6")
 ZONE = "topology.kubernetes.io/zone"

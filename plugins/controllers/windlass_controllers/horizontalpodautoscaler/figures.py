@@ -12,10 +12,11 @@ from decimal import Decimal
 from typing import Any, Protocol
 
 from windlass import Obj
+from windlass.apimachinery.meta import is_ready
 from windlass.clock import parse_rfc3339
 from windlass.objects import cpu_millis as thousandths
 from windlass.objects import find_condition, from_decimal, is_being_deleted
-from windlass_controllers.pods import is_ready, phase_of
+from windlass_controllers.pods import phase_of
 
 Pod = Mapping[str, Any]
 TOLERANCE = 0.1

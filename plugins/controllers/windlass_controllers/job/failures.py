@@ -4,6 +4,8 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Any
 
+from windlass.apimachinery.meta import key_of
+
 COUNT = "Count"
 IGNORE = "Ignore"
 FAIL_INDEX = "FailIndex"
@@ -31,7 +33,7 @@ def _ended(pod: Mapping[str, Any]) -> list[tuple[str, int]]:
 def verdict(job: Mapping[str, Any], pod: Mapping[str, Any]) -> Verdict:
     """Return what a failed pod means."""
     rules = (job["spec"].get("podFailurePolicy") or {}).get("rules") or ()
-    where = f"{pod['metadata'].get('namespace')}/{pod['metadata']['name']}"
+    where = key_of(pod)
     for index, rule in enumerate(rules):
         if rule.get("onExitCodes"):
             matched = _matches_code(rule["onExitCodes"], pod)

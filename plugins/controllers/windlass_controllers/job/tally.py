@@ -9,10 +9,11 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from windlass import Obj
+from windlass.apimachinery.meta import is_ready
 from windlass.objects import is_being_deleted
 from windlass_controllers.job.failures import FAIL_INDEX, FAIL_JOB, IGNORE, verdict
 from windlass_controllers.job.indexes import failures_of, format_indexes, index_of, parse_indexes
-from windlass_controllers.pods import is_active, is_ready, phase_of
+from windlass_controllers.pods import is_active, phase_of
 
 FINALIZER = "batch.kubernetes.io/job-tracking"
 MAX_UNCOUNTED = 500

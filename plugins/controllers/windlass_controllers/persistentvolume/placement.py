@@ -4,6 +4,7 @@ import zlib
 from collections.abc import Iterable, Mapping, Sequence
 
 from windlass import ObjView
+from windlass.apimachinery.meta import is_ready
 
 SNAPSHOT = "VolumeSnapshot"
 
@@ -23,7 +24,9 @@ def choose_node(claim: ObjView, storage_class: ObjView, nodes: Iterable[ObjView]
     terms = storage_class.get("allowedTopologies") or ()
     there = [node for node in nodes if _is_allowed(node["metadata"].get("labels") or {}, terms)]
     uid = claim["metadata"]["uid"]
-    chosen = min(there, key=lambda node: (not _is_ready(node), _place(uid, node["metadata"]["name"])), default=None)
+    chosen = min(
+        there, key=lambda node: (not _is_schedulable(node), _place(uid, node["metadata"]["name"])), default=None
+    )
     return "" if chosen is None else str(chosen["metadata"]["name"])
 
 
@@ -31,10 +34,8 @@ def _place(uid: str, name: str) -> int:
     return zlib.crc32(f"{uid}/{name}".encode())
 
 
-def _is_ready(node: ObjView) -> bool:
-    conditions = (node.get("status") or {}).get("conditions") or ()
-    ready = any(one["type"] == "Ready" and one["status"] == "True" for one in conditions)
-    return ready and not (node.get("spec") or {}).get("unschedulable")
+def _is_schedulable(node: ObjView) -> bool:
+    return is_ready(node) and not (node.get("spec") or {}).get("unschedulable")
 
 
 def _is_allowed(labels: Mapping[str, str], terms: Sequence[ObjView]) -> bool:

@@ -8,12 +8,12 @@ from datetime import datetime
 from typing import Any
 
 from windlass import Obj
+from windlass.apimachinery.meta import is_ready
 from windlass.clock import rfc3339
 from windlass.objects import find_condition, remove_condition, set_condition
 from windlass_controllers.pods import (
     Pod,
     is_active,
-    is_ready,
     phase_of,
     pod_from_template,
     ready_since,

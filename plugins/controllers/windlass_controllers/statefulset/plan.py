@@ -10,8 +10,9 @@ from datetime import datetime
 from typing import Any
 
 from windlass import Obj
+from windlass.apimachinery.meta import is_ready
 from windlass.objects import is_being_deleted
-from windlass_controllers.pods import is_ready, phase_of, pod_count, seconds_until_available
+from windlass_controllers.pods import phase_of, pod_count, seconds_until_available
 from windlass_controllers.statefulset.identity import has_revision, ordinal_of, ordinals
 
 

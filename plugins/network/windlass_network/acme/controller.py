@@ -5,6 +5,7 @@ from collections.abc import Iterator
 from contextlib import suppress
 
 from windlass import ApiError, NotFoundError, Obj, ObjView
+from windlass.apimachinery.meta import key_of
 from windlass.apis.resources import CONFIGMAPS, INGRESSCLASSES, INGRESSES, SECRETS
 from windlass.client import KeyedLoop, own_key, split_key
 from windlass.plugin.interfaces.controller import ControllerContext
@@ -19,7 +20,7 @@ from windlass_network.acme.plan import (
     patterns_of,
     requested,
 )
-from windlass_network.ingress.model import key_of, served_by_us
+from windlass_network.ingress.model import served_by_us
 
 NAME = "windlass-acme"
 CONCURRENT_ORDERS = 4

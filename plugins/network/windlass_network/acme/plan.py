@@ -3,8 +3,8 @@
 from collections.abc import Iterable, Iterator
 
 from windlass import ObjView
+from windlass.apimachinery.meta import key_of
 from windlass_network.ingress.challenges import ACME_ANNOTATION
-from windlass_network.ingress.model import key_of
 
 REPEAT_SECONDS = 1800.0
 """Events expire after an hour, so a lasting problem is reported again before that."""

@@ -10,6 +10,7 @@ from dataclasses import replace
 
 from windlass import AlreadyExistsError, Clock
 from windlass.aio import first
+from windlass.apimachinery.meta import key_of
 from windlass.apis.resources import ENDPOINTSLICES, INGRESSCLASSES, INGRESSES, SECRETS, SERVICES
 from windlass.client import Client, EventRecorder, Informer
 from windlass.logs import get_logger
@@ -23,7 +24,6 @@ from windlass_network.ingress.model import (
     IngressPlan,
     Problem,
     default_class,
-    key_of,
     served_by_us,
 )
 from windlass_network.ingress.nginx import Nginx

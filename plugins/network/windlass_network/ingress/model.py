@@ -5,6 +5,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 
 from windlass import ObjView
+from windlass.apimachinery.meta import key_of
 
 CONTROLLER = "windlass.dev/nginx"
 IS_DEFAULT = "ingressclass.kubernetes.io/is-default-class"
@@ -227,11 +228,6 @@ class Cluster:
     rejected: Mapping[str, str] = field(default_factory=dict)
     addresses: Mapping[str, Sequence[str]] = field(default_factory=dict)
     ingress_class: ObjView | None = None
-
-
-def key_of(obj: ObjView) -> str:
-    """Return namespace/name."""
-    return f"{obj['metadata']['namespace']}/{obj['metadata']['name']}"
 
 
 def default_class(classes: Sequence[ObjView]) -> str:

@@ -8,22 +8,13 @@ from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field, replace
 
 from windlass import ObjView
+from windlass.apimachinery.meta import key_of
 from windlass_network.ingress.annotations.options import read_options
 from windlass_network.ingress.annotations.reader import CLOSED
 from windlass_network.ingress.annotations.settings import Settings, parse_annotations
 from windlass_network.ingress.backends import Backends
 from windlass_network.ingress.challenges import thumbprint_for
-from windlass_network.ingress.model import (
-    HOST,
-    Certificate,
-    Cluster,
-    IngressPlan,
-    Location,
-    Problem,
-    Redirect,
-    Site,
-    key_of,
-)
+from windlass_network.ingress.model import HOST, Certificate, Cluster, IngressPlan, Location, Problem, Redirect, Site
 from windlass_network.ingress.paths import in_matching_order
 from windlass_network.ingress.routes import Route, Rules
 

@@ -10,8 +10,9 @@ from dataclasses import replace
 from typing import TypeVar
 
 from windlass import ObjView
+from windlass.apimachinery.meta import key_of
 from windlass_network.ingress.certificates import read_certificate
-from windlass_network.ingress.model import Certificate, Cluster, IngressPlan, Location, Site, key_of
+from windlass_network.ingress.model import Certificate, Cluster, IngressPlan, Location, Site
 from windlass_network.ingress.plan import plan_ingress
 
 MAX_ERROR = 500

@@ -6,9 +6,10 @@ from dataclasses import dataclass, replace
 from urllib.parse import unquote
 
 from windlass import ObjView
+from windlass.apimachinery.meta import key_of
 from windlass_network.ingress.annotations.settings import Settings
 from windlass_network.ingress.backends import Backends
-from windlass_network.ingress.model import HOST, Access, Location, Problem, Redirect, key_of
+from windlass_network.ingress.model import HOST, Access, Location, Problem, Redirect
 from windlass_network.ingress.paths import LITERAL, literal_prefix, pattern_of, validate_path
 
 

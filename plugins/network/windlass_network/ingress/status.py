@@ -13,10 +13,11 @@ from contextlib import suppress
 
 from windlass import ApiError, Clock, ConflictError, NotFoundError, Obj, ObjView
 from windlass.aio import first, wait_event
+from windlass.apimachinery.meta import key_of
 from windlass.apis.resources import INGRESSCLASSES, INGRESSES, LEASES
 from windlass.client import Client, Informer
 from windlass.logs import get_logger
-from windlass_network.ingress.model import key_of, served_by_us
+from windlass_network.ingress.model import served_by_us
 
 NAMESPACE = "kube-public"
 """Not kube-system, where the right to write Leases would include the manager's."""

@@ -11,6 +11,7 @@ from functools import partial
 from typing import Any
 
 from windlass import NotFoundError, Obj
+from windlass.apimachinery.meta import key_of
 from windlass.apis.resources import ENDPOINTSLICES, NODES, SERVICES
 from windlass.client import WorkQueue, reconcile_loop
 from windlass.plugin.interfaces.controller import ControllerContext
@@ -35,7 +36,6 @@ from windlass_network.loadbalancer.plan import (
 )
 from windlass_network.loadbalancer.sharing import (
     ignored_annotations,
-    key_of,
     ports_of,
     requested_addresses,
     sharing_key,

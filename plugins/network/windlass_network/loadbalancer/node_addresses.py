@@ -3,10 +3,11 @@
 from collections.abc import Iterable, Mapping, Sequence
 
 from windlass import ObjView
+from windlass.apimachinery.meta import key_of
 from windlass.objects import canonical_ip
 from windlass.plugin.interfaces.proxy import NODE_ADDRESSES
 from windlass_network.loadbalancer.plan import Refusal, balancer_ips
-from windlass_network.loadbalancer.sharing import key_of, ports_of
+from windlass_network.loadbalancer.sharing import ports_of
 
 MAX_NODES = 32
 """At most this many Nodes serve one Service, which keeps its status small on a large cluster."""

@@ -6,9 +6,10 @@ from collections.abc import Callable, Iterable, Sequence
 from typing import NamedTuple
 
 from windlass import ObjView
+from windlass.apimachinery.meta import is_ready, key_of
 from windlass.objects import validate_ip_address
 from windlass.plugin.interfaces.proxy import ANNOUNCED_BY
-from windlass_network.loadbalancer.sharing import key_of, requested_addresses
+from windlass_network.loadbalancer.sharing import requested_addresses
 
 EXCLUDED = "node.kubernetes.io/exclude-from-external-load-balancers"
 SERVICE_LABEL = "kubernetes.io/service-name"
@@ -128,8 +129,7 @@ def candidates(service: ObjView, nodes: Iterable[ObjView], slices: Iterable[ObjV
 def _can_announce(node: ObjView) -> bool:
     if EXCLUDED in (node["metadata"].get("labels") or {}) or node["metadata"].get("deletionTimestamp"):
         return False
-    conditions = (node.get("status") or {}).get("conditions") or ()
-    return any(one["type"] == "Ready" and one["status"] == "True" for one in conditions)
+    return is_ready(node)
 
 
 def elect(service: ObjView, able: Sequence[str]) -> str:

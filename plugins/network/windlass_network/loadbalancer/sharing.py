@@ -11,11 +11,6 @@ ADDRESSES, SHARING_KEY, POOL = "loadBalancerIPs", "allow-shared-ip", "address-po
 WRITTEN_BY_METALLB = "ip-allocated-from-pool"
 
 
-def key_of(service: ObjView) -> str:
-    """Return a Service's `namespace/name`."""
-    return f"{service['metadata']['namespace']}/{service['metadata']['name']}"
-
-
 def ports_of(holder: ObjView, field: str = "port") -> list[str]:
     """Return the ports of a Service's spec or of an EndpointSlice, like `80/TCP`."""
     return [f"{one[field]}/{one.get('protocol') or 'TCP'}" for one in holder.get("ports") or () if one.get(field)]

@@ -5,6 +5,7 @@ from dataclasses import dataclass, replace
 from typing import NamedTuple
 
 from windlass import ObjView
+from windlass.apimachinery.meta import namespaced_name
 from windlass.objects import canonical_ip, validate_cidr
 from windlass.plugin.interfaces.proxy import (
     NODE_ADDRESSES,
@@ -65,11 +66,6 @@ class _Candidate(NamedTuple):
     serving: bool
 
 
-def key_of(service: ObjView) -> ServiceKey:
-    """Return a Service's key."""
-    return service["metadata"]["namespace"], service["metadata"]["name"]
-
-
 def age_of(state: Served, key: ServiceKey) -> tuple[str, ServiceKey]:
     """Return what sorts Services and pods by age: of two claims to one place the older one counts."""
     whole = state.pod if isinstance(state, PodPorts) else state.service
@@ -109,7 +105,7 @@ def plan_service(state: ServiceState, node: NodeProxyConfig) -> tuple[list[Front
     spec = state.service.get("spec") or {}
     if spec.get("type") == "ExternalName" or spec.get("clusterIP") in (HEADLESS, "", None):
         return [], []
-    checker = _Checker(node, key_of(state.service))
+    checker = _Checker(node, namespaced_name(state.service))
     inside = [canonical_ip(ip) for ip in spec.get("clusterIPs") or [spec["clusterIP"]] if is_address(ip)]
     outside = [ip for ip in map(canonical_ip, spec.get("externalIPs") or ()) if checker.may_be_external(ip)]
     sources = _source_ranges(state.service)

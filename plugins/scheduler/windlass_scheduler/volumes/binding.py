@@ -9,6 +9,7 @@ from collections.abc import Mapping, Sequence
 from typing import Any
 
 from windlass import ObjView, WindlassError
+from windlass.apimachinery.meta import key_of
 from windlass.apis.resources import (
     CSIDRIVERS,
     CSISTORAGECAPACITIES,
@@ -49,7 +50,6 @@ from windlass_scheduler.volumes.facts import (
     VolumeFacts,
     VolumeRefusedError,
     is_bound_for_good,
-    key_of,
 )
 from windlass_scheduler.volumes.refusals import Refusals
 from windlass_scheduler.volumes.topology import in_topologies, nobody, reach, with_room

@@ -4,6 +4,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 
 from windlass import ObjView
+from windlass.apimachinery.meta import key_of
 from windlass.apis.resources import (
     CSIDRIVERS,
     CSISTORAGECAPACITIES,
@@ -38,11 +39,6 @@ class PodClaims:
 
     bound: Sequence[ObjView]
     delayed: Sequence[ObjView]
-
-
-def key_of(claim: ObjView) -> str:
-    """Return `namespace/name`."""
-    return f"{claim['metadata'].get('namespace', '')}/{claim['metadata']['name']}"
 
 
 def is_bound_for_good(claim: ObjView) -> bool:

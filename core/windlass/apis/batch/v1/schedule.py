@@ -6,6 +6,8 @@ from zoneinfo import ZoneInfo
 
 from cronsim import CronSim, CronSimError
 
+from windlass.apimachinery import durations
+
 MACROS = {
     "@yearly": "0 0 1 1 *",
     "@annually": "0 0 1 1 *",
@@ -15,9 +17,7 @@ MACROS = {
     "@midnight": "0 0 * * *",
     "@hourly": "0 * * * *",
 }
-DURATION = re.compile(r"([0-9]{1,15}(?:\.[0-9]*)?|\.[0-9]+)(ns|us|µs|μs|ms|s|m|h)")
-EVERY = re.compile(rf"@every ([-+]?)(0|(?:{DURATION.pattern})+)")
-UNIT_SECONDS = {"h": 3600, "m": 60, "s": 1, "ms": 1e-3, "us": 1e-6, "µs": 1e-6, "μs": 1e-6, "ns": 1e-9}
+EVERY = "@every "
 MAX_INTERVAL_SECONDS = 2**63 // 10**9
 RANGE = re.compile(r"(?:([*?])(?:-[^/]*)?|\+?(\w{1,9})(?:-\+?(\w{1,9}))?)(?:/\+?([0-9]{1,9}))?", re.ASCII)
 MONTHS = ("", "jan", "feb", "mar", "apr", "may", "jun", "jul", "aug", "sep", "oct", "nov", "dec")
@@ -53,13 +53,15 @@ def check_syntax(text: str) -> None:
 
 def _interval(text: str) -> timedelta | None:
     """Return the interval of an `@every` schedule, in whole seconds and at least one."""
-    every = EVERY.fullmatch(text)
-    if every is None:
+    if not text.startswith(EVERY):
         return None
-    seconds = sum(float(number) * UNIT_SECONDS[unit] for number, unit in DURATION.findall(every[2]))
-    if seconds > MAX_INTERVAL_SECONDS:
+    try:
+        seconds = durations.parse(text.removeprefix(EVERY))
+    except ValueError as error:
+        raise ScheduleError(f"{error}: [{text}]") from error
+    if abs(seconds) > MAX_INTERVAL_SECONDS:
         raise ScheduleError(f"the interval is too long: [{text}]")
-    return timedelta(seconds=1 if every[1] == "-" else max(1, int(seconds)))
+    return timedelta(seconds=max(1, int(seconds)))
 
 
 def _fields(text: str) -> list[str]:

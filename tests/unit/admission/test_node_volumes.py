@@ -22,19 +22,19 @@ class Reader:
         return next((one for one in self.CLAIMS if one["metadata"]["name"] == name), None)
 
 
-def affinity(node):
-    terms = [{"matchExpressions": [{"key": "kubernetes.io/hostname", "operator": "In", "values": [node]}]}]
-    return {"required": {"nodeSelectorTerms": terms}}
+def affinity(node, *other_terms):
+    term = {"matchExpressions": [{"key": "kubernetes.io/hostname", "operator": "In", "values": [node]}]}
+    return {"required": {"nodeSelectorTerms": [term, *other_terms]}}
 
 
-def volume(made_by="n1", claim_name="data", **spec):
-    reference = {"namespace": "ns", "name": claim_name, "uid": "u"}
+def volume(made_by="n1", claim_name="data", claim_uid="u", **spec):
+    reference = {"namespace": "ns", "name": claim_name, "uid": claim_uid}
     source = spec or {"local": {"path": "/v"}, "nodeAffinity": affinity("n1")}
     return {"metadata": {"name": "pv", "annotations": {MADE_BY: made_by}}, "spec": {"claimRef": reference, **source}}
 
 
 def write(resource, obj, old=None, subresource=""):
-    operation = "UPDATE" if old else "CREATE"
+    operation = "DELETE" if obj is None else "UPDATE" if old else "CREATE"
     request = AdmissionRequest(
         operation, "", "v1", "", resource, subresource, "", "x", obj, old, NODE, False, Reader(), []
     )
@@ -44,6 +44,9 @@ def write(resource, obj, old=None, subresource=""):
 def test_what_provisioning_takes_is_allowed():
     write("persistentvolumes", volume())
     write("persistentvolumes", volume(claim_name="gone"))
+    write("persistentvolumes", volume(claim_name="far", claim_uid="that of a deleted claim"))
+    write("persistentvolumes", None, volume())
+    write("persistentvolumeclaims", claim(labels={}), claim())
     write("persistentvolumes", volume(nfs={"server": "s"}))
     write("persistentvolumes", {**volume(), "status": {}}, volume())
     write("persistentvolumeclaims", claim(annotations={"a": "b"}), claim())
@@ -58,6 +61,8 @@ def test_what_provisioning_takes_is_allowed():
         (volume(claim_name="far"), volume(), "may not rebind a volume to another claim"),
         (volume(hostPath={"path": "/"}), None, "other nodes' files"),
         (volume(local={"path": "/"}, nodeAffinity=affinity("n2")), None, "other nodes' files"),
+        (volume(local={"path": "/"}, nodeAffinity=affinity("n1", {"matchFields": []})), None, "other nodes' files"),
+        (volume(local={"path": "/"}), None, "other nodes' files"),
         ({**volume(), "spec": {"nfs": {}}}, None, "only provision volumes for claims"),
     ],
 )
@@ -72,6 +77,8 @@ def test_volumes_of_others_are_refused(obj, old, words):
         (claim(annotations={}), claim()),
         (claim("n2"), claim()),
         (claim(labels={"a": "b"}), claim()),
+        (claim(), claim(finalizers=["kubernetes.io/pvc-protection"])),
+        (claim(ownerReferences=[{"name": "n1"}]), claim()),
         ({**claim(), "spec": {"volumeName": "pv"}}, claim()),
         (claim(annotations={"a": "b"}), claim("n2")),
     ],
@@ -83,9 +90,9 @@ def test_of_a_claim_only_the_selection_is_given_back(new, old):
 
 def test_a_node_says_how_far_a_claim_has_grown():
     old = {**claim(), "status": {"phase": "Bound", "conditions": [{"type": "Resizing"}]}}
-    write(
-        "persistentvolumeclaims", {**old, "status": {"phase": "Bound", "capacity": {"storage": "2Gi"}}}, old, "status"
-    )
+    size, resizing = {"storage": "2Gi"}, {"storage": "NodeResizeInProgress"}
+    grown = {"capacity": size, "allocatedResources": size, "allocatedResourceStatuses": resizing}
+    write("persistentvolumeclaims", {**old, "status": {"phase": "Bound", "accessModes": [], **grown}}, old, "status")
 
 
 @pytest.mark.parametrize(
@@ -100,3 +107,13 @@ def test_a_node_says_how_far_a_claim_has_grown():
 def test_nothing_else_goes_through_a_claims_status(new, old):
     with pytest.raises(ForbiddenError, match="may only update the resize status of its own claims"):
         write("persistentvolumeclaims", new, old, "status")
+
+
+def test_of_a_snapshot_content_a_node_writes_only_the_status_and_finalizers():
+    def content(policy="Retain", made_by="n1", **metadata):
+        return {"metadata": {"annotations": {MADE_BY: made_by}, **metadata}, "spec": {"deletionPolicy": policy}}
+
+    write("volumesnapshotcontents", {**content(finalizers=["a"]), "status": {"readyToUse": True}}, content())
+    for changed in (content(policy="Delete"), content(made_by="n2")):
+        with pytest.raises(ForbiddenError, match="may only update the status and finalizers"):
+            write("volumesnapshotcontents", changed, content())

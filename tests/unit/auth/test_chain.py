@@ -2,6 +2,7 @@
 
 import pytest
 
+from windlass.auth.authz.authorizers import AdminAuthorizer
 from windlass.auth.authz.chain import AuthorizerChain
 from windlass.errors import UnavailableError
 from windlass.plugin.interfaces.authn import Attributes, Decision, Rules, UserInfo
@@ -44,6 +45,6 @@ def test_a_no_waits_until_everything_is_known(said):
 
 
 def test_who_makes_no_list_is_named():
-    found = AuthorizerChain([Says(YES), Lists(YES)], None).rules(ASKED.user, "ns")
+    found = AuthorizerChain([Says(YES), AdminAuthorizer(), Lists(YES)], None).rules(ASKED.user, "ns")
     assert found.resource == [{"verbs": ["ns"]}]
     assert found.incomplete == "Says does not support user rule resolution, not all"

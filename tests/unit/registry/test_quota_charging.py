@@ -2,14 +2,23 @@
 
 import asyncio
 import random
+from unittest.mock import AsyncMock
 
 import orjson
 import pytest
+from structlog.testing import capture_logs
 
 from windlass.admission.chain import AdmissionChain
 from windlass.apis.core.v1.quota.charges import pending_charges
 from windlass.apis.scheme import builtin_scheme
-from windlass.errors import AlreadyExistsError, ForbiddenError, UnknownOutcomeError
+from windlass.errors import (
+    AlreadyExistsError,
+    ConflictError,
+    ForbiddenError,
+    RevisionMismatchError,
+    StoreUnavailableError,
+    UnknownOutcomeError,
+)
 from windlass.plugin.interfaces.authn import UserInfo
 from windlass.registry.backend import Backend, CacheReader
 from windlass.registry.generic.continuation import Snapshots
@@ -179,6 +188,78 @@ async def test_updates_are_charged_for_what_they_add(servers):
         await patch({"type": "NodePort"})
     await patch({"sessionAffinity": "ClientIP"})
     assert (await servers.used())["services"] == "1"
+
+
+async def test_a_growing_claim_is_charged_for_its_growth(servers):
+    await servers.bound(requests_storage="3Gi")
+    spec = {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}}
+    await servers.make("persistentvolumeclaims", spec=spec)
+    registry = servers.registry("persistentvolumeclaims")
+
+    def patch(body, subresource=""):
+        target = Target(registry.kind, "ns", "x", subresource)
+        return registry.patch(context(), target, Patch("application/merge-patch+json", Body(body)))
+
+    await patch({"status": {"phase": "Bound"}}, "status")
+    await patch({"spec": {"resources": {"requests": {"storage": "2Gi"}}}})
+    assert await servers.used() == {"requests.storage": "2Gi"}
+    with pytest.raises(ForbiddenError, match=r"requested: requests\.storage=2Gi, used: requests\.storage=2Gi"):
+        await patch({"spec": {"resources": {"requests": {"storage": "4Gi"}}}})
+
+
+async def test_a_pod_from_before_its_quota_can_still_be_updated(servers):
+    await servers.make_pod("p")
+    await servers.bound(limits_cpu="1")
+    registry, labels = servers.registry("pods"), Body({"metadata": {"labels": {"a": "b"}}})
+    await registry.patch(context(), Target(registry.kind, "ns", "p"), Patch("application/merge-patch+json", labels))
+    assert await servers.used() == {"limits.cpu": "0"}
+
+
+async def test_a_quota_does_not_count_cluster_scoped_objects(servers):
+    await servers.bound(**{"count/nodes": "0"})
+    await servers.registry("nodes").create(context(), "", Body({"metadata": {"name": "n1"}}))
+    assert await servers.used() == {"count/nodes": "0"}
+
+
+async def test_a_dry_run_takes_no_capacity_from_the_next_write(servers):
+    await servers.bound(configmaps="3")
+    await servers.make(name="dry", dry_run=True)
+    assert not servers.backends[0].quotas.written
+    await servers.make()
+    assert await servers.used() == {"configmaps": "1"}
+
+
+@pytest.mark.parametrize("earlier_writes", [0, 1])
+async def test_a_deleted_quota_rejects_nothing_whatever_the_cache_says(servers, earlier_writes, monkeypatch):
+    await servers.bound(configmaps=str(earlier_writes))
+    await servers.stop()  # the caches keep what they have
+    monkeypatch.setattr(WatchCache, "read_barrier", AsyncMock())
+    if earlier_writes:
+        await servers.make(name="earlier")
+    stored = await servers.store.get("core/resourcequotas/ns/q")
+    await servers.store.delete(stored.key, revision=stored.revision)
+    await servers.make()
+    assert await servers.store.get("core/configmaps/ns/x")
+
+
+async def test_a_write_whose_charge_always_conflicts_is_not_stored(servers, monkeypatch):
+    await servers.bound(configmaps="3")
+    monkeypatch.setattr(servers.store, "update", AsyncMock(side_effect=RevisionMismatchError("changed")))
+    with pytest.raises(ConflictError):
+        await servers.make()
+    assert await servers.store.get("core/configmaps/ns/x") is None
+
+
+async def test_a_failed_refund_is_logged_and_does_not_replace_the_error(servers, monkeypatch):
+    async def exists(*_args, **_kwargs):
+        monkeypatch.setattr(servers.store, "update", AsyncMock(side_effect=StoreUnavailableError("down")))
+        raise AlreadyExistsError("x")
+
+    await servers.bound(configmaps="3")
+    monkeypatch.setattr(servers.store, "create", exists)
+    with capture_logs() as logs, pytest.raises(AlreadyExistsError):
+        await servers.make()
+    assert [one["event"] for one in logs] == ["quota_not_refunded"]
 
 
 async def test_containers_must_say_what_is_bounded(servers):

@@ -57,7 +57,7 @@ def test_what_does_not_fit_is_refused_in_kubernetes_words():
     with pytest.raises(QuotaExceededError, match=r"failed quota: q: must specify limits\.cpu for: c"):
         charge(quota(limits_cpu="1"), asked(pod("a")))
     uncounted = quota(pods="1")
-    uncounted["status"]["used"] = {}
+    del uncounted["status"]["used"]
     with pytest.raises(QuotaExceededError, match="status unknown for quota: q, resources: pods"):
         charge(uncounted, asked(pod("a")))
 
@@ -66,6 +66,27 @@ def test_bounds_that_are_not_enforced_yet_do_not_count():
     fresh = quota(pods="0")
     fresh["status"] = {}
     assert charge(fresh, asked(pod("a"))) is None
+
+
+def test_a_scoped_quota_is_not_charged_for_other_pods():
+    scoped = quota(pods="0")
+    scoped["spec"]["scopes"] = ["Terminating"]
+    assert charge(scoped, asked(pod("a"))) is None
+
+
+def test_a_charge_drops_expired_charges_and_keeps_other_annotations():
+    before = quota(pods="9")
+    before["metadata"]["annotations"] = {"team": "a"}
+    early = NOW - timedelta(seconds=EXPIRES_SECONDS + 1)
+    after = charge(charge(before, asked(pod("a"), now=early)), asked(pod("b")))
+    assert [one.uid for one in pending_charges(after)] == ["b"]
+    assert after["metadata"]["annotations"]["team"] == "a"
+
+
+def test_a_refund_follows_a_change_of_the_status():
+    charged = charge(quota(pods="2", requests_cpu="1"), asked(pod("a", "300m")))
+    charged["status"]["used"] = {"requests.cpu": "100m"}
+    assert refund(charged, "a/0/w")["status"]["used"] == {"requests.cpu": "0"}
 
 
 def service(kind, revision="7"):
@@ -115,6 +136,15 @@ def test_a_recount_puts_new_bounds_in_force_and_keeps_what_nobody_counts():
         "hard": {"pods": "1", "configmaps": "2", "count/odd.example.com": "9"},
         "used": {"pods": "0", "configmaps": "2", "count/odd.example.com": "4"},
     }
+
+
+def test_a_recount_fills_a_new_quota_and_drops_a_removed_limit():
+    new = {"metadata": {"name": "q"}, "spec": {"hard": {"pods": "1"}}}
+    wanted = {"hard": {"pods": "1"}, "used": {"pods": "0"}}
+    assert charge(new, asked(pod("a"))) is None
+    assert recount(new, {PODS: []}, lambda _: True)["status"] == wanted
+    assert recount({**new, "status": {"used": {"secrets": "1"}}}, {PODS: []}, lambda _: True)["status"] == wanted
+    assert recount({"metadata": {"name": "q"}}, {}, lambda _: True)["status"] == {"hard": {}, "used": {}}
 
 
 @pytest.mark.parametrize("broken", ["", "{", "[]", '{"a/0":{}}', '{"a/0":7}'])

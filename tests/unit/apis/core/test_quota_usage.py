@@ -5,7 +5,7 @@ from datetime import UTC, datetime
 import pytest
 
 from tests.support.pods import build_pod
-from windlass.apis.core.v1.quota.usage import CLAIMS, PODS, SERVICES, concerned, counts, missing, usage_of
+from windlass.apis.core.v1.quota.usage import CLAIMS, DETAILED, PODS, SERVICES, concerned, counts, missing, usage_of
 
 NOW = datetime(2026, 1, 1, 12, 0, 0, tzinfo=UTC)
 
@@ -43,6 +43,49 @@ def test_an_ended_pod_is_only_an_object(ended):
     assert usage_of(PODS, pod({"cpu": "1"}, **ended), NOW) == {"count/pods": "1"}
 
 
+@pytest.mark.parametrize(
+    "deleted",
+    [
+        {"deletionTimestamp": "2026-01-01T11:59:30Z", "deletionGracePeriodSeconds": 30},
+        {"deletionTimestamp": "2026-01-01T11:00:00Z"},
+        {"deletionGracePeriodSeconds": 0},
+    ],
+)
+def test_a_terminating_pod_counts_until_its_grace_period_has_expired(deleted):
+    assert usage_of(PODS, pod({"cpu": "1"}, meta=deleted), NOW)["cpu"] == "1"
+
+
+@pytest.mark.parametrize("name", ["cpu", "memory", "ephemeral-storage"])
+def test_a_standard_resource_can_be_limited_under_three_names(name):
+    wanted = {name: "1", f"requests.{name}": "1", f"limits.{name}": "2"}
+    assert usage_of(PODS, pod({name: "1"}, {name: "2"}), NOW) == {"count/pods": "1", "pods": "1", **wanted}
+    assert concerned(wanted, PODS) == wanted.keys()
+
+
+def test_an_extended_resource_counts_only_as_a_request():
+    gpu = {"example.com/gpu": "1"}
+    assert "limits.example.com/gpu" not in usage_of(PODS, pod(gpu, gpu), NOW)
+
+
+@pytest.mark.parametrize(
+    ("sort", "names"),
+    [
+        (PODS, {"hugepages-2Mi", "requests.hugepages-2Mi"}),
+        (SERVICES, {"services", "services.nodeports", "services.loadbalancers"}),
+        (CLAIMS, {"persistentvolumeclaims"}),
+    ],
+)
+def test_these_names_need_the_whole_object(sort, names):
+    assert concerned(names, sort) == names
+    assert sort in DETAILED
+
+
+def test_a_custom_resource_does_not_count_under_the_name_of_a_core_resource():
+    sort = ("example.com", "secrets")
+    assert concerned(["secrets"], sort) == set()
+    assert usage_of(sort, {}, NOW) == {"count/secrets.example.com": "1"}
+
+
 def test_services_by_type():
     """C076."""
     ports = [{"port": 80}, {"port": 81, "nodePort": 30001}]
@@ -69,6 +112,16 @@ def test_claims_count_for_their_class_too():
     }
 
 
+def test_a_claims_class_may_be_in_an_annotation_or_missing():
+    plain = {"count/persistentvolumeclaims": "1", "persistentvolumeclaims": "1"}
+    annotated = {"annotations": {"volume.beta.kubernetes.io/storage-class": "gold"}}
+    assert usage_of(CLAIMS, {"metadata": {}}, NOW) == plain
+    assert usage_of(CLAIMS, {"metadata": annotated, "spec": {"storageClassName": "iron"}}, NOW) == {
+        **plain,
+        "gold.storageclass.storage.k8s.io/persistentvolumeclaims": "1",
+    }
+
+
 def test_which_names_are_about_what():
     names = ["pods", "count/pods", "requests.storage", "configmaps", "count/configmaps", "count/deployments.apps",
              "requests.example.com/gpu", "gold.storageclass.storage.k8s.io/requests.storage", "services"]  # fmt: skip
@@ -77,9 +130,12 @@ def test_which_names_are_about_what():
     assert concerned(names, ("", "configmaps")) == {"configmaps", "count/configmaps"}
     assert concerned(names, ("apps", "deployments")) == {"count/deployments.apps"}
     assert concerned(["count/events"], ("", "events")) == set()
+    assert concerned(["count/events.events.k8s.io"], ("events.k8s.io", "events")) == set()
 
 
 FAR = {"podAntiAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": [{"namespaceSelector": {}}]}}
+PREFERRED = [{"weight": 1, "podAffinityTerm": {"namespaces": ["other"]}}]
+NEAR = {"podAffinity": {"preferredDuringSchedulingIgnoredDuringExecution": PREFERRED}}
 
 
 @pytest.mark.parametrize(
@@ -91,6 +147,7 @@ FAR = {"podAntiAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": [{"
         ("NotBestEffort", pod({"cpu": "1"}), pod()),
         ("PriorityClass", pod(priorityClassName="high"), pod()),
         ("CrossNamespacePodAffinity", pod(affinity=FAR), pod(affinity={"podAntiAffinity": {}})),
+        ("CrossNamespacePodAffinity", pod(affinity=NEAR), pod()),
     ],
 )
 def test_scopes(scope, inside, outside):
@@ -121,3 +178,4 @@ def test_what_a_bounded_pod_must_say():
     lacking = pod({"cpu": "1"}, initContainers=[{"name": "init"}])
     assert missing(names, PODS, lacking) == "must specify limits.cpu for: init,main; requests.memory for: init,main"
     assert missing(names, PODS, pod({"memory": "1Gi"}, {"cpu": "1"})) == ""
+    assert missing(["cpu", "memory"], PODS, pod({"cpu": "1"})) == "must specify memory for: main"

@@ -134,6 +134,7 @@ LIMITED = [
     (ATTACHMENTS, "absent", ""),
 ]
 SHARED = [
+    ("namespaces", "list watch"),
     ("services", READ),
     ("endpointslices.discovery.k8s.io", READ),
     ("networkpolicies.networking.k8s.io", READ),

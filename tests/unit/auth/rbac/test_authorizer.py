@@ -4,8 +4,9 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from windlass.auth.rbac import bindings
 from windlass.auth.rbac.authorizer import RbacAuthorizer
-from windlass.plugin.interfaces.authn import Attributes, UserInfo
+from windlass.plugin.interfaces.authn import Attributes, Rules, UserInfo
 
 GROUP = "rbac.authorization.k8s.io"
 ANN = UserInfo("ann", ("team", "system:authenticated"))
@@ -108,6 +109,8 @@ def test_a_list_of_one_object_is_about_that_object(authorizer, reader):
         ("", False),
     ):
         assert may(authorizer, reader, ANN, "watch", field_selector=selector) is allowed
+        assert may(authorizer, reader, ANN, "list", field_selector=selector) is allowed
+    assert not may(authorizer, reader, ANN, "watch", name="b", field_selector="metadata.name=a")
     assert not may(authorizer, reader, ANN, "deletecollection", field_selector="metadata.name=a")
 
 
@@ -120,6 +123,55 @@ def test_nothing_is_listed_again_while_changes_are_remembered(authorizer, reader
     reader.drop("rolebindings", "b", "shop")
     assert not may(authorizer, reader, ANN)
     assert reader.listed == 0
+
+
+@pytest.mark.parametrize("remembers", [0, 100])
+def test_a_permission_ends_when_its_role_or_binding_changes(authorizer, remembers):
+    reader = Reader(remembers)
+    reader.put("roles", "r", "shop", **rules("get", "list"))
+    for name, user in (("a", "User/ann"), ("b", "User/ann"), ("c", "ServiceAccount/web")):
+        reader.put("rolebindings", name, "shop", **bound("Role/r", user))
+    assert may(authorizer, reader, ANN, "list")
+    reader.put("roles", "r", "shop", **rules("get"))
+    assert not may(authorizer, reader, ANN, "list")
+    reader.drop("rolebindings", "a", "shop")
+    assert may(authorizer, reader, ANN)
+    reader.drop("rolebindings", "b", "shop")
+    assert not may(authorizer, reader, ANN)
+    assert may(authorizer, reader, ACCOUNT)
+    reader.put("roles", "r", "shop")
+    assert not may(authorizer, reader, ACCOUNT)
+
+
+def test_only_a_namespace_is_governed_by_the_bindings_of_its_own_name(authorizer, reader):
+    reader.put("roles", "all", "shop", rules=[{"apiGroups": ["*"], "resources": ["*"], "verbs": ["*"]}])
+    reader.put("rolebindings", "b", "shop", **bound("Role/all", "User/ann"))
+    for group, resource, allowed in (
+        ("", "namespaces", True),
+        ("", "nodes", None),
+        ("example.org", "namespaces", None),
+    ):
+        attributes = Attributes(ANN, "delete", group, resource=resource, name="shop")
+        assert authorizer.authorize(attributes, reader).allowed is allowed
+
+
+def test_a_users_rules_are_current_and_name_missing_roles(authorizer, reader):
+    (pods,), path = rules("get")["rules"], {"nonResourceURLs": ["/a"], "verbs": ["get"]}
+    reader.put("clusterrolebindings", "b", **bound("ClusterRole/r", "User/ann"))
+    assert authorizer.rules(ANN, "", reader) == Rules([], [], f'clusterroles.{GROUP} "r" not found')
+    reader.put("clusterroles", "r", rules=[pods, path])
+    assert authorizer.rules(ANN, "", reader) == Rules([pods], [path])
+    reason = authorizer.authorize(Attributes(ANN, "get", path="/a"), reader).reason
+    assert reason == 'RBAC: allowed by ClusterRoleBinding "b" of ClusterRole "r" to User "ann"'
+
+
+def test_requests_for_many_namespaces_do_not_grow_the_index(authorizer, reader, monkeypatch):
+    monkeypatch.setattr(bindings, "MAX_NAMESPACES", 2)
+    for namespace in ("a", "b"):
+        may(authorizer, reader, ANN, namespace=namespace)
+    reader.listed = 0
+    may(authorizer, reader, ANN, namespace="a")
+    assert reader.listed > 0
 
 
 names = st.sampled_from(["a", "b"])

@@ -83,6 +83,7 @@ def test_what_is_not_missing_is_held(held, wanted):
         ({"resources": ["*/scale"]}, {"resources": ["web/scale", "*/scale"]}, []),
         ({"resources": ["web/scale"]}, {"resources": ["*/scale"]}, ['{APIGroups:[""], Resources:["*/scale"], Verbs:["get"]}']),
         ({"resources": ["pods"]}, {"resources": ["pods"], "verbs": ["*"]}, ['{APIGroups:[""], Resources:["pods"], Verbs:["*"]}']),
+        ({"resources": ["pods"], "verbs": ["*"]}, {"resources": ["pods"]}, []),
         ({"nonResourceURLs": ["/a*"]}, {"nonResourceURLs": ["/api/*"]}, []),
         ({"nonResourceURLs": ["/api"]}, {"nonResourceURLs": ["/api/*"], "verbs": ["get", "put"]},
          ['{NonResourceURLs:["/api/*"], Verbs:["get"]}', '{NonResourceURLs:["/api/*"], Verbs:["put"]}']),
@@ -96,6 +97,9 @@ def test_what_is_missing_is_said_in_kubernetes_words(held, wanted, lacks):
 
 
 def test_the_number_of_comparisons_is_bounded():
-    many = [str(number) for number in range(1000)]
-    with pytest.raises(TooManyCombinationsError):
-        list(missing(RuleSet([]), [{"apiGroups": many, "resources": many, "verbs": ["get"]}]))
+    many = [str(number) for number in range(100)]
+    largest = {"apiGroups": [""], "resources": many, "resourceNames": many, "verbs": ["get"]}
+    assert len(list(missing(RuleSet([]), [largest]))) == 10_000
+    for more in ({"apiGroups": [""], "resources": ["a"]}, {"nonResourceURLs": ["/a"]}):
+        with pytest.raises(TooManyCombinationsError):
+            list(missing(RuleSet([]), [largest, {**more, "verbs": ["get"]}]))

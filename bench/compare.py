@@ -23,7 +23,7 @@ import uvloop
 from servers import free_port
 
 from windlass.cli.local.datadir import DataDir
-from windlass.cli.local.ready import admin_context, fetch
+from windlass_cluster.api import admin_context, fetch
 
 ROUNDS = int(os.environ.get("BENCH_ROUNDS", "40"))
 CLIENTS = 32
@@ -115,7 +115,7 @@ async def measure_rounds(servers, workload):
 
 
 def main(others):
-    from windlass.cli.local.cluster import Cluster, issue_identities
+    from windlass_cluster.cluster import Cluster, issue_identities
 
     checkouts = [Path(__file__).parent.parent.resolve(), *(Path(other).resolve() for other in others)]
     with ExitStack() as stack:

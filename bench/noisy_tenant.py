@@ -27,8 +27,8 @@ from harness import objects
 from servers import HOST, clean_up_on_sigterm, memory_kib
 
 from windlass.cli.local.datadir import DataDir
-from windlass.cli.local.ready import admin_context
 from windlass.serving.open_files import raise_open_files_limit
+from windlass_cluster.api import admin_context
 
 NOISY = "/api/v1/namespaces/noisy/configmaps"
 DEPLOYMENTS = "/apis/apps/v1/namespaces/quiet/deployments"

@@ -11,9 +11,9 @@ import time
 from contextlib import contextmanager
 from pathlib import Path
 
-from windlass.cli.local.cluster import Cluster, issue_identities
 from windlass.cli.local.datadir import DataDir
-from windlass.cli.local.ready import admin_context, fetch
+from windlass_cluster.api import admin_context, fetch
+from windlass_cluster.cluster import Cluster, issue_identities
 
 HERE = Path(__file__).parent
 HOST = "127.0.0.1"

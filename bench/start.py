@@ -27,8 +27,8 @@ from footprint import processes
 from servers import cpu_seconds, free_port, memory_kib
 
 from windlass.cli.local.datadir import DataDir
-from windlass.cli.local.ready import admin_context
 from windlass.testing.dockerd import PrivateDockerd
+from windlass_cluster.api import admin_context
 
 REPLICAS = int(os.environ.get("BENCH_PODS", "50"))
 ROUNDS = int(os.environ.get("BENCH_ROUNDS", "2"))

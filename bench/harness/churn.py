@@ -6,7 +6,7 @@ from contextlib import AsyncExitStack
 import aiohttp
 
 from harness import objects
-from windlass.cli.local.busybox import IMAGE
+from windlass_cluster.images.busybox import IMAGE
 
 HOME = "soak"
 """The namespace that stays. Its Events are not deleted with it, so they must expire."""

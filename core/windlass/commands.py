@@ -8,6 +8,7 @@ from typing import Any
 
 from windlass.cli.connection import Connection, connect, kubeconfig_options
 from windlass.cli.local.datadir import DataDir
+from windlass.cli.local.recall import recall_plugins
 from windlass.cli.options import config_option, data_dir_option, log_level_option
 from windlass.config import load_config
 from windlass.errors import PluginError
@@ -27,8 +28,6 @@ __all__ = [
 
 def load_plugins(data_dir: DataDir, config_path: Path | None = None) -> PluginManager:
     """Load the plugins of the cluster in `data_dir`, with its configuration file unless `config_path` is given."""
-    from windlass.cli.local.cluster import recall_plugins  # noqa: PLC0415 - imports cryptography
-
     plugins = PluginManager(load_config(recall_plugins(data_dir, config_path)).plugins)
     plugins.load()
     return plugins

@@ -1,1 +1,1 @@
-../../core/windlass/cli/examples/hello.yaml
+../../plugins/cluster/windlass_cluster/commands/hello.yaml

@@ -10,7 +10,6 @@ from typing import Any
 
 from windlass import ConfigError
 from windlass.aio import first, heartbeat, stop_signal
-from windlass.api_servers import MEMORY
 from windlass.client import Client, load_kubeconfig
 from windlass.client.failover import Failover
 from windlass.clock import SystemClock
@@ -28,6 +27,7 @@ from windlass.plugin.interfaces.volume import NodeVolumeDriver
 from windlass.plugin.loading.in_use import write_in_use
 from windlass.plugin.loading.manager import PluginManager
 from windlass.plugin.reports.publishing import publish_node_report
+from windlass.serving.api_servers import MEMORY
 from windlass_hostagent.agent import HostAgent, NodeSettings
 from windlass_hostagent.eviction.image_gc import ImageGcPolicy
 from windlass_hostagent.eviction.manager import EvictionPolicy

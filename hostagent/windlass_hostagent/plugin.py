@@ -10,9 +10,9 @@ from marshmallow import Schema, ValidationError, fields, validate, validates_sch
 
 from windlass import ConfigError, DriverRegistration, hookimpl
 from windlass.apis.core.v1.containers.resource_validation import is_extended
+from windlass.config.option_files import use_as_defaults
 from windlass.gc_tuning import importing_for_life
 from windlass.logs import configure_logging
-from windlass.option_files import use_as_defaults
 
 windlass_hookspec_versions = (1,)
 CONFIG_ERROR = "windlass.config_error"

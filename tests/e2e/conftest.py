@@ -16,11 +16,11 @@ import pytest
 from tests.support.cluster import Cluster
 from tests.support.containers import RUN, import_busybox
 from windlass.cli.local.datadir import DataDir
-from windlass.cli.local.hosts import choose_network, cluster_tag
 from windlass.testing.dockerd import PrivateDockerd
 from windlass.testing.netns import private_network
 from windlass.testing.ports import free_port
 from windlass.testing.zookeeper import Ensemble
+from windlass_cluster.hosts.simulated import choose_network, cluster_tag
 
 NETWORK = ("ip -br link", "ip route show table all", "ip -6 route show table all", "ip rule", "nft list ruleset")
 

@@ -15,10 +15,10 @@ import pytest
 from tests.support.containers import RUN, import_busybox
 from tests.support.pods import pod_manifest
 from windlass.auth.pki import CertificateAuthority, CertificateRequest
-from windlass.cli.local.cluster import Cluster
 from windlass.cli.local.datadir import DataDir
-from windlass.cli.local.hosts import Host, cluster_tag, make_hosts, runtime_dir
 from windlass.testing.ports import free_ports
+from windlass_cluster.cluster import Cluster
+from windlass_cluster.hosts.simulated import Host, cluster_tag, make_hosts, runtime_dir
 
 pytestmark = [pytest.mark.root, pytest.mark.busybox]
 NODES = ("node1", "node2", "node3")

@@ -7,7 +7,7 @@ import signal
 import pytest
 
 from tests.support.containers import RUN, main_processes, marked_command
-from windlass.cli.local.processes import ProcessTable
+from windlass_cluster.processes import ProcessTable
 
 pytestmark = [pytest.mark.root]
 

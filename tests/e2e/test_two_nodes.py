@@ -6,8 +6,8 @@ import sys
 
 import pytest
 
-from windlass.cli.local.cluster import Cluster, issue_identities
 from windlass.cli.local.datadir import DataDir
+from windlass_cluster.cluster import Cluster, issue_identities
 
 
 @pytest.fixture

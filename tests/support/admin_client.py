@@ -7,8 +7,8 @@ from functools import cached_property
 from http.client import HTTPSConnection
 from urllib.parse import urlsplit
 
-from windlass.cli.local.cluster import Cluster
-from windlass.cli.local.ready import admin_context
+from windlass_cluster.api import admin_context
+from windlass_cluster.cluster import Cluster
 
 TIMEOUT_SECONDS = 240
 DISCOVERY = "application/json;g=apidiscovery.k8s.io;v=v2;as=APIGroupDiscoveryList"

@@ -19,7 +19,7 @@ from tests.support.admin_client import AdminClient
 from tests.support.processes import kill
 from tests.support.waiting import wait_until
 from windlass.cli.local.datadir import DataDir
-from windlass.cli.local.processes import ProcessTable
+from windlass_cluster.processes import ProcessTable
 
 COMMAND_TIMEOUT = 240
 SHORT_LIVED_GO = {"GOGC": "off", "GOMEMLIMIT": "512MiB", "GOMAXPROCS": "1"}

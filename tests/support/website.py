@@ -4,7 +4,7 @@ from contextlib import contextmanager
 
 from tests.support.containers import RUN
 from tests.support.processes import kill
-from windlass.cli.local.processes import ProcessTable
+from windlass_cluster.processes import ProcessTable
 
 PROCESSES = ("apiserver", "manager", "hostagent", "ingress", "supervisor")
 FAILURES_SHOWN = 20

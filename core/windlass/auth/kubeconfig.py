@@ -7,7 +7,7 @@ from typing import Any
 import yaml
 
 from windlass.certificates import write_private
-from windlass.text import EncodingError, decode_text
+from windlass.config.text import EncodingError, decode_text
 
 
 def write_kubeconfig(path: Path, *, server: str, ca: Path, certificate: Path, key: Path) -> None:

@@ -24,8 +24,8 @@ import yaml
 from windlass.apimachinery.parsing.yamlparse import plain_value
 from windlass.apimachinery.types import Obj
 from windlass.client.kubeconfig import SECTIONS, parse_kubeconfig
+from windlass.config.text import read_text
 from windlass.errors import ConfigError
-from windlass.text import read_text
 
 EXTENSION = "windlass.dev"
 NAMES = {"clusters": "windlass", "users": "windlass-admin", "contexts": "windlass"}

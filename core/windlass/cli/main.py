@@ -19,26 +19,11 @@ if TYPE_CHECKING:
 
 ARGUMENTS, COMMANDS = "windlass.arguments", "windlass.plugin_commands"
 OWN_COMMANDS = {
-    "up": "windlass.cli.commands.up:up",
-    "down": "windlass.cli.commands.down:down",
-    "restart": "windlass.cli.commands.restart:restart",
-    "service": "windlass.cli.commands.service:service",
-    "config": "windlass.cli.commands.config:config",
     "apply": "windlass.cli.commands.apply:apply",
     "delete": "windlass.cli.commands.apply:delete",
-    "host": "windlass.cli.commands.host:host",
-    "token": "windlass.cli.commands.token:token",
-    "join": "windlass.cli.commands.join:join",
-    "status": "windlass.cli.commands.status:status",
-    "doctor": "windlass.cli.commands.doctor:doctor",
-    "hello": "windlass.cli.commands.hello:hello",
     "kubeconfig": "windlass.cli.commands.kubeconfig:kubeconfig",
     "apiserver": "windlass.cli.commands.servers.apiserver:apiserver",
     "manager": "windlass.cli.commands.servers.manager:manager",
-    "backup": "windlass.cli.commands.backup:backup",
-    "restore": "windlass.cli.commands.backup:restore",
-    "reset-identity": "windlass.cli.commands.backup:reset_identity",
-    "images": "windlass.cli.commands.images:images",
     "plugins": "windlass.cli.commands.plugins:plugins",
     "version": "windlass.cli.commands.version:version",
 }
@@ -48,8 +33,11 @@ class WindlassGroup(click.Group):
     """Imports each command on first use, so that `windlass version` does not import the API server."""
 
     def list_commands(self, ctx: click.Context) -> list[str]:
-        """Return our own commands, then the plugins'."""
-        return [*OWN_COMMANDS, *sorted(set(self._from_plugins(ctx).names()) - set(OWN_COMMANDS))]
+        """Return the cluster manager's commands, core's own, then those of the other plugins."""
+        plugins = self._from_plugins(ctx)
+        names = plugins.names()
+        first = [name for name in plugins.of_cluster_manager if name in names]
+        return list(dict.fromkeys((*first, *OWN_COMMANDS, *sorted(names))))
 
     def get_command(self, ctx: click.Context, cmd_name: str) -> click.Command | None:
         """Find a command: our own first, so that no plugin can take their place."""

@@ -9,7 +9,7 @@ import click
 
 from windlass.cli.local.datadir import DataDir, default_data_dir
 from windlass.config import PLUGINS_DIRECTORY, PLUGINS_VARIABLE
-from windlass.option_files import use_as_defaults
+from windlass.config.option_files import use_as_defaults
 
 F = TypeVar("F", bound=Callable[..., Any])
 

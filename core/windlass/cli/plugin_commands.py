@@ -5,17 +5,23 @@ from collections.abc import Sequence
 from contextlib import suppress
 from dataclasses import replace
 from functools import cached_property
+from importlib import metadata
 from itertools import pairwise
 from pathlib import Path
 
 import click
 
+from windlass.cli.lazy import resolve
 from windlass.cli.local.datadir import DataDir, default_data_dir
+from windlass.cli.local.recall import recorded_options
 from windlass.config import load_config
 from windlass.errors import ConfigError
 from windlass.plugin import hookspecs
-from windlass.plugin.loading.manager import Owned, PluginManager
+from windlass.plugin.loading.manager import GROUP, Owned, PluginManager
+from windlass.plugin.loading.records import OWN_DISTRIBUTION
 from windlass.plugin.loading.selection import full_name
+
+CLUSTER_MANAGER = "windlass-cluster"
 
 
 class PluginCommands:
@@ -33,12 +39,9 @@ class PluginCommands:
                 self._config = load_config(Path(self._path)).plugins
 
     def _recall(self, data_dir: DataDir) -> None:
-        if data_dir.cluster_file.exists():
-            from windlass.cli.local.cluster import Cluster  # noqa: PLC0415 - imports cryptography
-
-            if (cluster := Cluster.load(data_dir)) is not None:
-                self._path = self._path or cluster.config
-                self._directories = self._directories or list(filter(None, cluster.plugins_dirs.split(os.pathsep)))
+        options = recorded_options(data_dir)
+        self._path = self._path or options.get("config", "")
+        self._directories = self._directories or list(filter(None, options.get("plugins_dirs", "").split(os.pathsep)))
 
     def names(self) -> list[str]:
         """Return the names of the commands that are neither disabled nor blocked."""
@@ -47,14 +50,17 @@ class PluginCommands:
 
     def get(self, name: str) -> click.Command | None:
         """Return a command. Raises ConfigError if it is disabled, or if its plugin is blocked."""
-        if (owned := self._installed.get(name) or self._from_directories.get(name)) is None:
+        owned = self.of_cluster_manager.get(name) or self._installed.get(name) or self._from_directories.get(name)
+        if owned is None:
             return None
         if reason := self._why_off(name, owned.owner):
             raise ConfigError(f"{self._path}: {reason}")
-        return owned.value
+        return resolve(owned.value)
 
     def is_built_in(self, name: str) -> bool:
         """Return whether a command belongs to a built-in plugin."""
+        if name in self.of_cluster_manager:
+            return True
         owned = self._installed.get(name)
         return owned is not None and not self._manager.records[owned.owner].is_third_party
 
@@ -63,6 +69,13 @@ class PluginCommands:
             return f"{plugin} is in [plugins] blocked"
         full = full_name(hookspecs.register_commands.__name__, name)
         return f"{full} is in [plugins] disabled" if full in self._config.disabled else ""
+
+    @cached_property
+    def of_cluster_manager(self) -> dict[str, Owned[click.Command]]:
+        """The commands that stop and diagnose a cluster. No other plugin is loaded, so none can delay or break them."""
+        manager = PluginManager()
+        manager.load(metadata.distribution(OWN_DISTRIBUTION).entry_points.select(group=GROUP, name=CLUSTER_MANAGER))
+        return manager.drivers(hookspecs.register_commands)
 
     @cached_property
     def _manager(self) -> PluginManager:

@@ -2,7 +2,8 @@
 
 import asyncio
 from collections.abc import Iterator, Sequence
-from contextlib import closing, suppress
+from contextlib import suppress
+from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -11,44 +12,44 @@ import click
 from windlass.apimachinery.types import Obj
 from windlass.apis.resources import NODES, PLUGINREPORTS
 from windlass.cli.connection import connect, kubeconfig_variable
-from windlass.cli.local.cluster import Cluster
 from windlass.cli.local.datadir import DataDir
-from windlass.cli.local.ready import REPORTS, RESPONSE_SECONDS, ApiReader
-from windlass.errors import ForbiddenError, WindlassError
+from windlass.cli.local.recall import recorded_options
+from windlass.errors import ApiError, ForbiddenError, WindlassError
 from windlass.plugin.reports.comparing import compare_reports, is_stale, mark_stale, shortened
 
 if TYPE_CHECKING:
     from windlass.client.client import Client
 
+RESPONSE_SECONDS = 5.0
 CHOSEN = ("stores/", "runtimes/", "network_drivers/", "service_proxies/", "policy_drivers/", "dns_drivers/")
 """The built-in drivers that a summary names, because they are chosen from several."""
 
 
-def read_local_reports(cluster: Cluster, api: ApiReader) -> list[Obj]:
-    """Return all reports, or on a joined machine its own. Empty if they cannot be read."""
-    return mark_stale(api.visible(REPORTS, cluster), api.visible("/api/v1/nodes", cluster))
-
-
 def read_reports(data_dir: DataDir, kubeconfig: Path | None) -> list[Obj]:
     """Return the reports of the cluster that the options or KUBECONFIG name, else of this machine's cluster if it runs."""
-
-    async def read(client: "Client") -> list[Obj]:
-        async with asyncio.timeout(RESPONSE_SECONDS):
-            reports: list[Obj] = (await client.list(PLUGINREPORTS))["items"]
-            with suppress(ForbiddenError):
-                reports = mark_stale(reports, (await client.list(NODES))["items"])
-            return reports
-
     source = click.get_current_context().get_parameter_source("data_dir")
     try:
         if kubeconfig or (kubeconfig_variable() and source is not click.core.ParameterSource.COMMANDLINE):
-            return connect(data_dir, kubeconfig).run(read)
-        if (cluster := Cluster.load(data_dir)) is not None:
-            with closing(ApiReader.of(cluster, data_dir)) as api:
-                return read_local_reports(cluster, api)
+            return connect(data_dir, kubeconfig).run(_read)
+        if options := recorded_options(data_dir):
+            node = options["node_name"] if options.get("joined") else ""
+            connection = connect(data_dir, data_dir.kubeconfig(f"node-{node}" if node else "admin"))
+            with suppress(ApiError):  # the cluster is stopped
+                return connection.run(partial(_read, node=node))
     except (WindlassError, OSError) as error:
         click.echo(f"warning: cannot read which plugins the cluster runs: {str(error) or 'timed out'}", err=True)
     return []
+
+
+async def _read(client: "Client", node: str = "") -> list[Obj]:
+    """Return all reports, or only that of `node`, which may not list them."""
+    async with asyncio.timeout(RESPONSE_SECONDS):
+        if node:
+            return mark_stale([await client.get(PLUGINREPORTS, node)], [await client.get(NODES, node)])
+        reports: list[Obj] = (await client.list(PLUGINREPORTS))["items"]
+        with suppress(ForbiddenError):
+            reports = mark_stale(reports, (await client.list(NODES))["items"])
+        return reports
 
 
 def _one_line(text: str) -> str:

@@ -13,7 +13,6 @@ from pathlib import Path
 from typing import Any
 
 from windlass.aio import wait_event, within
-from windlass.api_servers import SERVER_NAME, remembered_servers
 from windlass.apis.resources import ENDPOINTSLICES
 from windlass.certificates import write_private
 from windlass.client.client import Client
@@ -22,6 +21,7 @@ from windlass.client.transport import HttpRequest, HttpTransport
 from windlass.clock import Clock
 from windlass.errors import ApiError
 from windlass.logs import get_logger
+from windlass.serving.api_servers import SERVER_NAME, remembered_servers
 
 SELECTOR = "kubernetes.io/service-name=kubernetes"
 CHECK_SECONDS, PROBE_SECONDS, PAUSE_SECONDS = 4.0, 4.0, 0.5

@@ -14,8 +14,8 @@ from windlass.apimachinery.parsing.yamlparse import Budget, parse_documents
 from windlass.apimachinery.types import Obj
 from windlass.certificates import Reloader
 from windlass.client.transport import HttpTransport
+from windlass.config.text import read_text
 from windlass.errors import ApiError, ConfigError
-from windlass.text import read_text
 
 SECTIONS = {"clusters": "cluster", "users": "user", "contexts": "context"}
 """The lists of a kubeconfig, and the key under which each of their entries has its settings."""

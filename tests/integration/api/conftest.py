@@ -23,10 +23,10 @@ import pytest
 
 from tests.support.processes import has_exited
 from windlass.auth.pki import CertificateAuthority, CertificateRequest
-from windlass.cli.local.cluster import Cluster, issue_identities
 from windlass.cli.local.datadir import DataDir
 from windlass.client.transport import HttpTransport
 from windlass.testing.ports import free_port
+from windlass_cluster.cluster import Cluster, issue_identities
 
 START_SECONDS = 90.0
 ANSWER_SECONDS = 60.0

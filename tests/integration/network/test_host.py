@@ -9,7 +9,6 @@ from dataclasses import dataclass
 
 import pytest
 
-from windlass.cli.local.hosts import Underlay, make_hosts, remove_hosts
 from windlass.errors import NetworkDriverError
 from windlass.plugin.hostnet.namespaces import entered
 from windlass.plugin.hostnet.tools import find_tool
@@ -18,6 +17,7 @@ from windlass.plugin.interfaces.policy import PolicyState
 from windlass.plugin.interfaces.proxy import NodeProxyConfig, ServiceState
 from windlass.testing.conformance.proxy import endpoint, endpoint_slice, keyed, service
 from windlass.testing.netns import NetworkNamespaces
+from windlass_cluster.hosts.simulated import Underlay, make_hosts, remove_hosts
 from windlass_network.bridge.driver import BridgeDriver
 from windlass_network.nftables.driver import NftablesProxy
 from windlass_network.nftables.nft import Nft

@@ -8,6 +8,7 @@ from pkgutil import resolve_name
 import click
 
 from tests.meta.reference.markdown import anchor, code, prose, table
+from windlass.cli.lazy import resolve
 from windlass.cli.main import OWN_COMMANDS
 
 STATED_DEFAULT = re.compile(r"\s*\[default: (.*)\]$")
@@ -67,9 +68,11 @@ def row(option):
 
 
 def render():
-    top = {name: resolve_name(target) for name, target in OWN_COMMANDS.items()}
-    for plugin in builtin_plugins().values():
-        top |= {one.name: one for one in getattr(plugin, "register_commands", list)()}
+    plugins = builtin_plugins()
+    top = {one.name: resolve(one) for one in plugins.pop("windlass-cluster").register_commands()}
+    top |= {name: resolve_name(target) for name, target in OWN_COMMANDS.items()}
+    for plugin in plugins.values():
+        top |= {one.name: resolve(one) for one in getattr(plugin, "register_commands", list)()}
     commands = [found for name, command in top.items() for found in walk(f"windlass {name}", command)]
     summaries = [(f"[{path}](#{anchor(path)})", inspect.cleandoc(one.help).split("\n\n")[0]) for path, one in commands]
     yield table(("Command", "Purpose"), summaries)

@@ -13,12 +13,12 @@ from windlass import ConfigError, certificates
 from windlass.apiserver.certificate_renewal import CertificateRenewal
 from windlass.auth.pki import CertificateAuthority, CertificateRequest
 from windlass.certificates import LIFETIME_SECONDS, Reloader, read_validity, replace_certificate
-from windlass.cli.local.cluster import Cluster, issue_identities
 from windlass.cli.local.datadir import DataDir
-from windlass.cli.local.expiry import check_node_certificate, describe_expiry
 from windlass.client import load_kubeconfig
 from windlass.client.transport import HttpRequest
 from windlass.testing.clock import FakeClock
+from windlass_cluster.cluster import Cluster, issue_identities
+from windlass_cluster.expiry import check_node_certificate, describe_expiry
 
 CLUSTER = Cluster("sqlite", "hollow", 6443, "n1", "127.0.0.1", "", tls_sans=("api.example.org",))
 DAY = timedelta(days=1)

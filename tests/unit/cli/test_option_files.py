@@ -6,12 +6,12 @@ import pytest
 from click.testing import CliRunner
 
 from windlass.cli.commands.servers.apiserver import apiserver
-from windlass.cli.local import lifecycle
-from windlass.cli.local.cluster import Cluster
 from windlass.cli.local.datadir import DataDir
 from windlass.cli.main import cli
+from windlass.config.option_files import read_options
 from windlass.errors import ConfigError
-from windlass.option_files import read_options
+from windlass_cluster.cluster import Cluster
+from windlass_cluster.lifecycle import sequence
 from windlass_hostagent.plugin import hostagent
 
 FILE = """
@@ -60,7 +60,7 @@ def test_an_invalid_option_names_its_key(config, line, message):
 
 
 def test_up_takes_its_choices_from_the_file_and_show_prints_the_result(config, tmp_path, monkeypatch):
-    monkeypatch.setattr(lifecycle, "_start", lambda *_: None)
+    monkeypatch.setattr(sequence, "_start", lambda *_: None)
     where = ("--data-dir", str(tmp_path / "d"))
     result = CliRunner().invoke(cli, ["up", "--no-restart", "--max-pods", "50", "--config", str(config()), *where])
     assert result.exit_code == 0, result.exception

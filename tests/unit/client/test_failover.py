@@ -7,11 +7,11 @@ from contextlib import AsyncExitStack
 import pytest
 from aiohttp import web
 
-from windlass.api_servers import SERVER_NAME, remembered_servers
 from windlass.auth.pki import CertificateAuthority, CertificateRequest
 from windlass.client.failover import Failover, servers_of
 from windlass.client.transport import HttpRequest, HttpTransport
 from windlass.errors import RequestTimeoutError
+from windlass.serving.api_servers import SERVER_NAME, remembered_servers
 from windlass.testing.clock import FakeClock
 
 

@@ -4,11 +4,11 @@ import pytest
 from click.testing import CliRunner
 
 from tests.support.api_server import serving
-from windlass.cli.local.cluster import Cluster
 from windlass.cli.local.datadir import DataDir
 from windlass.cli.main import cli
 from windlass.config import PLUGINS_VARIABLE
 from windlass.errors import ConfigError
+from windlass_cluster.cluster import Cluster
 
 COMMAND = """
 import click

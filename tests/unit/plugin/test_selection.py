@@ -6,13 +6,13 @@ from click.testing import CliRunner
 from tests.support.api_server import serving
 from windlass import DriverRegistration
 from windlass.cli.commands.plugins import plugins
-from windlass.cli.starting import check_drivers
 from windlass.config import PLUGINS_VARIABLE, PluginsConfig
 from windlass.errors import PluginError
 from windlass.plugin import hookspecs
 from windlass.plugin.loading.manager import PluginManager
 from windlass.plugin.loading.records import label
 from windlass.plugin.loading.selection import HOOKS, select
+from windlass_cluster.planning.plugins import check_drivers
 
 REPLACING = """
 from windlass import ControllerRegistration, hookimpl
@@ -65,7 +65,7 @@ async def test_a_disabled_kind_is_not_served(tmp_path):
         ("controllers/jobs", "no loaded plugin registers 'controllers/jobs'; did you mean controllers/job?"),
         ("controller/job", "'controller/job' must be TYPE/NAME"),
         ("controllers", "'controllers' must be TYPE/NAME"),
-        ("commands/up", "no loaded plugin registers 'commands/up'"),
+        ("commands/apply", "no loaded plugin registers 'commands/apply'"),
     ],
 )
 def test_a_wrong_name_fails_check_and_is_a_warning_of_up(tmp_path, capsys, name, message):

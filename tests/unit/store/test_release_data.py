@@ -4,11 +4,11 @@ import shutil
 
 from tests.support import stored
 from tests.support.api_server import serving
-from windlass.cli.local.cluster import Cluster
 from windlass.cli.local.datadir import DataDir
 from windlass.store.backup.files import open_backup
 from windlass.store.backup.transfer import restore
 from windlass.store.sqlite import SqliteStore
+from windlass_cluster.cluster import Cluster
 
 
 async def test_sqlite_file(tmp_path):

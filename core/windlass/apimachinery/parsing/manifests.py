@@ -12,8 +12,8 @@ from typing import Any
 from windlass.apimachinery.parsing.jsonparse import parse_object
 from windlass.apimachinery.parsing.yamlparse import Budget, CharacterError, Document, Position, parse_documents
 from windlass.apimachinery.types import Obj
+from windlass.config.text import EncodingError, decode_text
 from windlass.errors import BadRequestError, TooLargeError
-from windlass.text import EncodingError, decode_text
 
 _NOT_SPACE = re.compile(r"\S")
 _API_VERSION = re.compile(r"([a-z0-9][-a-z0-9.]*/)?[a-z0-9][-a-z0-9]*")

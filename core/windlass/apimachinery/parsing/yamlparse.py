@@ -19,8 +19,8 @@ import orjson
 import yaml
 
 from windlass.apimachinery.parsing.jsonparse import MAX_DEPTH, MAX_DUPLICATES, Parsed
+from windlass.config.text import EncodingError, decode_text, paste_hint
 from windlass.errors import BadRequestError, TooLargeError
-from windlass.text import EncodingError, decode_text, paste_hint
 
 MAX_BYTES = 3 * 1024 * 1024
 MAX_NODES = 200_000

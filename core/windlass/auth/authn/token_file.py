@@ -4,10 +4,10 @@ import csv
 import re
 from pathlib import Path
 
+from windlass.config.text import read_text
 from windlass.errors import ConfigError
 from windlass.logs import get_logger
 from windlass.plugin.interfaces.authn import UserInfo
-from windlass.text import read_text
 
 FORMAT = 'token,user,uid[,"group1,group2"]'
 _SPACE_AROUND_COMMA = re.compile(r"\s*,\s*")

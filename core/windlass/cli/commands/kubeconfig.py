@@ -11,8 +11,8 @@ from windlass.cli.connection import kubeconfig_variable
 from windlass.cli.local.datadir import DataDir
 from windlass.cli.options import data_dir_option
 from windlass.cli.sudo import as_owner_of, home_directory
+from windlass.config.text import read_text
 from windlass.errors import ConfigError
-from windlass.text import read_text
 
 
 @click.command()

@@ -13,18 +13,16 @@ from typing import Any
 import click
 
 from windlass.cli import running_plugins
-from windlass.cli.local.cluster import Cluster, recall_plugins
 from windlass.cli.local.datadir import DataDir
-from windlass.cli.local.members import members
-from windlass.cli.local.processes import ProcessTable
+from windlass.cli.local.recall import recall_plugins
 from windlass.cli.options import config_option, data_dir_option
+from windlass.cli.process_commands import process_commands
 from windlass.cli.scaffold import SUMMARIES, Scaffold
-from windlass.cli.starting import process_commands
 from windlass.cli.uninstalling import distribution_of, find_obstacles
 from windlass.config import load_config
+from windlass.config.option_files import read_options
 from windlass.errors import ConfigError, PluginError
 from windlass.logs import silenced
-from windlass.option_files import read_options
 from windlass.plugin import hookspecs
 from windlass.plugin.isolation.startup import HungError, call_with_deadline
 from windlass.plugin.loading.in_use import read_in_use
@@ -110,19 +108,16 @@ def list_plugins(data_dir: DataDir, config_path: Path | None, kubeconfig: Path |
 
 
 def _in_use(data_dir: DataDir) -> dict[str, dict[str, list[str]]]:
-    """Return, by plugin and driver, the nodes of this machine whose running agents use it."""
-    try:
-        cluster = Cluster.load(data_dir)
-    except PermissionError as error:
-        click.echo(f"warning: cannot read which drivers are in use: {error}", err=True)
-        return {}
-    processes = ProcessTable(data_dir.run, data_dir.logs)
+    """Return, by plugin and driver, the nodes of this machine that use it. `windlass down` deletes these records."""
     found: dict[str, dict[str, list[str]]] = {}
-    for member in members(cluster, data_dir) if cluster else ():
-        record = processes.get(member.process)
-        if record is not None and record.running:
-            for driver, plugin in read_in_use(data_dir.agent(member.name)).items():
-                found.setdefault(plugin, {}).setdefault(driver, []).append(member.name)
+    try:
+        for agent in sorted(data_dir.agent("").iterdir()):
+            for driver, plugin in read_in_use(agent).items():
+                found.setdefault(plugin, {}).setdefault(driver, []).append(agent.name)
+    except FileNotFoundError:
+        return {}
+    except OSError as error:
+        click.echo(f"warning: cannot read which drivers are in use: {error}", err=True)
     return found
 
 

@@ -1,0 +1,91 @@
+"""`windlass config`."""
+
+import re
+from collections.abc import Mapping
+from dataclasses import asdict
+from pathlib import Path
+from typing import Any
+
+import click
+import tomli_w
+
+from windlass.cli.local.datadir import DataDir
+from windlass.cli.local.recall import recall_plugins
+from windlass.cli.options import config_option, data_dir_option
+from windlass.cli.process_commands import process_commands
+from windlass.config import PROCESS_SECTIONS
+from windlass.config.option_files import file_options
+from windlass.logs import silenced
+from windlass.plugin.loading.manager import PluginManager
+from windlass.plugin.loading.records import PluginState
+from windlass_cluster.cluster import LOOPBACK, Cluster
+from windlass_cluster.lifecycle.members import members
+from windlass_cluster.planning import command_lines
+from windlass_cluster.planning.plugins import load_checked_plugins
+
+URL_PASSWORD = re.compile(r"(://[^/:@]*:)[^/@]*@")
+
+
+@click.group()
+def config() -> None:
+    """Inspect the configuration."""
+
+
+@config.command()
+@data_dir_option
+@config_option
+def show(data_dir: DataDir, config_path: Path | None) -> None:
+    """Print the effective configuration as TOML: the defaults, the file, and the options that `up` or `join` adds.
+
+    These are the values of the next start. A key that is missing has no value, or one that its plugin chooses.
+    """
+    path, cluster = recall_plugins(data_dir, config_path), Cluster.load(data_dir)
+    plugins = load_checked_plugins(path)
+    planned = _planned_options(cluster, data_dir) if cluster else {name: {} for name in PROCESS_SECTIONS}
+    with silenced():
+        commands, settings = process_commands(plugins), _plugin_settings(plugins)
+    shown = {name: _effective(commands[name], options, path) for name, options in planned.items() if name in commands}
+    click.echo(f"# Configuration file: {ascii(str(path))[1:-1] if path else 'none'}\n")
+    click.echo(tomli_w.dumps(_plain({**shown, "plugins": settings})), nl=False)
+
+
+def _planned_options(cluster: Cluster, data_dir: DataDir) -> dict[str, command_lines.Options]:
+    """Return the options of each process. Of simulated hosts, the first one is shown."""
+    member = members(cluster, data_dir)[0]
+    agent = {
+        "hostagent": member.options(cluster, data_dir) | command_lines.agent_options(cluster, data_dir, member.name)
+    }
+    if cluster.joined:
+        return agent
+    addresses = dict.fromkeys((cluster.address, cluster.own_address, *(() if cluster.nodes else (LOOPBACK,))))
+    return {
+        "apiserver": command_lines.apiserver_options(cluster, data_dir, [*addresses]),
+        "manager": command_lines.manager_options(cluster, data_dir),
+        **agent,
+    }
+
+
+def _effective(command: click.Command, options: command_lines.Options, path: Path | None) -> dict[str, Any]:
+    """Parse the command line that the process would get, as the process does."""
+    line = command_lines.command_line(str(command.name), options, str(path or ""))[len(command_lines.WINDLASS) + 1 :]
+    required = [one for one in file_options(command).values() if one.required]
+    context = command.make_context(command.name, line, default_map={str(one.name): "" for one in required})
+    values = {key: context.params[str(option.name)] for key, option in file_options(command).items()}
+    return {key: value for key, value in values.items() if value != Path()}
+
+
+def _plugin_settings(plugins: PluginManager) -> dict[str, Any]:
+    loaded = (name for name, record in plugins.records.items() if record.state is PluginState.LOADED)
+    sections = {name: section for name in loaded if (section := plugins.section(name))}
+    return {**asdict(plugins.config), "config": sections}
+
+
+def _plain(value: Any) -> Any:
+    """Return a value in TOML's types, without passwords in URLs."""
+    if isinstance(value, Mapping):
+        return {str(key): _plain(one) for key, one in value.items() if one is not None}
+    if isinstance(value, list | tuple):
+        return [_plain(one) for one in value]
+    if isinstance(value, bool | int | float):
+        return value
+    return URL_PASSWORD.sub(r"\1***@", str(value.root if isinstance(value, DataDir) else value))

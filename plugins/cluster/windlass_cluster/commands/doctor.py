@@ -1,0 +1,127 @@
+"""`windlass doctor`: check this machine and the cluster that runs on it."""
+
+import asyncio
+import ipaddress
+import os
+import signal
+import sys
+from collections.abc import Collection, Iterator, Sequence
+from contextlib import closing
+from datetime import UTC, datetime
+
+import click
+
+from windlass.apimachinery.meta import is_condition_true
+from windlass.apimachinery.types import Obj
+from windlass.cli.local.datadir import DataDir
+from windlass.cli.options import data_dir_option
+from windlass.client import Client, load_kubeconfig
+from windlass.errors import WindlassError
+from windlass_cluster.api import ApiReader, admin_context, read_nodes
+from windlass_cluster.cluster import Cluster
+from windlass_cluster.doctor import clocks, degradations, host, network
+from windlass_cluster.doctor.connectivity import check_connectivity
+from windlass_cluster.doctor.finding import Finding, Level
+from windlass_cluster.expiry import describe_expiry
+from windlass_cluster.images.busybox import ensure_busybox, usable_nodes
+from windlass_cluster.processes import ProcessTable
+
+MAX_PROBED_NODES = 10
+
+
+@click.command()
+@data_dir_option
+def doctor(data_dir: DataDir) -> None:
+    """Check this machine and, if a cluster runs, the network from inside a pod. Exit with 1 if a check fails.
+
+    The pod checks import the image busybox:local and use a temporary Namespace. Nothing else is changed.
+    """
+    failed = False
+    for finding in _findings(data_dir):
+        click.echo(str(finding))
+        failed = failed or finding.level is Level.FAILED
+    sys.exit(1 if failed else 0)
+
+
+def _findings(data_dir: DataDir) -> Iterator[Finding]:
+    cluster = Cluster.load(data_dir)
+    running = ProcessTable(data_dir.run, data_dir.logs).running()
+    nodes = read_nodes(cluster, data_dir) if cluster is not None and running else []
+    if cluster is not None and cluster.runtime == "hollow":
+        yield Finding(Level.SKIPPED, "machine", "the hollow runtime only simulates containers")
+    else:
+        yield from _machine(cluster, data_dir, running, nodes)
+    if cluster is not None:
+        expiry = describe_expiry(cluster, data_dir)
+        level = Level.FAILED if expiry.expired else Level.WARNING if expiry.advice else Level.OK
+        yield Finding(level, "certificates", expiry.detail, expiry.advice)
+    if cluster is None or not running:
+        yield Finding(Level.SKIPPED, "cluster", f"no cluster is running in {data_dir.root}")
+        return
+    yield from _cluster(cluster, data_dir, nodes)
+
+
+def _machine(
+    cluster: Cluster | None, data_dir: DataDir, running: Collection[str], nodes: list[Obj]
+) -> Iterator[Finding]:
+    yield host.check_kernel()
+    yield host.check_cgroups()
+    if cluster is None or (cluster.runtime == "docker" and not cluster.nodes):
+        yield host.check_docker_daemon(required=cluster is not None)
+    yield network.check_nftables()
+    yield network.check_firewall()
+    yield network.check_ranges(cluster, _own_addresses(cluster, nodes))
+    yield network.check_ports(cluster, running)
+    yield network.check_dns()
+    yield host.check_disk(data_dir.root)
+
+
+def _own_addresses(cluster: Cluster | None, nodes: Sequence[Obj]) -> set[str]:
+    """Return the addresses that Windlass gives its links: the first two of each pod range, and the hosts' gateway."""
+    if cluster is None:
+        return set()
+    ranges = [cluster.pod_cidr, *(cidr for node in nodes for cidr in node["spec"].get("podCIDRs", ()))]
+    own = {str(ipaddress.ip_network(cidr)[index]) for cidr in ranges if cidr for index in (0, 1)}
+    return own | ({cluster.address} if cluster.nodes else set())
+
+
+def _cluster(cluster: Cluster, data_dir: DataDir, nodes: Sequence[Obj]) -> Iterator[Finding]:
+    ready = [node for node in nodes if is_condition_true(node["status"].get("conditions"), "Ready")]
+    if nodes and len(ready) == len(nodes):
+        yield Finding(Level.OK, "nodes", f"{len(ready)} Ready")
+    else:
+        detail = f"{len(ready)} of {len(nodes)} Nodes are Ready" if nodes else f"{cluster.server} lists no Node"
+        yield Finding(Level.FAILED, "nodes", detail, f"run `windlass status`, and read the logs in {data_dir.logs}")
+    if ready and not cluster.joined:
+        with closing(ApiReader.of(cluster, data_dir)) as api:
+            leases = api.visible(clocks.LEASES, cluster)
+        yield clocks.check_clocks(leases, {node["metadata"]["name"] for node in ready}, datetime.now(UTC))
+    for message in (*degradations.of_options(cluster), *degradations.of_nodes(nodes)):
+        yield Finding(Level.WARNING, "degraded", message)
+    if cluster.joined:
+        yield Finding(Level.SKIPPED, "pods", "run `windlass doctor` on the control plane's machine to test pods")
+    elif not cluster.has_pod_network or os.geteuid() != 0:
+        yield Finding(Level.SKIPPED, "pods", "pods have no network in this cluster")
+    elif names := usable_nodes(nodes):
+        yield from _pods(cluster, data_dir, names[:MAX_PROBED_NODES])
+
+
+def _pods(cluster: Cluster, data_dir: DataDir, nodes: Sequence[str]) -> list[Finding]:
+    async def probe() -> list[Finding]:
+        client = Client(load_kubeconfig(data_dir.kubeconfig("admin")))
+        checking = asyncio.ensure_future(check_connectivity(client, nodes))
+        for number in (signal.SIGTERM, signal.SIGHUP):  # like Ctrl-C, so that the Namespace is deleted
+            asyncio.get_running_loop().add_signal_handler(number, lambda: checking.cancelling() or checking.cancel())
+        try:
+            return await checking
+        finally:
+            await client.close()
+
+    try:
+        ensure_busybox(cluster.server, admin_context(data_dir), nodes)
+        return asyncio.run(probe())
+    except asyncio.CancelledError:
+        raise click.Abort from None
+    except WindlassError as error:
+        detail, _, fix = str(error).partition("; ")
+        return [Finding(Level.FAILED, "pods", detail, fix or f"read the host agent's log in {data_dir.logs}")]

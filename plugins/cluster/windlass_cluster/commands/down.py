@@ -1,0 +1,176 @@
+"""`windlass down`: stop what `up` started and clean up the host, optionally keeping the pods."""
+
+import errno
+
+import click
+
+from windlass.cli.local.datadir import DataDir
+from windlass.cli.options import data_dir_option
+from windlass.errors import WindlassError
+from windlass.plugin.hostfs import mounts, trees
+from windlass_cluster.cluster import Cluster
+from windlass_cluster.hosts import host_network
+from windlass_cluster.lifecycle.ingress import PROCESS, remove_ingress
+from windlass_cluster.lifecycle.members import members, remove_members, stop_agent
+from windlass_cluster.lifecycle.sequence import (
+    GRACE_SECONDS,
+    recover_records,
+    stop_apiserver,
+    stop_keeping_pods,
+    was_started,
+)
+from windlass_cluster.processes import ProcessTable
+
+POD_GRACE_SECONDS = 30.0
+"""Kubernetes' default grace period: only pods that request a longer one can be killed early."""
+ADVICE = (
+    "The cluster's processes are stopped. Fix the cause (for example, reinstall a missing plugin) and repeat the "
+    "command, or run `windlass down --force` and remove the rest by hand."
+)
+
+
+@click.command()
+@click.option(
+    "--purge",
+    is_flag=True,
+    help="Also remove the data directory: objects, volumes, certificates and logs. A ZooKeeper tree and its credentials are kept.",
+)
+@click.option(
+    "--keep-pods", is_flag=True, help="Stop only Windlass's own processes. Pods, DNS and the ingress keep serving."
+)
+@click.option("--force", is_flag=True, help="Continue after cleanup errors and list what could not be removed.")
+@click.option(
+    "--grace",
+    type=click.FloatRange(0),
+    show_default=f"{POD_GRACE_SECONDS:g}, or 0 with --purge",
+    help="Maximum seconds to wait for a pod to terminate before it is killed.",
+)
+@data_dir_option
+def down(*, purge: bool, keep_pods: bool, force: bool, grace: float | None, data_dir: DataDir) -> None:
+    """Stop the cluster and remove its containers, network interfaces and mounts.
+
+    API objects and volumes are kept unless you pass --purge. Each pod gets its terminationGracePeriodSeconds, but no
+    more than --grace. preStop hooks do not run.
+    """
+    if keep_pods and (purge or grace is not None):
+        raise click.UsageError(
+            f"--keep-pods cannot be combined with {'--purge' if purge else '--grace'}, which terminates the pods"
+        )
+    cluster = Cluster.load(data_dir)
+    processes = ProcessTable(data_dir.run, data_dir.logs)
+    recover_records(data_dir, processes)
+    if keep_pods:
+        _stop_all_but_pods(cluster, data_dir, processes)
+        return
+    if grace is None:
+        grace = 0.0 if purge else POD_GRACE_SECONDS
+    _stop_all(cluster, data_dir, processes, grace, force=force)
+    if cluster is None:
+        click.echo("Nothing runs here" + (f", and nothing was removed from {data_dir.root}" if purge else ""))
+    elif purge:
+        _purge(cluster, data_dir)
+    else:
+        click.echo("Windlass is down")
+
+
+def _purge(cluster: Cluster, data_dir: DataDir) -> None:
+    """Remove the data directory, and report what remains of the cluster."""
+    credentials = data_dir.zookeeper_credentials
+    kept = _remove_own_entries(data_dir)
+    if predating := [name for name in kept if name != credentials.name]:
+        click.echo(
+            f"{data_dir.root} was kept because it contains files that predate the cluster: {', '.join(predating)}"
+        )
+    in_zookeeper = cluster.store.startswith("zookeeper://")
+    if in_zookeeper:
+        click.echo("warning: the cluster's objects are still in ZooKeeper; delete its tree with `deleteall`", err=True)
+    if credentials.name in kept:
+        click.echo(
+            f"warning: {credentials} was kept, because it is the only key to the ZooKeeper tree; "
+            "delete it once the tree is deleted",
+            err=True,
+        )
+    complete = not in_zookeeper and not {credentials.name, data_dir.database.name, data_dir.pki.name} & set(kept)
+    click.echo(
+        "Windlass is down and its data removed" if complete else "Windlass is down, and some of its data remains"
+    )
+
+
+def _stop_all_but_pods(cluster: Cluster | None, data_dir: DataDir, processes: ProcessTable) -> None:
+    """Stop our own processes; containers, networks, hosts and their daemons stay."""
+    if cluster is None or not was_started(data_dir, processes):
+        click.echo("Nothing runs here")
+        return
+    stop_keeping_pods(cluster, data_dir, processes)
+    click.echo("Windlass is down and its pods keep running: `windlass up` adopts them, `windlass down` stops them")
+
+
+def _stop_all(
+    cluster: Cluster | None, data_dir: DataDir, processes: ProcessTable, grace: float, *, force: bool
+) -> None:
+    """Stop the cluster's processes, and remove pods, networks and hosts. Raises WindlassError after trying every step."""
+    started = was_started(data_dir, processes)
+    problems = _remove_ingresses(cluster, data_dir, processes)
+    processes.stop("manager", GRACE_SECONDS)
+    try:
+        if cluster is not None:
+            for member in members(cluster, data_dir):
+                processes.end(member.process, GRACE_SECONDS)  # the record stays until all is clean: see below
+            if started and grace:
+                click.echo(f"Waiting up to {grace:g} s for pods to terminate (--grace)")
+            if started:
+                problems += remove_members(cluster, data_dir, processes, grace_seconds=grace, force=force)
+            if force or not problems:  # else the next `down` has something to clean
+                for member in members(cluster, data_dir):
+                    stop_agent(member, processes)
+    finally:
+        stop_apiserver(data_dir, processes)
+    if problems and not force:
+        raise WindlassError("\n".join([*problems, ADVICE]))
+    if cluster is not None and started and cluster.has_private_address:
+        host_network.remove_node_address(cluster.node_ip)
+    for problem in problems:
+        click.echo(f"warning: {problem}", err=True)
+    data_dir.pods_kept.unlink(missing_ok=True)
+
+
+def _remove_ingresses(cluster: Cluster | None, data_dir: DataDir, processes: ProcessTable) -> list[str]:
+    """Stop the ingress of each node. Continues after errors, and returns them."""
+    if cluster is None:
+        processes.stop(PROCESS, GRACE_SECONDS)
+        return []
+    problems = []
+    for member in members(cluster, data_dir):
+        try:
+            remove_ingress(cluster, data_dir, member, processes)
+        except WindlassError as error:
+            problems.append(str(error))
+    return problems
+
+
+def _remove_own_entries(data_dir: DataDir) -> list[str]:
+    """Remove a data directory, except older files and the ZooKeeper credentials. Return the names that remain.
+
+    A mount point stays, empty. What is mounted below keeps its files. Raises WindlassError.
+    """
+    entries = [entry for entry in data_dir.own_entries() if entry != data_dir.zookeeper_credentials]
+    try:
+        for entry in entries:
+            if not entry.is_symlink():
+                mounts.unmount_all(str(entry))
+    except OSError as error:
+        raise WindlassError(
+            f"nothing was removed from {data_dir.root}: {error}; stop the processes that use it and repeat the command"
+        ) from error
+    for entry in entries:
+        if entry.is_dir() and not entry.is_symlink():
+            trees.remove(str(entry))
+        else:
+            entry.unlink()
+    kept = sorted(entry.name for entry in data_dir.root.iterdir())
+    try:
+        data_dir.root.rmdir()
+    except OSError as error:
+        if error.errno not in (errno.ENOTEMPTY, errno.EBUSY):
+            raise
+    return kept

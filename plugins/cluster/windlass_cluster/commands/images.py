@@ -1,0 +1,124 @@
+"""`windlass images import|list`: saved images on the nodes, without a registry."""
+
+import json
+import ssl
+import sys
+from collections.abc import Sequence
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+from typing import Any
+from urllib.parse import quote
+
+import click
+
+from windlass.cli.local.datadir import DataDir
+from windlass.cli.options import data_dir_option
+from windlass.errors import ConfigError
+from windlass_cluster.api import admin_context, fetch
+from windlass_cluster.cluster import Cluster
+from windlass_cluster.images.upload import ImagesError, error_message, send_archive
+
+AT_ONCE = 4
+UNITS = ("B", "kB", "MB", "GB")
+
+node_option = click.option(
+    "--node",
+    "nodes",
+    multiple=True,
+    metavar="NAME",
+    help="Limit the command to this node. Repeatable.  [default: all nodes]",
+)
+
+
+@click.group()
+def images() -> None:
+    """Import image archives to nodes and list the nodes' images."""
+
+
+def _connect(data_dir: DataDir) -> tuple[str, ssl.SSLContext]:
+    cluster = Cluster.load(data_dir)
+    if cluster is None:
+        raise ConfigError(f"no cluster in {data_dir.root}; start one with `windlass up`")
+    return cluster.server, admin_context(data_dir)
+
+
+def _chosen_nodes(server: str, context: ssl.SSLContext, nodes: Sequence[str]) -> list[str]:
+    """Return the requested nodes, or all. Raises ImagesError for an unknown node, or if there are none."""
+    code, body = fetch(server, "/api/v1/nodes", context, timeout=30)
+    if code != 200:
+        raise ImagesError(f"cannot list the nodes: {error_message(code, body)}")
+    known = [item["metadata"]["name"] for item in json.loads(body)["items"]]
+    missing = [name for name in nodes if name not in known]
+    if missing:
+        raise ImagesError(f'node "{missing[0]}" not found; available nodes: {", ".join(known) or "none"}')
+    if not known:
+        raise ImagesError("the cluster has no nodes")
+    return list(dict.fromkeys(nodes)) or known
+
+
+@images.command("import")
+@click.argument("archive", type=click.Path(path_type=Path, exists=True, dir_okay=False, readable=True))
+@node_option
+@data_dir_option
+def import_archive(archive: Path, nodes: Sequence[str], data_dir: DataDir) -> None:
+    """Import an archive from `docker save`, or an OCI archive, on every node. Exits with 1 if a node fails.
+
+    Prints the names under which pods can use the images. An OCI archive that has a tag but no repository, such as
+    `v1.0`, is named `import-ID:v1.0`. To choose the name, give one when saving: `oci-archive:app.tar:app:v1.0`.
+    """
+    server, context = _connect(data_dir)
+    chosen = _chosen_nodes(server, context, nodes)
+
+    def one(node: str) -> str | ImagesError:
+        try:
+            return ", ".join(send_archive(server, context, node, archive))
+        except ImagesError as error:
+            return error
+
+    click.echo(f"sending {human_size(archive.stat().st_size)} to {', '.join(chosen)}", err=True)
+    failed = False
+    with ThreadPoolExecutor(AT_ONCE) as pool:
+        for node, outcome in zip(chosen, pool.map(one, chosen), strict=True):
+            failed = failed or isinstance(outcome, ImagesError)
+            click.echo(f"{node}: {outcome}", err=isinstance(outcome, ImagesError))
+    sys.exit(1 if failed else 0)
+
+
+def human_size(size: int) -> str:
+    """Return a size as people read it, in powers of 1000 as Docker shows it."""
+    value, unit = float(size), UNITS[0]
+    for unit in UNITS:  # noqa: B007 - the last unit is used after the loop
+        if value < 1000:
+            break
+        value /= 1000
+    return f"{value:.3g}{unit}"
+
+
+def rows_of(node: str, items: Sequence[dict[str, Any]]) -> list[tuple[str, str, str, str]]:
+    """Return one row per name of each image."""
+    return [
+        (node, name, str(item["id"]).removeprefix("sha256:")[:12], human_size(item["sizeBytes"]))
+        for item in items
+        for name in item["names"] or ["<none>"]
+    ]
+
+
+@images.command("list")
+@node_option
+@data_dir_option
+def list_images(nodes: Sequence[str], data_dir: DataDir) -> None:
+    """List the images on every node. Exits with 1 if a node does not respond."""
+    server, context = _connect(data_dir)
+    rows = [("NODE", "IMAGE", "ID", "SIZE")]
+    failed = False
+    for node in _chosen_nodes(server, context, nodes):
+        code, body = fetch(server, f"/api/v1/nodes/{quote(node, safe='')}/proxy/images", context, timeout=30)
+        if code != 200:
+            failed = True
+            click.echo(f"{node}: {error_message(code, body)}", err=True)
+            continue
+        rows += rows_of(node, json.loads(body)["items"])
+    widths = [max(len(row[column]) for row in rows) for column in range(3)]
+    for row in rows:
+        click.echo("  ".join([*(cell.ljust(width) for cell, width in zip(row[:3], widths, strict=True)), row[3]]))
+    sys.exit(1 if failed else 0)

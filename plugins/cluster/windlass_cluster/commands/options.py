@@ -1,0 +1,57 @@
+"""Validation of the options of `up` and `join`."""
+
+import ipaddress
+import re
+
+import click
+
+from windlass.apimachinery.names import validate_dns1123_subdomain, validate_ip_address
+from windlass.plugin import hookspecs
+from windlass.plugin.loading.manager import PluginManager
+from windlass_cluster.planning.preflight import AUTO, MAX_NODE_NAME
+
+
+def check_node_name(_ctx: click.Context, _param: click.Parameter, value: str) -> str:
+    """Reject a value of --node-name that the API server would reject."""
+    if len(value) > MAX_NODE_NAME or validate_dns1123_subdomain(value):
+        raise click.BadParameter(
+            f"{value!r} is not a valid Node name: use at most {MAX_NODE_NAME} lower-case letters, digits, '-' and '.'"
+        )
+    return value
+
+
+def check_address(_ctx: click.Context, _param: click.Parameter, value: str) -> str:
+    """Reject a value of --node-ip that is not an IP address."""
+    try:
+        return value if value in ("", AUTO) else str(ipaddress.ip_address(value))
+    except ValueError:
+        raise click.BadParameter(f"{value!r} is not an IP address") from None
+
+
+def check_ports(_ctx: click.Context, _param: click.Parameter, value: str) -> str:
+    """Reject a value of --ingress that is not a pair of different ports."""
+    found = re.fullmatch(r"(\d{1,5}):(\d{1,5})", value)
+    ports = set(map(int, found.groups())) if found else set()
+    if value and not (len(ports) == 2 and all(0 < port < 65536 for port in ports)):
+        raise click.BadParameter("expected the HTTP and HTTPS ports, such as 80:443")
+    return value
+
+
+def check_names(_ctx: click.Context, _param: click.Parameter, values: tuple[str, ...]) -> tuple[str, ...]:
+    """Accept DNS names, with or without a wildcard, and IP addresses."""
+    for value in values:
+        if validate_ip_address(value) and validate_dns1123_subdomain(value.lower().removeprefix("*.")):
+            raise click.BadParameter(f"{value!r}: expected a DNS name or an IP address, without a scheme or a port")
+    return tuple(value.lower() for value in values)
+
+
+def check_store_url(plugins: PluginManager, url: str) -> None:
+    """Reject a value of --store that no installed store accepts."""
+    installed = plugins.drivers(hookspecs.register_stores)
+    scheme, _, rest = url.partition("://")
+    if scheme not in installed or (scheme in ("sqlite", "memory") and rest) or (scheme == "zookeeper" and not rest):
+        raise click.BadParameter(
+            "expected sqlite, memory or zookeeper://host:port[,host:port...][/chroot], or a plugin's SCHEME://...; "
+            f"installed: {', '.join(sorted(installed))}",
+            param_hint="'--store'",
+        )

@@ -1,0 +1,57 @@
+"""`windlass restart`."""
+
+import os
+from pathlib import Path
+
+import click
+
+from windlass.cli.local.datadir import DataDir
+from windlass.cli.options import config_option, data_dir_option
+from windlass.errors import ConfigError
+from windlass_cluster.cluster import Cluster, issue_identities
+from windlass_cluster.commands.up import changed_options, plan_cluster, start, up
+from windlass_cluster.doctor.degradations import report_degradations
+from windlass_cluster.lifecycle.rolling_restart import restart_processes
+from windlass_cluster.lifecycle.sequence import process_names
+from windlass_cluster.planning.command_lines import arguments
+from windlass_cluster.processes import ProcessTable
+from windlass_cluster.processes.environment import running_environment, settings_in
+
+CHANGEABLE = frozenset({"config", "plugins_dirs", "max_pods"})
+
+
+@click.command()
+@click.argument("names", nargs=-1, metavar="[PROCESS]...")
+@data_dir_option
+@config_option
+def restart(names: tuple[str, ...], data_dir: DataDir, config_path: Path | None) -> None:
+    """Restart Windlass's processes on this machine, one at a time. Pods keep running.
+
+    This applies a changed configuration file, a new plugin or a new release. The file and the plugins are checked
+    first. Without a PROCESS, all that `windlass status` lists are restarted.
+    """
+    known, processes = Cluster.load(data_dir), ProcessTable(data_dir.run, data_dir.logs)
+    if known is None or not (processes.running() or processes.supervisor_pid()) or data_dir.pods_kept.exists():
+        raise ConfigError(f"no cluster is running in {data_dir.root}; start it with `windlass up`")
+    for name, value in settings_in(running_environment(processes)).items():
+        os.environ.setdefault(name, value)  # this shell may lack the store's credentials
+    own = process_names(known, data_dir)
+    if unknown := sorted(set(names) - set(own)):
+        raise ConfigError(f"no process named {unknown[0]}; choose from {', '.join(own)}")
+    with up.make_context("up", arguments({"data_dir": data_dir.root, "config": config_path})) as context:
+        cluster = plan_cluster(context, known, processes)
+    if fixed := sorted(changed_options(known, cluster) - CHANGEABLE):
+        raise ConfigError(
+            f"the configuration changes {', '.join(fixed)}, which a restart cannot do; run `windlass down` and `windlass up`"
+        )
+    if (
+        cluster.node_ip != known.node_ip
+    ):  # a cluster of release 0.1.0 gets its private address, in all processes at once
+        start(known, cluster, data_dir, processes)
+    else:
+        if not cluster.joined:
+            issue_identities(data_dir, cluster)
+        cluster.save(data_dir)
+        restart_processes(cluster, data_dir, processes, [name for name in own if name in names or not names])
+    processes.keep_running()
+    report_degradations(cluster, data_dir)

@@ -1,0 +1,86 @@
+"""What `up`, `join` and `restart` share: the configuration file's choices, checks, and supervision."""
+
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager, nullcontext
+from typing import Any, TypeVar
+
+import click
+from click.core import ParameterSource
+
+from windlass.cli.local.datadir import DataDir
+from windlass.config import load_config
+from windlass.errors import ConfigError
+from windlass_cluster.cluster import Cluster
+from windlass_cluster.lifecycle.ingress import ingress_urls, ingress_warnings
+from windlass_cluster.planning.command_lines import CLUSTER_CHOICES, WINDLASS
+from windlass_cluster.planning.preflight import check_data_dir
+from windlass_cluster.processes import ProcessTable
+from windlass_cluster.processes.foreground import in_foreground
+
+F = TypeVar("F", bound=Callable[..., Any])
+
+
+def supervision_options(function: F) -> F:
+    """Add `--foreground` and `--no-restart`."""
+    foreground = click.option(
+        "--foreground",
+        is_flag=True,
+        help="Keep running, for an init system. SIGTERM or Ctrl-C stops Windlass's processes and leaves the pods running.",
+    )
+    no_restart = click.option("--no-restart", is_flag=True, help="Do not restart processes that exit. For debugging.")
+    return foreground(no_restart(function))
+
+
+@contextmanager
+def supervised(data_dir: DataDir, *, foreground: bool, no_restart: bool) -> Iterator[ProcessTable]:
+    """Yield the table in which to start processes. Once the block has succeeded, they are restarted when they exit."""
+    if foreground and no_restart:
+        raise click.UsageError("--foreground cannot be combined with --no-restart")
+    if not data_dir.cluster_file.exists():
+        check_data_dir(data_dir.root)
+    processes = ProcessTable(data_dir.run, data_dir.logs)
+    stop = (*WINDLASS, "down", "--keep-pods", "--data-dir", str(data_dir.root))
+    with in_foreground(processes, stop) if foreground else nullcontext():
+        yield processes
+        if no_restart:
+            for record in processes.all():
+                processes.release(record.name)
+        else:
+            processes.keep_running()
+
+
+def report_ingress(cluster: Cluster, data_dir: DataDir) -> bool:
+    """Print where the ingress responds, and its problems. Return False if it is turned on and responds nowhere."""
+    if not cluster.ingress:
+        return True
+    urls = ingress_urls(cluster, data_dir)
+    for text in urls or ["not responding"]:
+        click.echo(f"ingress: {text}")
+    for warning in ingress_warnings(cluster, data_dir):
+        click.echo(f"warning: {warning}", err=True)
+    return bool(urls)
+
+
+def with_file_choices(context: click.Context) -> dict[str, Any]:
+    """Return a command's parameters, plus the file's `CLUSTER_CHOICES` that are not on the command line.
+
+    Call it after `load_checked_plugins`. Raises ConfigError if two sections disagree.
+    """
+    path, chosen = context.params["config_path"], dict[str, Any]()
+    for section in load_config(path).processes.values():
+        for key in section.keys() & CLUSTER_CHOICES:
+            value = section[key]
+            if key in ("cluster_cidr", "service_cidr"):
+                value = tuple(value) if isinstance(value, list) else (value,)
+            if chosen.setdefault(key, value) != value:
+                raise ConfigError(f"{path}: two sections have different values for {key}; set it in one of them")
+    for param in context.command.params:
+        if param.name in chosen and context.get_parameter_source(param.name) is ParameterSource.COMMANDLINE:
+            del chosen[param.name]
+        elif param.name in chosen:
+            try:
+                chosen[param.name] = param.process_value(context, chosen[param.name])
+            except click.BadParameter as error:
+                raise ConfigError(f"{path}: {param.name}: {error.message}") from error
+            context.set_parameter_source(param.name, ParameterSource.COMMANDLINE)
+    return context.params | chosen

@@ -1,0 +1,159 @@
+"""`windlass token`: bootstrap tokens for joining machines, and API tokens for scripts."""
+
+import base64
+import re
+from collections.abc import Awaitable, Callable
+from datetime import UTC, datetime, timedelta
+from typing import Any, TypeVar
+
+import click
+import yaml
+
+from windlass.apis.resources import CONFIGMAPS, SECRETS
+from windlass.auth.authn.bootstrap_tokens import (
+    NAMESPACE,
+    SECRET_PREFIX,
+    SECRET_TYPE,
+    new_token,
+    token_data,
+    token_secret,
+)
+from windlass.auth.pki import certificate_key_hash
+from windlass.cli.connection import connect
+from windlass.cli.local.datadir import DataDir
+from windlass.cli.options import data_dir_option
+from windlass.errors import AlreadyExistsError, ConfigError
+from windlass_cluster.cluster import SERVICE_CIDRS, Cluster
+from windlass_cluster.commands.token_env import env
+from windlass_cluster.hosts.addresses import CLUSTER_CIDR
+from windlass_cluster.joining import control_plane_keys, network_choice
+
+T = TypeVar("T")
+DURATION = re.compile(r"(?:(\d+)h)?(?:(\d+)m)?(?:(\d+)s)?")
+INFO_NAMESPACE, INFO_NAME = "kube-public", "cluster-info"
+
+
+class Duration(click.ParamType):  # type: ignore[type-arg]  # generic in newer versions only
+    """A duration such as 24h or 1h30m. 0 means unlimited."""
+
+    name = "duration"
+
+    def convert(self, value: Any, param: click.Parameter | None, ctx: click.Context | None) -> timedelta:
+        """Return the duration."""
+        if isinstance(value, timedelta) or value == "0":
+            return value if isinstance(value, timedelta) else timedelta(0)
+        found = DURATION.fullmatch(value)
+        if found is None or not any(found.groups()):
+            self.fail(f"{value!r}: expected a duration such as 24h or 1h30m, or 0 for no expiry", param, ctx)
+        hours, minutes, seconds = (int(part or 0) for part in found.groups())
+        return timedelta(hours=hours, minutes=minutes, seconds=seconds)
+
+
+@click.group()
+def token() -> None:
+    """Manage tokens for joining machines and for calling the API."""
+
+
+token.add_command(env)
+
+
+def _with_client(data_dir: DataDir, work: Callable[[Any], Awaitable[T]]) -> T:
+    """Run with an administrator's client. Raises ConfigError if there is no cluster."""
+    return connect(data_dir, data_dir.kubeconfig("admin")).run(work)
+
+
+@token.command()
+@click.option(
+    "--ttl",
+    type=Duration(),
+    help="Lifetime of the token; 0 means no expiry.  [default: 24h, or 2h with --control-plane]",
+)
+@click.option(
+    "--control-plane",
+    is_flag=True,
+    help="Print a command that adds an API server and a manager. It gives full control of the cluster: keep it secret.",
+)
+@click.option("--description", default="", help="Purpose of the token.")
+@data_dir_option
+def create(ttl: timedelta | None, description: str, data_dir: DataDir, *, control_plane: bool) -> None:
+    """Create a bootstrap token and print the command that joins another machine with it."""
+    cluster = Cluster.load(data_dir)
+    if cluster is None or cluster.joined:
+        raise ConfigError(f"no cluster was started from {data_dir.root}; start one with `windlass up`")
+    if cluster.address.startswith("127."):
+        raise ConfigError(
+            "this cluster listens on 127.0.0.1 only, so other machines cannot reach it; start it with `windlass up "
+            "--node-ip ADDRESS`"
+        )
+    if control_plane:
+        control_plane_keys.check_shareable(cluster)
+    made, ttl = new_token(), timedelta(hours=2 if control_plane else 24) if ttl is None else ttl
+    expires = datetime.now(UTC) + ttl if ttl else None
+    network = network_choice.describe_network(cluster, data_dir)
+
+    async def work(client: Any) -> str:
+        info = cluster_info(cluster.server, (data_dir.pki / "ca.crt").read_bytes())
+        info["data"] |= network.info
+        try:
+            await client.create(CONFIGMAPS, info, INFO_NAMESPACE)
+        except AlreadyExistsError:
+            await client.patch(CONFIGMAPS, INFO_NAME, {"data": info["data"]}, INFO_NAMESPACE)
+        stored = await client.create(SECRETS, token_secret(made, expires, description), NAMESPACE)
+        if network.sections:
+            await client.create(SECRETS, network_choice.settings_secret(network.sections, stored), NAMESPACE)
+        if not control_plane:
+            return ""
+        secret, key = control_plane_keys.seal(cluster, data_dir, stored)
+        await client.create(SECRETS, secret, NAMESPACE)
+        return f" --control-plane --certificate-key {key}"
+
+    options = _with_client(data_dir, work)
+    click.echo(join_command(cluster, made, (data_dir.pki / "ca.crt").read_bytes()) + options)
+
+
+def cluster_info(server: str, authority: bytes) -> dict[str, Any]:
+    """Return the ConfigMap that publishes the CA to joining machines, in kubeadm's format. Pure."""
+    known = {"server": server, "certificate-authority-data": base64.b64encode(authority).decode()}
+    kubeconfig = {"apiVersion": "v1", "kind": "Config", "clusters": [{"name": "", "cluster": known}]}
+    metadata = {"name": INFO_NAME, "namespace": INFO_NAMESPACE}
+    data = {"kubeconfig": yaml.safe_dump(kubeconfig)}
+    return {"apiVersion": "v1", "kind": "ConfigMap", "metadata": metadata, "data": data}
+
+
+def join_command(cluster: Cluster, made: str, authority: bytes) -> str:
+    """Return the command to run on the joining machine."""
+    is_default = cluster.cluster_cidrs == (CLUSTER_CIDR,)  # as on a control plane that has joined
+    ranges = "".join(f" --cluster-cidr {one}" for one in cluster.cluster_cidrs if not is_default)
+    if cluster.service_cidrs != SERVICE_CIDRS:
+        ranges += "".join(f" --service-cidr {one}" for one in cluster.service_cidrs)
+    return f"windlass join {cluster.server} --token {made} --ca-cert-hash {certificate_key_hash(authority)}{ranges}"
+
+
+@token.command("list")
+@data_dir_option
+def list_tokens(data_dir: DataDir) -> None:
+    """List the bootstrap tokens, without their secrets."""
+
+    async def work(client: Any) -> list[dict[str, Any]]:
+        items: list[dict[str, Any]] = (await client.list(SECRETS, NAMESPACE))["items"]
+        return [one for one in items if one.get("type") == SECRET_TYPE]
+
+    now = datetime.now(UTC).strftime("%Y-%m-%dT%H:%M:%SZ")
+    for one in _with_client(data_dir, work):
+        data = token_data(one)
+        expires = data.get("expiration", "")
+        state = f"expired {expires}" if expires and expires <= now else f"until {expires or 'it is deleted'}"
+        click.echo(f"{data.get('token-id', ''):<8}{state:<30}{data.get('description', '')}".rstrip())
+
+
+@token.command()
+@click.argument("identifier")
+@data_dir_option
+def delete(identifier: str, data_dir: DataDir) -> None:
+    """Delete a bootstrap token by its ID. Machines that joined with it are not affected."""
+
+    async def work(client: Any) -> None:
+        await client.delete(SECRETS, SECRET_PREFIX + identifier.partition(".")[0], NAMESPACE)
+
+    _with_client(data_dir, work)
+    click.echo(f"{identifier.partition('.')[0]} is deleted")

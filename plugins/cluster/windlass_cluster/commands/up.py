@@ -1,0 +1,289 @@
+"""`windlass up`: a cluster on this machine, in the background."""
+
+import shlex
+import time
+from dataclasses import fields, replace
+from functools import partial
+from pathlib import Path
+from typing import Any
+
+import click
+from click.core import ParameterSource
+
+from windlass.cli.local.datadir import DataDir
+from windlass.cli.local.recall import plugins_dirs_now, recall_plugins
+from windlass.cli.options import config_option, data_dir_option
+from windlass.config import load_config
+from windlass.errors import ConfigError
+from windlass_cluster.api import admin_context, fetch
+from windlass_cluster.cluster import LOOPBACK, Cluster, issue_identities
+from windlass_cluster.commands.options import check_address, check_names, check_node_name, check_ports, check_store_url
+from windlass_cluster.commands.starting import (
+    report_ingress,
+    supervised,
+    supervision_options,
+    with_file_choices,
+)
+from windlass_cluster.doctor.degradations import lost_address, report_degradations
+from windlass_cluster.hosts import simulated
+from windlass_cluster.hosts.addresses import SERVICE_CIDR
+from windlass_cluster.joining.network_choice import check_network_host
+from windlass_cluster.lifecycle import host_docker
+from windlass_cluster.lifecycle.ingress import DEFAULT_PORTS, check_ingress
+from windlass_cluster.lifecycle.members import members, run_joined
+from windlass_cluster.lifecycle.sequence import (
+    recover_records,
+    release_node_address,
+    start_cluster,
+    sync_ingress,
+    was_started,
+)
+from windlass_cluster.planning.plugins import check_drivers, load_checked_plugins
+from windlass_cluster.planning.preflight import (
+    AUTO,
+    check_docker,
+    choose_runtime,
+    default_node_name,
+)
+from windlass_cluster.planning.ranges import check_node_ip, plan_addresses
+from windlass_cluster.processes import ProcessTable, check_python
+from windlass_cluster.store.preflight import check_store
+
+CHANGEABLE_WITH_PODS = frozenset({"config", "plugins_dirs", "store", "max_pods"})
+
+
+def _as_before(context: click.Context, data_dir: DataDir) -> None:
+    """Default the options to those that the cluster in this data directory was last started with."""
+    known = Cluster.load(data_dir)
+    if known is None:
+        return
+    recall_plugins(data_dir)
+    if known.joined:
+        context.default_map = {
+            "config_path": known.config or None,
+            "max_pods": known.max_pods,
+            "ingress": known.ingress,
+        }
+        return
+    options = ("store", "runtime", "network", "port", "node_name", "max_pods", "nodes", "ingress")
+    context.default_map = {
+        **{name: getattr(known, name) for name in options},
+        "node_ip": AUTO if known.auto_node_ip else known.node_ip,
+        "pod_cidr": "" if known.pod_cidr == Cluster.DEFAULT_POD_CIDR else known.pod_cidr,
+        "service_cidr": known.service_cidrs,
+        "tls_san": known.tls_sans,
+        "config_path": known.config or None,
+    }
+
+
+@click.command()
+@click.option(
+    "--store",
+    default="sqlite",
+    show_default=True,
+    help="Storage backend: sqlite, memory, zookeeper://host:port,.../chroot, or a plugin's SCHEME://...",
+)
+@click.option(
+    "--runtime",
+    default="auto",
+    show_default=True,
+    help="auto, or the name of an installed runtime: docker, process, hollow, ...",
+)
+@click.option("--network", default="bridge", show_default=True, help="Name of an installed network driver, or none.")
+@click.option("--port", default=6443, show_default=True, type=click.IntRange(1, 65535), help="Port of the API server.")
+@click.option(
+    "--node-name", default=default_node_name, callback=check_node_name, help="Name of the Node.  [default: host name]"
+)
+@click.option(
+    "--node-ip",
+    default=AUTO,
+    show_default=True,
+    callback=check_address,
+    help="Address of the Node and the API server. Give a LAN address to let other machines connect. "
+    "auto is a private address that only this machine and its pods reach.",
+)
+@click.option(
+    "--pod-cidr", default="", help="Pod CIDR range of this Node.  [default: a /24 of the cluster's pod range]"
+)
+@click.option(
+    "--service-cidr",
+    multiple=True,
+    help=f"Service CIDR range, one per IP family.  [default: {SERVICE_CIDR}, or a free range if that one is in use]",
+)
+@click.option("--max-pods", default=110, show_default=True, type=click.IntRange(1), help="Maximum pods per Node.")
+@click.option(
+    "--nodes",
+    default=0,
+    type=click.IntRange(0, simulated.MAX_HOSTS),
+    help="Simulate this many machines (node1, node2, ...), each a network namespace with its own host agent.  "
+    "[default: this machine is the only Node]",
+)
+@click.option(
+    "--ingress",
+    is_flag=False,
+    flag_value=DEFAULT_PORTS,
+    default="",
+    metavar="HTTP:HTTPS",
+    callback=check_ports,
+    help=f"Serve Ingresses on every address of this machine, at these ports ({DEFAULT_PORTS} when none are given). "
+    "Needs nginx. Also works on a running cluster.",
+)
+@click.option("--no-ingress", is_flag=True, help="Stop serving Ingresses on this machine.")
+@click.option(
+    "--tls-san",
+    multiple=True,
+    callback=check_names,
+    metavar="NAME",
+    help="Another DNS name or IP address for the API server's certificate, such as a load balancer's. Repeatable.",
+)
+@partial(data_dir_option, on_choice=_as_before)
+@config_option
+@supervision_options
+@click.pass_context
+def up(context: click.Context, /, data_dir: DataDir, *, foreground: bool, no_restart: bool, **_options: Any) -> None:
+    """Start the API server, the manager and the host agents, and wait until the Nodes are Ready.
+
+    Running processes are not restarted. A stopped cluster starts with its previous options, unless you override them.
+    On a machine that has joined a cluster, this starts what `windlass join` started.
+    """
+    check_python()
+    recover_records(data_dir, ProcessTable(data_dir.run, data_dir.logs))
+    with supervised(data_dir, foreground=foreground, no_restart=no_restart) as processes:
+        began, known = time.monotonic(), Cluster.load(data_dir)
+        cluster = plan_cluster(context, known, processes)
+        check_ingress(cluster, known, data_dir)
+        data_dir.prepare()
+        _reject_other_options(known, cluster, data_dir, processes)
+        start(known, cluster, data_dir, processes)
+        if cluster.joined:
+            click.echo(f"{cluster.node_name} is Ready in the cluster at {cluster.joined}")
+            report_ingress(cluster, data_dir)
+            report_degradations(cluster, data_dir)
+            return
+        names = ", ".join(member.name for member in members(cluster, data_dir))
+        click.echo(
+            f"Windlass is ready after {time.monotonic() - began:.1f} s: {cluster.server}, "
+            f"node{'s' * (cluster.nodes > 1)} {names}, runtime {cluster.runtime}, store {cluster.store.partition('://')[0]}"
+        )
+        report_ingress(cluster, data_dir)
+        _report_orphaned_nodes(known, cluster, data_dir)
+        report_degradations(cluster, data_dir)
+        click.echo(f"export KUBECONFIG={shlex.quote(str(data_dir.kubeconfig('admin')))}")
+
+
+def plan_cluster(context: click.Context, known: Cluster | None, processes: ProcessTable) -> Cluster:
+    """Return the cluster that a context of `up` describes, after checking it. Changes nothing. Raises WindlassError."""
+    config_path, data_dir = context.params["config_path"], context.params["data_dir"]
+    plugins, config = load_checked_plugins(config_path), str(config_path.resolve()) if config_path else ""
+    options = with_file_choices(context)
+    if options["no_ingress"]:
+        if context.get_parameter_source("ingress") is ParameterSource.COMMANDLINE:
+            raise click.UsageError("--ingress cannot be combined with --no-ingress")
+        options["ingress"] = ""
+    if known is not None and known.joined:
+        if problem := lost_address(known):
+            raise ConfigError(problem)
+        chosen = {name: options[name] for name in ("max_pods", "ingress")}
+        return replace(known, config=config, plugins_dirs=plugins_dirs_now(), **chosen)
+    remembered = context.get_parameter_source("runtime") is ParameterSource.DEFAULT_MAP
+    auto_node_ip = options["node_ip"] in ("", AUTO)
+    wanted = Cluster(
+        **{
+            name: options[name]
+            for name in ("store", "port", "node_name", "pod_cidr", "nodes", "network", "max_pods", "ingress")
+        },
+        runtime=choose_runtime(options["runtime"]),
+        node_ip=LOOPBACK if auto_node_ip else options["node_ip"],
+        config=config,
+        cluster_cidrs=options.get("cluster_cidr") or _configured_pod_ranges(config_path),
+        service_cidrs=options["service_cidr"],
+        tls_sans=options["tls_san"],
+        auto_node_ip=auto_node_ip,
+        inherited=known.inherited if known else "",
+        auto_runtime=known.auto_runtime if known and remembered else options["runtime"] == AUTO,
+    )
+    check_drivers(plugins, {"runtime": wanted.runtime, "network": wanted.network})
+    check_network_host(wanted, plugins)
+    check_store_url(plugins, wanted.store)
+    _check_hosts(wanted, data_dir)
+    cluster = plan_addresses(wanted, known, data_dir, started=was_started(data_dir, processes))
+    _check_machine(cluster, processes)
+    check_store(data_dir, cluster.store)
+    return cluster
+
+
+def start(known: Cluster | None, cluster: Cluster, data_dir: DataDir, processes: ProcessTable) -> None:
+    """Record the cluster and start what does not run. `known` is the cluster as it was last started."""
+    if cluster.joined:
+        cluster.save(data_dir)
+        run_joined(cluster, data_dir, processes)
+    else:
+        if known is not None and was_started(data_dir, processes) and known.node_ip != cluster.node_ip:
+            release_node_address(known, data_dir, processes)
+        issue_identities(data_dir, cluster)
+        cluster.save(data_dir)
+        start_cluster(cluster, data_dir, processes)
+    sync_ingress(cluster, known.ingress if known else "", data_dir, processes)
+
+
+def _check_machine(cluster: Cluster, processes: ProcessTable) -> None:
+    """Reject a Node address or a Docker daemon that this machine does not have."""
+    if cluster.nodes:
+        return
+    if not cluster.auto_node_ip:
+        check_node_ip(cluster.node_ip)
+    if cluster.runtime == "docker" and "hostagent" not in processes.running():
+        check_docker()
+
+
+def _report_orphaned_nodes(former: Cluster | None, cluster: Cluster, data_dir: DataDir) -> None:
+    """Name the Nodes of the previous start that no longer have a host: their pods would look alive for minutes."""
+    left = dict(former.identities()).keys() - dict(cluster.identities()) if former else ()
+    for name in sorted(left):
+        if fetch(cluster.server, f"/api/v1/nodes/{name}", admin_context(data_dir))[0] == 200:
+            click.echo(
+                f"node {name} no longer has a host; run `kubectl delete node {name}` so that its pods are rescheduled"
+            )
+
+
+def _check_hosts(cluster: Cluster, data_dir: DataDir) -> None:
+    if cluster.nodes:
+        simulated.check_possible(cluster.nodes)
+        if cluster.runtime == "docker":
+            host_docker.check_possible(data_dir)
+
+
+def _configured_pod_ranges(config_path: Path | None) -> tuple[str, ...]:
+    """Return the pods' ranges as the manager's configuration has them; empty for the default."""
+    section = load_config(config_path).plugins.config.get("windlass-controllers", {})
+    return tuple(section.get("cluster_cidrs", ()))
+
+
+def _reject_other_options(known: Cluster | None, cluster: Cluster, data_dir: DataDir, processes: ProcessTable) -> None:
+    """Raise ConfigError if the options differ from those of the cluster that runs, or whose pods were kept."""
+    if known is None or not (changed := changed_options(known, cluster) - {"ingress"}):
+        return
+    pods_can_stay, running = changed <= CHANGEABLE_WITH_PODS, processes.running()
+    if data_dir.pods_kept.exists():
+        if not pods_can_stay:
+            raise ConfigError(
+                f"pods were kept in {data_dir.root}, so only --config, --plugins-dir, --store, --ingress and --max-pods "
+                "may change; stop the pods first with `windlass down`"
+            )
+        running -= {host_docker.process_name(member.host) for member in members(known, data_dir) if member.host}
+    if running and changed <= {"config", "plugins_dirs"}:
+        raise ConfigError(
+            "the cluster is running with another configuration; pass the same options to `windlass restart`"
+        )
+    if running:
+        command = "windlass down --keep-pods" if pods_can_stay else "windlass down"
+        raise ConfigError(
+            f"a cluster with different options is running in {data_dir.root}; stop it first with `{command}`"
+        )
+
+
+def changed_options(known: Cluster, cluster: Cluster) -> set[str]:
+    """Return the fields in which two clusters differ, except for a Node address that `up` has chosen for both."""
+    ignored = {"node_ip"} if known.auto_node_ip and cluster.auto_node_ip else set()
+    compared = {one.name for one in fields(Cluster) if one.compare} - ignored
+    return {name for name in compared if getattr(known, name) != getattr(cluster, name)}

@@ -1,0 +1,27 @@
+"""Check that the nodes' clocks agree with this machine's."""
+
+from collections.abc import Collection, Iterable
+from datetime import datetime
+
+from windlass.apimachinery.types import Obj
+from windlass.clock import parse_rfc3339
+from windlass_cluster.doctor.finding import Finding, Level
+
+LEASES = "/apis/coordination.k8s.io/v1/namespaces/kube-node-lease/leases"
+TOLERANCE_SECONDS = 60
+
+
+def check_clocks(leases: Iterable[Obj], ready: Collection[str], now: datetime) -> Finding:
+    """Compare the Leases of the Ready nodes with `now`. A node dates its Lease with its own clock."""
+    found = []
+    for lease in leases:
+        name, spec = lease["metadata"]["name"], lease["spec"]
+        if name in ready and spec.get("renewTime"):
+            ahead = (parse_rfc3339(spec["renewTime"]) - now).total_seconds()
+            if not -TOLERANCE_SECONDS - spec.get("leaseDurationSeconds", 0) < ahead < TOLERANCE_SECONDS:
+                found.append(
+                    f"{name} is {abs(ahead) / 60:.0f} min {'ahead of' if ahead > 0 else 'behind'} this machine"
+                )
+    if found:
+        return Finding(Level.WARNING, "clocks", "; ".join(found), "run `timedatectl set-ntp true` on every machine")
+    return Finding(Level.OK, "clocks", "the Ready nodes agree with this machine")

@@ -1,0 +1,113 @@
+"""Checks of the machine: kernel, cgroups, Docker and disk. They change nothing, and need no running cluster."""
+
+import http.client
+import json
+import os
+import platform
+import re
+import shutil
+import socket
+import subprocess
+from pathlib import Path
+from typing import Any
+
+from windlass.errors import ConfigError
+from windlass_cluster.doctor.finding import Finding, Level
+from windlass_cluster.hosts.host_network import find_program
+from windlass_cluster.planning.preflight import check_docker, docker_host
+
+MIN_KERNEL = (5, 3)
+"""The first release with pidfd_open, by which Windlass tracks its processes."""
+MODULES = ("bridge", "veth", "overlay", "br_netfilter", "nf_tables", "vxlan")
+CONTROLLERS = ("cpu", "memory", "pids")
+CGROUP_ROOT = Path("/sys/fs/cgroup")
+EVICTION_FREE_PERCENT, IMAGE_GC_FREE_PERCENT = 10, 15
+COMMAND_SECONDS = 30
+
+
+def run_program(name: str, *arguments: str) -> str | None:
+    """Return a program's output, or None if it is not installed or fails."""
+    path = find_program(name)
+    if path is None:
+        return None
+    try:
+        return subprocess.check_output(  # noqa: S603 - no shell, and the arguments are ours
+            [path, *arguments], stderr=subprocess.DEVNULL, text=True, errors="replace", timeout=COMMAND_SECONDS,
+            env={**os.environ, "LC_ALL": "C"},
+        )  # fmt: skip
+    except (OSError, subprocess.SubprocessError):
+        return None
+
+
+def check_kernel() -> Finding:
+    """Check the kernel's release, and that it has the modules for pods and Services."""
+    release = platform.release()
+    if tuple(map(int, re.findall(r"\d+", release)[:2])) < MIN_KERNEL:
+        return Finding(Level.FAILED, "kernel", f"Linux {release} is too old", "install Linux 5.3 or later")
+    index = Path("/lib/modules", release)
+    if not (index / "modules.dep").exists():
+        if Path("/proc/modules").exists() and any(Path("/lib/modules").glob("*/modules.dep")):
+            detail = f"the modules of the running kernel {release} are no longer installed"
+            return Finding(Level.WARNING, "kernel", detail, "reboot into the installed kernel")
+        return Finding(Level.OK, "kernel", f"Linux {release} (no module index to check)")
+    known = "".join(path.read_text() for path in (index / "modules.dep", index / "modules.builtin") if path.exists())
+    if missing := [name for name in MODULES if f"/{name}.ko" not in known]:
+        fix = f"install the kernel's full set of modules (on Ubuntu, linux-modules-extra-{release})"
+        return Finding(Level.WARNING, "kernel", f"Linux {release} lacks the modules {', '.join(missing)}", fix)
+    return Finding(Level.OK, "kernel", f"Linux {release}")
+
+
+def check_cgroups(root: Path = CGROUP_ROOT) -> Finding:
+    """Check that the controllers behind resource limits are enabled."""
+    unified = root / "cgroup.controllers"
+    version = 2 if unified.exists() else 1
+    present = unified.read_text().split() if version == 2 else [name for name in CONTROLLERS if (root / name).is_dir()]
+    if missing := [name for name in CONTROLLERS if name not in present]:
+        detail = f"cgroup v{version} lacks the controllers {', '.join(missing)}: pods cannot set such limits"
+        options = " ".join(f"cgroup_enable={name}" for name in missing)
+        return Finding(Level.WARNING, "cgroups", detail, f"add `{options}` to the kernel command line and reboot")
+    return Finding(Level.OK, "cgroups", f"cgroup v{version} with {', '.join(CONTROLLERS)}")
+
+
+def check_docker_daemon(*, required: bool) -> Finding:
+    """Check that the local daemon responds and runs as root. `required`: the cluster uses the docker runtime."""
+    problem = Level.FAILED if required else Level.WARNING
+    try:
+        check_docker()
+        info = _docker_info()
+    except (ConfigError, OSError, ValueError, http.client.HTTPException) as error:
+        detail, _, fix = str(error).partition("; ")
+        return Finding(problem, "docker", detail, fix or "check the daemon with `docker info`")
+    if "name=rootless" in info.get("SecurityOptions", ()):
+        fix = "use the system's daemon (unset DOCKER_HOST), or use --runtime process"
+        return Finding(problem, "docker", "the daemon is rootless, so its containers cannot join the pod network", fix)
+    if not info:
+        return Finding(Level.SKIPPED, "docker", f"{docker_host()} is not a Unix socket")
+    return Finding(Level.OK, "docker", f"Docker {info.get('ServerVersion')}, cgroup driver {info.get('CgroupDriver')}")
+
+
+def _docker_info() -> dict[str, Any]:
+    if not docker_host().startswith("unix://"):
+        return {}
+    connection = http.client.HTTPConnection("localhost")
+    with socket.socket(socket.AF_UNIX) as connection.sock:
+        connection.sock.settimeout(COMMAND_SECONDS)
+        connection.sock.connect(docker_host().removeprefix("unix://"))
+        connection.request("GET", "/info")
+        with connection.getresponse() as response:
+            if response.status != 200:
+                raise ConfigError(f"the Docker daemon responds to /info with status {response.status}")
+            return dict(json.load(response))
+
+
+def check_disk(data_dir: Path) -> Finding:
+    """Check the free space of the data directory's file system against the host agent's default thresholds."""
+    path = next(one for one in (data_dir, *data_dir.parents) if os.access(one, os.F_OK))
+    usage = shutil.disk_usage(path)
+    percent = 100 * usage.free / usage.total
+    detail, fix = f"{usage.free / 1e9:.1f} GB ({percent:.0f}%) free at {path}", "free some space, or use --data-dir"
+    if percent < EVICTION_FREE_PERCENT:
+        return Finding(Level.FAILED, "disk", f"{detail}: pods are evicted below {EVICTION_FREE_PERCENT}%", fix)
+    if percent < IMAGE_GC_FREE_PERCENT:
+        return Finding(Level.WARNING, "disk", f"{detail}: unused images that Windlass pulled are removed", fix)
+    return Finding(Level.OK, "disk", detail)

@@ -1,0 +1,82 @@
+"""Checks of the machine's network: nftables, firewall, address ranges, ports and DNS. They change nothing."""
+
+import os
+from collections.abc import Collection
+
+from windlass.errors import ConfigError
+from windlass_cluster.cluster import LOOPBACK, Cluster
+from windlass_cluster.doctor.finding import Finding, Level
+from windlass_cluster.doctor.host import run_program
+from windlass_cluster.hosts import addresses, host_network
+
+API_PORT = 6443
+
+
+def check_nftables() -> Finding:
+    """Check that nft is installed and the kernel accepts it."""
+    consequence = "pods have no egress and NetworkPolicies are not enforced"
+    version = run_program("nft", "--version")
+    if version is None:
+        return Finding(Level.FAILED, "nftables", f"nft is not installed: {consequence}", "apt install nftables")
+    if os.geteuid() == 0 and run_program("nft", "list", "tables") is None:
+        fix = "run `modprobe nf_tables`; in a container, grant CAP_NET_ADMIN"
+        return Finding(Level.FAILED, "nftables", f"`nft list tables` fails: {consequence}", fix)
+    return Finding(Level.OK, "nftables", version.partition("(")[0].strip())
+
+
+def check_firewall() -> Finding:
+    """Name what filters traffic here. The host agent reports a firewall that it cannot open as a Node condition."""
+    if os.geteuid() != 0:
+        return Finding(Level.SKIPPED, "firewall", "reading the rules needs root")
+    rules = f"{run_program('iptables', '-S') or ''}".splitlines()
+    found = [f"iptables {chain} policy DROP" for chain in ("INPUT", "FORWARD") if f"-P {chain} DROP" in rules]
+    found += ["ufw"] if any("-j ufw-" in rule for rule in rules) else []
+    found += ["firewalld"] if "firewalld" in (run_program("nft", "list", "tables") or "") else []
+    detail = f"{', '.join(found)}; the host agent adds rules for the cluster's traffic" if found else "no default drop"
+    return Finding(Level.OK, "firewall", detail)
+
+
+def check_ranges(cluster: Cluster | None, own_addresses: Collection[str] = ()) -> Finding:
+    """Check the cluster's ranges against the host's networks. A link with one of `own_addresses` is the cluster's."""
+    try:
+        used = host_network.used_networks()
+    except ConfigError as error:
+        detail, _, fix = str(error).partition("; ")
+        return Finding(Level.FAILED, "ranges", detail, fix)
+    if cluster is None:
+        try:
+            services = addresses.choose_range(addresses.SERVICE_CIDR, used, "--service-cidr")
+        except ConfigError as error:
+            detail, _, fix = str(error).partition("; ")
+            return Finding(Level.FAILED, "ranges", detail, fix)
+        return Finding(Level.OK, "ranges", f"a new cluster would use the free Service range {services}")
+    own_links = {one.link for one in used if one.network.num_addresses == 1 and str(one.network[0]) in own_addresses}
+    others = [one for one in used if one.link not in own_links]
+    for cidr in (*cluster.pod_ranges, *cluster.service_cidrs):
+        if (overlap := addresses.find_overlap(cidr, others)) is not None:
+            detail = f"the cluster's range {cidr} overlaps this machine's {overlap.source}"
+            fix = "leave that network, or create the cluster again: `windlass down --purge`, then `windlass up`"
+            return Finding(Level.WARNING, "ranges", detail, fix)
+    return Finding(Level.OK, "ranges", f"pods {cluster.pod_ranges[0]}, Services {', '.join(cluster.service_cidrs)}")
+
+
+def check_ports(cluster: Cluster | None, running: Collection[str]) -> Finding:
+    """Check that the API server has its port, or can get it."""
+    if cluster is not None and (cluster.joined or (cluster.nodes and "apiserver" not in running)):
+        return Finding(Level.SKIPPED, "ports", "the API server has no address on this machine")
+    address, port = (cluster.address, cluster.port) if cluster else (LOOPBACK, API_PORT)
+    if "apiserver" in running:
+        return Finding(Level.OK, "ports", f"the API server listens on {address}:{port}")
+    if not host_network.is_port_free(address, port):
+        fix = f"stop the program that `ss -ltnp sport = {port}` shows, or run `windlass up --port PORT`"
+        return Finding(Level.FAILED, "ports", f"{address}:{port} is not available", fix)
+    return Finding(Level.OK, "ports", f"{address}:{port} is free")
+
+
+def check_dns() -> Finding:
+    """Check that the machine has a name server to which cluster DNS can forward. No query is sent."""
+    servers = dict.fromkeys(str(one.network[0]) for one in host_network.name_servers())
+    if not servers:
+        detail = "/etc/resolv.conf has no name server: pods resolve only the cluster's own names"
+        return Finding(Level.WARNING, "dns", detail, "add a `nameserver` line, or connect the machine to a network")
+    return Finding(Level.OK, "dns", f"name servers {', '.join(servers)}")

@@ -1,0 +1,1 @@
+"""The machine's network, and the hosts that `up --nodes` simulates on it."""

@@ -1,0 +1,149 @@
+"""The networks that this machine already uses, and the link that holds the default Node address.
+
+The default Node address is a /32 on a bridge without ports. It belongs to no physical network, so it stays valid when
+the machine is offline or changes networks. Clusters in one network namespace share the link, with one address each.
+"""
+
+import ipaddress
+import json
+import os
+import shutil
+import socket
+import subprocess
+from collections.abc import Iterator
+from contextlib import suppress
+from pathlib import Path
+from typing import Any
+
+from windlass.errors import ConfigError
+from windlass_cluster.hosts.addresses import UsedNetwork
+
+NODE_LINK = "windlass-node"
+RESOLVER_FILES = (Path("/etc/resolv.conf"), Path("/run/systemd/resolve/resolv.conf"))
+SYSTEM_PATH = ("/usr/local/sbin", "/usr/sbin", "/sbin", "/usr/bin", "/bin")
+COMMAND_SECONDS = 30
+
+
+def search_path() -> str:
+    """Return PATH with the system's directories, which `su` without `-` and cron leave out."""
+    known = os.environ.get("PATH", "").split(os.pathsep)
+    return os.pathsep.join(dict.fromkeys(filter(None, (*known, *SYSTEM_PATH))))
+
+
+def find_program(name: str) -> str | None:
+    """Return the path of a program, or None if it is not installed."""
+    return shutil.which(name, path=search_path())
+
+
+def used_networks() -> list[UsedNetwork]:
+    """Return every address, route, gateway and name server of this machine. Raises ConfigError."""
+    return [*_addresses(), *_routes(), *name_servers(), *_ssh_client()]
+
+
+def _addresses() -> Iterator[UsedNetwork]:
+    for link in _query("address", "show"):
+        for entry in link.get("addr_info", ()):
+            if "local" in entry:
+                address = f"{entry['local']}/{entry['prefixlen']}"
+                for text in (address, entry["local"]):
+                    yield UsedNetwork.of(text, f"address {address} of {link['ifname']}", link["ifname"])
+
+
+def _routes() -> Iterator[UsedNetwork]:
+    for route in _query("route", "show", "table", "all"):
+        link = route.get("dev", "")
+        # A route to loopback reaches no other machine; the Service proxy has one for its range.
+        if route.get("type", "unicast") == "unicast" and route["dst"] != "default" and link != "lo":
+            yield UsedNetwork.of(route["dst"], f"route to {route['dst']}" + (f" via {link}" if link else ""), link)
+        if "gateway" in route:
+            yield UsedNetwork.of(route["gateway"], f"gateway {route['gateway']}", link)
+
+
+def name_servers() -> Iterator[UsedNetwork]:
+    """Yield the name servers that the machine is configured with."""
+    for path in RESOLVER_FILES:
+        lines: list[str] = []
+        with suppress(OSError):
+            lines = path.read_text(errors="replace").splitlines()
+        for words in map(str.split, lines):
+            if len(words) > 1 and words[0] == "nameserver":
+                with suppress(ValueError):
+                    yield UsedNetwork.of(words[1].partition("%")[0], f"name server {words[1]}")
+
+
+def _ssh_client() -> Iterator[UsedNetwork]:
+    """Yield the administrator's own address: it is often behind the default route, where no other entry covers it."""
+    client = os.environ.get("SSH_CONNECTION", "").partition(" ")[0]
+    with suppress(ValueError):
+        yield UsedNetwork.of(client, f"SSH client {client}")
+
+
+def is_local_address(address: str) -> bool:
+    """Return whether a server on this machine can listen on the address."""
+    family = socket.AF_INET6 if ipaddress.ip_address(address).version == 6 else socket.AF_INET
+    try:
+        with socket.socket(family, socket.SOCK_DGRAM) as probe:
+            probe.bind((address, 0))
+    except OSError:
+        return False
+    return True
+
+
+def is_port_free(address: str, port: int) -> bool:
+    """Return whether a TCP server could listen on the address and port now."""
+    try:
+        socket.create_server((address, port), family=socket.AF_INET6 if ":" in address else socket.AF_INET).close()
+    except OSError:
+        return False
+    return True
+
+
+def outgoing_address() -> str:
+    """Return this machine's IPv4 address on its default route, or '' if it has none."""
+    with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as probe, suppress(OSError):
+        probe.connect(("192.0.2.1", 9))  # a documentation address: nothing is sent
+        return str(probe.getsockname()[0])
+    return ""
+
+
+def add_node_address(address: str) -> None:
+    """Create the link if necessary and add the address. Safe to repeat. Raises ConfigError."""
+    if not _has_node_link():
+        _ip("link", "add", NODE_LINK, "type", "bridge")
+    _ip("address", "replace", f"{address}/32", "dev", NODE_LINK)
+    _ip("link", "set", NODE_LINK, "up")
+
+
+def remove_node_address(address: str) -> None:
+    """Remove the address, and the link with its last address. Safe to repeat. Raises ConfigError."""
+    if not _has_node_link():
+        return
+    links = _query("-4", "address", "show", "dev", NODE_LINK)
+    present = {entry["local"] for link in links for entry in link.get("addr_info", ())}
+    if not present - {address}:
+        _ip("link", "delete", NODE_LINK)
+    elif address in present:
+        _ip("address", "delete", f"{address}/32", "dev", NODE_LINK)
+
+
+def _has_node_link() -> bool:
+    return NODE_LINK in {name for _, name in socket.if_nameindex()}
+
+
+def _query(*arguments: str) -> list[dict[str, Any]]:
+    return list(json.loads(_ip("-json", *arguments) or "[]"))
+
+
+def _ip(*arguments: str) -> str:
+    program = find_program("ip")
+    if program is None:
+        raise ConfigError("the command `ip` is not installed; install the package iproute2")
+    done = subprocess.run(  # noqa: S603 - no shell, and the arguments are ours
+        [program, *arguments], capture_output=True, text=True, errors="replace", check=False, timeout=COMMAND_SECONDS
+    )
+    if done.returncode != 0:
+        raise ConfigError(
+            f"`ip {' '.join(arguments)}` failed: {done.stderr.strip()}; "
+            "a node needs root with CAP_NET_ADMIN, and --runtime hollow needs neither"
+        )
+    return done.stdout

@@ -1,0 +1,1 @@
+"""Images that reach the nodes without a registry."""

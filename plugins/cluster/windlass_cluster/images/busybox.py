@@ -1,0 +1,101 @@
+"""The image busybox:local, built from the machine's static busybox, so that examples and checks need no registry."""
+
+import hashlib
+import io
+import json
+import platform
+import ssl
+import subprocess
+import tarfile
+import tempfile
+from collections.abc import Iterable, Mapping
+from pathlib import Path
+
+from windlass.apimachinery.meta import is_condition_true
+from windlass.apimachinery.types import Obj
+from windlass.errors import ConfigError
+from windlass_cluster.api import fetch
+from windlass_cluster.hosts.host_network import find_program
+from windlass_cluster.images.upload import send_archive
+
+IMAGE = "busybox:local"
+ARCHITECTURE = {"x86_64": "amd64", "aarch64": "arm64"}.get(platform.machine(), platform.machine())
+ELF_HEADERS_BYTES = 4096
+ACCOUNTS = {
+    "etc/passwd": b"root:x:0:0:root:/root:/bin/sh\nnobody:x:65534:65534:nobody:/:/bin/false\n",
+    "etc/group": b"root:x:0:\nnogroup:x:65534:\n",
+}
+
+
+def usable_nodes(nodes: Iterable[Obj]) -> list[str]:
+    """Return the names of the Nodes that are Ready and can run this machine's busybox."""
+    return [
+        node["metadata"]["name"]
+        for node in nodes
+        if is_condition_true(node["status"].get("conditions"), "Ready")
+        and node["status"]["nodeInfo"]["architecture"] == ARCHITECTURE
+    ]
+
+
+def ensure_busybox(server: str, context: ssl.SSLContext, nodes: Iterable[str]) -> None:
+    """Import the image on each node that has none of that name. Raises ConfigError and ImagesError."""
+    missing = [node for node in nodes if not _has_image(server, context, node)]
+    if not missing:
+        return
+    with tempfile.NamedTemporaryFile(suffix=".tar") as file:
+        file.write(busybox_archive())
+        file.flush()
+        for node in missing:
+            send_archive(server, context, node, Path(file.name))
+
+
+def _has_image(server: str, context: ssl.SSLContext, node: str) -> bool:
+    code, body = fetch(server, f"/api/v1/nodes/{node}/proxy/images", context, timeout=60)
+    if code != 200:
+        raise ConfigError(f"cannot list the images of node {node}: {body.decode(errors='replace')}")
+    names = {name for item in json.loads(body)["items"] for name in item["names"]}
+    return not names.isdisjoint((IMAGE, f"docker.io/library/{IMAGE}"))
+
+
+def busybox_archive() -> bytes:
+    """Return the image in the format of `docker save`. Raises ConfigError if the machine has no static busybox."""
+    layer = _layer()
+    config = {
+        "architecture": ARCHITECTURE,
+        "os": "linux",
+        "config": {"Env": ["PATH=/bin"], "Cmd": ["sh"]},
+        "rootfs": {"type": "layers", "diff_ids": [f"sha256:{hashlib.sha256(layer).hexdigest()}"]},
+    }
+    manifest = [{"Config": "config.json", "RepoTags": [IMAGE], "Layers": ["layer.tar"]}]
+    documents = {"manifest.json": json.dumps(manifest).encode(), "config.json": json.dumps(config).encode()}
+    return _tar({**documents, "layer.tar": layer})
+
+
+def _layer() -> bytes:
+    path = find_program("busybox")
+    program = Path(path).read_bytes() if path else b""
+    if path is None or b"/ld-" in program[:ELF_HEADERS_BYTES]:  # a dynamic executable names its loader there
+        raise ConfigError(f"the image {IMAGE} is built from a static busybox; install the package busybox-static")
+    applets = subprocess.check_output([path, "--list"], text=True).split()  # noqa: S603 - the system's own program
+    directories = dict.fromkeys(("bin", "dev", "etc", "proc", "root", "sys"), 0o755) | {"tmp": 0o1777}
+    links = [f"bin/{applet}" for applet in applets if applet != "busybox"]
+    return _tar({"bin/busybox": program, **ACCOUNTS}, directories, links)
+
+
+def _tar(files: Mapping[str, bytes], directories: Mapping[str, int] | None = None, links: Iterable[str] = ()) -> bytes:
+    """Pack directories with their modes, files, and symbolic links to busybox."""
+    out = io.BytesIO()
+    with tarfile.open(fileobj=out, mode="w") as tar:
+        for name, mode in (directories or {}).items():
+            entry = tarfile.TarInfo(name)
+            entry.type, entry.mode = tarfile.DIRTYPE, mode
+            tar.addfile(entry)
+        for name, content in files.items():
+            entry = tarfile.TarInfo(name)
+            entry.size, entry.mode = len(content), 0o755 if name.startswith("bin/") else 0o644
+            tar.addfile(entry, io.BytesIO(content))
+        for name in links:
+            entry = tarfile.TarInfo(name)
+            entry.type, entry.linkname = tarfile.SYMTYPE, "busybox"
+            tar.addfile(entry)
+    return out.getvalue()

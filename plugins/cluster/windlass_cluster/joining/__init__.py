@@ -1,0 +1,1 @@
+"""What a cluster passes to a machine that joins it."""

@@ -1,0 +1,91 @@
+"""Hands the cluster's keys and store credentials to another control-plane machine.
+
+They travel in a Secret that the bootstrap token may read, and that is deleted with the token. It is encrypted with a
+random key that appears only in the join command, so neither the token nor access to the store reveals them.
+"""
+
+import base64
+import ipaddress
+import json
+import os
+import secrets
+from collections.abc import Mapping
+from contextlib import suppress
+from fnmatch import fnmatchcase
+from typing import Any
+from urllib.parse import urlsplit
+
+from windlass.apimachinery.types import Obj
+from windlass.auth.authn.bootstrap_tokens import KEYS_PREFIX, companion_secret
+from windlass.certificates import write_private
+from windlass.cli.local.datadir import DataDir
+from windlass.errors import BackupError, ConfigError
+from windlass.store.backup import encryption
+from windlass.store.zookeeper.url import CREDENTIALS_FILE, ENVIRONMENT
+from windlass_cluster.cluster import Cluster
+from windlass_cluster.hosts.addresses import CLUSTER_CIDR
+
+PATTERNS = ("pki/ca.*", "pki/service-account*", "pki/front-proxy/ca.*", CREDENTIALS_FILE)
+
+
+def check_shareable(cluster: Cluster) -> None:
+    """Raise ConfigError unless another machine can use the cluster's store."""
+    scheme, _, rest = cluster.store.partition("://")
+    if scheme in ("sqlite", "memory"):
+        raise ConfigError(
+            f"several control planes need a shared store, but this cluster uses {scheme}; move it to ZooKeeper first"
+        )
+    for server in rest.partition("/")[0].rpartition("@")[2].split(","):
+        with suppress(ValueError):
+            host = urlsplit(f"//{server}").hostname or ""
+            if host == "localhost" or ipaddress.ip_address(host).is_loopback:
+                raise ConfigError(
+                    f"other machines cannot reach the store at {server}; run `windlass up` with its LAN address"
+                )
+
+
+def seal(cluster: Cluster, data_dir: DataDir, token_secret: Obj) -> tuple[Obj, str]:
+    """Return the Secret for a stored bootstrap token, and the key that opens it."""
+    paths = (path for pattern in PATTERNS for path in data_dir.root.glob(pattern))
+    files = {path.relative_to(data_dir.root).as_posix(): path.read_bytes() for path in paths}
+    if credentials := os.environ.get(ENVIRONMENT):
+        files[CREDENTIALS_FILE] = credentials.encode()
+    shared = {
+        "store": cluster.store,
+        "port": cluster.port,
+        "network": cluster.network,
+        "cluster_cidrs": cluster.cluster_cidrs or (CLUSTER_CIDR,),
+        "service_cidrs": cluster.service_cidrs,
+        "tls_sans": cluster.tls_sans,
+    }
+    key = secrets.token_hex(32)
+    sealed = encryption.encrypt(json.dumps(shared).encode(), files, key)
+    return companion_secret(KEYS_PREFIX, token_secret, {"keys": sealed}), key
+
+
+def unseal(secret: Obj, key: str) -> tuple[dict[str, Any], dict[str, bytes]]:
+    """Return the fields of `Cluster` that all control planes share, and the files. Raises ConfigError."""
+    try:
+        shared, files = encryption.decrypt(base64.b64decode(secret["data"]["keys"]), key)
+    except (BackupError, KeyError, ValueError) as error:
+        raise ConfigError(
+            "--certificate-key does not open the keys of this token; copy the whole join command"
+        ) from error
+    return {
+        name: tuple(value) if isinstance(value, list) else value for name, value in json.loads(shared).items()
+    }, files
+
+
+def install(data_dir: DataDir, files: Mapping[str, bytes]) -> None:
+    """Write the files. Raises ConfigError, before it writes any, if the data directory has other keys."""
+    for name, content in files.items():
+        path = data_dir.root / name
+        if ".." in name or not any(fnmatchcase(name, pattern) for pattern in PATTERNS):
+            raise ConfigError(f"the cluster sent the unexpected file {name!r}")
+        if path.exists() and path.read_bytes() != content:
+            raise ConfigError(
+                f"{path} belongs to another cluster; choose another --data-dir, or run `windlass down --purge`"
+            )
+    for name, content in files.items():
+        (data_dir.root / name).parent.mkdir(mode=0o700, exist_ok=True)
+        write_private(data_dir.root / name, content)

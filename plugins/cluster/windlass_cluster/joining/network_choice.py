@@ -1,0 +1,104 @@
+"""How a joining machine learns the cluster's network driver and its settings, without which its pods would reach nobody.
+
+`windlass token create` writes the driver's name into the ConfigMap `cluster-info`, which anyone can read. The driver's
+section of the configuration may have credentials, so it goes into a Secret that only the token can read.
+"""
+
+import asyncio
+import base64
+import json
+from collections.abc import Mapping
+from dataclasses import dataclass, field
+from typing import Any
+
+from windlass.apimachinery.types import Obj
+from windlass.auth.authn.bootstrap_tokens import NETWORK_PREFIX, companion_secret
+from windlass.cli.local.datadir import DataDir
+from windlass.cli.local.recall import recall_plugins
+from windlass.errors import ConfigError, PluginError
+from windlass.logs import silenced
+from windlass.plugin import hookspecs
+from windlass.plugin.interfaces.runtime import HostChecking
+from windlass.plugin.loading.manager import PluginManager
+from windlass_cluster.cluster import Cluster
+from windlass_cluster.planning.plugins import load_checked_plugins
+
+DRIVER, SOURCE, SECTION = "network-driver", "network-driver-source", "network-driver-section"
+DEFAULT, NONE = "bridge", "none"
+Sections = dict[str, dict[str, Any]]
+
+
+@dataclass(frozen=True, slots=True)
+class ClusterNetwork:
+    """`info` is public, and `sections` has the driver's section by its name, if there is one."""
+
+    info: Mapping[str, str]
+    sections: Sections = field(default_factory=dict)
+
+
+def describe_network(cluster: Cluster, data_dir: DataDir) -> ClusterNetwork:
+    """Return the cluster's driver, what to install to get it, and its settings."""
+    source, sections = "", {}
+    if cluster.network != NONE:
+        plugins = load_checked_plugins(recall_plugins(data_dir))
+        with silenced():
+            owned = plugins.drivers(hookspecs.register_network_drivers).get(cluster.network)
+        if owned is not None:
+            source, sections = plugins.records[owned.owner].title, _shared_sections(plugins, owned.owner)
+    return ClusterNetwork({DRIVER: cluster.network, SOURCE: source, SECTION: next(iter(sections), "")}, sections)
+
+
+def _shared_sections(plugins: PluginManager, plugin: str) -> Sections:
+    """Return a plugin's section as it was written, after the `on_join` functions in its fields' metadata."""
+    name, declared = plugins.section_name(plugin), plugins.section_fields(plugin)
+    shared = {}
+    for key, value in plugins.config.config.get(name, {}).items():
+        convert = declared[key].metadata.get("on_join") if key in declared else None
+        if (sent := convert(value) if convert else value) is not None:
+            shared[key] = sent
+    return {name: shared} if shared else {}
+
+
+def settings_secret(sections: Sections, token_secret: Obj) -> Obj:
+    """Return the Secret with the settings for a stored bootstrap token."""
+    return companion_secret(NETWORK_PREFIX, token_secret, {"sections": json.dumps(sections, default=str).encode()})
+
+
+def read_settings(secret: Obj) -> Sections:
+    """Return the sections in a `settings_secret`. Raises ConfigError."""
+    try:
+        return {name: dict(values) for name, values in json.loads(base64.b64decode(secret["data"]["sections"])).items()}
+    except (KeyError, TypeError, ValueError, AttributeError) as error:
+        raise ConfigError("the network settings of this token are damaged; create another token") from error
+
+
+def choose_network(info: Mapping[str, str], configured: str, plugins: PluginManager) -> str:
+    """Return this machine's driver, given the data of `cluster-info` and the configuration file's choice, if any.
+
+    Raises ConfigError if they disagree, and PluginError if the cluster's driver is not installed.
+    """
+    wanted = info.get(DRIVER, NONE)
+    if NONE in (wanted, configured):  # such a machine has no pod network to be compatible with
+        return configured or DEFAULT
+    if configured and configured != wanted:
+        raise ConfigError(
+            f"the cluster uses the network driver {wanted}, but the configuration file selects {configured}; "
+            "remove `network` from the file"
+        )
+    with silenced():
+        installed = plugins.drivers(hookspecs.register_network_drivers)
+    if wanted not in installed:
+        source = info.get(SOURCE) or "the plugin that provides it"
+        raise PluginError(f"the cluster uses the network driver {wanted}; install {source} on this machine first")
+    return wanted
+
+
+def check_network_host(cluster: Cluster, plugins: PluginManager) -> None:
+    """Raise ConfigError if the network driver reports that this machine lacks something."""
+    if not cluster.has_pod_network or cluster.network == DEFAULT:
+        return  # `bridge` has no check, and its imports are slow
+    with silenced():
+        driver = plugins.driver(hookspecs.register_network_drivers, cluster.network, {"node_name": cluster.node_name})
+        problem = asyncio.run(driver.check_host()) if isinstance(driver, HostChecking) else ""
+    if problem:
+        raise ConfigError(f"network driver {cluster.network}: {problem}")

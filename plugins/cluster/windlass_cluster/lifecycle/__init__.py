@@ -1,0 +1,1 @@
+"""Start, restart and stop the cluster's processes."""

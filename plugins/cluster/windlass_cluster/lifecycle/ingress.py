@@ -1,0 +1,193 @@
+"""The ingress of `windlass up --ingress`: a controller and its nginx on each node of this machine.
+
+nginx outlives its controller, as pods outlive their agent. Only `windlass ingress --cleanup` stops it.
+"""
+
+import json
+import os
+import signal
+import socket
+import subprocess
+from collections.abc import Iterator
+from contextlib import closing, suppress
+from pathlib import Path
+from typing import Any
+
+from windlass.auth.ingress import INGRESS_NODE_ROLE, INGRESS_USER
+from windlass.cli.local.datadir import DataDir
+from windlass.errors import ConfigError, WindlassError
+from windlass_cluster.api import ApiReader
+from windlass_cluster.cluster import LOOPBACK, Cluster
+from windlass_cluster.hosts import host_network
+from windlass_cluster.lifecycle.members import Member, members
+from windlass_cluster.lifecycle.ready import NotReadyError, log_tail, wait_until
+from windlass_cluster.planning.command_lines import WINDLASS, arguments
+from windlass_cluster.processes import ProcessTable, clean_environment
+
+PROCESS = "ingress"
+DEFAULT_PORTS = "80:443"
+GRACE_SECONDS = 15
+CLEANUP_SECONDS = 120
+STATE = "state.json"
+"""The controller's state. The file exists while nginx may run."""
+KEEP_NGINX = "--keep-nginx"
+
+
+def ingress_process(member: Member) -> str:
+    """Return the name of a node's controller, which is also that of its directory."""
+    return PROCESS if member.host is None or member.name == "node1" else f"{PROCESS}-{member.name}"
+
+
+def check_ingress(cluster: Cluster, known: Cluster | None, data_dir: DataDir) -> None:
+    """Raise ConfigError if the ingress cannot be turned on, or moved to other ports. Changes nothing."""
+    if not cluster.ingress:
+        return
+    serving = known is not None and known.ingress and _state_file(data_dir, members(known, data_dir)[0]).exists()
+    if not serving and host_network.find_program("nginx") is None:
+        raise ConfigError(
+            "--ingress needs nginx, which is not installed. On Debian and Ubuntu, install nginx-light and "
+            "libnginx-mod-http-lua, and free port 80 with `systemctl disable --now nginx`. Or pass --no-ingress"
+        )
+    if known is not None and known.ingress == cluster.ingress:
+        return  # a cluster that served on its Node address alone may share the ports with other servers
+    own = _ports(known) if known is not None and serving else ()
+    addresses = () if cluster.nodes else filter(host_network.is_local_address, (LOOPBACK, cluster.node_ip))
+    for address in addresses:
+        for port in _ports(cluster):
+            if port not in own and not host_network.is_port_free(address, port):
+                raise ConfigError(
+                    f"the ingress cannot listen on {address}:{port}: the port is in use or privileged. Stop the program "
+                    "that `ss -ltnp` shows for it, or choose other ports, as in `--ingress 8080:8443`"
+                )
+    if cluster.joined and (reason := _why_forbidden(cluster, data_dir)):
+        raise ConfigError(reason)
+
+
+def start_ingress(cluster: Cluster, data_dir: DataDir, member: Member, processes: ProcessTable) -> None:
+    """Start a node's controller unless it runs."""
+    processes.start(ingress_process(member), member.inside(_command(cluster, data_dir, member)), cluster.environment)
+
+
+def wait_for_ingress(cluster: Cluster, data_dir: DataDir, member: Member, processes: ProcessTable) -> None:
+    """Wait until a node's controller has configured nginx. Raises NotReadyError."""
+    name = ingress_process(member)
+
+    def has_reported() -> bool:
+        record = processes.get(name)
+        return record is not None and (
+            KEEP_NGINX not in record.command or _state(data_dir, member).get("pid") == record.pid
+        )
+
+    wait_until(has_reported, processes, name, lambda: _why_forbidden(cluster, data_dir), goal=lambda: "configure nginx")
+    if problem := _state(data_dir, member).get("problem"):
+        raise NotReadyError(f"{name}: {problem}; {log_tail(processes, name)}")
+
+
+def end_controller(data_dir: DataDir, member: Member, processes: ProcessTable) -> None:
+    """Stop a node's controller and leave its nginx running. The record stays."""
+    name = ingress_process(member)
+    record = processes.get(name)
+    # The controller of an earlier release stops nginx on SIGTERM. Its nginx can be adopted if it has this directory.
+    if record and KEEP_NGINX not in record.command and (data_dir.root / name / "nginx/passwords").is_dir():
+        _state_file(data_dir, member).touch(0o600)
+        processes.release(name)
+        if record.running:
+            os.kill(record.pid, signal.SIGKILL)
+    processes.end(name, GRACE_SECONDS)
+
+
+def stop_controller(data_dir: DataDir, member: Member, processes: ProcessTable) -> None:
+    """Stop a node's controller, delete its record, and leave its nginx running."""
+    end_controller(data_dir, member, processes)
+    processes.stop(ingress_process(member), GRACE_SECONDS)
+
+
+def remove_ingress(cluster: Cluster, data_dir: DataDir, member: Member, processes: ProcessTable) -> None:
+    """Stop a node's controller and nginx, and undo its changes to the host. Raises WindlassError."""
+    stop_controller(data_dir, member, processes)
+    if not _state_file(data_dir, member).exists():
+        return
+    command = [*_command(cluster, data_dir, member), "--cleanup"]
+    try:
+        subprocess.run(  # noqa: S603 - our own command
+            member.inside(command) if member.host is None or member.host.exists else command,
+            capture_output=True,
+            text=True,
+            timeout=CLEANUP_SECONDS,
+            check=True,
+            env=clean_environment(cluster.environment),
+        )
+    except (subprocess.CalledProcessError, subprocess.TimeoutExpired) as error:
+        cause = str(error.stderr or error).strip()[-2000:]
+        raise WindlassError(f"the ingress of {member.name} could not be cleaned up: {cause}") from error
+
+
+def ingress_urls(cluster: Cluster, data_dir: DataDir) -> list[str]:
+    """Return a pair of URLs for each address of this machine's nodes at which the ingress responds."""
+    http, https = _ports(cluster)
+    own = () if cluster.nodes else (LOOPBACK, host_network.outgoing_address())
+    addresses = dict.fromkeys(filter(None, (*own, *(member.ip for member in members(cluster, data_dir)))))
+    hosts = [f"[{address}]" if ":" in address else address for address in addresses if _accepts(address, http)]
+    return [f"http://{host}{f':{http}' * (http != 80)}, https://{host}{f':{https}' * (https != 443)}" for host in hosts]
+
+
+def ingress_warnings(cluster: Cluster, data_dir: DataDir) -> Iterator[str]:
+    """Yield the problems that the controllers report."""
+    for member in members(cluster, data_dir):
+        state = _state(data_dir, member)
+        for problem in filter(None, (state.get("problem"), *state.get("warnings", ()))):
+            yield f"{ingress_process(member)}: {problem}"
+
+
+def _ports(cluster: Cluster) -> tuple[int, int]:
+    http, https = (cluster.ingress or DEFAULT_PORTS).split(":")
+    return int(http), int(https)
+
+
+def _command(cluster: Cluster, data_dir: DataDir, member: Member) -> list[str]:
+    http, https = _ports(cluster)
+    options = {
+        "kubeconfig": data_dir.kubeconfig(cluster.user if cluster.joined else PROCESS),
+        "as": INGRESS_USER if cluster.joined else "",
+        "data_dir": data_dir.root / ingress_process(member),
+        "publish_address": member.ip,
+        "http_port": http,
+        "https_port": https,
+        "ipv6": any(":" in one for one in (member.ip, *cluster.service_cidrs)),
+        "open_firewall": os.geteuid() == 0 and cluster.runtime != "hollow",
+    }
+    return [*WINDLASS, PROCESS, KEEP_NGINX, *arguments(options)]
+
+
+def _state_file(data_dir: DataDir, member: Member) -> Path:
+    return data_dir.root / ingress_process(member) / STATE
+
+
+def _state(data_dir: DataDir, member: Member) -> dict[str, Any]:
+    with suppress(OSError, ValueError):
+        return dict(json.loads(_state_file(data_dir, member).read_text()))
+    return {}
+
+
+def _why_forbidden(cluster: Cluster, data_dir: DataDir) -> str:
+    """Return what to do if the API server denies the controller's requests, else ''."""
+    with closing(ApiReader.of(cluster, data_dir)) as api:
+        code, _ = api.fetch("/apis/networking.k8s.io/v1/ingressclasses", {"Impersonate-User": INGRESS_USER})
+    if code != 403:
+        return ""
+    if not cluster.joined:
+        return f"the role {INGRESS_USER} is missing; `windlass restart apiserver` creates it"
+    node = cluster.node_name
+    return (
+        f"node {node} may not run the ingress controller, which reads the Secrets of all namespaces. To allow that, run "
+        f"as an administrator: kubectl create clusterrolebinding ingress-{node} --clusterrole={INGRESS_NODE_ROLE} "
+        f"--user=system:node:{node}"
+    )
+
+
+def _accepts(address: str, port: int) -> bool:
+    try:
+        socket.create_connection((address, port), timeout=1).close()
+    except OSError:
+        return False
+    return True

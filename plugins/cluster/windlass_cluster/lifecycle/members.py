@@ -1,0 +1,169 @@
+"""The host agents of a cluster on this machine: one beside the control plane, or one on each host."""
+
+import subprocess
+from collections.abc import Sequence
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import closing
+from dataclasses import dataclass
+from datetime import UTC, datetime
+
+from windlass.cli.local.datadir import DataDir
+from windlass.errors import WindlassError
+from windlass_cluster.api import ApiReader
+from windlass_cluster.cluster import Cluster, renew_node_certificate
+from windlass_cluster.expiry import check_node_certificate
+from windlass_cluster.hosts import simulated
+from windlass_cluster.hosts.simulated import Host
+from windlass_cluster.lifecycle import host_docker
+from windlass_cluster.lifecycle.ready import wait_for_node, wait_untainted
+from windlass_cluster.output import progress, warn
+from windlass_cluster.planning.command_lines import (
+    WINDLASS,
+    Options,
+    agent_options,
+    arguments,
+    command_line,
+    node_options,
+)
+from windlass_cluster.processes import ProcessTable, clean_environment
+
+GRACE_SECONDS = 20
+CLEANUP_SECONDS = 300
+
+
+@dataclass(frozen=True, slots=True)
+class Member:
+    """One agent. An empty `pod_cidr` is allocated by the cluster. `host` is None for this machine itself."""
+
+    name: str
+    ip: str
+    pod_cidr: str = ""
+    host: Host | None = None
+
+    @property
+    def process(self) -> str:
+        """The name of its process record."""
+        return f"hostagent-{self.name}" if self.host else "hostagent"
+
+    def options(self, cluster: Cluster, data_dir: DataDir) -> Options:
+        """Return the options that identify its node."""
+        return node_options(cluster, data_dir, self.name, self.ip, self.pod_cidr)
+
+    def inside(self, command: Sequence[str]) -> list[str]:
+        """Wrap a command so that it runs in the agent's network namespace."""
+        return self.host.enter(command) if self.host else list(command)
+
+
+def members(cluster: Cluster, data_dir: DataDir) -> list[Member]:
+    """Return the cluster's agents, by name."""
+    underlay = cluster.underlay_of(simulated.cluster_tag(data_dir))
+    if underlay is None:
+        return [Member(cluster.node_name, cluster.node_ip, cluster.pod_cidr)]
+    return [Member(host.name, host.ip, host=host) for host in underlay.hosts(cluster.nodes)]
+
+
+def start_agent(cluster: Cluster, data_dir: DataDir, member: Member, processes: ProcessTable) -> None:
+    """Start an agent and its Docker daemon, unless the agent runs. Raises HostError and NotReadyError."""
+    known = processes.get(member.process)
+    if known is not None and known.running:
+        return
+    if not cluster.joined:
+        try:
+            renew_node_certificate(data_dir, cluster, member.name)
+        except OSError as error:  # on a full disk, it is the agent that frees space
+            warn(f"node {member.name} keeps its previous certificate: {error}")
+    endpoint = ""
+    if member.host is not None:
+        simulated.connect(member.host, connected=True)
+        if cluster.runtime == "docker":
+            endpoint = host_docker.start(data_dir, member.host, processes)
+    options = member.options(cluster, data_dir) | agent_options(cluster, data_dir, member.name, endpoint)
+    processes.start(
+        member.process, member.inside(command_line("hostagent", options, cluster.config)), cluster.environment
+    )
+
+
+def wait_alive(cluster: Cluster, data_dir: DataDir, member: Member, processes: ProcessTable, since: datetime) -> None:
+    """Wait until the Node accepts pods and its agent has renewed its Lease after `since`. Raises NotReadyError."""
+    with closing(ApiReader.of(cluster, data_dir)) as api:
+        wait_for_node(api, member.name, since, processes, member.process)
+        wait_untainted(api, member.name)
+
+
+def run_joined(cluster: Cluster, data_dir: DataDir, processes: ProcessTable) -> None:
+    """Start the agent of a machine that has joined a cluster elsewhere, and wait for its Node. Raises WindlassError."""
+    check_node_certificate(cluster, data_dir)
+    (member,) = members(cluster, data_dir)
+    since, was_running = datetime.now(UTC), member.process in processes.running()
+    start_agent(cluster, data_dir, member, processes)
+    try:
+        wait_alive(cluster, data_dir, member, processes, since)
+    except WindlassError:
+        if not was_running:
+            processes.end(member.process, GRACE_SECONDS)  # its record makes `down` clean up
+        raise
+    data_dir.pods_kept.unlink(missing_ok=True)
+
+
+def stop_agent(member: Member, processes: ProcessTable) -> None:
+    """Stop an agent. Its pods keep running."""
+    processes.stop(member.process, GRACE_SECONDS)
+
+
+def clean_member(
+    cluster: Cluster, data_dir: DataDir, member: Member, processes: ProcessTable, *, grace_seconds: float = 0.0
+) -> None:
+    """Remove the pods and the network of a stopped agent, and its Docker daemon. Raises WindlassError.
+
+    Each pod gets its own grace period, limited to `grace_seconds`. The pods that this limit affects are reported.
+    """
+    if member.host is not None and not member.host.exists:
+        return
+    if member.host is not None and cluster.runtime == "docker":
+        host_docker.start(data_dir, member.host, processes)  # only the daemon can remove its containers
+    options = {"cleanup": True, "cleanup_grace": str(grace_seconds), "config": cluster.config}
+    command = member.inside([*WINDLASS, "hostagent", *arguments(options | member.options(cluster, data_dir))])
+    environment = clean_environment(cluster.environment)
+    try:
+        result = subprocess.run(  # noqa: S603 - our own command
+            command,
+            capture_output=True,
+            text=True,
+            timeout=grace_seconds + CLEANUP_SECONDS,
+            check=False,
+            env=environment,
+        )
+    except subprocess.TimeoutExpired as error:
+        raise WindlassError(f"the host agent of {member.name} did not clean up within {error.timeout:g} s") from error
+    finally:
+        if member.host is not None and cluster.runtime == "docker":
+            host_docker.stop(data_dir, member.host, processes)
+    if result.returncode != 0:
+        _, ended, words = f"\n{result.stderr.strip()}".rpartition("\nwindlass: ")
+        raise WindlassError(words if ended else f"the host agent of {member.name} could not clean up:{words[-2000:]}")
+    for cut_short in result.stdout.splitlines():
+        progress(f"{member.name}: {cut_short}")
+
+
+def remove_members(
+    cluster: Cluster, data_dir: DataDir, processes: ProcessTable, *, grace_seconds: float = 0.0, force: bool = False
+) -> list[str]:
+    """Clean up the stopped members concurrently and remove the hosts. Continues after errors, and returns them.
+
+    If a member could not be cleaned up, the hosts are kept for another attempt, unless `force` is set.
+    """
+
+    def clean(member: Member) -> list[str]:
+        try:
+            clean_member(cluster, data_dir, member, processes, grace_seconds=grace_seconds)
+        except (WindlassError, OSError) as error:
+            return [str(error)]
+        return []
+
+    found = members(cluster, data_dir)
+    with ThreadPoolExecutor(len(found)) as pool:
+        problems = [problem for member in pool.map(clean, found) for problem in member]
+    underlay = cluster.underlay_of(simulated.cluster_tag(data_dir))
+    if underlay is not None and (force or not problems):
+        problems += simulated.remove_hosts(underlay, underlay.hosts(cluster.nodes))
+    return problems

@@ -1,0 +1,67 @@
+"""Restart the processes of a running cluster one at a time. Pods keep running."""
+
+from collections.abc import Sequence
+from datetime import UTC, datetime
+
+from windlass.cli.local.datadir import DataDir
+from windlass.errors import WindlassError
+from windlass_cluster.api import ApiReader
+from windlass_cluster.cluster import Cluster
+from windlass_cluster.lifecycle.ingress import end_controller, ingress_process, start_ingress, wait_for_ingress
+from windlass_cluster.lifecycle.members import Member, members, start_agent, wait_alive
+from windlass_cluster.lifecycle.ready import LeaseRenewal, wait_for_api, wait_until
+from windlass_cluster.lifecycle.sequence import GRACE_SECONDS, MANAGER_LEASE, start_apiserver, start_manager
+from windlass_cluster.output import report
+from windlass_cluster.processes import ProcessTable
+from windlass_cluster.processes.sockets import hold_sockets
+
+DNS_PORT = 53
+
+
+def restart_processes(cluster: Cluster, data_dir: DataDir, processes: ProcessTable, names: Sequence[str]) -> None:
+    """Restart each process and wait until it is ready before the next. Raises WindlassError at the first that fails."""
+    controllers = {ingress_process(member): member for member in members(cluster, data_dir)}
+    for name in names:
+        try:
+            if name in controllers:
+                _restart_controller(cluster, data_dir, controllers[name], processes)
+            else:
+                _hold_sockets(cluster, data_dir, processes, name)
+                processes.end(name, GRACE_SECONDS)
+                _start(cluster, data_dir, processes, name)
+        except WindlassError as error:
+            raise WindlassError(
+                f"{error}\nPods keep running, and no later process was restarted. "
+                "Fix the cause and run `windlass restart` again."
+            ) from error
+        finally:
+            processes.keep_running(name)
+        report(f"restarted {name}")
+
+
+def _hold_sockets(cluster: Cluster, data_dir: DataDir, processes: ProcessTable, name: str) -> None:
+    if name == "apiserver":
+        hold_sockets(processes.get(name), cluster.port, data_dir.api_keeper)
+    for member in members(cluster, data_dir):
+        if member.process == name:
+            hold_sockets(processes.get(name), DNS_PORT, data_dir.dns_keeper(member.name))
+
+
+def _restart_controller(cluster: Cluster, data_dir: DataDir, member: Member, processes: ProcessTable) -> None:
+    end_controller(data_dir, member, processes)
+    start_ingress(cluster, data_dir, member, processes)
+    wait_for_ingress(cluster, data_dir, member, processes)
+
+
+def _start(cluster: Cluster, data_dir: DataDir, processes: ProcessTable, name: str) -> None:
+    api, since = ApiReader.of(cluster, data_dir), datetime.now(UTC)
+    if name == "apiserver":
+        start_apiserver(cluster, data_dir, processes)
+        wait_for_api(api, processes)
+    elif name == "manager":
+        start_manager(cluster, data_dir, processes)
+        wait_until(LeaseRenewal(api, MANAGER_LEASE, since).has_happened, processes, name, goal=lambda: "elect a leader")
+    else:
+        (member,) = (one for one in members(cluster, data_dir) if one.process == name)
+        start_agent(cluster, data_dir, member, processes)
+        wait_alive(cluster, data_dir, member, processes, since)

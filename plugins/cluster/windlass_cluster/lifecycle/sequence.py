@@ -1,0 +1,213 @@
+"""Start and stop the processes of a local cluster, in order."""
+
+import json
+from collections.abc import Collection
+from contextlib import suppress
+from dataclasses import replace
+from datetime import UTC, datetime
+
+from windlass.cli.local.datadir import DataDir
+from windlass.errors import ConfigError, WindlassError
+from windlass.serving import handover
+from windlass_cluster.api import ApiReader, admin_context, fetch
+from windlass_cluster.cluster import LOOPBACK, Cluster
+from windlass_cluster.hosts import host_network, simulated
+from windlass_cluster.lifecycle.ingress import (
+    ingress_process,
+    remove_ingress,
+    start_ingress,
+    stop_controller,
+    wait_for_ingress,
+)
+from windlass_cluster.lifecycle.members import members, remove_members, start_agent, stop_agent, wait_alive
+from windlass_cluster.lifecycle.ready import wait_for_api, wait_until
+from windlass_cluster.output import report, warn
+from windlass_cluster.planning.command_lines import apiserver_options, command_line, manager_options
+from windlass_cluster.processes import ProcessTable
+
+GRACE_SECONDS = 20
+ROLLBACK_GRACE_SECONDS = 5
+WILDCARDS = ("0.0.0.0", "::")  # noqa: S104 - recognized, not bound
+MANAGER_LEASE = "/apis/coordination.k8s.io/v1/namespaces/kube-system/leases/windlass-manager"
+
+
+def was_started(data_dir: DataDir, processes: ProcessTable) -> bool:
+    """Return whether the cluster runs, or has left pods, links or rules that no `down` has removed yet."""
+    return bool(processes.all()) or data_dir.pods_kept.exists()
+
+
+def process_names(cluster: Cluster, data_dir: DataDir) -> list[str]:
+    """Return the names of Windlass's processes on this machine, in the order in which they start."""
+    found = members(cluster, data_dir)
+    control_plane = () if cluster.joined else ("apiserver", "manager")
+    return [*control_plane, *(one.process for one in found), *map(ingress_process, found if cluster.ingress else ())]
+
+
+def recover_records(data_dir: DataDir, processes: ProcessTable) -> None:
+    """Record the cluster's processes again if `run` was deleted."""
+    if not data_dir.cluster_file.exists() or not data_dir.logs.is_dir() or data_dir.run.exists():
+        return
+    data_dir.prepare()
+    for record in processes.all():
+        processes.save(record)
+    if not processes.all():
+        data_dir.pods_kept.touch(0o600)  # containers may have outlived the processes
+
+
+def start_cluster(cluster: Cluster, data_dir: DataDir, processes: ProcessTable) -> None:
+    """Start what does not run and wait until it is ready. On WindlassError, stop what this call has started."""
+    running = processes.running()
+    try:
+        _start(cluster, data_dir, processes, running)
+    except WindlassError:
+        _roll_back(cluster, data_dir, processes, running)
+        raise
+    data_dir.pods_kept.unlink(missing_ok=True)
+
+
+def sync_ingress(cluster: Cluster, before: str, data_dir: DataDir, processes: ProcessTable) -> None:
+    """Start, move or remove the ingress of a running cluster. `before` are its previous ports. Raises WindlassError.
+
+    A change that fails is undone.
+    """
+    try:
+        _sync_ingress(cluster, data_dir, processes, changed=cluster.ingress != before)
+    except WindlassError as error:
+        if cluster.ingress != before:
+            previous = replace(cluster, ingress=before)
+            previous.save(data_dir)
+            with suppress(WindlassError):
+                _sync_ingress(previous, data_dir, processes, changed=True)
+        processes.keep_running()
+        raise WindlassError(f"{error}\nThe rest of the cluster is running.") from error
+
+
+def _sync_ingress(cluster: Cluster, data_dir: DataDir, processes: ProcessTable, *, changed: bool) -> None:
+    found = members(cluster, data_dir)
+    for member in found:
+        if not cluster.ingress:
+            remove_ingress(cluster, data_dir, member, processes)
+            continue
+        if changed:
+            stop_controller(data_dir, member, processes)
+        start_ingress(cluster, data_dir, member, processes)
+    for member in found if cluster.ingress else ():
+        wait_for_ingress(cluster, data_dir, member, processes)
+
+
+def stop_keeping_pods(cluster: Cluster, data_dir: DataDir, processes: ProcessTable) -> None:
+    """Stop Windlass's own processes. Containers, nginx, DNS, networks, hosts and their Docker daemons stay."""
+    data_dir.pods_kept.touch(0o600)
+    processes.stop("manager", GRACE_SECONDS)
+    for member in members(cluster, data_dir):
+        stop_controller(data_dir, member, processes)
+        stop_agent(member, processes)
+    stop_apiserver(data_dir, processes)
+    for record in processes.all():
+        processes.release(record.name)
+
+
+def release_node_address(cluster: Cluster, data_dir: DataDir, processes: ProcessTable) -> None:
+    """Stop the processes that use the cluster's previous Node address, and remove it if `up` had added it."""
+    if processes.running():
+        report(f"Restarting Windlass to change the Node address from {cluster.node_ip}; pods keep running")
+        stop_keeping_pods(cluster, data_dir, processes)
+    if cluster.has_private_address:
+        host_network.remove_node_address(cluster.node_ip)
+
+
+def _start(cluster: Cluster, data_dir: DataDir, processes: ProcessTable, running: Collection[str]) -> None:
+    began = datetime.now(UTC)
+    underlay = cluster.underlay_of(simulated.cluster_tag(data_dir))
+    if underlay is not None:
+        for advice in simulated.make_hosts(underlay, underlay.hosts(cluster.nodes)):
+            warn(advice)
+    if cluster.has_private_address:
+        host_network.add_node_address(cluster.node_ip)
+    if "apiserver" not in running:
+        start_apiserver(cluster, data_dir, processes)
+    start_manager(cluster, data_dir, processes)
+    found = members(cluster, data_dir)
+    for member in found:
+        start_agent(cluster, data_dir, member, processes)
+    api = ApiReader(cluster.server, admin_context(data_dir))
+    wait_for_api(api, processes)
+    wait_until(lambda: api.fetch(MANAGER_LEASE)[0] == 200, processes, "manager", goal=lambda: "elect a leader")
+    for member in found:
+        since = datetime.fromtimestamp(0, UTC) if member.process in running else began
+        wait_alive(cluster, data_dir, member, processes, since)
+    if underlay is not None:
+        _route_pods(cluster, data_dir, underlay)
+
+
+def listen_addresses(cluster: Cluster, held: Collection[tuple[str, int]] = ()) -> list[str]:
+    """Return the addresses that the API server is to listen on. Raises ConfigError if its port is in use.
+
+    `held` are the addresses and ports that the previous server has left open.
+    """
+
+    def is_free(address: str) -> bool:
+        is_held = any(port == cluster.port and host in (address, *WILDCARDS) for host, port in held)
+        return is_held or host_network.is_port_free(address, cluster.port)
+
+    addresses = [cluster.address, *([cluster.node_ip] if cluster.has_private_address else ())]
+    for address in addresses:
+        if not is_free(address):
+            raise ConfigError(
+                f"cannot listen on {address}:{cluster.port}: the port is in use or privileged; choose another with --port"
+            )
+    # With --node-ip, loopback keeps earlier kubeconfigs working. It is optional: another cluster may have it.
+    if not cluster.nodes and LOOPBACK not in addresses and is_free(LOOPBACK):
+        addresses.append(LOOPBACK)
+    return addresses
+
+
+def start_apiserver(cluster: Cluster, data_dir: DataDir, processes: ProcessTable) -> None:
+    """Start the API server. Raises ConfigError if its port is in use."""
+    sockets = handover.borrow(data_dir.api_keeper)
+    held = handover.addresses_of(sockets)
+    for one in sockets:
+        one.close()
+    options = apiserver_options(cluster, data_dir, listen_addresses(cluster, held))
+    processes.start("apiserver", command_line("apiserver", options, cluster.config), cluster.environment)
+
+
+def stop_apiserver(data_dir: DataDir, processes: ProcessTable, grace_seconds: float = GRACE_SECONDS) -> None:
+    """Stop the API server for good: its ports are closed, and not held for a next one."""
+    with handover.dismissing(data_dir.api_keeper):
+        processes.stop("apiserver", grace_seconds)
+    handover.dismiss(data_dir.api_keeper)  # a server that was still starting may have left another
+
+
+def start_manager(cluster: Cluster, data_dir: DataDir, processes: ProcessTable) -> None:
+    """Start the manager unless it runs."""
+    command = command_line("manager", manager_options(cluster, data_dir), cluster.config)
+    processes.start("manager", command, cluster.environment)
+
+
+def _route_pods(cluster: Cluster, data_dir: DataDir, underlay: simulated.Underlay) -> None:
+    """Let this machine, and so the API server's proxy, reach the pods of every host."""
+    code, body = fetch(cluster.server, "/api/v1/nodes", admin_context(data_dir))
+    items = json.loads(body)["items"] if code == 200 else []
+    ranges = {item["metadata"]["name"]: item["spec"].get("podCIDRs") or () for item in items}
+    for host in underlay.hosts(cluster.nodes):
+        for cidr in ranges.get(host.name, ()):
+            if ":" not in cidr and not simulated.route_pods(underlay, host, cidr):
+                report(
+                    f"The pod range {cidr} of {host.name} is in use on this machine, so `kubectl proxy` cannot reach "
+                    "its pods. Choose another with `cluster_cidrs` in the --config file"
+                )
+
+
+def _roll_back(cluster: Cluster, data_dir: DataDir, processes: ProcessTable, running: Collection[str]) -> None:
+    """Stop what was started, and remove hosts if nothing ran before. An agent's record stays, so that `down` cleans up."""
+    agents = [member.process for member in members(cluster, data_dir)]
+    for name in ("manager", *agents):
+        if name not in running:
+            (processes.end if name in agents else processes.stop)(name, ROLLBACK_GRACE_SECONDS)
+    if "apiserver" not in running:
+        stop_apiserver(data_dir, processes, ROLLBACK_GRACE_SECONDS)
+    if cluster.nodes and not running and not data_dir.pods_kept.exists():
+        remove_members(cluster, data_dir, processes, force=True)
+    if cluster.has_private_address and not was_started(data_dir, processes):
+        host_network.remove_node_address(cluster.node_ip)

@@ -1,0 +1,1 @@
+"""Choose and check what to start. Nothing here changes the machine."""

@@ -1,0 +1,92 @@
+"""The command lines of a local cluster's processes, and how they combine with the configuration file."""
+
+import os
+import sys
+from collections.abc import Mapping, Sequence
+from pathlib import Path
+from typing import Any
+
+from windlass.cli.local.datadir import DataDir
+from windlass.config import load_config
+from windlass_cluster.cluster import LOOPBACK, Cluster
+
+WINDLASS = (sys.executable, "-P", "-m", "windlass.cli")
+"""-P keeps the working directory out of sys.path, where a file such as yaml.py would hide a library."""
+CLUSTER_CHOICES = frozenset(
+    {"store", "runtime", "network", "node_name", "node_ip", "pod_cidr", "max_pods", "cluster_cidr", "service_cidr"}
+)
+"""Keys that `up` and `join` read from the file themselves, because they plan and remember the cluster with them."""
+Options = dict[str, Any]
+"""Values by key of the configuration file. False, None and '' are left out, and a sequence repeats its option."""
+
+
+def command_line(process: str, options: Options, config: str) -> list[str]:
+    """Return the command of a process. An option that the file sets is left to the file. Raises ConfigError."""
+    in_file = load_config(Path(config)).processes.get(process, {}).keys() - CLUSTER_CHOICES if config else ()
+    kept = {key: value for key, value in options.items() if key not in in_file}
+    return [*WINDLASS, process, *arguments({**kept, "config": config})]
+
+
+def arguments(options: Mapping[str, Any]) -> list[str]:
+    """Return options as command-line arguments."""
+    found = []
+    for key, value in options.items():
+        flag = f"--{key.replace('_', '-')}"
+        for one in value if isinstance(value, list | tuple) else [value]:
+            if one is True:
+                found.append(flag)
+            elif one is not False and one not in (None, ""):
+                found += [flag, str(one)]
+    return found
+
+
+def apiserver_options(cluster: Cluster, data_dir: DataDir, addresses: Sequence[str]) -> Options:
+    """Return the options of the API server that listens on `addresses`."""
+    return {
+        "data_dir": data_dir.root,
+        "store": cluster.store,
+        "bind": [f"{address}:{cluster.port}" for address in addresses],
+        "service_cidr": cluster.service_cidrs,
+        "hold_sockets": True,
+    }
+
+
+def manager_options(cluster: Cluster, data_dir: DataDir) -> Options:
+    """Return the options of the manager."""
+    return {
+        "kubeconfig": data_dir.kubeconfig("manager"),
+        "port_fallback": True,
+        "identity_file": data_dir.run / "manager.identity",
+        "cluster_cidr": cluster.cluster_cidrs,
+        "secure_address": "" if cluster.own_address == LOOPBACK else cluster.own_address,
+        "tls_cert": data_dir.pki / "manager-server.crt",
+        "tls_key": data_dir.pki / "manager-server.key",
+    }
+
+
+def node_options(cluster: Cluster, data_dir: DataDir, name: str, address: str, pod_cidr: str) -> Options:
+    """Return the options that a running agent and its cleanup share."""
+    return {
+        "node_name": name,
+        "runtime": cluster.runtime,
+        "network": cluster.network,
+        "data_dir": data_dir.agent(name),
+        "node_ip": address,
+        "pod_cidr": pod_cidr,
+        "cluster_cidr": cluster.cluster_cidrs,
+        "service_cidr": cluster.service_cidrs,
+    }
+
+
+def agent_options(cluster: Cluster, data_dir: DataDir, name: str, endpoint: str = "") -> Options:
+    """Return the options of a running agent, beside `node_options`. `endpoint` is a simulated host's Docker daemon."""
+    user = f"node-{name}"
+    return {
+        "kubeconfig": data_dir.kubeconfig(user),
+        "tls_cert": data_dir.pki / f"{user}.crt",
+        "tls_key": data_dir.pki / f"{user}.key",
+        "client_ca": data_dir.pki / "ca.crt",
+        "port_fallback": not (cluster.nodes or cluster.joined),
+        "max_pods": cluster.max_pods,
+        "runtime_endpoint": endpoint or (os.environ.get("DOCKER_HOST") if cluster.runtime == "docker" else ""),
+    }

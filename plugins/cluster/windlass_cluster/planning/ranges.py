@@ -1,0 +1,103 @@
+"""Complete and check the addresses that `windlass up` was given, before anything is created."""
+
+import ipaddress
+import os
+from collections.abc import Sequence
+from dataclasses import replace
+
+from windlass.cli.local.datadir import DataDir
+from windlass.errors import ConfigError
+from windlass.plugin.hostnet.ranges import check_ranges
+from windlass.registry.services.ranges import ServiceRanges
+from windlass_cluster.cluster import LOOPBACK, Cluster
+from windlass_cluster.hosts import addresses, host_network, simulated
+from windlass_cluster.hosts.addresses import CLUSTER_CIDR, SERVICE_CIDR, UsedNetwork
+from windlass_cluster.output import report
+
+POD_RANGE_OPTION = "`cluster_cidrs` in the --config file"
+
+
+def plan_addresses(wanted: Cluster, known: Cluster | None, data_dir: DataDir, *, started: bool) -> Cluster:
+    """Return the cluster with its ranges and Node address. Empty `service_cidrs` and `cluster_cidrs` are chosen here.
+
+    `known` is the cluster as it was last started: it keeps its ranges, because its Services and Node have addresses
+    from them. `started` is true until a `down` has cleaned up after it. Raises ConfigError.
+    """
+    changes_host = wanted.has_pod_network and os.geteuid() == 0
+    used = host_network.used_networks() if changes_host else []
+    try:
+        cluster = _with_ranges(wanted, known, used)
+        if cluster.nodes:
+            cluster = replace(cluster, underlay=_underlay(cluster, known, data_dir), pod_cidr="")
+        elif cluster.auto_node_ip and changes_host:
+            cluster = replace(cluster, node_ip=_node_address(cluster, known, used, started=started))
+        ServiceRanges.parse(cluster.service_cidrs)
+        for _, address in cluster.identities():
+            check_ranges(address, cluster.pod_ranges, cluster.service_cidrs)
+    except ValueError as error:
+        raise ConfigError(str(error)) from error
+    if not cluster.nodes and not started:
+        _reject_new_overlaps(cluster, known, used)
+    return cluster
+
+
+def _with_ranges(wanted: Cluster, known: Cluster | None, used: Sequence[UsedNetwork]) -> Cluster:
+    services, pods = wanted.service_cidrs, wanted.cluster_cidrs
+    if known is not None:
+        services, pods = services or known.service_cidrs, pods or known.cluster_cidrs
+    else:
+        services = services or (_free_range("Service", SERVICE_CIDR, used, (*pods, CLUSTER_CIDR, wanted.pod_cidr)),)
+        if not pods and (free := _free_range("pod", CLUSTER_CIDR, used, services)) != CLUSTER_CIDR:
+            pods = (free,)
+    pod_cidr = wanted.pod_cidr or ("" if pods else Cluster.DEFAULT_POD_CIDR)
+    return replace(wanted, service_cidrs=services, cluster_cidrs=pods, pod_cidr=pod_cidr)
+
+
+def _free_range(kind: str, default: str, used: Sequence[UsedNetwork], other_ranges: Sequence[str]) -> str:
+    overlap = addresses.find_overlap(default, used)
+    if overlap is None:
+        return default
+    option = POD_RANGE_OPTION if kind == "pod" else "--service-cidr"
+    chosen = addresses.choose_range(default, [*used, *addresses.reserved(other_ranges)], option)
+    report(f"The default {kind} range {default} overlaps this machine's {overlap.source}; using {chosen}")
+    return chosen
+
+
+def _node_address(cluster: Cluster, known: Cluster | None, used: Sequence[UsedNetwork], *, started: bool) -> str:
+    """Keep the previous address, unless the machine has joined a network that contains it since the last `down`."""
+    own_ranges = addresses.reserved((*cluster.pod_ranges, *cluster.service_cidrs))
+    taken = own_ranges if started else [*own_ranges, *used]
+    if known is not None and known.has_private_address and addresses.find_overlap(known.node_ip, taken) is None:
+        return known.node_ip
+    return addresses.choose_node_address([*used, *own_ranges])
+
+
+def _underlay(cluster: Cluster, known: Cluster | None, data_dir: DataDir) -> str:
+    """Return the range of the hosts' link: the previous one, or a new one outside of the cluster's ranges."""
+    if known is not None and known.nodes == cluster.nodes and known.underlay:
+        return known.underlay
+    taken = [*simulated.used_ranges(), *cluster.cluster_cidrs, *cluster.service_cidrs]
+    return str(simulated.choose_network(simulated.cluster_tag(data_dir), taken))
+
+
+def _reject_new_overlaps(cluster: Cluster, known: Cluster | None, used: Sequence[UsedNetwork]) -> None:
+    """Reject a range that hides a network of the host. A range that the cluster had before is the agent's to report."""
+    before = {*known.pod_ranges, *known.service_cidrs} if known else set()
+    options = {
+        **dict.fromkeys(cluster.cluster_cidrs, POD_RANGE_OPTION),
+        **dict.fromkeys(filter(None, (cluster.pod_cidr,)), "--pod-cidr"),
+        **dict.fromkeys(cluster.service_cidrs, "--service-cidr"),
+    }
+    for cidr, option in options.items():
+        if cidr not in before and (overlap := addresses.find_overlap(cidr, used)) is not None:
+            raise ConfigError(f"range {cidr} overlaps this machine's {overlap.source}; choose another with {option}")
+
+
+def check_node_ip(address: str) -> None:
+    """Raise ConfigError unless the value of --node-ip is an address of this machine."""
+    parsed = ipaddress.ip_address(address)
+    if address != LOOPBACK and (parsed.is_unspecified or not host_network.is_local_address(address)):
+        raise ConfigError(
+            f"--node-ip {address} is not an address of this machine; "
+            "give one that `ip address` shows, or `--node-ip auto`"
+        )

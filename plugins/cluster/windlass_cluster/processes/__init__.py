@@ -1,0 +1,11 @@
+"""The background processes of a cluster on this machine.
+
+A supervisor is the parent of them all. It restarts those that exit or hang, and rotates their logs. Commands find the processes
+through the records in `run/` and stop them directly, so they also work when the supervisor is gone. The processes
+outlive the supervisor, and the next one adopts them. A shell starts that one after a crash.
+"""
+
+from windlass_cluster.processes.records import ProcessRecord, check_python, clean_environment
+from windlass_cluster.processes.table import ProcessTable
+
+__all__ = ["ProcessRecord", "ProcessTable", "check_python", "clean_environment"]

@@ -1,0 +1,31 @@
+"""The environment variables that a cluster was started with, for commands that start its processes again."""
+
+import os
+import re
+from collections.abc import Mapping
+from contextlib import suppress
+from pathlib import Path
+
+from windlass_cluster.processes.records import Records
+
+SETTINGS = re.compile(r"WINDLASS_\w+|DOCKER_HOST|PATH|PYTHONPATH|SSL_CERT_(FILE|DIR)|(?i:(https?|no)_proxy)", re.ASCII)
+NOT_SETTINGS = re.compile(
+    r"WINDLASS_(URL|CA|TOKEN|CERTIFICATE_KEY|BACKUP_PASSPHRASE|FAILPOINTS|DATA_DIR|PLUGINS_DIR|INHERITED_CONFIG)"
+)
+"""Those of clients and single commands, and those that the cluster remembers anyway."""
+
+
+def running_environment(records: Records) -> dict[str, str]:
+    """Return the environment of the API server, or else of another running process. Empty if none runs."""
+    for record in records.all():
+        if record.running and "windlass.cli" in record.command:
+            with suppress(OSError):
+                entries = os.fsdecode(Path(f"/proc/{record.pid}/environ").read_bytes()).split("\0")
+                return dict(entry.split("=", 1) for entry in entries if "=" in entry)
+    return {}
+
+
+def settings_in(environment: Mapping[str, str]) -> dict[str, str]:
+    """Return the variables that Windlass's processes read. Pure."""
+    names = (name for name in environment if SETTINGS.fullmatch(name) and not NOT_SETTINGS.fullmatch(name))
+    return {name: environment[name] for name in names}

@@ -1,0 +1,75 @@
+"""`--foreground`: represent the background processes to an init system."""
+
+import os
+import select
+import signal
+import socket
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager, suppress
+from typing import NoReturn
+
+from windlass.aio.liveness import CHECK_SECONDS
+from windlass_cluster.processes.control import SOCKET, Control
+from windlass_cluster.processes.table import ProcessTable
+
+
+class _Terminated(BaseException):
+    """SIGTERM or SIGINT arrived."""
+
+
+def _terminate(_number: int, _frame: object) -> NoReturn:
+    for number in (signal.SIGTERM, signal.SIGINT):
+        signal.signal(number, signal.SIG_IGN)  # also in the command that stops the cluster
+    raise _Terminated
+
+
+@contextmanager
+def in_foreground(processes: ProcessTable, stop_command: Sequence[str]) -> Iterator[None]:
+    """Start the cluster in the block, then notify systemd and wait until the supervisor exits.
+
+    On SIGTERM or SIGINT, this process becomes `stop_command`, so that a newer release stops with its own code.
+    A supervisor that crashes or hangs is replaced. Raises WindlassError if that fails.
+    """
+    for number in (signal.SIGTERM, signal.SIGINT):
+        signal.signal(number, _terminate)
+    try:
+        yield
+        notify("READY=1")
+        _wait(processes)
+    except _Terminated:
+        notify("STOPPING=1")
+        os.execv(stop_command[0], list(stop_command))  # noqa: S606 - our own command
+
+
+def _wait(processes: ProcessTable) -> None:
+    """Feed systemd's watchdog while the supervisor responds. Connecting kills one that hangs."""
+    # systemd asks for a notification within half of its timeout.
+    seconds = min(CHECK_SECONDS, int(os.environ.get("WATCHDOG_USEC") or 0) / 3e6 or CHECK_SECONDS)
+    while True:
+        processes.disconnect()
+        if control := Control.connect(processes.run_dir):
+            control.close()
+            if "WATCHDOG_USEC" in os.environ:
+                notify("WATCHDOG=1")
+            with suppress(ProcessLookupError):
+                _wait_for_exit(control.pid, seconds)
+        elif (processes.run_dir / SOCKET).exists() and (kept := processes.kept()):
+            processes.keep_running(*kept)  # it has crashed: connect to the next one, or start it
+        else:
+            return
+
+
+def _wait_for_exit(pid: int, seconds: float) -> None:
+    handle = os.pidfd_open(pid)
+    select.select([handle], [], [], seconds)
+    os.close(handle)
+    with suppress(ChildProcessError):  # as process 1 of a container, this process inherits orphans
+        while os.waitpid(-1, os.WNOHANG)[0]:
+            continue
+
+
+def notify(state: str) -> None:
+    """Send a state to systemd, if it has started this process with Type=notify."""
+    if address := os.environ.get("NOTIFY_SOCKET"):
+        with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as connection, suppress(OSError):
+            connection.sendto(state.encode(), "\0" + address[1:] if address.startswith("@") else address)

@@ -1,0 +1,44 @@
+"""Holds the listening sockets of a process from a release that leaves no keeper, so that its upgrade refuses no client."""
+
+import ctypes
+import os
+import socket
+from collections.abc import Iterator
+from contextlib import ExitStack, suppress
+from pathlib import Path
+
+from windlass.serving.handover import leave_keeper
+from windlass_cluster.processes.records import ProcessRecord
+
+PIDFD_GETFD = 438
+"""The system call, which Python does not wrap. It needs Linux 5.6 and the permission to trace the process."""
+
+
+def hold_sockets(record: ProcessRecord | None, port: int, keeper: Path) -> None:
+    """Leave a keeper with the sockets on which a process serves a port, unless there is one. Does nothing if that fails."""
+    if record is None or not record.running or keeper.exists():
+        return
+    with suppress(OSError), ExitStack() as copies:
+        sockets = [copies.enter_context(one) for one in _copy_sockets(record.pid)]
+        if listeners := [one for one in sockets if _serves(one, port)]:
+            leave_keeper(keeper, listeners).close()
+
+
+def _copy_sockets(pid: int) -> Iterator[socket.socket]:
+    libc, handle = ctypes.CDLL(None), os.pidfd_open(pid)
+    try:
+        for path in Path(f"/proc/{pid}/fd").iterdir():
+            if (descriptor := libc.syscall(PIDFD_GETFD, handle, int(path.name), 0)) < 0:
+                continue
+            try:
+                yield socket.socket(fileno=descriptor)
+            except OSError:  # not a socket
+                os.close(descriptor)
+    finally:
+        os.close(handle)
+
+
+def _serves(one: socket.socket, port: int) -> bool:
+    if one.family not in (socket.AF_INET, socket.AF_INET6) or one.getsockname()[1] != port:
+        return False
+    return one.type == socket.SOCK_DGRAM or bool(one.getsockopt(socket.SOL_SOCKET, socket.SO_ACCEPTCONN))

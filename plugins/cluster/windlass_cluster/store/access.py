@@ -1,0 +1,91 @@
+"""Open a cluster's store from a command."""
+
+import asyncio
+from collections.abc import Awaitable, Callable
+from dataclasses import dataclass
+from pathlib import Path
+from typing import TypeVar
+
+from windlass.cli.local.datadir import DataDir
+from windlass.cli.local.recall import recall_plugins
+from windlass.config import load_config
+from windlass.errors import ConfigError, UnusableStoreError
+from windlass.plugin import hookspecs
+from windlass.plugin.loading.manager import PluginManager
+from windlass.store.interface import Store
+from windlass.store.marker import StoreMarker
+from windlass_cluster.cluster import Cluster
+from windlass_cluster.lifecycle.sequence import recover_records
+from windlass_cluster.processes import ProcessTable
+
+T = TypeVar("T")
+
+
+@dataclass(frozen=True, slots=True)
+class StoreAccess:
+    """A store, and the configuration file that it is opened with."""
+
+    data_dir: DataDir
+    url: str
+    config: Path | None
+
+    @classmethod
+    def choose(cls, data_dir: DataDir, store: str, config: Path | None) -> "StoreAccess":
+        """Default the store and the configuration to those of the cluster. Raises ConfigError."""
+        cluster = Cluster.load(data_dir)
+        if cluster is not None and cluster.joined and not store:
+            raise ConfigError(f"this machine has joined {cluster.joined} and has no store; run the command there")
+        url = store or (cluster.store if cluster else "sqlite")
+        if url.partition("://")[0] == "memory":
+            raise ConfigError(
+                "the memory store exists only inside the API server process and cannot be backed up or restored"
+            )
+        return cls(data_dir, url, recall_plugins(data_dir, config))
+
+    @property
+    def marker(self) -> StoreMarker:
+        """Whether the store has held this data directory's cluster."""
+        return StoreMarker(self.data_dir.root, self.url)
+
+    def check_exists(self) -> None:
+        """Raise a WindlassError instead of letting `run` create an empty SQLite file."""
+        self.marker.check_file()
+        if self.url.partition("://")[0] == "sqlite" and not self.data_dir.database.exists():
+            if self.data_dir.cluster_file.exists():
+                raise UnusableStoreError(
+                    f"{self.data_dir.database} is missing. Put the file back, or run `windlass restore FILE`"
+                )
+            raise ConfigError(f"no cluster in {self.data_dir.root}; specify the store with --store")
+
+    def run(self, work: Callable[[Store], Awaitable[T]], *, verify: bool = True) -> T:
+        """Open the store as the API server does, work, and close it. Without `verify`, a damaged file is opened too."""
+        plugins = PluginManager(load_config(self.config).plugins)
+        plugins.load()
+        plugins.check()
+        # More than one worker: the API server commits to the same file.
+        settings = {"url": self.url, "data_dir": str(self.data_dir.root), "workers": 2}
+        scheme = self.url.partition("://")[0]
+        if scheme == "sqlite":
+            settings["verify"] = verify
+
+        async def opened() -> T:
+            store: Store = plugins.driver(hookspecs.register_stores, scheme, settings)
+            try:
+                await store.start()
+                return await work(store)
+            finally:
+                await store.close()
+
+        return asyncio.run(opened())
+
+
+def check_stopped(data_dir: DataDir) -> None:
+    """Raise ConfigError if this data directory's API server is running."""
+    processes = ProcessTable(data_dir.run, data_dir.logs)
+    recover_records(data_dir, processes)
+    server = processes.get("apiserver")
+    if server is not None and server.running:
+        raise ConfigError(
+            f"the API server is running (pid {server.pid}); stop every API server that uses this store first. "
+            "`windlass down --keep-pods` leaves the containers running"
+        )

@@ -1,0 +1,129 @@
+"""What `up`, `status` and `down --purge` do about the data directory and the store."""
+
+import json
+import shutil
+import socket
+import sys
+from pathlib import Path
+
+import pytest
+from click.testing import CliRunner
+
+from tests.support.waiting import wait_until
+from windlass.cli.local.datadir import DataDir
+from windlass.cli.main import cli
+from windlass.config import PLUGINS_VARIABLE
+from windlass.errors import ConfigError, StoreUnavailableError
+from windlass.store.marker import StoreMarker
+from windlass_cluster.cluster import Cluster, issue_identities
+from windlass_cluster.commands import down, status, up
+from windlass_cluster.processes import ProcessTable
+from windlass_cluster.store import preflight
+
+STORE_PLUGIN = """
+from windlass import DriverRegistration, hookimpl
+from windlass.store.memory import MemoryStore
+
+@hookimpl
+def register_stores():
+    return [DriverRegistration("shelf", lambda config: MemoryStore())]
+"""
+
+
+def windlass(data_dir, *arguments):
+    return CliRunner().invoke(cli, [*arguments, "--data-dir", str(data_dir.root)])
+
+
+@pytest.fixture
+def data_dir(tmp_path, monkeypatch):
+    made, cluster = DataDir(tmp_path / "d"), Cluster("sqlite", "hollow", 7443, "n1", "127.0.0.1", "")
+    made.prepare()
+    issue_identities(made, cluster)
+    cluster.save(made)
+    made.database.touch()
+    monkeypatch.setattr(down, "remove_members", lambda *_, **__: [])
+    return made
+
+
+def test_purge_when_the_release_recorded_its_own_files_as_foreign(data_dir):
+    (data_dir.root / "notes.txt").touch()
+    names = [path.name for path in data_dir.root.iterdir() if path != data_dir.run]
+    (data_dir.root / "foreign.json").write_text(json.dumps(names))
+    result = windlass(data_dir, "down", "--purge")
+    assert [path.name for path in data_dir.root.iterdir()] == ["notes.txt"]
+    assert result.output.endswith("predate the cluster: notes.txt\nWindlass is down and its data removed\n")
+
+
+def test_down_finds_its_processes_after_run_was_deleted(data_dir):
+    processes, wait = ProcessTable(data_dir.run, data_dir.logs), "import signal; signal.pause()"
+    ours = processes.start("manager", [sys.executable, "-S", "-c", wait, "windlass.cli"])
+    other = processes.start("apiserver", ["sleep", "infinity"])
+    try:
+        wait_until(lambda: b"windlass.cli" in Path(f"/proc/{ours.pid}/cmdline").read_bytes())
+        shutil.rmtree(data_dir.run)
+        (data_dir.root / "state.db.corrupt-1").touch()
+        assert windlass(data_dir, "down", "--purge").exit_code == 0
+        assert (ours.running, other.running, data_dir.root.exists()) == (False, True, False)
+    finally:
+        ours.stop(0)
+        other.stop(0)
+
+
+def test_purge_keeps_the_only_key_to_a_zookeeper_tree(data_dir):
+    Cluster("zookeeper://127.0.0.1:1", "hollow", 7443, "n1", "127.0.0.1", "").save(data_dir)
+    data_dir.zookeeper_credentials.write_text("windlass:secret")
+    output = windlass(data_dir, "down", "--purge").output
+    assert list(data_dir.root.iterdir()) == [data_dir.zookeeper_credentials]
+    assert "the only key to the ZooKeeper tree" in output
+    assert "data removed" not in output
+
+
+@pytest.mark.parametrize(("content", "error"), [('{"version": 2}', "has format version 2"), ("", "is damaged")])
+def test_unreadable_options_are_rejected(data_dir, content, error):
+    assert json.loads(data_dir.cluster_file.read_text())["version"] == 1
+    data_dir.cluster_file.write_text(content)
+    with pytest.raises(ConfigError, match=error):
+        Cluster.load(data_dir)
+
+
+def test_up_accepts_the_store_of_a_plugin(tmp_path, monkeypatch):
+    (tmp_path / "shelf_store.py").write_text(STORE_PLUGIN)
+    monkeypatch.setenv(PLUGINS_VARIABLE, str(tmp_path))
+    started = []
+    monkeypatch.setattr(up, "start_cluster", lambda cluster, *_, **__: started.append(cluster.store))
+    result = windlass(DataDir(tmp_path / "d"), "up", "--runtime", "hollow", "--store", "shelf://a/b")
+    assert started == ["shelf://a/b"], result.output
+
+
+def test_an_unreachable_ensemble_is_reported_at_once_and_fatal_if_it_is_new(data_dir, monkeypatch, capsys):
+    monkeypatch.setattr(preflight, "NEW_ENSEMBLE_SECONDS", -1)
+    with socket.socket() as closed:
+        closed.bind(("127.0.0.1", 0))
+        server = f"127.0.0.1:{closed.getsockname()[1]}"
+        with pytest.raises(StoreUnavailableError, match=rf"at {server} \(Connection refused\); start ZooKeeper"):
+            preflight.check_store(data_dir, f"zookeeper://me:secret@{server}")
+        StoreMarker(data_dir.root, f"zookeeper://{server}").set()
+        preflight.check_store(data_dir, f"zookeeper://{server}")
+    assert capsys.readouterr().err.count("Waiting for ZooKeeper: no ZooKeeper server is reachable") == 2
+
+
+@pytest.mark.parametrize("servers", ["host:port", "host:99999", "a..b:1"])
+def test_a_malformed_server_is_rejected(data_dir, servers):
+    with pytest.raises(ConfigError, match="expected host:port"):
+        preflight.check_store(data_dir, f"zookeeper://{servers}")
+
+
+def test_status_shows_failed_checks_and_warnings(capsys):
+    status._report_api("URL", 500, b"[+]ping ok\n[-]store failed: full\n[!]unreadable\nreadyz check failed\n")
+    assert capsys.readouterr().out == "API URL: not ready: store failed: full\nwarning: unreadable\n"
+
+
+@pytest.mark.parametrize("name", ["a:b", "a\nb", "a\udcffb"])
+def test_a_path_that_kubeconfig_or_a_unit_cannot_name_is_rejected_at_once(tmp_path, name):
+    assert "in its path" in str(windlass(DataDir(tmp_path / name), "up").exception)
+    assert list(tmp_path.iterdir()) == []
+
+
+def test_a_plugins_directory_is_not_split_at_a_colon(tmp_path):
+    (tmp_path / "a:b").mkdir()
+    assert "has a ':'" in windlass(DataDir(tmp_path / "d"), "up", "--plugins-dir", str(tmp_path / "a:b")).output

@@ -29,7 +29,7 @@ from windlass.api.virtual.service_account_tokens import (
 from windlass.apimachinery.scheme import Scheme
 from windlass.apis.authentication.tokens import TOKEN_REVIEWS
 from windlass.apiserver import routes
-from windlass.apiserver.extensions import Extensions
+from windlass.apiserver.extensions import Extensions, overridden_kinds
 from windlass.apiserver.store_metrics import StoreMetrics
 from windlass.auth.authz.chain import AuthorizerChain
 from windlass.auth.service_accounts.tokens import ServiceAccountTokens
@@ -74,7 +74,10 @@ def build_app(  # noqa: PLR0913 - the parts of a server, all by keyword
     chain = AdmissionChain(admission)
     backend = Backend(store, cache, scheme, clock, chain, reader, service_cidrs=config.service_cidrs, access=access)
     registries = Registries(backend, Snapshots(clock), custom)
-    virtual = [kind for kind in routes.VIRTUAL_KINDS if tokens or kind is not TOKEN_REVIEWS]
+    overridden = overridden_kinds(routes.VIRTUAL_KINDS, scheme, hooks or PluginManager())
+    virtual = [
+        kind for kind in routes.VIRTUAL_KINDS if (tokens or kind is not TOKEN_REVIEWS) and kind not in overridden
+    ]
     aggregation.reserve(virtual)
     agents = AgentConnections(config)
     logs = LogHandler(log_backend or AgentLogBackend(agents), reader)
@@ -96,13 +99,14 @@ def build_app(  # noqa: PLR0913 - the parts of a server, all by keyword
     store_status = store_status or StoreStatus(store, cache)
     extensions.metrics.register(store_status)
     routes.add_health(app, Health(store_status, cache, config.readyz_timeout_seconds))
-    routes.add_windlass_resources(app, registries, authorization, PluginHandler(plugins, clock), config)
-    routes.add_legacy_resources(app, registries, ComponentStatusHandler(backend, config.readyz_timeout_seconds))
-    routes.add_resource_metrics(app, MetricsHandler(AgentSummaries(agents), reader, clock))
-    routes.add_reviews(app, access, clock)
+    kinds = routes.KindRoutes(app, overridden)
+    routes.add_windlass_resources(kinds, registries, authorization, PluginHandler(plugins, clock), config)
+    routes.add_legacy_resources(kinds, registries, ComponentStatusHandler(backend, config.readyz_timeout_seconds))
+    routes.add_resource_metrics(kinds, MetricsHandler(AgentSummaries(agents), reader, clock))
+    routes.add_reviews(kinds, access, clock)
     if tokens is not None:
         resources.add_subresource("token", "create", TokenRequestHandler(tokens, reader).handle)
-        routes.add_token_routes(app, tokens, authentication, address)
+        routes.add_token_routes(kinds, tokens, authentication, address)
     extensions.add_routes(app)
     app.add_sink(resources.sink)  # type: ignore[arg-type]  # `resp` is None only for Falcon's own WebSockets
     return app

@@ -23,13 +23,16 @@ from windlass.api.http.errors import as_api_error, handle_error
 from windlass.api.http.request import ApiRequest
 from windlass.api.http.response import SendChunk, Stream, StreamAbortedError
 from windlass.api.http.streams import respond
-from windlass.apimachinery.scheme import KindDefinition
+from windlass.apimachinery.scheme import KindDefinition, Scheme
 from windlass.clock import Clock
 from windlass.errors import ApiError, InternalServerError, PluginError, RequestTimeoutError
 from windlass.logs import get_logger
 from windlass.plugin import hookspecs
 from windlass.plugin.isolation.guarding import PLUGIN_FAILURES
-from windlass.plugin.loading.manager import DriverHook, PluginManager
+from windlass.plugin.loading.manager import DriverHook, Owned, PluginManager
+from windlass.plugin.loading.records import PluginRecord
+from windlass.plugin.loading.reserved import OVERRIDDEN, is_reserved, override_warning
+from windlass.plugin.registration import DriverRegistration
 
 MIDDLEWARE_METHODS = ("process_request", "process_resource", "process_response", "process_startup", "process_shutdown")
 UNSUPPORTED = {
@@ -73,18 +76,32 @@ class Extensions:
         """Add the plugins' routes. Call it after the server's own routes are in place. Raises PluginError.
 
         A first path segment belongs to one registration, so that no route can shadow another, or fall under an
-        authorization rule that was written for another.
+        authorization rule that was written for another. Third parties come before the built-ins without a reserved name.
         """
         owners = dict.fromkeys(app.prefixes, "the API server")
         found = self._plugins.drivers(hookspecs.register_routes).values()
-        for owned in sorted(found, key=lambda one: self._plugins.records[one.owner].is_third_party):
+        third_parties: dict[str, PluginRecord] = {}
+        for owned in sorted(found, key=self._claiming_order):
+            record = self._plugins.records[owned.owner]
             with self._building(hookspecs.register_routes, owned.owner):
                 built = owned.value.build({**self._plugins.section(owned.owner), **self._shared})
+                if not record.is_third_party and (taken := third_parties.keys() & map(_prefix, built or ())):
+                    record.disabled[f"routes/{owned.value.name}"] = OVERRIDDEN
+                    for prefix in taken:
+                        third_parties[prefix].warn(override_warning(f"the route /{prefix}"))
+                    continue
                 routes = _checked_routes({} if built is None else built, owners)
                 for template, resource, suffix in routes:
                     app.add_route(template, resource, suffix=suffix, run=partial(self._run_responder, owned.owner))
-                    owners[template.split("/")[1]] = f"plugin {owned.owner}"
+                    owners[_prefix(template)] = f"plugin {owned.owner}"
+                    if record.is_third_party:
+                        third_parties[_prefix(template)] = record
                     self._plugins.note_in_use(hookspecs.register_routes, [owned])
+
+    def _claiming_order(self, owned: Owned[DriverRegistration]) -> int:
+        if self._plugins.records[owned.owner].is_third_party:
+            return 1
+        return 0 if is_reserved("routes", owned.value.name) else 2
 
     async def _handle_error(self, req: ApiRequest, resp: falcon.asgi.Response, error: Exception, params: Any) -> None:
         """Name the plugin whose code raised an unexpected exception outside any guard, as a schema's check or a store can."""
@@ -178,6 +195,21 @@ class Extensions:
             raise failure(f"plugin {plugin}: {name} {cause}") from error
 
 
+def overridden_kinds(virtual: Iterable[KindDefinition], scheme: Scheme, plugins: PluginManager) -> list[KindDefinition]:
+    """Return the kinds with routes of their own that give way to a third party's kind, and warn about them."""
+    found = []
+    for kind in virtual:
+        other = scheme.by_name.get(kind.resource.qualified) or scheme.by_kind(kind.api_version, kind.kind)
+        if other is not None and other.third_party and not is_reserved("kinds", kind.kind):
+            plugins.records[plugins.built[f"kinds/{other.kind}"]].warn(override_warning(f"kinds/{other.kind}"))
+            found.append(kind)
+    return found
+
+
+def _prefix(template: str) -> str:
+    return template.split("/")[1]
+
+
 def _checked_routes(built: Any, owners: Mapping[str, str]) -> list[tuple[str, object, str | None]]:
     """Return (template, resource, suffix) of each route. Raises if any is invalid, so that none is added."""
     if not isinstance(built, Mapping):
@@ -187,7 +219,7 @@ def _checked_routes(built: Any, owners: Mapping[str, str]) -> list[tuple[str, ob
         resource, suffix = value if isinstance(value, tuple) else (value, None)
         trial.add_route(template, resource, suffix=suffix)
         _check_supported(resource)
-        prefix = template.split("/")[1]
+        prefix = _prefix(template)
         if "{" in prefix:
             raise PluginError(f"route {template} must start with a fixed segment, such as /my-plugin")
         if prefix in owners:

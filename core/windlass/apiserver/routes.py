@@ -1,5 +1,6 @@
 """The URI templates of the built-in routes. Every other path goes to the resource sink."""
 
+from collections.abc import Iterable
 from pathlib import Path
 
 from windlass.api.config import ApiConfig
@@ -54,6 +55,19 @@ def _collection(kind: KindDefinition) -> str:
     return f"/{'apis' if kind.group else 'api'}/{kind.api_version}{namespace}/{kind.plural}"
 
 
+class KindRoutes:
+    """Adds the routes of virtual kinds. Those of an `overridden` one are left out, so that the sink serves its paths."""
+
+    def __init__(self, app: ApiApp, overridden: Iterable[KindDefinition]) -> None:
+        self._app = app
+        self._left_out = {_collection(kind) for kind in overridden}
+
+    def add_route(self, template: str, resource: object, **options: str) -> None:
+        """Add a route, as Falcon's method of this name does."""
+        if template.removesuffix("/{name}") not in self._left_out:
+            self._app.add_route(template, resource, **options)
+
+
 def add_documents(app: ApiApp, served: ServedKinds) -> None:
     """Add `/version`, discovery and OpenAPI."""
     app.add_route("/version", Version())
@@ -72,7 +86,7 @@ def add_health(app: ApiApp, health: Health) -> None:
 
 
 def add_windlass_resources(
-    app: ApiApp, registries: Registries, authorization: Authorization, plugins: PluginHandler, config: ApiConfig
+    app: KindRoutes, registries: Registries, authorization: Authorization, plugins: PluginHandler, config: ApiConfig
 ) -> None:
     """Add the group `windlass.dev`."""
     app.add_route(_collection(PLUGIN_KIND), plugins)
@@ -88,7 +102,7 @@ def add_windlass_resources(
         app.add_route(_collection(POD_BINDINGS), PodBindingsHandler(pods, authorization))
 
 
-def add_legacy_resources(app: ApiApp, registries: Registries, components: ComponentStatusHandler) -> None:
+def add_legacy_resources(app: KindRoutes, registries: Registries, components: ComponentStatusHandler) -> None:
     """Add `bindings` and `componentstatuses`."""
     app.add_route(_collection(COMPONENT_STATUSES), components)
     app.add_route(_collection(COMPONENT_STATUSES) + "/{name}", components)
@@ -96,7 +110,7 @@ def add_legacy_resources(app: ApiApp, registries: Registries, components: Compon
         app.add_route(_collection(BINDINGS), BindingsHandler(pods))
 
 
-def add_resource_metrics(app: ApiApp, usage: MetricsHandler) -> None:
+def add_resource_metrics(app: KindRoutes, usage: MetricsHandler) -> None:
     """Add the group `metrics.k8s.io`."""
     for kind in (NODE_METRICS, POD_METRICS):
         app.add_route(_collection(kind), usage, suffix=kind.plural)
@@ -104,13 +118,15 @@ def add_resource_metrics(app: ApiApp, usage: MetricsHandler) -> None:
     app.add_route(f"/apis/{POD_METRICS.api_version}/pods", usage, suffix="pods")
 
 
-def add_reviews(app: ApiApp, authorizers: AuthorizerChain, clock: Clock) -> None:
+def add_reviews(app: KindRoutes, authorizers: AuthorizerChain, clock: Clock) -> None:
     """Add the reviews of `authorization.k8s.io`, and SelfSubjectReview."""
     for kind in REVIEW_KINDS:
         app.add_route(_collection(kind), ReviewHandler(kind, authorizers, clock))
 
 
-def add_token_routes(app: ApiApp, tokens: ServiceAccountTokens, authentication: Authentication, address: str) -> None:
+def add_token_routes(
+    app: KindRoutes, tokens: ServiceAccountTokens, authentication: Authentication, address: str
+) -> None:
     """Add TokenReview and the OpenID Connect documents."""
     app.add_route(_collection(TOKEN_REVIEWS), TokenReviewHandler(authentication, tokens.issuer))
     documents = IssuerDocuments(tokens, address)

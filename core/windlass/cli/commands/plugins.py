@@ -175,6 +175,9 @@ def check(config_path: Path | None) -> None:
     problems += [*manager.mistakes(), *find_driver_mistakes(manager, Store)]
     for command in process_commands(manager).values():
         read_options(command, config_path)
+    for record in manager.records.values():
+        for warning in record.warnings:
+            click.echo(f"warning: {record.title}: {warning}", err=True)
     for problem in problems:
         click.echo(problem, err=True)
     if problems:

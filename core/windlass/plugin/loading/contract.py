@@ -21,6 +21,11 @@ COMPLETE_DRIVERS = frozenset(
     )
 )
 """Hooks whose drivers must have every method of their first Protocol; the other Protocols are optional."""
+HOST_DRIVERS = COMPLETE_DRIVERS | {
+    hookspecs.register_volume_drivers.__name__,
+    hookspecs.register_device_drivers.__name__,
+}
+"""Hooks whose drivers can run in a separate process; see `windlass.plugin.isolation.contracts`."""
 
 
 @dataclass(frozen=True, slots=True)

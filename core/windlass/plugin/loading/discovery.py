@@ -15,9 +15,11 @@ from windlass.plugin.isolation.startup import call_with_deadline, probe_import
 from windlass.plugin.loading.contract import validate_hooks
 from windlass.plugin.loading.dispatch import Dispatcher
 from windlass.plugin.loading.records import FILE, OWN_DISTRIBUTION, PluginRecord, PluginState
+from windlass.plugin.loading.reserved import PLUGINS, is_reserved, override_warning
 from windlass.version import __version__
 
 Source = metadata.EntryPoint | PluginFile
+Found = tuple[PluginRecord, Source]
 
 
 def import_plugins(
@@ -28,8 +30,9 @@ def import_plugins(
     With `probe`, third-party modules are first imported in a child process, which they may crash.
     """
     records: dict[str, PluginRecord] = {}
-    wanted: list[tuple[PluginRecord, Source]] = []
+    wanted: list[Found] = []
     found = [(PluginRecord(one.name, one.module, *_distribution_of(one)), one) for one in sources]
+    found = _without_overridden(found, config)
     for record, source in sorted(found, key=lambda pair: (pair[0].distribution != OWN_DISTRIBUTION, pair[0].name)):
         if records.setdefault(record.name, record) is not record:
             continue
@@ -56,6 +59,21 @@ def import_plugins(
     return records, modules
 
 
+def _without_overridden(found: list[Found], config: PluginsConfig) -> list[Found]:
+    """Resolve the names that a third-party plugin shares with a newer built-in one. The former wins if it may load."""
+    own = {record.name for record, _ in found if not record.is_third_party}
+    shared = {one.name for one, _ in found if one.is_third_party and one.name in own}
+    shared = {name for name in shared if not is_reserved(PLUGINS, name)}
+    overridden = {name for name in shared if config.allowed is None or name in config.allowed}
+    kept = [
+        pair for pair in found if pair[0].name not in shared or pair[0].is_third_party == (pair[0].name in overridden)
+    ]
+    for record, _ in kept:
+        if record.name in overridden:
+            record.warn(override_warning("the plugin"))
+    return kept
+
+
 def _probe(records: list[PluginRecord], seconds: float) -> None:
     """Import all modules in one child process; if that fails, use one child per module to find the cause."""
     if len(records) > 1 and probe_import(*(record.module for record in records), seconds=seconds) is None:
@@ -76,7 +94,8 @@ def _import(record: PluginRecord, source: Source, config: PluginsConfig, dispatc
         record.fail(f"{type(error).__name__}: {error}", trace=traceback.format_exc())
         return None
     result = validate_hooks(found, record.spec_versions, release=__version__)
-    record.hooks, record.warnings = sorted({one.hook for one in found}), list(result.warnings)
+    record.hooks = sorted({one.hook for one in found})
+    record.warnings += result.warnings
     record.wraps = {one.hook for one in found if one.is_wrapper}
     if reason := result.error or "; ".join(() if record.name in config.allow_deprecated else result.rejected):
         record.fail(reason, breaks_contract=True)

@@ -27,7 +27,8 @@ class PluginState(StrEnum):
 class PluginRecord:
     """The state of one plugin. `reason` explains a failure, and `traceback` is kept if the plugin raised.
 
-    `warnings` name the deprecated hooks and arguments that it uses. `wraps` are the hooks for which it has a wrapper.
+    `warnings` name the deprecated hooks that it uses and the built-ins that it overrides. `wraps` are the hooks for
+    which it has a wrapper.
     `isolated` means that its drivers run in a separate process. `mistakes` do not keep it from loading.
     `disabled` has the reason for each registration that is not in `drivers`.
     """
@@ -82,6 +83,18 @@ class PluginRecord:
         self.state, self.reason, self.traceback = PluginState.FAILED, reason, trace
         self.breaks_contract = breaks_contract
         log.error("plugin_failed", plugin=self.name, distribution=self.distribution, reason=reason)
+
+    def note_failure(self, reason: str, *, hangs: bool) -> None:
+        """Record why a call into the loaded plugin failed. A plugin that hangs becomes `failed`."""
+        self.reason = reason
+        if hangs:
+            self.state = PluginState.FAILED
+
+    def warn(self, warning: str) -> None:
+        """Add a warning if it is new, and log it."""
+        if warning not in self.warnings:
+            self.warnings.append(warning)
+            log.warning("plugin_warning", detail=f"{self.title}: {warning}")
 
     def note_mistakes(self, mistakes: Iterable[str]) -> None:
         """Add the mistakes that are new, and log them."""

@@ -1,12 +1,14 @@
-"""Apply `[plugins] disabled` and `replaces=` to the registrations of one hook."""
+"""Choose among the registrations of one hook: by `[plugins] disabled`, by `replaces=`, and by whose name it is."""
 
-from collections.abc import Collection, Sequence
+from collections.abc import Collection, Hashable, Iterable, Iterator, Sequence
 from dataclasses import dataclass
 from typing import Any
 
+from windlass.apimachinery.scheme import KindDefinition
 from windlass.plugin.introspection import REGISTERING_HOOKS
 from windlass.plugin.loading.mistakes import suggestion
 from windlass.plugin.loading.records import label
+from windlass.plugin.loading.reserved import OVERRIDDEN, is_reserved
 
 PREFIX = "register_"
 HOOKS = {hook.__name__.removeprefix(PREFIX): hook for hook in REGISTERING_HOOKS}
@@ -15,11 +17,15 @@ HOOKS = {hook.__name__.removeprefix(PREFIX): hook for hook in REGISTERING_HOOKS}
 
 @dataclass(frozen=True, slots=True)
 class Selection:
-    """The indexes of the registrations to use in call order, why each other one is left out, and names that matched nothing."""
+    """The indexes of the registrations to use in call order, why each other one is left out, and names that matched nothing.
+
+    `overriding` are the indexes of the third-party registrations that have taken a built-in's name.
+    """
 
     active: Sequence[int]
     left_out: dict[int, str]
     mistakes: Sequence[str]
+    overriding: Collection[int]
 
 
 def full_name(hook: str, name: str) -> str:
@@ -27,8 +33,13 @@ def full_name(hook: str, name: str) -> str:
     return f"{hook.removeprefix(PREFIX)}/{name}"
 
 
-def select(hook: str, registrations: Sequence[Any], disabled: Collection[str]) -> Selection:
-    """Leave out disabled and replaced registrations. A replacement runs no later than the one that it replaces."""
+def select(
+    hook: str, registrations: Sequence[Any], disabled: Collection[str], third_party: Collection[int] = ()
+) -> Selection:
+    """Leave out disabled, replaced and overridden registrations. A replacement runs no later than the one that it replaces.
+
+    `third_party` are the indexes of the registrations that are not built in.
+    """
     names, group = [full_name(hook, label(one)) for one in registrations], hook.removeprefix(PREFIX)
     wanted_off = [name for name in disabled if group in HOOKS and name.startswith(f"{group}/")]
     left_out = {index: "disabled by the configuration" for index, name in enumerate(names) if name in wanted_off}
@@ -45,7 +56,26 @@ def select(hook: str, registrations: Sequence[Any], disabled: Collection[str]) -
         for original in originals:
             left_out.setdefault(original, f"replaced by {names[index]}")
             positions[index] = min(positions[index], original)
-    return Selection(sorted(positions.keys() - left_out, key=lambda one: (positions[one], one)), left_out, mistakes)
+    remaining = {index: registrations[index] for index in positions.keys() - left_out}
+    overrides = list(_overrides(group, remaining, third_party))
+    left_out |= {built_in: OVERRIDDEN for built_in, _ in overrides}
+    active = sorted(positions.keys() - left_out, key=lambda one: (positions[one], one))
+    return Selection(active, left_out, mistakes, {winner for _, winner in overrides})
+
+
+def _overrides(group: str, registrations: dict[int, Any], third_party: Collection[int]) -> Iterator[tuple[int, int]]:
+    """Yield the index of each built-in that gives way, with that of the third-party registration that has its name."""
+    taken = {key: index for index, one in registrations.items() if index in third_party for key in _identities(one)}
+    for index, one in registrations.items():
+        if taken and index not in third_party and not is_reserved(group, label(one)):
+            yield from ((index, taken[key]) for key in _identities(one) if key in taken)
+
+
+def _identities(registration: Any) -> Iterable[Hashable]:
+    """Return what two registrations cannot share. All versions of a kind give way, because they are stored together."""
+    if isinstance(registration, KindDefinition):
+        return registration.storage_prefix, registration.resource.qualified, (registration.group, registration.kind)
+    return (label(registration),)
 
 
 def group_mistakes(disabled: Collection[str]) -> list[str]:

@@ -26,8 +26,8 @@ from windlass.plugin.interfaces.metrics import MetricsSource
 from windlass.plugin.interfaces.scheduler import SchedulerPluginRegistration
 from windlass.plugin.introspection import SPECS
 from windlass.plugin.isolation.startup import call_with_deadline
-from windlass.plugin.loading.contract import protocols_of
-from windlass.plugin.loading.manager import HOST_DRIVERS, Owned, PluginManager
+from windlass.plugin.loading.contract import HOST_DRIVERS, protocols_of
+from windlass.plugin.loading.manager import Owned, PluginManager
 from windlass.plugin.loading.mistakes import driver_mistakes
 from windlass.plugin.loading.records import PluginState
 

@@ -1,0 +1,117 @@
+"""Check third-party drivers against their Protocols, and keep their failures from spreading.
+
+Built-in drivers are called directly. See `windlass.plugin.isolation` for the guards themselves.
+"""
+
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import replace
+from functools import partial
+from tempfile import TemporaryDirectory
+from typing import Any
+
+from windlass.apimachinery.scheme import KindDefinition
+from windlass.config import PluginsConfig
+from windlass.errors import ConfigError, PluginError
+from windlass.logs import get_logger
+from windlass.plugin import hookspecs
+from windlass.plugin.isolation.guarding import GuardedAdmission, GuardedMethods, PluginCalls
+from windlass.plugin.isolation.inline import NamedAuthenticator, NamedAuthorizer, named_kind, translated_kind
+from windlass.plugin.isolation.startup import call_with_deadline
+from windlass.plugin.loading.contract import HOST_DRIVERS, protocol_mismatch
+from windlass.plugin.loading.records import PluginRecord, PluginState
+from windlass.plugin.loading.sections import Sections
+from windlass.plugin.registration import DriverRegistration
+
+GUARDS: Mapping[str, Callable[[Any, PluginCalls], Any]] = {
+    hookspecs.register_admission_plugins.__name__: GuardedAdmission,
+    hookspecs.register_scheduler_plugins.__name__: GuardedMethods,
+    hookspecs.register_authenticators.__name__: NamedAuthenticator,
+    hookspecs.register_authorizers.__name__: NamedAuthorizer,
+}
+log = get_logger(__name__)
+
+
+class Containment:
+    """Wraps the registrations of third-party plugins."""
+
+    def __init__(self, config: PluginsConfig, sections: Sections) -> None:
+        self._config, self._sections = config, sections
+
+    def calls_of(self, record: PluginRecord) -> PluginCalls:
+        """Return a guard for calls into a plugin, which records their failures."""
+        return PluginCalls(
+            record.name, self._config.deadline_seconds, lambda why, hangs: record.note_failure(why, hangs=hangs)
+        )
+
+    def class_conforms(self, author: PluginRecord, hook: str, registration: Any) -> bool:
+        """Check a driver whose `build` is its class. Other drivers are checked when they are built."""
+        build = getattr(registration, "build", None)
+        if author.is_third_party and isinstance(build, type) and (mismatch := protocol_mismatch(hook, build)):
+            author.fail(f"{hook}: {mismatch}", breaks_contract=True)
+            if self._config.on_contract_error == "fail":
+                raise PluginError(author.describe())
+            return False
+        return True
+
+    def guard(self, author: PluginRecord, owner: PluginRecord, hook: str, registration: Any) -> Any:
+        """Make a third-party registration check its driver and guard it. It gets the section of `owner`."""
+        guard = GUARDS.get(hook)
+        if author.is_third_party and isinstance(registration, KindDefinition):
+            kind, mistakes = translated_kind(registration)
+            author.note_mistakes(mistakes)
+            return named_kind(kind, self.calls_of(author))
+        if not author.is_third_party or (guard is None and (hook not in HOST_DRIVERS or owner.isolated)):
+            return registration
+
+        def build(config: Mapping[str, Any]) -> Any:
+            try:
+                built = registration.build(self._driver_config(owner.name, hook, config))
+            except Exception as error:
+                error.add_note(f"from {author.title}")
+                raise
+            if built is not None and (mismatch := protocol_mismatch(hook, built)):
+                author.fail(f"{hook}: {mismatch}", breaks_contract=True)
+                raise PluginError(author.describe())
+            return built if built is None or guard is None else guard(built, self.calls_of(author))
+
+        return replace(registration, build=build)
+
+    def _driver_config(self, owner: str, hook: str, config: Mapping[str, Any]) -> dict[str, Any]:
+        if hook == hookspecs.register_scheduler_plugins.__name__:
+            try:
+                return self._sections.overridden(owner, config)
+            except ConfigError as error:  # the plugin may cope with these options
+                log.warning("plugin_mistake", detail=f"options in a scheduler profile: {error}")
+        return {**(self._sections.validated(owner) if self._sections.declared(owner) else {}), **config}
+
+    def isolate(self, record: PluginRecord, hook: str, registrations: Sequence[Any]) -> Sequence[Any]:
+        """Make the host drivers of a plugin with `isolate = true` start in a separate process."""
+        if hook not in HOST_DRIVERS or not self._sections.is_isolated(record.name):
+            return registrations
+        record.isolated = True
+        conforming = all(self.class_conforms(record, hook, one) for one in registrations)
+        build = partial(self._build_isolated, record, hook)
+        return [replace(one, build=partial(build, one.name)) for one in registrations if conforming]
+
+    def _build_isolated(self, record: PluginRecord, hook: str, name: str, config: Mapping[str, Any]) -> Any:
+        from windlass.plugin.isolation.driver import Isolated, Timeouts, build_isolated  # noqa: PLC0415 - rarely needed
+
+        driver = Isolated(record.name, record.module, hook, name)
+        timeouts = Timeouts(start_seconds=self._config.deadline_seconds)
+        return build_isolated(driver, config, timeouts, partial(record.note_failure, hangs=False))
+
+    def build_on_trial(self, record: PluginRecord, hook: str, registration: DriverRegistration) -> None:
+        """Build a third-party driver, which checks it against its Protocols. None of its methods is called."""
+        if not record.is_third_party or record.isolated or record.state is not PluginState.LOADED:
+            return
+        try:
+            section = self._sections.validated(record.name)
+        except (ConfigError, PluginError):
+            return  # reported by `Sections.errors`
+        with TemporaryDirectory(ignore_cleanup_errors=True) as state_dir:
+            config = section | ({"node_name": "trial", "state_dir": state_dir} if hook in HOST_DRIVERS else {})
+            try:
+                call_with_deadline(partial(registration.build, config), self._config.deadline_seconds)
+            except BaseException as error:  # noqa: BLE001 - a plugin may raise anything
+                if not record.breaks_contract:
+                    record.fail(f"{hook}: {registration.name} cannot be built: {type(error).__name__}: {error}")

@@ -18,7 +18,7 @@ from windlass.logs import get_logger
 from windlass.plugin.interfaces.runtime import SandboxStatus
 from windlass_hostagent.failpoints import fail_point
 from windlass_hostagent.pod_fields import is_terminal, restart_policy
-from windlass_hostagent.pods.context import AgentContext, is_newer
+from windlass_hostagent.pods.context import AgentContext
 from windlass_hostagent.pods.history import PodHistory, history_path
 from windlass_hostagent.pods.observation import PodObservation
 from windlass_hostagent.pods.observer import Observer
@@ -27,7 +27,7 @@ from windlass_hostagent.pods.probes.table import ProbeTable
 from windlass_hostagent.pods.starter import Starter
 from windlass_hostagent.pods.status.announcer import Announcer
 from windlass_hostagent.pods.status.pod import Ending, build_status
-from windlass_hostagent.pods.status.writer import StatusWriter
+from windlass_hostagent.pods.status.reporter import StatusReporter
 from windlass_hostagent.pods.steps import network, sandbox, teardown, volumes
 from windlass_hostagent.pods.steps.node_files import SIMULATED
 from windlass_hostagent.pods.steps.termination import LEAST_GRACE_SECONDS, Terminator, deletion_grace, pod_grace
@@ -42,13 +42,6 @@ ABANDON_SECONDS = 2.0
 log = get_logger(__name__)
 
 
-def desired_state_differs(pod: Obj, before: Obj) -> bool:
-    """Return whether a pod's desired state has changed, and not only its status. Pure."""
-    keys = ("labels", "annotations", "deletionTimestamp")
-    new, old = pod["metadata"], before["metadata"]
-    return bool(pod["spec"] != before["spec"] or any(new.get(key) != old.get(key) for key in keys))
-
-
 class PodWorker:
     """Drives one pod. `sandboxes` is what an earlier agent left."""
 
@@ -60,19 +53,13 @@ class PodWorker:
         announcer: Announcer,
         sandboxes: Sequence[SandboxStatus] = (),
     ) -> None:
-        self.pod = pod
-        self.status: Obj = pod.get("status") or {}
-        """The last status that was built, which is never older than the API's."""
         self.done = False
         self.ended = asyncio.Event()
         """Set when all containers have exited for good, and the API server has accepted or failed to accept that status."""
-        self.is_gone = False
-        """Whether the pod is no longer in the API."""
         self._uid: str = pod["metadata"]["uid"]
         self._context = context
         self._probes = probes
-        self._announcer = announcer
-        self._writer = StatusWriter(context)
+        self._reporter = StatusReporter(context, pod, announcer, build=self._build_status, on_change=self._on_change)
         is_simulated = context.runtime_name == SIMULATED
         self._history = PodHistory(None if is_simulated else history_path(context.data_dir, self._uid))
         self._history.add_reported(pod)
@@ -91,9 +78,22 @@ class PodWorker:
         self._interrupt = Interrupt()
         self._must_end = asyncio.Event()
         self._began = rfc3339(context.clock.now())
-        self._reporting = asyncio.Lock()
-        self._arrived: Obj | None = None
         self._retry = RETRY_SECONDS
+
+    @property
+    def pod(self) -> Obj:
+        """The newest known version of the pod."""
+        return self._reporter.pod
+
+    @property
+    def status(self) -> Obj:
+        """The pod's status, which is never older than the API's."""
+        return self._reporter.status
+
+    @property
+    def is_gone(self) -> bool:
+        """Whether the pod is no longer in the API."""
+        return self._reporter.is_gone
 
     @cached_property
     def requests(self) -> Mapping[str, int]:
@@ -112,26 +112,16 @@ class PodWorker:
 
     def update(self, pod: Obj) -> None:
         """Accept a newer version of the pod. The worker's own status updates do not trigger a sync."""
-        if self._reporting.locked() and not pod["metadata"].get("deletionTimestamp"):
-            self._arrived = pod  # the response shows whether it is our own update
-            return
-        version = pod["metadata"].get("resourceVersion")
-        if version and version == self.pod["metadata"].get("resourceVersion"):
-            return
-        if is_newer(pod, self.pod):
-            self._take(pod)
+        self._reporter.update(pod)
+
+    def _on_change(self) -> None:
         if self._deleted():
             self._end_within(deletion_grace(self.pod))
         self._request_sync()
 
-    def _take(self, pod: Obj) -> None:
-        self.pod = pod
-        if self._context.volumes is not None:
-            self._context.volumes.note(pod)
-
     def gone(self) -> None:
         """Note that the pod was deleted from the API. The worker stops it quickly and reports no status."""
-        self.is_gone = True
+        self._reporter.is_gone = True
         self._end_within(LEAST_GRACE_SECONDS)
 
     def fail(self, cause: TerminationReason) -> None:
@@ -235,9 +225,9 @@ class PodWorker:
             await self._observe()
             plan = self._plan()
         if self._has_due_steps(plan):
-            self._announcer.schedule(self._uid, self._report)  # the next sync is about to change the status
+            self._reporter.announce()  # the next sync is about to change the status
             return 0.0
-        await self._interrupt.run(self._report())
+        await self._interrupt.run(self._reporter.report())
         return self._next_sync_seconds(plan)
 
     def _must_finish(self, plan: PodPlan) -> bool:
@@ -280,7 +270,7 @@ class PodWorker:
 
     async def _replace_sandbox(self, plan: PodPlan) -> PodPlan:
         """Release the stopped sandboxes, and run a new one."""
-        self._announcer.schedule(self._uid, self._report)
+        self._reporter.announce()
         if old := self._observed.sandboxes:
             message = "Pod sandbox changed, it will be killed and re-created."
             self._context.event(self.pod, "Normal", "SandboxChanged", message)
@@ -352,34 +342,14 @@ class PodWorker:
             await self._context.runtime.remove_container(old.id)
             remove_attempt(self._context, self._uid, old.name, old.attempt)
 
-    def _build(self, pod: Obj) -> Obj:
+    def _build_status(self, pod: Obj) -> Obj:
         observed = self._observed._replace(health=self._probes.health(self._uid))
         if not self._deleted():
             observed = observed._replace(waiting=self._starter.waiting)
         if not (observed.containers or self._starter.waiting):
             observed = observed._replace(ips=())  # the kubelet reports them after it has tried to start a container
         now = rfc3339(self._context.clock.now())
-        self.status = build_status(pod, observed, self._context.facts, now, began=self._began, ending=self._ending)
-        return self.status
-
-    async def _report(self) -> None:
-        """Bring the API's status up to date."""
-        self._announcer.cancel(self._uid)
-        if self.is_gone:
-            return
-        try:
-            async with self._reporting:
-                fail_point("agent.before_write_status")
-                written = await self._writer.write(self.pod, self._build)
-                fail_point("agent.after_write_status")
-                if is_newer(written, self.pod):
-                    if desired_state_differs(written, self.pod):
-                        self._request_sync()
-                    self._take(written)
-        finally:
-            arrived, self._arrived = self._arrived, None
-            if arrived is not None:
-                self.update(arrived)
+        return build_status(pod, observed, self._context.facts, now, began=self._began, ending=self._ending)
 
     async def _reporting_readiness(self, stopping: Coroutine[Any, Any, None]) -> None:
         """Await the stop of containers, which can take long. A pod that fails its probe meanwhile must get no more traffic."""
@@ -390,9 +360,9 @@ class PodWorker:
                 if (health := self._probes.health(self._uid)) != reported:
                     reported = health
                     try:
-                        await self._report()
+                        await self._reporter.report()
                     except ApiError:
-                        self._announcer.schedule(self._uid, self._report)
+                        self._reporter.announce()
                 await self._wake.wait()
                 self._wake.clear()
 
@@ -420,14 +390,14 @@ class PodWorker:
         """Report the terminal phase, unless the API has a final status already."""
         try:
             if not is_terminal(self.pod) or any("running" in entry["state"] for entry in status_entries(self.pod)):
-                await self._report()
+                await self._reporter.report()
         finally:
             self.ended.set()
 
     async def _finish(self, plan: PodPlan) -> None:
         """Stop a pod that has completed or must fail, report its final status, and release its resources."""
         if self._is_complete and self._observed.running():
-            self._announcer.schedule(self._uid, self._report)  # the result is known, but sidecars may be slow to stop
+            self._reporter.announce()  # the result is known, but sidecars may be slow to stop
         await self._stop_all(pod_grace(self.pod))
         await every(self._report_end(), self._retire(plan, is_adopted=is_terminal(self.pod)))
 
@@ -445,7 +415,7 @@ class PodWorker:
 
     async def _end(self) -> None:
         """Stop the containers within the grace period, report the status, remove everything, and delete the Pod."""
-        self._announcer.cancel(self._uid)
+        self._reporter.cancel_announcement()
         await self._observe()
         await self._stop_all(LEAST_GRACE_SECONDS if self.is_gone else deletion_grace(self.pod))
         await self._report_end()
@@ -456,7 +426,5 @@ class PodWorker:
         fail_point("agent.after_unmount_volumes")
         self._history.remove()
         remove_pod_files(self._context, self._uid)
-        if not self.is_gone:
-            await self._writer.finish(self.pod)
-            fail_point("agent.after_delete_pod")
+        await self._reporter.delete_pod()
         self.done = True

@@ -1,6 +1,7 @@
 """Step: create a container's termination message file, and read it with a size limit."""
 
 import os
+import posixpath
 import shutil
 import stat
 from contextlib import aclosing, suppress
@@ -44,7 +45,7 @@ def prepare_message_log(context: AgentContext, pod: Obj, container: Obj, attempt
         os.fchmod(descriptor, 0o666)
     finally:
         os.close(descriptor)
-    return [Mount(path, container.get("terminationMessagePath") or DEFAULT_PATH)]
+    return [Mount(path, posixpath.join("/", container.get("terminationMessagePath") or DEFAULT_PATH))]
 
 
 def _read_file(path: Path) -> bytes:

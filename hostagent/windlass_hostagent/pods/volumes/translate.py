@@ -64,9 +64,7 @@ def _plan_mount(mount: Obj, container: Obj, published: Mapping[str, Published], 
         raise _refused("Bidirectional mount propagation is available only to privileged containers")
     readonly = bool(mount.get("readOnly")) or volume.readonly
     recursive = mount.get("recursiveReadOnly") in ("Enabled", "IfPossible") and bool(mount.get("readOnly"))
-    path = mount["mountPath"]
-    target = path if path.startswith("/") else f"/{path}"
-    made = Mount(volume.path, target, readonly, propagation, recursive)
+    made = Mount(volume.path, posixpath.join("/", mount["mountPath"]), readonly, propagation, recursive)
     return PlannedMount(name, subpath_of(mount, env), made)
 
 

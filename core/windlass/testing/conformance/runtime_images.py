@@ -86,15 +86,15 @@ class RuntimeImagesConformance(RuntimeSecurityConformance):
         assert text.split() == ["101", "102", "103", "/home/app", "out", "bound", "0", "2147483647"]
 
     async def test_when_a_container_fails(self, driver: RuntimeDriver, tmp_path: Path) -> None:
-        """An unknown user fails the creation, which is retried. A bad working directory fails the start, which counts."""
+        """An unknown user fails the creation, which is retried. A bad directory or command fails the start, which counts."""
         await self._use_image(driver, tmp_path)
         sandbox_id = await driver.run_pod_sandbox(self.sandbox())
         try:
             with pytest.raises(RuntimeDriverError, match="stranger"):
                 await driver.create_container(sandbox_id, self.container(user="stranger"))
-            for attempt, path in enumerate(("/etc/passwd", "relative")):
-                config = self.container(working_dir=path, attempt=attempt)
-                container_id = await driver.create_container(sandbox_id, config)
+            configs = [self.container(working_dir=path) for path in ("/etc/passwd", "/etc/passwd/below", "relative")]
+            for attempt, config in enumerate([*configs, replace(self.container(), command=[""], args=["true"])]):
+                container_id = await driver.create_container(sandbox_id, replace(config, attempt=attempt))
                 with pytest.raises(RuntimeDriverError):
                     await driver.start_container(container_id)
                 assert (await self.wait_state(driver, container_id, ContainerState.EXITED)).reason == "StartError"

@@ -226,7 +226,8 @@ class DockerDriver:
             except RuntimeDriverError as error:
                 if not translate.BAD_WORKING_DIR.search(str(error)):
                     raise
-                container_id = await self._create(name, translate.unstartable(body, str(error)), "CreateContainerError")
+                body = translate.unstartable(body, f"invalid workingDir: {error}")
+                container_id = await self._create(name, body, "CreateContainerError")
         self._inventory.created(container_id, sandbox_id)
         return container_id
 

@@ -41,8 +41,8 @@ MASKED_PATHS = (
 )  # fmt: skip
 """The kubelet's list. Docker's own depends on its version."""
 START_ERROR_CODE = 128
-BAD_WORKING_DIR = re.compile(r"mkdir.* not a directory|the working directory .* is invalid")
-"""Docker's errors for a working directory that is a file or relative."""
+BAD_WORKING_DIR = re.compile(r"not a directory|the working directory .* is invalid")
+"""Docker's errors for a working directory that is relative, a file or below a file."""
 UNKNOWN = "unknown"
 """The status of a container that does not respond. Docker has no such status."""
 _SANDBOX_NAME = "POD"
@@ -264,16 +264,18 @@ def container_body(config: ContainerConfig, place: Place) -> dict[str, Any]:
         body["WorkingDir"] = config.working_dir
     if config.user:
         body["User"] = config.user
+    if body.get("Entrypoint") == [""]:  # Docker would take it as none, and run the arguments
+        return unstartable(body, "the command is empty")
     return body
 
 
 def unstartable(body: Mapping[str, Any], problem: str) -> dict[str, Any]:
-    """Return the body of a container whose start fails with a problem that Docker rejects at the creation.
+    """Return the body of a container whose start fails with a problem that Docker handles at the creation.
 
     containerd finds it at the start, which fails a pod with the restart policy Never instead of leaving it Pending.
     The problem takes the place of the program, so that the runtime's error quotes it.
     """
-    return {**body, "WorkingDir": "/", "Entrypoint": [f"invalid workingDir: {problem}"]}
+    return {**body, "WorkingDir": "/", "Entrypoint": [problem]}
 
 
 def parse_time(text: str) -> float:

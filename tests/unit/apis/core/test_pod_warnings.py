@@ -105,6 +105,13 @@ def test_deprecations_and_likely_mistakes():
     ]
 
 
+def test_a_capability_with_the_prefix():
+    context = {"capabilities": {"add": ["KILL"], "drop": ["CHOWN", "CAP_NET_RAW"]}}
+    assert [*pod_spec_warnings({"containers": [{"name": "a", "securityContext": context}]}, "spec")] == [
+        "spec.containers[0].securityContext.capabilities.drop[1]: has no effect; remove the prefix CAP_"
+    ]
+
+
 def test_memory_in_thousandths_of_a_byte():
     """`m` is a thousandth, not a mega."""
     resources = {

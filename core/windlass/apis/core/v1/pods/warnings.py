@@ -51,6 +51,7 @@ def pod_spec_warnings(spec: Mapping[str, Any], path: str) -> tuple[str, ...]:
         *_deprecated(spec, path),
         *_hidden(spec, path),
         *_split_bytes(spec, path),
+        *_prefixed_capabilities(spec, path),
     )
 
 
@@ -105,3 +106,12 @@ def _split_bytes(spec: Mapping[str, Any], path: str) -> Iterator[str]:
                         f'{place}.resources.{part}[{name}]: fractional byte value "{amounts[name]}" is invalid, '
                         "must be an integer"
                     )
+
+
+def _prefixed_capabilities(spec: Mapping[str, Any], path: str) -> Iterator[str]:
+    """Yield a warning for every name that the node ignores, as containerd does, so that a drop does not fail silently."""
+    for place, container in _containers(spec, path):
+        for verb, names in ((container.get("securityContext") or {}).get("capabilities") or {}).items():
+            for index, name in enumerate(names or ()):
+                if (name or "").upper().startswith("CAP_"):
+                    yield f"{place}.securityContext.capabilities.{verb}[{index}]: has no effect; remove the prefix CAP_"

@@ -23,6 +23,7 @@ def parse_arguments():
     add("--new", action="store_true", help="select only the scenarios that have no current recording")
     add("--show", action="store_true", help="print the scenarios and their recorded results, and run nothing")
     add("--known", action="store_true", help="print the documented differences too")
+    add("--once", action="store_true", help="do not repeat the scenarios that differ")
     add("--jobs", type=int, default=24, help="scenarios that run at the same time (default: %(default)s)")
     add(
         "--settle",
@@ -34,15 +35,13 @@ def parse_arguments():
     return parser.parse_args()
 
 
-def run(node, selected, recorded, options):
-    with nodes.node(node) as kubeconfig:
-        return asyncio.run(
-            steps.run_all(kubeconfig, node, selected, recorded, jobs=options.jobs, settle_seconds=options.settle)
-        )
+def run(kubeconfig, node, selected, recorded, options, jobs):
+    return asyncio.run(steps.run_all(kubeconfig, node, selected, recorded, jobs=jobs, settle_seconds=options.settle))
 
 
 def record(everything, selected, options):
-    results = run(KUBERNETES, selected, {}, options)
+    with nodes.node(KUBERNETES) as kubeconfig:
+        results = run(kubeconfig, KUBERNETES, selected, {}, options, options.jobs)
     complete = {name: result for name, result in results.items() if steps.FAILED not in result}
     recording.save(everything, complete)
     for name in sorted(results.keys() - complete.keys()):
@@ -51,9 +50,9 @@ def record(everything, selected, options):
     return len(complete) == len(selected)
 
 
-def compare(node, selected, recorded, options):
-    """Print each difference once, with the scenarios that have it. Return whether all of them are known."""
-    results = run(node, selected, recorded, options)
+def attempt(kubeconfig, node, selected, recorded, options, jobs):
+    """Run scenarios and print their differences. Return the names of those with known ones, and of those with others."""
+    results = run(kubeconfig, node, selected, recorded, options, jobs)
     shown, explained, unexplained = defaultdict(dict), set(), set()
     for scenario in selected:
         for line in steps.stable_differences(scenario, recorded[scenario.name], results[scenario.name]):
@@ -61,18 +60,35 @@ def compare(node, selected, recorded, options):
             (explained if explanation else unexplained).add(scenario.name)
             if options.known or not explanation:
                 shown[re.sub(r"^\d+ ", "", line) + (f" [{explanation}]" if explanation else "")][scenario.name] = None
+    print_grouped(shown)
+    return explained - unexplained, unexplained
+
+
+def print_grouped(shown):
+    """Print each difference once, under the scenarios that have it."""
     groups = defaultdict(list)
     for line, names in shown.items():
         groups[tuple(names)].append(line)
     for names, lines in groups.items():
         more = f" and {len(names) - MAX_NAMES} more" if len(names) > MAX_NAMES else ""
-        print(" ".join(names[:MAX_NAMES]) + more, *lines, sep="\n    ")
+        print(" ".join(names[:MAX_NAMES]) + more, *lines, sep="\n    ", flush=True)
+
+
+def compare(node, selected, recorded, options):
+    """Return whether all differences are known. Scenarios that differ get a second attempt, on the then idle node."""
+    with nodes.node(node) as kubeconfig:
+        explained, differing = attempt(kubeconfig, node, selected, recorded, options, options.jobs)
+        repeated = [one for one in selected if one.name in differing and not options.once]
+        if repeated:
+            print(f"{node}: repeating {len(repeated)} scenarios, one at a time", flush=True)
+            also_explained, differing = attempt(kubeconfig, node, repeated, recorded, options, jobs=1)
+            explained |= also_explained
     print(
-        f"{node}: {len(selected)} scenarios, {len(selected) - len(explained | unexplained)} equal, "
-        f"{len(explained - unexplained)} with known differences, {len(unexplained)} with others",
+        f"{node}: {len(selected)} scenarios, {len(selected) - len(explained | differing)} equal, "
+        f"{len(explained)} with known differences, {len(differing)} with others; {len(repeated)} were repeated",
         flush=True,
     )
-    return not unexplained
+    return not differing
 
 
 def main(options):

@@ -15,13 +15,10 @@ class Known(NamedTuple):
 
 BOTH = "docker|process"
 KNOWN = (
-    Known("Evicted pods", BOTH, r"volumes/evicted/.*/0", r"status\.(phase|reason|message|conditions\.\w+\.reason):"),
-    Known("Pod DNS names", BOTH, r"network/dns/pod-names", r"exec\.stdout"),
-    Known("Unusual text", BOTH, r"lifecycle/message/null-byte", r"terminated\.message"),
-    Known("Unusual text", BOTH, r"environment/expansion/before-non-ascii", r"logs"),
-    Known("Unusual text", BOTH, r"streams/logs/long-line", r"^4 logs"),
-    Known("Unusual text", "docker", r"streams/logs/not-utf-8", r"logs"),
-    Known("Unusual text", "docker", r"volumes/(files|fs-group)/", r"logs: .*/volume/binary:"),
+    Known("NUL in a termination message", BOTH, r"lifecycle/message/null-byte", r"terminated\.message"),
+    Known("`$` before a non-ASCII character", BOTH, r"environment/expansion/before-non-ascii", r"logs"),
+    Known("Logs that are not UTF-8", "docker", r"streams/logs/not-utf-8", r"logs"),
+    Known("Logs that are not UTF-8", "docker", r"volumes/(files|fs-group)/", r"logs: .*/volume/binary:"),
     Known("UTS namespace", "docker", r"security/namespaces", r'only K: "uts'),
     Known("Small memory limits", "docker", r"security/limits/tiny-memory", r""),
     Known("Image pulls", "process", r"lifecycle/image/always-pulled", r""),

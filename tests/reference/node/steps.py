@@ -65,7 +65,7 @@ class Steps:
                 async with asyncio.timeout(STEP_SECONDS):
                     if (result := await getattr(self, verb)(argument)) is not None:
                         results[self._label] = self._namespace.anonymous(result)
-        except (StepError, TimeoutError) as error:
+        except (StepError, ApiError, TimeoutError) as error:
             pod = self._namespace.pods.get(POD)
             results[FAILED] = f"{self._label}: {error!r}; the pod is {pod and sorted(observations.facts(pod))}"
         await self._namespace.call("DELETE", "pods", gracePeriodSeconds=1)

@@ -58,6 +58,16 @@ unscheduled:
   main: exec idle
   steps: [status: "!PodScheduled", *delete, *gone]
 
+grace-period:
+  main: exec idle 'echo terminating'
+  variants:
+    shortened: {steps: [wait: Ready, printed: up, delete: {gracePeriodSeconds: 30}, printed: terminating, delete: {gracePeriodSeconds: 1}, *gone]}
+    zero-in-spec:
+      metadata: {finalizers: [example.com/keep]}
+      spec: {terminationGracePeriodSeconds: 0}
+      main: {script: exec idle 'note term', lifecycle: {preStop: {exec: {command: [note, hook]}}}}
+      steps: [wait: Ready, printed: up, *delete, status: ended, patch: {pods/test: {metadata: {finalizers: null}}}]
+
 finalizer:
   metadata: {finalizers: [example.com/keep]}
   main: exec idle

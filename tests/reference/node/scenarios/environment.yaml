@@ -13,6 +13,7 @@ default:
     unknown-user: {main: {securityContext: {runAsUser: 4321}}}
     terminal: {main: {script: echo $TERM, tty: true}}
     replaced: {main: {env: [{name: HOME, value: /tmp}, {name: HOSTNAME, value: other}, {name: PATH, value: "/bin:/x"}, {name: KUBERNETES_PORT, value: own}]}}
+    unusual-values: {main: {env: [{name: EQUALS, value: "a=b"}, {name: SPACES, value: " a\tb "}, {name: a.b-c, value: é}]}}
     empty-home: {main: {env: [name: HOME]}}
 
 command:
@@ -21,6 +22,7 @@ command:
     from-image: {}
     args: {main: {args: [own, $(FROM_IMAGE), ""]}}
     command: {main: {command: [echo, command]}}
+    empty-lists: {main: {command: [], args: []}}
     both: {main: {command: [echo, command], args: [own]}}
     relative: {main: {command: [./echo, relative], workingDir: /bin}}
     own-path: {main: {command: [echo], env: [{name: PATH, value: /nowhere}]}, steps: [status: ended]}
@@ -32,6 +34,8 @@ working-dir:
     from-image: {main: {image: "localhost/configured:1"}}
     created: {main: {workingDir: /new/folder, securityContext: {runAsUser: 1000}}}
     in-volume: {main: {workingDir: /work/new}}
+    read-only-root: {main: {workingDir: /new, securityContext: {readOnlyRootFilesystem: true}}}
+    closed-to-user: {main: {script: pwd; try 'ls .', workingDir: /home/app, securityContext: {runAsUser: 4321, runAsGroup: 4321}}}
 
 expansion:
   objects: *objects

@@ -41,6 +41,16 @@ both-exit:
 killed-by-signal:
   main: sh -c 'kill -SEGV $$$$'; exit $?
 
+children-end-with-the-container:
+  each: {shared: [false, true]}
+  spec: {shareProcessNamespace: <shared>}
+  main: sleep 3600 & echo done; exit 255
+
+child-out-of-memory:
+  each: {code: [0, 1]}
+  main: {script: await go; dd if=/dev/zero of=/dev/null bs=200M count=1; sleep 2; exit <code>, resources: {limits: {memory: 32Mi}}}
+  steps: [wait: Ready, touch: go, status: ended]
+
 out-of-memory:
   each: {policy: [OnFailure, Never]}
   spec: {restartPolicy: <policy>}
@@ -88,6 +98,9 @@ sidecar:
       main: exec idle
       steps: [wait: Ready, touch: go, status: Ready side.restarts=1]
       unstable: *back-off
+    hooks:
+      init: {side: {lifecycle: {postStart: {exec: {command: [sh, -c, sleep 1; touch /work/hooked]}}, preStop: {exec: {command: [note, hook]}}}}}
+      main: await side; ls /work
     startup-probe:
       init: {side: {startupProbe: {exec: {command: [cat, /work/go]}, periodSeconds: 1, timeoutSeconds: 60, failureThreshold: 999}}}
       main: exec idle
@@ -97,11 +110,32 @@ sidecar:
       main: exec idle
       steps: [event: Unhealthy, status: main.ready, touch: go, status: Ready]
 
+# A kubelet shows a sidecar's back-off only where the pod's own policy would restart an init container.
+sidecar-crash-loop:
+  init: {side: {restartPolicy: Always, script: await go; exit <code>}}
+  main: exec idle
+  spec: {restartPolicy: <policy>}
+  steps: [wait: Ready, touch: go, event: BackOff, status: side.restarts=3 side.<state>]
+  variants:
+    failure: {each: {policy: [Always, OnFailure], code: [1], state: [CrashLoopBackOff]}}
+    success:
+      each: {policy: [Always, OnFailure, Never], code: [0], state: [terminated]}
+      unstable: &collected [side.lastState]  # absent once the kubelet has removed the earlier container
+    never: {each: {policy: [Never], code: [1], state: [terminated]}, unstable: *collected}
+
 cannot-start:
   variants:
     no-such-command: {main: {command: [no-such-command]}}
     not-executable: {main: {command: [/etc/passwd]}}
     working-dir-is-a-file: {main: {command: [pwd], workingDir: /etc/passwd}}
+    working-dir-below-a-file: {main: {command: [pwd], workingDir: /etc/passwd/below}}
+    working-dir-is-relative: {main: {command: [pwd], workingDir: tmp}}
+    directory: {main: {command: [/tmp]}}
+    empty-command: {main: {command: [""]}, steps: [status: main.CreateContainerError | ended]}
+    not-a-program:
+      each: {text: [echo, "#!missing"]}
+      init: {setup: "echo '<text>' >/work/program; chmod +x /work/program"}
+      main: {command: [/work/program]}
     init: {init: {setup: {command: [no-such-command]}}, main: exec idle}
     restarted:
       spec: {restartPolicy: Always}
@@ -118,6 +152,32 @@ image:
     invalid-name: {main: {image: "localhost/Not Valid"}, steps: [status: main.InvalidImageName]}
     missing: {main: {image: "localhost/missing:1"}, steps: [status: main.ImagePullBackOff]}
     always-pulled: {main: {imagePullPolicy: Always}, steps: [status: main.ImagePullBackOff | ended]}
+    missing-pull-secret: {spec: {imagePullSecrets: [name: missing]}}
+    of-init-is-missing:
+      init: {setup: {image: "localhost/missing:1", imagePullPolicy: Never}}
+      steps: [status: setup.ErrImageNeverPull, logs: {container: setup}]
+    of-finished-init-is-changed:
+      spec: {restartPolicy: Always}
+      init: {setup: exit 0}
+      main: {command: [idle]}
+      steps: [printed: up, patch: {pods/test: {spec: {initContainers: [{name: setup, image: "localhost/numeric:1"}]}}}, status: Ready]
+    of-sidecar-is-changed:
+      init: {side: {restartPolicy: Always, script: exec idle}}
+      main: {command: [idle]}
+      steps:
+        - printed: up
+        - patch: {pods/test: {spec: {initContainers: [{name: side, image: "localhost/numeric:1"}]}}}
+        - status: Ready side.restarts=1
+    changed-to-missing:
+      spec: {restartPolicy: Always}
+      main: {command: [idle], imagePullPolicy: Never}
+      steps:
+        - printed: up
+        - patch: {pods/test: {spec: {containers: [{name: main, image: "localhost/missing:1"}]}}}
+        - status: main.ErrImageNeverPull
+        - logs: {}
+        - logs: {previous: true}
+      unstable: *back-off
     corrected:
       main: {image: "localhost/missing:1", imagePullPolicy: Never}
       steps:
@@ -143,6 +203,18 @@ deadline:
     initializing:
       init: {setup: exec idle 'exit 1'}
       steps: [wait: setup.running, printed: "setup:up", *expire, status: ended setup.terminated]
+    image-is-missing:
+      main: {image: "localhost/missing:1", imagePullPolicy: Never}
+      steps: [wait: main.ErrImageNeverPull, *expire, status: ended main.terminated]
+    with-hook-and-sidecar:
+      init: {side: {restartPolicy: Always, script: exec idle}}
+      main: {script: exec idle, lifecycle: {preStop: {exec: {command: [note, hook]}}}}
+      steps: [wait: Ready, printed: "side:up", printed: up, *expire, status: ended main.terminated side.terminated]
+
+scheduling-gate:
+  spec: {schedulingGates: [name: example.com/gate]}
+  main: exit 0
+  steps: [status: "!PodScheduled", logs: {}, patch: {pods/test: {spec: {schedulingGates: null}}}, status: ended]
 
 readiness-gate:
   spec: {readinessGates: [conditionType: example.com/gate]}
@@ -165,6 +237,16 @@ ephemeral:
         - debug: {script: cat /proc/1/comm, targetContainerName: main}
         - status: debug.terminated
         - logs: {container: debug}
+    cannot-start:
+      each: {policy: *policies}
+      spec: {restartPolicy: <policy>}
+      steps: [wait: Ready, debug: {command: [no-such-command]}, status: debug.terminated | debug.RunContainerError]
+    image-is-missing:
+      steps: [wait: Ready, debug: {image: "localhost/missing:1", imagePullPolicy: Never}, status: debug.ErrImageNeverPull]
+    outlives-main:
+      spec: {restartPolicy: Never}
+      main: await go
+      steps: [wait: Ready, debug: exec idle, printed: "debug:up", touch: go, status: ended debug.terminated]
     deleted: {steps: [printed: up, debug: exec idle, printed: "debug:up", status: debug.running, delete: {}, status: gone]}
 
 qos:
@@ -179,6 +261,8 @@ message:
     file: {main: note goodbye}
     other-path: {main: {script: printf bye >/tmp/last; exit 1, terminationMessagePath: /tmp/last}}
     in-volume: {main: {script: printf bye >/work/last, terminationMessagePath: /work/last}}
+    read-only-root: {main: {script: printf bye >/new/last, terminationMessagePath: /new/last, securityContext: {readOnlyRootFilesystem: true}}}
+    relative-path: {main: {script: printf bye >/last, terminationMessagePath: last}}
     non-root: {main: {script: note bye; stat -c '%A %u:%g' /dev/termination-log, securityContext: {runAsUser: 1000}}}
     long: {main: 'printf "start%5000send" | tr " " x >/dev/termination-log'}
     shared-limit:
@@ -198,6 +282,8 @@ message-from-logs:
     failure: {main: {script: echo one; printf two; exit 1}}
     success: {main: {script: echo one}}
     file-wins: {main: {script: echo log; note file; exit 1}}
+    terminal: {main: {script: echo one; exit 1, tty: true}}
+    cannot-start: {main: {command: [no-such-command]}}
     many-lines: {main: {script: seq 200; exit 1}, steps: [status: ended]}
     long-line: {main: {script: 'printf "start%5000send\n" | tr " " x; exit 1'}}
 

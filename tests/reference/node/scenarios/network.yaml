@@ -36,6 +36,8 @@ dns:
         - *ready
         - exec: lookup A 192-0-2-1.$NAMESPACE.pod.cluster.local.
         - exec: lookup A $(hostname -i | tr . -).no-such-namespace.pod.cluster.local.
+    namespace-without-services:
+      steps: [*ready, exec: lookup A kube-public.svc.cluster.local.; lookup A 192-0-2-1.kube-public.pod.cluster.local.]
     headless:
       objects: {Service/web: {spec: {clusterIP: None}}}
       steps:
@@ -106,6 +108,10 @@ service:
     external-ip:
       objects: {Service/web: {spec: {externalIPs: [192.0.2.80]}}}
       steps: [*ready, eventually: fetch 192.0.2.80]
+    internal-local: {objects: {Service/web: {spec: {internalTrafficPolicy: Local}}}, steps: [*ready, eventually: fetch web]}
+    without-selector:
+      objects: {Service/web: {spec: {selector: null}}}
+      steps: [*ready, eventually: fetch web 2>&1 | grep refused]
     port-is-changed:
       steps:
         - *ready

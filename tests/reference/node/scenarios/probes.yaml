@@ -99,6 +99,14 @@ liveness-cannot-run:
   steps: [event: Unhealthy, status: Ready | ended]
   variants:
     unknown-port-name: {main: {livenessProbe: {tcpSocket: {port: nameless}}}}
+    no-such-command: {main: {livenessProbe: {exec: {command: [no-such-command]}}}}
+    not-executable: {main: {livenessProbe: {exec: {command: [/etc/passwd]}}}}
+
+liveness-times-out:
+  main:
+    script: exec idle
+    livenessProbe: {exec: {command: [sh, -c, "[ ! -e /work/dead ] || sleep 3600"]}, periodSeconds: 1, timeoutSeconds: 10, failureThreshold: 1}
+  steps: [wait: Ready, printed: up, touch: dead, status: ended]
 
 post-start:
   variants:
@@ -115,6 +123,15 @@ post-start:
       containers: {next: ls /work; exec idle}
       steps: [status: Ready, printed: "next:up", logs: {container: next}]
     sleep: {main: {script: exec idle, lifecycle: {postStart: {sleep: {seconds: 1}}}}, steps: [status: Ready]}
+    runs:
+      main: {script: exec idle, lifecycle: {postStart: {exec: {command: [await, go]}}}}
+      steps: [event: Started, status: main.ContainerCreating, logs: {}]
+    no-such-command:
+      spec: {terminationGracePeriodSeconds: 1}
+      main: {command: [sleep, "3600"], lifecycle: {postStart: {exec: {command: [no-such-command]}}}}
+    http-refused:
+      spec: {terminationGracePeriodSeconds: 1}
+      main: {command: [sleep, "3600"], lifecycle: {postStart: {httpGet: {port: 81}}}}
     fails:
       each: {policy: *policies, code: [0, 1]}
       spec: {restartPolicy: <policy>}

@@ -13,6 +13,12 @@ user:
     only-group:
       each: {image: [busybox, configured]}
       main: {image: "localhost/<image>:1", securityContext: {runAsGroup: 5}}
+    large: {main: {securityContext: {runAsUser: 2147483647, runAsGroup: 2147483647}}}
+    without-passwd: {main: {image: "localhost/bare:1", securityContext: {runAsUser: 1000, runAsGroup: 5}}}
+    mounted-passwd:
+      objects: {ConfigMap/users: {data: {passwd: "own:x:4321:77::/own:/bin/sh\n"}}}
+      spec: {volumes: {users: {configMap: {name: users}}}}
+      main: {securityContext: {runAsUser: 4321}, mounts: {/etc/passwd: {name: users, subPath: passwd}}}
     replaces-image: {main: {image: "localhost/grouped:1", securityContext: {runAsUser: 0}}}
     container-wins: {spec: {securityContext: {runAsUser: 1, runAsGroup: 2}}, main: {securityContext: {runAsUser: 3}}}
     supplemental: {spec: {securityContext: {runAsUser: 1000, supplementalGroups: [7, 8], fsGroup: 9}}}
@@ -73,6 +79,14 @@ sysctls:
       sysctls: [{name: net.ipv4.ip_local_port_range, value: 2000 3000}, {name: net/ipv4/ip_unprivileged_port_start, value: "500"}]
   main: cd /proc/sys/net/ipv4; cat ip_local_port_range ip_unprivileged_port_start
 
+other-sysctls:
+  main: cat /proc/sys/kernel/shm_rmid_forced /proc/sys/net/ipv4/tcp_syncookies
+  variants:
+    ipc: {spec: {securityContext: {sysctls: [{name: kernel.shm_rmid_forced, value: "1"}, {name: net.ipv4.tcp_syncookies, value: "0"}]}}}
+    invalid-value:
+      spec: {securityContext: {sysctls: [{name: net.ipv4.tcp_syncookies, value: nonsense}]}}
+      steps: [event: FailedCreatePodSandBox, status: main.ContainerCreating]
+
 kernel:
   variants:
     devices: {main: modes /dev/* | grep -v termination-log; readlink /dev/fd; readlink /dev/ptmx}
@@ -93,6 +107,17 @@ namespaces:
     await done; for kind in ipc mnt net pid uts; do grep -qF $(readlink /proc/self/ns/$kind) /work/other && echo $kind; done;
     ls /dev/shm; touch /work/compared
 
+host-namespaces:
+  each: {pid: [false, true], ipc: [false, true]}
+  spec: {hostPID: <pid>, hostIPC: <ipc>}
+  main: try '[ $PPID != 0 ]'; mounts '^/dev/(shm|mqueue)' | cut -d, -f1
+
+other-modules:
+  main: {script: privileges}
+  variants:
+    apparmor: {each: {type: [Unconfined, RuntimeDefault]}, main: {securityContext: {appArmorProfile: {type: <type>}}}, steps: [status: ended]}
+    selinux: {spec: {securityContext: {seLinuxOptions: {level: "s0:c1,c2"}}}}
+
 limits:
   main: {script: limits; cat /proc/self/oom_score_adj}
   variants:
@@ -100,4 +125,6 @@ limits:
     burstable: {main: {script: limits, resources: {requests: {cpu: 50m}, limits: {cpu: 500m, memory: 64Mi}}}}
     only-cpu-request: {main: {resources: {requests: {cpu: 50m}}}}
     tiny-cpu: {main: {script: limits, resources: {limits: {cpu: 105m}, requests: {cpu: 1m}}}}
+    more-cpu-than-the-node: {main: {script: limits, resources: {limits: {cpu: 500}, requests: {cpu: 1m}}}}
+    zero: {main: {resources: {limits: {cpu: 0, memory: 0}}}}
     tiny-memory: {main: {script: limits, resources: {limits: {memory: 5Mi}}}}

@@ -24,6 +24,10 @@ logs:
       steps: [wait: ended, logs: {}, logs: {timestamps: true}, logs: {tailLines: 2}]
     terminal: {main: {script: echo out; echo error >&2; tty, tty: true}}
     follow-until-exit: {main: echo one; sleep 3; echo two, steps: [printed: one, logs: {follow: true}]}
+    crash-loop:
+      spec: {restartPolicy: Always}
+      main: echo run $(attempt); exit 1
+      steps: [wait: main.restarts=3 main.CrashLoopBackOff, event: BackOff, logs: {}, logs: {previous: true}]
     previous-of-three:
       spec: {restartPolicy: OnFailure}
       main: n=$(attempt); echo run $n; [ $n = 3 ]
@@ -49,7 +53,9 @@ exec:
         - wait: Ready
         - exec: {command: [no-such-command]}
         - exec: {command: [/etc/passwd]}
+        - exec: {command: [no-such-command], tty: true, stdin: ""}
         - exec: {command: ["true"], container: missing}
+        - exec: "echo 'OCI runtime exec failed: only text'; exit 126"
     terminal:
       steps:
         - wait: Ready
@@ -81,3 +87,7 @@ attach:
       main: {script: 'echo up; read line; echo "got $line"; sleep 2; exit 3', stdin: true, tty: true}
       steps: [wait: Ready, printed: up, attach: {stdin: "hello\n", tty: true}, status: ended]
     ended: {main: exit 0, steps: [wait: ended, attach: {}]}
+
+unattached-stdin:
+  each: {stdin: [false, true], tty: [false, true]}
+  main: {script: "try 'timeout 10 cat'", stdin: <stdin>, tty: <tty>}

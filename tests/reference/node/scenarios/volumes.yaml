@@ -37,6 +37,11 @@ token:
     user: {spec: {securityContext: {runAsUser: 1000}}}
     fs-group: {spec: {securityContext: {runAsUser: 1000, fsGroup: 2000}}}
     different-users: {spec: {securityContext: {runAsUser: 1000}}, containers: {other: {script: exit 0, securityContext: {runAsUser: 1001}}}}
+    projected:
+      spec: {volumes: {token: {projected: {defaultMode: 0400, sources: [serviceAccountToken: {path: token, audience: own, expirationSeconds: 700}]}}}}
+      main:
+        script: modes /token; cut -d. -f2 /token/token | tr _- /+ | sed 's/$/==/' | base64 -d 2>/dev/null | grep -oE '"(aud|sub)":[^,}]*' | sort
+        mounts: {/token: token}
     lifetime:
       main: >
         cut -d. -f2 /var/run/secrets/kubernetes.io/serviceaccount/token | tr _- /+ | sed 's/$/==/' | base64 -d 2>/dev/null >/tmp/claims;
@@ -51,6 +56,8 @@ sub-path:
     missing-key: {main: {mounts: {/mounted: {name: config, subPath: missing}}}}
     created: {main: {mounts: {/mounted: {name: work, subPath: a/b}}}}
     fs-group: {spec: {securityContext: {fsGroup: 2000}}, main: {mounts: {/mounted: {name: work, subPath: a/b}}}}
+    read-only: {main: {script: try 'touch /mounted/new', mounts: {/mounted: {name: work, subPath: a, readOnly: true}}}}
+    file-over-directory: {main: {mounts: {/tmp: {name: config, subPath: one}}}}
     expression: {main: {env: [{name: PART, value: part}], mounts: {/mounted: {name: work, subPathExpr: $(PART)/x}}}}
     unknown-variable:
       main: {mounts: {/mounted: {name: work, subPathExpr: $(MISSING)}}}
@@ -72,6 +79,26 @@ mounts:
     memory-limited-by-pod:
       spec: {volumes: {memory: {emptyDir: {medium: Memory}}}}
       main: {script: "df -k /memory | awk '{print $2}'", mounts: {/memory: memory}, resources: {limits: {memory: 48Mi}}}
+    unusual-path: {main: {script: "ls -d /a*", mounts: {"/a b,c:d/": other}}}
+    twice: {main: {script: touch /a/new; ls /b; try 'touch /b/new', mounts: {/a: other, /b: {name: other, readOnly: true}}}}
+    same-path: {main: {script: touch /a/new; ls /work, mounts: {/a: other, /a/: work}}, steps: [status: ended | main.CreateContainerError]}
+    in-config-map:
+      objects: *objects
+      spec: {volumes: {config: {configMap: {name: config}}}}
+      main: {script: ls /a; try 'touch /a/b/new', mounts: {/a: config, /a/b: other}}
+    token-in-secret:
+      objects: *objects
+      spec: {automountServiceAccountToken: true, volumes: {secret: {secret: {secretName: secret}}}}
+      main: {script: ls /var/run/secrets /var/run/secrets/*/*, mounts: {/var/run/secrets: secret}}
+    in-read-only-volume:
+      main: {script: ls /a, mounts: {/a: {name: other, readOnly: true}, /a/b: work}}
+    file-in-config-map:
+      objects: *objects
+      spec: {volumes: {config: {configMap: {name: config}}, secret: {secret: {secretName: secret}}}}
+      main: {script: cat /a/new, mounts: {/a: config, /a/new: {name: secret, subPath: password}}}
+    propagation: {main: {script: "grep ' /other ' /proc/self/mountinfo | grep -c shared; true", mounts: {/other: {name: other, mountPropagation: HostToContainer}}}}
+    recursive-read-only: {main: {script: try 'touch /other/new', mounts: {/other: {name: other, readOnly: true, recursiveReadOnly: Disabled}}}}
+    host-device: {spec: {volumes: {device: {hostPath: {path: /dev/zero, type: CharDevice}}}}, main: {script: head -c 3 /zero | wc -c, mounts: {/zero: device}}}
     unused: {spec: {volumes: {unused: {configMap: {name: missing}}}}, main: exit 0}
 
 cannot-mount:
@@ -97,6 +124,14 @@ updated:
     - patch: {configmaps/config: {data: {one: changed, two: null}}, pods/test: {metadata: {labels: {new: label}}}}
     - eventually: grep -q changed /config/one && grep new /labels/labels && ls /config && cat /one
 
+optional-source:
+  spec: {volumes: {config: {configMap: {name: later, optional: true, items: [{key: one, path: one}, {key: two, path: two}]}}}}
+  main: {script: exec idle, mounts: {/config: config}}
+  steps:
+    - wait: Ready
+    - create: {ConfigMap/later: {data: {one: "1"}}}
+    - eventually: cat /config/one && ls /config
+
 restart-keeps-volumes-only:
   spec: {restartPolicy: OnFailure}
   main: ls /tmp /dev/shm; touch /tmp/lost /dev/shm/kept; [ $(attempt) = 2 ]
@@ -105,7 +140,8 @@ restart-keeps-volumes-only:
 evicted:
   each: {code: [0, 1]}
   main: {script: exec idle 'exit <code>'}
-  steps: [printed: up, exec: head -c 3000000 /dev/zero >/work/large, status: ended main.terminated]
+  # A kubelet may remove the container before it has read the exit code. Such a run is not recorded.
+  steps: [printed: up, exec: head -c 3000000 /dev/zero >/work/large, status: ended main.Completed | ended main.Error]
   variants:
     size-limit: {spec: {volumes: {work: {emptyDir: {sizeLimit: 1Mi}}}}}
     storage-limit: {main: {resources: {limits: {ephemeral-storage: 1Mi}}}}

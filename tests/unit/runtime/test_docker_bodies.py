@@ -1,12 +1,15 @@
 """What Docker is told of a pod's wishes: namespaces, privileges, devices, cgroups."""
 
+from functools import partial
+
 import pytest
 
 from windlass.plugin.interfaces.runtime import ContainerConfig, ContainerResources, Device, Mount, SandboxConfig
 from windlass_runtime import pod_cgroups
-from windlass_runtime.docker import translate
+from windlass_runtime.docker import mount_check, translate
 from windlass_runtime.docker.translate import Place
 from windlass_runtime.linux import capabilities
+from windlass_runtime.linux.rootfs import propagation_of
 
 PLACE = Place("n", 0, sandbox_id="sb")
 
@@ -60,6 +63,19 @@ def test_identity_and_devices():
     assert found["Devices"] == [{"PathOnHost": "/dev/a", "PathInContainer": "/dev/b", "CgroupPermissions": "r"}]
     assert (found["CapAdd"], found["CapDrop"]) == (["NET_ADMIN"], ["ALL"])
     assert found["Mounts"][0]["BindOptions"] == {"Propagation": "rshared"}
+
+
+def test_the_last_mount_at_a_path_wins():
+    assert [one["Source"] for one in host(mounts=(Mount("/first", "/a"), Mount("/last", "/a/")))["Mounts"]] == ["/last"]
+
+
+@pytest.mark.parametrize(("tags", "expected"), [("", "private"), ("shared:1 ", "rslave"), ("master:1 ", "rslave")])
+async def test_a_slave_of_a_private_mount_is_private(tags, expected, tmp_path, monkeypatch):
+    table = tmp_path / "mountinfo"
+    table.write_text(f"1 0 8:1 / / rw shared:9 - ext4 sda1 rw\n2 1 8:2 / /data rw {tags}- ext4 sda2 rw\n")
+    monkeypatch.setattr(mount_check, "propagation_of", partial(propagation_of, table=table))
+    mount = await mount_check.with_possible_propagation(Mount("/data/a", "/a", propagation="rslave"))
+    assert mount.propagation == expected
 
 
 @pytest.mark.parametrize(

@@ -219,6 +219,7 @@ class DockerDriver:
         if sandbox is None:
             raise RuntimeDriverError(f"sandbox {sandbox_id[:12]} not found", reason="CreateContainerError")
         place = translate.place_in(sandbox, replace(self._place, seccomp=await read_profile(config.seccomp_profile)))
+        config = replace(config, mounts=[await mount_check.with_possible_propagation(one) for one in config.mounts])
         body = translate.container_body(await self._users.apply_group_policy(config), place)
         async with self._slots.take():
             try:

@@ -1,5 +1,6 @@
 """Translates CRI configurations to Docker request bodies, and inspect results to CRI statuses. Pure."""
 
+import posixpath
 import re
 from collections.abc import Mapping
 from dataclasses import dataclass, field, replace
@@ -188,6 +189,8 @@ def ulimit(name: str, limits: str) -> dict[str, Any]:
 def host_config(config: ContainerConfig, place: Place) -> dict[str, Any]:
     """Build a container's HostConfig: it lives in its sandbox's network and ipc namespaces."""
     sandbox = f"container:{place.sandbox_id}"
+    # A later mount covers an earlier one at the same path, which Docker would reject.
+    visible = {posixpath.normpath(mount.container_path): mount for mount in config.mounts}
     host: dict[str, Any] = {
         "NetworkMode": sandbox,
         "IpcMode": "host" if place.host_ipc else sandbox,
@@ -196,7 +199,7 @@ def host_config(config: ContainerConfig, place: Place) -> dict[str, Any]:
         "Privileged": config.privileged,
         "ReadonlyRootfs": config.readonly_rootfs,
         **capability_options(config, place.withheld),
-        "Mounts": [_mount(m) for m in config.mounts],
+        "Mounts": [_mount(mount) for mount in visible.values()],
         "CgroupParent": place.cgroup_parent,
         "SecurityOpt": security_options(config, place.seccomp),
         **DAEMON_OVERRIDES,

@@ -55,7 +55,7 @@ def enter(directory: Path, config: Mapping[str, Any]) -> None:
 
 
 def _copy_of_host_path(mount: Mapping[str, Any]) -> int:
-    if mount.get("propagation") == "rshared" and not is_shared(mount["host_path"]):
+    if mount.get("propagation") == "rshared" and "shared" not in propagation_of(mount["host_path"]):
         raise OSError(f"path {mount['host_path']} is mounted on a file system that is not shared")
     with sys_.describing(f"cannot mount {mount['host_path']} at {mount['container_path']}"):
         return sys_.clone_mount(mount["host_path"])
@@ -71,16 +71,16 @@ def _copy_of_image_path(root: int, path: str) -> int:
             os.close(place)
 
 
-def is_shared(path: str, table: Path = Path("/proc/self/mountinfo")) -> bool:
-    """Return whether the mount that contains a path has shared propagation."""
+def propagation_of(path: str, table: Path = Path("/proc/self/mountinfo")) -> set[str]:
+    """Return the tags of the mount that contains a path: `shared`, `master` for a slave, or none if it is private."""
     real = os.path.realpath(path)
-    best, shared = "", False
+    best, tags = "", set()
     for line in table.read_text().splitlines():
         fields = line.split(" ")
         place = re.sub(r"\\([0-7]{3})", lambda octal: chr(int(octal[1], 8)), fields[4])
         if (real == place or real.startswith(place.rstrip("/") + "/")) and len(place) >= len(best):
-            best, shared = place, any(option.startswith("shared:") for option in fields[6 : fields.index("-")])
-    return shared
+            best, tags = place, {option.partition(":")[0] for option in fields[6 : fields.index("-")]}
+    return tags
 
 
 def _overlay(directory: Path, root: Path, lower: str, layers: Path) -> None:

@@ -1,18 +1,23 @@
 """Public rules of PersistentVolumes, claims, StorageClasses, attachments and snapshots."""
 
 from windlass.apis.core.v1.volumes.access_modes import BETA_CLASS, storage_class_of
-from windlass.apis.core.v1.volumes.claimed_volumes import (
+from windlass.apis.core.v1.volumes.annotations import (
     BIND_COMPLETED,
     MADE_BY_NODE,
-    NO_PROVISIONER,
     PROVISIONED_BY,
+    SELECTED_NODE,
+    STORAGE_PROVISIONER,
+    annotations,
+)
+from windlass.apis.core.v1.volumes.persistent_volume_claim_validation import requested_storage
+from windlass.apis.snapshot.v1 import CONTENT_FINALIZER, IS_DEFAULT, RESTORED_CONTENT
+from windlass.apis.storage.v1.storage_class import is_default_class
+from windlass.rules.claimed_volumes import (
+    NO_PROVISIONER,
     PROVISIONER_FINALIZER,
     PROVISIONER_NODE,
     READ_WRITE_ONCE_POD,
-    SELECTED_NODE,
-    STORAGE_PROVISIONER,
     WAIT_FOR_FIRST_CONSUMER,
-    annotations,
     claim_of,
     claims_of,
     fits_node,
@@ -22,9 +27,11 @@ from windlass.apis.core.v1.volumes.claimed_volumes import (
     node_terms,
     storage_of,
 )
-from windlass.apis.core.v1.volumes.matching import (
+from windlass.rules.volume_attaching import attachment_name, driver_of, is_attach_required, unique_name
+from windlass.rules.volume_matching import (
     BOUND_BY_CONTROLLER,
     claim_ref,
+    content_to_restore,
     default_class,
     find_volume,
     free_volumes,
@@ -34,7 +41,3 @@ from windlass.apis.core.v1.volumes.matching import (
     mismatch,
     requested,
 )
-from windlass.apis.core.v1.volumes.persistent_volume_claim_validation import requested_storage
-from windlass.apis.snapshot.v1 import CONTENT_FINALIZER, IS_DEFAULT, RESTORED_CONTENT, content_to_restore
-from windlass.apis.storage.v1.attaching import attachment_name, driver_of, is_attach_required, unique_name
-from windlass.apis.storage.v1.storage_class import is_default_class

@@ -9,7 +9,7 @@ from dataclasses import dataclass, field
 
 from windlass import Obj
 from windlass.apimachinery.quantity import int_value
-from windlass.apis.core.v1.pods.resources import pod_limits, pod_requests
+from windlass.rules.pod_resources import pod_limits, pod_requests
 from windlass_hostagent.pod_fields import declared_containers
 from windlass_hostagent.static.manifest import MIRROR, SOURCE
 

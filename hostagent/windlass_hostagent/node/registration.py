@@ -14,10 +14,10 @@ from windlass import (
     Obj,
     WindlassError,
 )
-from windlass.apis.core.v1.volumes.claimed_volumes import PROVISIONER_NODE
 from windlass.apis.resources import NODES
 from windlass.errors import UnauthorizedError
 from windlass.logs import get_logger
+from windlass.rules.claimed_volumes import PROVISIONER_NODE
 from windlass_hostagent.node.peers import pod_cidrs
 
 RETRY_SECONDS = 1.0

@@ -8,9 +8,9 @@ from typing import Protocol
 
 from windlass import Obj
 from windlass.apis.core.v1.containers.resource_validation import is_extended
-from windlass.apis.core.v1.placement.node_selection import matches_node
-from windlass.apis.core.v1.pods.resources import pod_requests, resource_amount
 from windlass.plugin.interfaces.cluster_view import HostPort, Taint, Toleration
+from windlass.rules.node_selection import matches_node
+from windlass.rules.pod_resources import pod_requests, resource_amount
 from windlass_hostagent.pod_fields import declared_containers
 from windlass_hostagent.pods.config.security import UNCONFINED, apparmor_of, effective
 from windlass_hostagent.pods.config.sysctls import forbidden

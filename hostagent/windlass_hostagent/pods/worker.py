@@ -12,10 +12,10 @@ from typing import Any
 
 from windlass import ApiError, NetworkDriverError, Obj, RuntimeDriverError, VolumeDriverError
 from windlass.aio import Deadline, Interrupt, every, first, wait_event, yield_to_loop
-from windlass.apis.core.v1.pods.resources import pod_requests
 from windlass.clock import parse_rfc3339, rfc3339
 from windlass.logs import get_logger
 from windlass.plugin.interfaces.runtime import SandboxStatus
+from windlass.rules.pod_resources import pod_requests
 from windlass_hostagent.failpoints import fail_point
 from windlass_hostagent.pod_fields import is_terminal, restart_policy
 from windlass_hostagent.pods.context import AgentContext

@@ -11,11 +11,11 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 from windlass import Clock, NetworkDriverError, Obj
 from windlass.aio import first, wait_event
 from windlass.apimachinery.meta import namespaced_name
-from windlass.apis.networking.policy_peers import PEER_LABEL, POLICY_LABEL
 from windlass.logs import get_logger
 from windlass.objects import Selection, from_label_selector
 from windlass.plugin.interfaces.degradation import Degradation, DegradedCondition
 from windlass.plugin.interfaces.policy import PolicyDriver, PolicyKey, PolicyState
+from windlass.rules.policy_peers import PEER_LABEL, POLICY_LABEL
 from windlass_hostagent.damage import follow_damage
 from windlass_hostagent.degraded import Degradations
 from windlass_hostagent.pod_fields import is_terminal, pod_ips

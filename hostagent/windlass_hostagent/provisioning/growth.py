@@ -12,11 +12,11 @@ from typing import Any
 from windlass import Clock, Obj, VolumeDriverError
 from windlass.apimachinery.meta import set_condition
 from windlass.apimachinery.quantity import from_bytes
-from windlass.apis.core.v1.volumes.claimed_volumes import is_bound, is_claimed_by, storage_of
-from windlass.apis.core.v1.volumes.matching import capacity, requested
 from windlass.apis.resources import PERSISTENTVOLUMECLAIMS, PERSISTENTVOLUMES
 from windlass.clock import rfc3339
 from windlass.plugin.interfaces.volume import NodeVolumeExpander, VolumeExpander
+from windlass.rules.claimed_volumes import is_bound, is_claimed_by, storage_of
+from windlass.rules.volume_matching import capacity, requested
 from windlass_hostagent.driver_calls import PROVISION_SECONDS, call_driver
 
 PENDING = "FileSystemResizePending"

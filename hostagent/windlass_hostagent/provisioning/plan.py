@@ -9,18 +9,17 @@ from windlass import Obj, VolumeDriverError
 from windlass.apimachinery.meta import is_being_deleted
 from windlass.apimachinery.quantity import from_bytes
 from windlass.apis.core.v1.volumes.access_modes import storage_class_of
-from windlass.apis.core.v1.volumes.claimed_volumes import (
+from windlass.apis.core.v1.volumes.annotations import (
     MADE_BY_NODE,
     PROVISIONED_BY,
-    PROVISIONER_FINALIZER,
     SELECTED_NODE,
     STORAGE_PROVISIONER,
-    WAIT_FOR_FIRST_CONSUMER,
     annotations,
 )
-from windlass.apis.core.v1.volumes.matching import capacity, claim_ref, requested
-from windlass.apis.snapshot.v1 import RESTORED_CONTENT, content_to_restore
+from windlass.apis.snapshot.v1 import RESTORED_CONTENT
 from windlass.plugin.interfaces.volume import CreatedVolume, CreateVolumeRequest
+from windlass.rules.claimed_volumes import PROVISIONER_FINALIZER, WAIT_FOR_FIRST_CONSUMER
+from windlass.rules.volume_matching import capacity, claim_ref, content_to_restore, requested
 
 
 class Reclaim(Enum):

@@ -11,19 +11,13 @@ from typing import Any
 from windlass import AlreadyExistsError, NotFoundError, Obj, VolumeDriverError
 from windlass.apimachinery.meta import key_of
 from windlass.apis.core.v1.volumes.access_modes import storage_class_of
-from windlass.apis.core.v1.volumes.claimed_volumes import (
-    MADE_BY_NODE,
-    PROVISIONED_BY,
-    PROVISIONER_FINALIZER,
-    PROVISIONER_NODE,
-    SELECTED_NODE,
-    annotations,
-)
-from windlass.apis.core.v1.volumes.matching import claim_ref
+from windlass.apis.core.v1.volumes.annotations import MADE_BY_NODE, PROVISIONED_BY, SELECTED_NODE, annotations
 from windlass.apis.resources import PERSISTENTVOLUMECLAIMS, PERSISTENTVOLUMES, STORAGECLASSES, VOLUMESNAPSHOTCONTENTS
 from windlass.client import Informer, WorkQueue, reconcile_loop
 from windlass.logs import get_logger
 from windlass.plugin.interfaces.volume import CreatedVolume, CreateVolumeRequest, VolumeProvisioner
+from windlass.rules.claimed_volumes import PROVISIONER_FINALIZER, PROVISIONER_NODE
+from windlass.rules.volume_matching import claim_ref
 from windlass_hostagent.driver_calls import PROVISION_SECONDS, UnknownOutcomeError, call_driver
 from windlass_hostagent.pods.context import AgentContext
 from windlass_hostagent.provisioning.growth import VolumeGrowth

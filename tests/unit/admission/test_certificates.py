@@ -4,9 +4,9 @@ from cryptography import x509
 from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec
 
-from windlass.apis.certificates.subject import subject_of
 from windlass.auth.authn.authenticators import CertificateAuthenticator
 from windlass.plugin.interfaces.authn import Credentials
+from windlass.rules.certificate_subject import subject_of
 
 
 def test_of_two_common_names_the_one_is_judged_that_counts():

@@ -4,7 +4,6 @@ import asyncio
 
 import pytest
 
-from windlass.apis.core.v1.quota.charges import pending_charges
 from windlass.apis.resources import (
     CONFIGMAPS,
     DEPLOYMENTS,
@@ -15,6 +14,7 @@ from windlass.apis.resources import (
     SERVICES,
 )
 from windlass.errors import ForbiddenError, NotFoundError
+from windlass.rules.quota_charges import pending_charges
 from windlass_controllers.resourcequota.controller import ResourceQuotaController
 
 

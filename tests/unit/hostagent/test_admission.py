@@ -6,8 +6,8 @@ import pytest
 
 from tests.support.agent import make_pod
 from tests.support.pods import build_pod
-from windlass.apis.core.v1.pods.resources import pod_requests
 from windlass.apis.resources import NODES, PODS
+from windlass.rules.pod_resources import pod_requests
 from windlass_hostagent.pod_fields import is_terminal
 from windlass_hostagent.pods.admission import refusal
 

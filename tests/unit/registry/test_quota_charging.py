@@ -9,7 +9,6 @@ import pytest
 from structlog.testing import capture_logs
 
 from windlass.admission.chain import AdmissionChain
-from windlass.apis.core.v1.quota.charges import pending_charges
 from windlass.apis.scheme import builtin_scheme
 from windlass.errors import (
     AlreadyExistsError,
@@ -24,6 +23,7 @@ from windlass.registry.backend import Backend, CacheReader
 from windlass.registry.generic.continuation import Snapshots
 from windlass.registry.options import Body, Patch, RequestContext, Target
 from windlass.registry.registry import Registry
+from windlass.rules.quota_charges import pending_charges
 from windlass.store.cache.watchcache import WatchCache
 from windlass.store.memory import MemoryStore
 from windlass.testing.clock import FakeClock

@@ -1,16 +1,13 @@
 """policy/v1: PodDisruptionBudgets and Evictions."""
 
 import re
-from collections.abc import Mapping
 from datetime import datetime
 from typing import Any
 
 from windlass.apimachinery.field_errors import invalid
-from windlass.apimachinery.meta import set_condition
 from windlass.apimachinery.names import validate_path_segment
 from windlass.apimachinery.schema import Int, IntOrString, MapOf, MergedList, Nested, ObjectSchema, Str, Time
 from windlass.apimachinery.scheme import Column, KindDefinition, Strategy
-from windlass.apimachinery.selectors import from_label_selector
 from windlass.apimachinery.table import AGE
 from windlass.apimachinery.types import Obj
 from windlass.apis.apps.v1.deployment import validate_bound
@@ -23,8 +20,6 @@ from windlass.errors import FieldError
 OPENAPI_PREFIX = "io.k8s.api.policy.v1"
 ALWAYS_ALLOW = "AlwaysAllow"
 IF_HEALTHY_BUDGET = "IfHealthyBudget"
-DISRUPTION_ALLOWED = "DisruptionAllowed"
-SYNC_FAILED = "SyncFailed"
 COUNTS = ("currentHealthy", "desiredHealthy", "disruptionsAllowed", "expectedPods")
 
 
@@ -74,26 +69,6 @@ class PodDisruptionBudget(ApiObject):
 
     spec = Nested("Protected pods and their required availability.", PodDisruptionBudgetSpec)
     status = Nested("Observed state of the budget.", PodDisruptionBudgetStatus)
-
-
-def covers(budget: Mapping[str, Any], pod: Mapping[str, Any]) -> bool:
-    """Return whether a PodDisruptionBudget selects a pod."""
-    metadata, selector = pod["metadata"], (budget.get("spec") or {}).get("selector")
-    same = budget["metadata"].get("namespace") == metadata.get("namespace")
-    return same and from_label_selector(selector).matches(metadata.get("labels") or {})
-
-
-def disruption_condition(status: Mapping[str, Any], generation: int, now: str) -> list[Obj]:
-    """Return the conditions of a status whose `disruptionsAllowed` was just counted."""
-    allowed = int(status.get("disruptionsAllowed") or 0) > 0
-    condition = {
-        "type": DISRUPTION_ALLOWED,
-        "status": "True" if allowed else "False",
-        "reason": "SufficientPods" if allowed else "InsufficientPods",
-        "message": "",
-        "observedGeneration": generation,
-    }
-    return set_condition(status.get("conditions"), condition, now)
 
 
 def _bound(name: str) -> Any:

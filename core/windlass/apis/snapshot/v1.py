@@ -1,6 +1,6 @@
 """snapshot.storage.k8s.io/v1: volume snapshots, compatible with Kubernetes' snapshot controller."""
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Mapping
 from typing import Any
 
 from windlass.apimachinery import names
@@ -11,7 +11,7 @@ from windlass.apimachinery.table import AGE
 from windlass.apimachinery.types import Obj
 from windlass.apis.builtin import builtin_kind
 from windlass.apis.core.v1.references import ObjectReference
-from windlass.apis.core.v1.volumes.claimed_volumes import MADE_BY_NODE, annotations
+from windlass.apis.core.v1.volumes.annotations import MADE_BY_NODE, annotations
 from windlass.apis.meta.v1 import ApiObject
 from windlass.apis.resources import VOLUMESNAPSHOTCLASSES, VOLUMESNAPSHOTCONTENTS, VOLUMESNAPSHOTS
 from windlass.errors import FieldError
@@ -22,14 +22,6 @@ CONTENT_FINALIZER = "snapshot.storage.kubernetes.io/volumesnapshotcontent-bound-
 POLICIES = ("Delete", "Retain")
 RESTORED_CONTENT = "windlass.dev/snapshot-content"
 """A claim annotation: the content of the snapshot in its dataSource. The binder sets it, because nodes cannot read snapshots."""
-
-
-def content_to_restore(contents: Iterable[Obj], name: str) -> Obj | None:
-    """Return the content that the annotation names, once it is ready. Other contents belong to earlier snapshots of that name."""
-    found = next((one for one in contents if one["metadata"]["name"] == name), None)
-    return found if found and (found.get("status") or {}).get("readyToUse") else None
-
-
 GROUP = "snapshot.storage.k8s.io"
 OPENAPI_PREFIX = "io.k8s.storage.snapshot.v1"
 

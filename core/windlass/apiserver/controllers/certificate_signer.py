@@ -8,7 +8,6 @@ from typing import Any
 
 from windlass.aio.fairness import each
 from windlass.apimachinery.types import Obj
-from windlass.apis.certificates.subject import subject_of
 from windlass.apis.certificates.v1 import GROUP, KINDS, conditions_of
 from windlass.clock import rfc3339
 from windlass.errors import ApiError, FieldError, StoreUnavailableError, UnknownOutcomeError
@@ -17,6 +16,7 @@ from windlass.plugin.interfaces.authn import UserInfo
 from windlass.registry.backend import Backend
 from windlass.registry.generic.update import modify
 from windlass.registry.options import RequestContext, Target
+from windlass.rules.certificate_subject import subject_of
 
 INTERVAL_SECONDS = 1.0
 LIFETIME_SECONDS = 365 * 86400

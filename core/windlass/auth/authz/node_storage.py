@@ -4,9 +4,10 @@ from collections.abc import Iterator, Mapping
 from typing import Any
 
 from windlass.apimachinery.selectors import parse_field_selector
-from windlass.apis.core.v1.volumes.claimed_volumes import MADE_BY_NODE, SELECTED_NODE, annotations, claims_of
+from windlass.apis.core.v1.volumes.annotations import MADE_BY_NODE, SELECTED_NODE, annotations
 from windlass.errors import BadRequestError
 from windlass.plugin.interfaces.authn import Attributes, Decision, ObjectReader
+from windlass.rules.claimed_volumes import claims_of
 
 CONTENTS, ATTACHMENTS = "volumesnapshotcontents", "volumeattachments"
 STORAGE = frozenset({

@@ -7,7 +7,6 @@ They are ordinary objects. Each start of an API server restores their missing ru
 from collections.abc import Iterator, Mapping, Sequence
 
 from windlass.apimachinery.types import Obj
-from windlass.apis.rbac.aggregation import aggregated_rules
 from windlass.apis.rbac.v1 import GROUP
 from windlass.auth.ingress import INGRESS_NODE_ROLE, INGRESS_USER
 from windlass.auth.rbac.builders import (
@@ -23,6 +22,7 @@ from windlass.auth.rbac.builders import (
     subject,
 )
 from windlass.auth.rbac.rules import RuleSet, missing
+from windlass.rules.role_aggregation import aggregated_rules
 
 AGGREGATE = "rbac.authorization.k8s.io/aggregate-to-"
 WRITE = "create delete deletecollection patch update"

@@ -14,8 +14,6 @@ from typing import Any
 from windlass.aio.fairness import offload
 from windlass.apimachinery.scheme import KindDefinition
 from windlass.apimachinery.types import Obj
-from windlass.apis.core.v1.quota.charges import ChargeRequest, QuotaExceededError, charge, refund
-from windlass.apis.core.v1.quota.usage import CLAIMS, IGNORED, SERVICES
 from windlass.errors import ApiError, RevisionMismatchError, StoreUnavailableError, UnknownOutcomeError
 from windlass.logs import get_logger
 from windlass.registry.backend import Backend
@@ -23,6 +21,8 @@ from windlass.registry.commit import commit_update, with_revision
 from windlass.registry.current import Current, load
 from windlass.registry.errors import conflict, forbidden
 from windlass.registry.options import RequestContext, Target, Written
+from windlass.rules.quota_charges import ChargeRequest, QuotaExceededError, charge, refund
+from windlass.rules.quota_usage import CLAIMS, IGNORED, SERVICES
 
 QUOTAS = "resourcequotas"
 GROWING = frozenset({SERVICES, CLAIMS})

@@ -8,8 +8,8 @@ import orjson
 
 from windlass.apimachinery.selectors import from_label_selector
 from windlass.apimachinery.types import Obj
-from windlass.apis.core.v1.placement.node_selection import matches_node
-from windlass.apis.core.v1.pods.resources import CPU, pod_requests, resource_amount
+from windlass.rules.node_selection import matches_node
+from windlass.rules.pod_resources import CPU, pod_requests, resource_amount
 from windlass.store.interface import Change, ChangeType, Progress, Store
 
 PODS, NODES, HOST = "core/pods/", "core/nodes/", "kubernetes.io/hostname"

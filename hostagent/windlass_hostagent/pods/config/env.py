@@ -7,7 +7,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 
 from windlass import Obj
-from windlass.apis.core.v1.containers import downward_values
+from windlass.rules import downward_values
 
 REFERENCE = re.compile(r"\$\$|\$\(([^)]*)\)")
 

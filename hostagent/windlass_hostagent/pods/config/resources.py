@@ -6,8 +6,8 @@ from windlass import Obj
 from windlass.apimachinery.memoize import once_for_equals
 from windlass.apimachinery.quantity import cpu_millis, int_value
 from windlass.apis.core.v1.pods.qos import pod_qos_class
-from windlass.apis.core.v1.pods.resources import pod_limits, pod_requests
 from windlass.plugin.interfaces.runtime import ContainerResources
+from windlass.rules.pod_resources import pod_limits, pod_requests
 from windlass_hostagent.pod_fields import declared_containers, is_terminal
 
 OOM_GUARANTEED = -997

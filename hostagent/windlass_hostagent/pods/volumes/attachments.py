@@ -11,8 +11,8 @@ from typing import Any
 
 from windlass import ApiError, Clock, Obj, VolumeDriverError
 from windlass.apis.resources import NODES
-from windlass.apis.storage.v1.attaching import METADATA, attachment_name, driver_of, is_attach_required, unique_name
 from windlass.logs import get_logger
+from windlass.rules.volume_attaching import METADATA, attachment_name, driver_of, is_attach_required, unique_name
 
 RETRY_SECONDS = 5.0
 log = get_logger(__name__)

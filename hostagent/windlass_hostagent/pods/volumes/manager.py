@@ -11,12 +11,12 @@ from typing import Any
 from windlass import ApiError, Clock, Obj, RuntimeDriverError, VolumeDriverError
 from windlass.aio import every, wait_event
 from windlass.aio.timeouts import clock_jump
-from windlass.apis.core.v1.volumes.claimed_volumes import claim_of, source_of
 from windlass.logs import get_logger
 from windlass.plugin.hostfs import beneath, trees
 from windlass.plugin.hostfs.threads import in_own_thread
 from windlass.plugin.interfaces.runtime import Device, Mount
 from windlass.plugin.interfaces.volume import NodeVolumeDriver, Published, PublishRequest, VolumeAccess
+from windlass.rules.claimed_volumes import claim_of, source_of
 from windlass_hostagent.driver_calls import MOUNT_SECONDS, call_driver
 from windlass_hostagent.fetch import Key, ObjectFetcher
 from windlass_hostagent.pod_fields import used_volumes

@@ -15,9 +15,9 @@ from typing import Any
 from weakref import WeakValueDictionary
 
 from windlass import Obj, VolumeDriverError
-from windlass.apis.core.v1.volumes.claimed_volumes import READ_WRITE_ONCE_POD
 from windlass.plugin.hostfs.files import write_atomically
 from windlass.plugin.interfaces.volume import NodeVolumeDriver
+from windlass.rules.claimed_volumes import READ_WRITE_ONCE_POD
 from windlass_hostagent.driver_calls import MOUNT_SECONDS, call_driver
 
 CLAIMS, STAGING = "claims", "staging"

@@ -9,7 +9,7 @@ from hypothesis import strategies as st
 from tests.support.pods import build_pod
 from windlass.apimachinery.quantity import compare
 from windlass.apis.core.v1.pods.quantities import minus, plus, pod_amounts
-from windlass.apis.core.v1.quota.charges import (
+from windlass.rules.quota_charges import (
     EXPIRES_SECONDS,
     ChargeRequest,
     QuotaExceededError,
@@ -18,7 +18,7 @@ from windlass.apis.core.v1.quota.charges import (
     recount,
     refund,
 )
-from windlass.apis.core.v1.quota.usage import PODS, SERVICES, usage_of
+from windlass.rules.quota_usage import PODS, SERVICES, usage_of
 
 NOW = datetime(2026, 1, 1, 12, 0, 0, tzinfo=UTC)
 

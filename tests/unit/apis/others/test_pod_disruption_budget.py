@@ -1,6 +1,6 @@
 import pytest
 
-from windlass.apis.policy.v1 import covers, disruption_condition
+from windlass.rules.disruption_budgets import covers, disruption_condition
 
 
 @pytest.fixture

@@ -4,9 +4,9 @@ import asyncio
 
 import pytest
 
-from windlass.apis.networking.policy_peers import PEER_LABEL, POLICY_LABEL, all_pod_peers
 from windlass.apis.resources import ENDPOINTSLICES, NAMESPACES, NETWORKPOLICIES, PODS
 from windlass.errors import NetworkDriverError
+from windlass.rules.policy_peers import PEER_LABEL, POLICY_LABEL, all_pod_peers
 from windlass.testing.policy import FakePolicies
 from windlass_controllers.garbagecollector.controller import GarbageCollector
 from windlass_controllers.networkpolicy.controller import NetworkPolicyController

@@ -6,7 +6,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from tests.support.sizes import examples
-from windlass.apis.storage.v1.attaching import unique_name
+from windlass.rules.volume_attaching import unique_name
 from windlass_controllers.attachdetach.plan import plan_attachments
 
 NODES = ("n1", "n2")

@@ -6,7 +6,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from tests.support.sizes import examples
-from windlass.apis.core.v1.volumes.matching import claim_ref, find_volume, is_free
+from windlass.rules.volume_matching import claim_ref, find_volume, is_free
 from windlass_controllers.persistentvolume.plan import View, plan_claim, plan_volume
 
 NOW = "2026-01-01T00:00:00Z"

@@ -5,8 +5,8 @@ from dataclasses import replace
 
 import pytest
 
-from windlass.apis.core.v1.volumes.matching import find_volume
 from windlass.apis.resources import PERSISTENTVOLUMECLAIMS, PERSISTENTVOLUMES
+from windlass.rules.volume_matching import find_volume
 from windlass_controllers.persistentvolume.plan import View, plan_claim, plan_volume
 from windlass_controllers.persistentvolume.steps import NOTHING
 

@@ -8,7 +8,6 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from tests.support.agent import extension, make_pod
-from windlass.apis.core.v1.pods.resources import pod_requests
 from windlass.apis.resources import NODES, PODS
 from windlass.config import PluginsConfig
 from windlass.errors import ConfigError
@@ -16,6 +15,7 @@ from windlass.plugin import hookspecs
 from windlass.plugin.interfaces.devices import DeviceAllocation, DeviceInfo
 from windlass.plugin.interfaces.runtime import Device, Mount
 from windlass.plugin.loading.manager import PluginManager
+from windlass.rules.pod_resources import pod_requests
 from windlass.testing.conformance.devices import DeviceConformance
 from windlass_hostagent.devices import manager
 from windlass_hostagent.devices.files import DeviceFiles

@@ -5,10 +5,10 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from windlass.apimachinery.quantity import int_value
-from windlass.apis.core.v1.volumes.claimed_volumes import fits_node, is_claimed_by
 from windlass.apis.core.v1.volumes.persistent_volume import KINDS
 from windlass.errors import VolumeDriverError
 from windlass.plugin.interfaces.volume import CreatedVolume
+from windlass.rules.claimed_volumes import fits_node, is_claimed_by
 from windlass_hostagent.provisioning.plan import (
     PROVISIONER_FINALIZER,
     Reclaim,

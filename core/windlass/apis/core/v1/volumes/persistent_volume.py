@@ -13,7 +13,7 @@ from windlass.apis.core.v1.placement.affinity import NodeSelector
 from windlass.apis.core.v1.references import ObjectReference
 from windlass.apis.core.v1.volumes import cloud, network
 from windlass.apis.core.v1.volumes.access_modes import UNSET, short_modes, shown_phase, shown_storage, storage_class_of
-from windlass.apis.core.v1.volumes.claimed_volumes import MADE_BY_NODE, annotations
+from windlass.apis.core.v1.volumes.annotations import MADE_BY_NODE, annotations
 from windlass.apis.core.v1.volumes.persistent_volume_sources import (
     AzureFilePersistentVolumeSource,
     CephFSPersistentVolumeSource,

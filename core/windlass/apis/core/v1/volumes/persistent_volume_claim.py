@@ -8,8 +8,8 @@ from windlass.apimachinery.types import Obj
 from windlass.apis.builtin import builtin_kind
 from windlass.apis.core.v1.gated_fields import drop_fields
 from windlass.apis.core.v1.volumes.access_modes import UNSET, short_modes, shown_phase, shown_storage, storage_class_of
+from windlass.apis.core.v1.volumes.annotations import SELECTED_NODE, annotations
 from windlass.apis.core.v1.volumes.claim import PersistentVolumeClaimSpec
-from windlass.apis.core.v1.volumes.claimed_volumes import SELECTED_NODE, annotations
 from windlass.apis.core.v1.volumes.persistent_volume_claim_validation import (
     is_claim_or_snapshot,
     normalize_data_sources,

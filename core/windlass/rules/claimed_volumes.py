@@ -1,17 +1,11 @@
 """Which claims a pod uses, whether they are bound, and where their volumes can be used. Pure."""
 
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Collection, Sequence
 
 from windlass.apimachinery.quantity import int_value
 from windlass.apimachinery.types import ObjView
-from windlass.apis.core.v1.placement.node_selection import matches_term
+from windlass.rules.node_selection import matches_term
 
-SELECTED_NODE = "volume.kubernetes.io/selected-node"
-STORAGE_PROVISIONER = "volume.kubernetes.io/storage-provisioner"
-BIND_COMPLETED = "pv.kubernetes.io/bind-completed"
-PROVISIONED_BY = "pv.kubernetes.io/provisioned-by"
-MADE_BY_NODE = "volume.windlass.dev/node"
-"""A PersistentVolume annotation: the node that provisioned the volume. Only that node expands or deletes it."""
 PROVISIONER_FINALIZER = "volume.windlass.dev/provisioner"
 """Keeps a PersistentVolume until the node that provisioned it has deleted its data."""
 WAIT_FOR_FIRST_CONSUMER = "WaitForFirstConsumer"
@@ -19,12 +13,6 @@ READ_WRITE_ONCE_POD = "ReadWriteOncePod"
 NO_PROVISIONER = "kubernetes.io/no-provisioner"
 PROVISIONER_NODE = "provisioner"
 """The value of a node label whose key is a provisioner's name. It means that the node can provision such volumes."""
-DEFAULT_CLASS = "storageclass.kubernetes.io/is-default-class"
-
-
-def annotations(obj: ObjView) -> Mapping[str, str]:
-    """Return an object's annotations, which may be empty."""
-    return obj["metadata"].get("annotations") or {}
 
 
 def claim_of(pod: ObjView, volume: ObjView) -> str:

@@ -7,7 +7,8 @@ from windlass.apimachinery.meta import is_being_deleted
 from windlass.apimachinery.selectors import from_label_selector
 from windlass.apimachinery.types import Obj
 from windlass.apis.core.v1.volumes.access_modes import BETA_CLASS, storage_class_of
-from windlass.apis.core.v1.volumes.claimed_volumes import annotations, fits_node, is_claimed_by, storage_of
+from windlass.apis.core.v1.volumes.annotations import annotations
+from windlass.rules.claimed_volumes import fits_node, is_claimed_by, storage_of
 
 FILE_SYSTEM = "Filesystem"
 BOUND_BY_CONTROLLER = "pv.kubernetes.io/bound-by-controller"
@@ -117,3 +118,9 @@ def default_class(classes: Iterable[Obj], is_default: Any) -> Obj | None:
     """Return the default StorageClass. If several are marked, the newest wins, then the first by name."""
     marked = sorted((one for one in classes if is_default(one)), key=_name)
     return max(marked, key=lambda one: str(one["metadata"].get("creationTimestamp") or ""), default=None)
+
+
+def content_to_restore(contents: Iterable[Obj], name: str) -> Obj | None:
+    """Return the content that the annotation names, once it is ready. Other contents belong to earlier snapshots of that name."""
+    found = next((one for one in contents if one["metadata"]["name"] == name), None)
+    return found if found and (found.get("status") or {}).get("readyToUse") else None

@@ -14,7 +14,7 @@ from windlass.apimachinery.quantity import add, compare, from_decimal, parse_qua
 from windlass.apimachinery.types import Obj
 from windlass.apis.core.v1.pods.quantities import Amounts, is_zero, minus, nonzero, plus
 from windlass.apis.core.v1.quota.resource_quota import PENDING
-from windlass.apis.core.v1.quota.usage import Sort, concerned, counts, missing, usage_of
+from windlass.rules.quota_usage import Sort, concerned, counts, missing, usage_of
 
 EXPIRES_SECONDS = 60.0
 """Longer than any request, so an object that has not appeared by then was never stored."""

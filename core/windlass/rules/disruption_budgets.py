@@ -1,0 +1,31 @@
+"""What the eviction API and the disruption controller share about a PodDisruptionBudget."""
+
+from collections.abc import Mapping
+from typing import Any
+
+from windlass.apimachinery.meta import set_condition
+from windlass.apimachinery.selectors import from_label_selector
+from windlass.apimachinery.types import Obj
+
+DISRUPTION_ALLOWED = "DisruptionAllowed"
+SYNC_FAILED = "SyncFailed"
+
+
+def covers(budget: Mapping[str, Any], pod: Mapping[str, Any]) -> bool:
+    """Return whether a PodDisruptionBudget selects a pod."""
+    metadata, selector = pod["metadata"], (budget.get("spec") or {}).get("selector")
+    same = budget["metadata"].get("namespace") == metadata.get("namespace")
+    return same and from_label_selector(selector).matches(metadata.get("labels") or {})
+
+
+def disruption_condition(status: Mapping[str, Any], generation: int, now: str) -> list[Obj]:
+    """Return the conditions of a status whose `disruptionsAllowed` was just counted."""
+    allowed = int(status.get("disruptionsAllowed") or 0) > 0
+    condition = {
+        "type": DISRUPTION_ALLOWED,
+        "status": "True" if allowed else "False",
+        "reason": "SufficientPods" if allowed else "InsufficientPods",
+        "message": "",
+        "observedGeneration": generation,
+    }
+    return set_condition(status.get("conditions"), condition, now)

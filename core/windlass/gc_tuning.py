@@ -6,7 +6,6 @@ young generation grows to the size of the cache. So daemons also collect on a ti
 """
 
 import asyncio
-import ctypes
 import gc
 import sys
 import threading
@@ -86,7 +85,7 @@ def use_one_heap() -> None:
 
 def _trim_heap() -> None:
     """Return free pages to the kernel. By itself, glibc returns only those at the end of its heap; musl returns all."""
-    if trim := getattr(ctypes.CDLL(None), "malloc_trim", None):
+    if trim := getattr(libc, "malloc_trim", None):
         trim(0)
 
 

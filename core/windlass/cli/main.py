@@ -13,11 +13,14 @@ import click
 from windlass.cli.terminal import filtered_output, unfiltered_output
 from windlass.errors import WindlassError
 from windlass.gc_tuning import seldom_collecting
+from windlass.plugin.loading.reserved import is_reserved
 
 if TYPE_CHECKING:
     from windlass.cli.plugin_commands import PluginCommands
 
 ARGUMENTS, COMMANDS = "windlass.arguments", "windlass.plugin_commands"
+BUILT_IN = "builtin:"
+"""Before a command's name, selects the built-in command where a plugin has taken that name."""
 OWN_COMMANDS = {
     "apply": "windlass.cli.commands.apply:apply",
     "delete": "windlass.cli.commands.apply:delete",
@@ -40,23 +43,43 @@ class WindlassGroup(click.Group):
         return list(dict.fromkeys((*first, *OWN_COMMANDS, *sorted(names))))
 
     def get_command(self, ctx: click.Context, cmd_name: str) -> click.Command | None:
-        """Find a command: our own first, so that no plugin can take their place."""
+        """Find a command. Core's own come first; `resolve_command` makes the exceptions."""
         with seldom_collecting():
-            if cmd_name in OWN_COMMANDS:
-                module, name = OWN_COMMANDS[cmd_name].split(":")
+            if target := OWN_COMMANDS.get(cmd_name.removeprefix(BUILT_IN)):
+                module, name = target.split(":")
                 command: click.Command = getattr(import_module(module), name)
                 return command
+            if cmd_name.startswith(BUILT_IN):
+                return self._from_plugins(ctx).built_in(cmd_name.removeprefix(BUILT_IN))
             return self._from_plugins(ctx).get(cmd_name)
 
     def resolve_command(
         self, ctx: click.Context, args: list[str]
     ) -> tuple[str | None, click.Command | None, list[str]]:
-        """Keep the command's arguments, which may say where its plugin is, or name a configuration that disables it."""
+        """Find the command to run. Its arguments may say where its plugin is, or name a configuration that disables it."""
         ctx.meta[ARGUMENTS] = args
+        if command := self._overriding(ctx, args[0]):
+            ctx.with_resource(unfiltered_output())
+            return args[0], command, args[1:]
         name, command, rest = super().resolve_command(ctx, args)
-        if name and name not in OWN_COMMANDS and not self._from_plugins(ctx).is_built_in(name):
+        is_own = not name or name in OWN_COMMANDS or name.startswith(BUILT_IN)
+        if not is_own and not self._from_plugins(ctx).is_built_in(args[0]):
             ctx.with_resource(unfiltered_output())
         return name, command, rest
+
+    def _overriding(self, ctx: click.Context, name: str) -> click.Command | None:
+        """Return a third party's command that has the name of a newer built-in one."""
+        if name.startswith(BUILT_IN) or is_reserved("commands", name):
+            return None
+        with seldom_collecting():
+            plugins = self._from_plugins(ctx)
+            is_built_in = name in OWN_COMMANDS or plugins.built_in(name) is not None
+            owned = plugins.third_party(name) if is_built_in else None
+        if owned is None:
+            return None
+        advice = f"run `windlass {BUILT_IN}{name}` for that one"
+        click.echo(f"warning: plugin {owned.owner} overrides the built-in command {name}; {advice}", err=True)
+        return owned.value
 
     def _from_plugins(self, ctx: click.Context) -> "PluginCommands":
         from windlass.cli.plugin_commands import PluginCommands  # noqa: PLC0415 - see the class docstring

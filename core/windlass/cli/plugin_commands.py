@@ -15,8 +15,10 @@ from windlass.cli.lazy import resolve
 from windlass.cli.local.datadir import DataDir, default_data_dir
 from windlass.cli.local.recall import recorded_options
 from windlass.config import load_config
-from windlass.errors import ConfigError
+from windlass.errors import ConfigError, PluginError
+from windlass.logs import silenced
 from windlass.plugin import hookspecs
+from windlass.plugin.files import find_files
 from windlass.plugin.loading.manager import GROUP, Owned, PluginManager
 from windlass.plugin.loading.records import OWN_DISTRIBUTION
 from windlass.plugin.loading.selection import full_name
@@ -57,12 +59,32 @@ class PluginCommands:
             raise ConfigError(f"{self._path}: {reason}")
         return resolve(owned.value)
 
+    def third_party(self, name: str) -> Owned[click.Command] | None:
+        """Return a third party's command of this name. Nothing is loaded if there is no third-party plugin."""
+        installed = [one for one in metadata.entry_points(group=GROUP) if one not in self._own]
+        files = find_files(dict.fromkeys((*self._config.directories, *self._directories)))
+        if not installed and not files:
+            return None
+        # A broken plugin must not keep `doctor` or `restart` from running.
+        manager = PluginManager(replace(self._config, on_contract_error="skip"))
+        with silenced(), suppress(PluginError):
+            manager.load([*self._own, *installed, *files])
+            owned = manager.drivers(hookspecs.register_commands).get(name)
+            if owned is not None and manager.records[owned.owner].is_third_party:
+                return owned
+        return None
+
     def is_built_in(self, name: str) -> bool:
         """Return whether a command belongs to a built-in plugin."""
         if name in self.of_cluster_manager:
             return True
         owned = self._installed.get(name)
         return owned is not None and not self._manager.records[owned.owner].is_third_party
+
+    def built_in(self, name: str) -> click.Command | None:
+        """Return a built-in plugin's command, even if a third party's overrides it."""
+        owned = self.of_cluster_manager.get(name) or self._of_built_in_plugins.get(name)
+        return None if owned is None else resolve(owned.value)
 
     def _why_off(self, name: str, plugin: str) -> str:
         if plugin in self._config.blocked:
@@ -74,8 +96,18 @@ class PluginCommands:
     def of_cluster_manager(self) -> dict[str, Owned[click.Command]]:
         """The commands that stop and diagnose a cluster. No other plugin is loaded, so none can delay or break them."""
         manager = PluginManager()
-        manager.load(metadata.distribution(OWN_DISTRIBUTION).entry_points.select(group=GROUP, name=CLUSTER_MANAGER))
+        manager.load(self._own.select(name=CLUSTER_MANAGER))
         return manager.drivers(hookspecs.register_commands)
+
+    @cached_property
+    def _of_built_in_plugins(self) -> dict[str, Owned[click.Command]]:
+        manager = PluginManager()
+        manager.load(self._own)
+        return manager.drivers(hookspecs.register_commands)
+
+    @cached_property
+    def _own(self) -> metadata.EntryPoints:
+        return metadata.distribution(OWN_DISTRIBUTION).entry_points.select(group=GROUP)
 
     @cached_property
     def _manager(self) -> PluginManager:

@@ -1,8 +1,10 @@
 """A third party's name wins over a built-in that 0.1.0 did not have, with a warning."""
 
 import pytest
+from click.testing import CliRunner
 
-from windlass.config import PluginsConfig
+from windlass.cli.main import cli
+from windlass.config import PLUGINS_VARIABLE, PluginsConfig
 from windlass.errors import PluginError
 from windlass.plugin import hookspecs
 from windlass.plugin.loading.manager import PluginManager
@@ -43,6 +45,12 @@ def register_kinds():
 @hookimpl
 def register_routes():
     return [DriverRegistration("pages", lambda config: {"/dashboard": Page()})]
+"""
+COMMANDS = """
+import click, windlass
+
+NAMES = ("apply", "dashboard", "doctor", "status", "version")
+register_commands = windlass.hookimpl(lambda: [click.Command(name, help="Mine.") for name in NAMES])
 """
 
 
@@ -100,3 +108,18 @@ def test_kinds_and_routes_are_served_by_the_third_party(make_plugin, tmp_path):
         warnings = cluster.get("plugins", "plug-old")["status"]["warnings"]
     overriding = {one.partition(" overrides")[0] for one in warnings}
     assert overriding == {"kinds/PluginReport", "kinds/ComponentStatus", "the route /dashboard"}
+
+
+def test_a_command_wins_unless_the_first_release_had_it(tmp_path, monkeypatch):
+    (tmp_path / "old.py").write_text(COMMANDS)
+    (tmp_path / "broken.py").write_text("raise SystemExit")
+    monkeypatch.setenv(PLUGINS_VARIABLE, str(tmp_path))
+    monkeypatch.setenv("WINDLASS_DATA_DIR", str(tmp_path))
+    monkeypatch.setattr("windlass.plugin.loading.discovery.probe_import", lambda *_, **__: None)
+    for name in ("apply", "dashboard", "doctor"):
+        result = CliRunner().invoke(cli, [name, "--help"])
+        assert "Mine." in result.stdout
+        assert f"warning: plugin old overrides the built-in command {name}" in result.stderr
+    for name in ("status", "version", "builtin:apply", "builtin:dashboard", "builtin:doctor"):
+        result = CliRunner().invoke(cli, [name, "--help"])
+        assert (result.exit_code, "Mine." in result.output, result.stderr) == (0, False, "")

@@ -147,7 +147,7 @@ def unit_text(name: str, cluster: Cluster, data_dir: DataDir, docker_host: str =
         docker=" docker.service" if cluster.runtime == "docker" and not cluster.nodes else "",
         data_dir=_quoted(str(data_dir.root)),
         start=_command(data_dir, "up", "--foreground"),
-        reload=_command(data_dir, "restart"),
+        reload=_command(data_dir, "builtin:restart"),  # a plugin may have a command `restart`
         environment=f"Environment={_quoted(f'DOCKER_HOST={docker_host}')}\n" if docker_host else "",
         environment_file=_environment_file(name),
     )

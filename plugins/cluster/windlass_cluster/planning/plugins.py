@@ -38,6 +38,8 @@ def check_drivers(plugins: PluginManager, chosen: Mapping[str, str]) -> None:
     for record in plugins.records.values():
         if record.state is PluginState.FAILED:
             warn(f"plugin {record.name} failed: {record.reason}")
+        for warning in record.warnings:
+            warn(f"{record.title}: {warning}")
     for mistake in plugins.mistakes():
         warn(mistake)
     for option, installed in (("runtime", {"auto", *runtimes}), ("network", {"none", *networks})):

@@ -29,7 +29,8 @@ class Handling:
     - `obj`: a copy of the object.
     - `context`: the client, informers, event recorder, clock and the plugin's configuration.
     - `operator_name`: the operator's name, which is also its field manager.
-    - `status`: a JSON merge patch for the object's status. It is written once all handlers are done.
+    - `status`: a JSON merge patch for the object's status. It is written once all handlers are done, or when one
+      raises `TemporaryError`.
     """
 
     obj: Obj

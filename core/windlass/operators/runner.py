@@ -10,6 +10,7 @@ import json
 from collections.abc import Iterable, Sequence
 from copy import deepcopy
 from dataclasses import dataclass, field
+from typing import NamedTuple
 
 from windlass.apimachinery.meta import get_controller_of, is_being_deleted
 from windlass.apimachinery.scheme import Resource
@@ -24,6 +25,14 @@ PREFIX = "operators.windlass.dev/"
 JSON_PATCH = "application/json-patch+json"
 
 
+class _Retry(NamedTuple):
+    """When a handler that raised TemporaryError is called again, and the state of the object that it saw."""
+
+    due: float
+    digest: str
+    is_deleted: bool
+
+
 @dataclass(slots=True)
 class _Progress:
     """What is remembered of one object. Times are on the monotonic clock."""
@@ -31,6 +40,8 @@ class _Progress:
     uid: str
     written_version: str = ""
     timers_due: dict[int, float] = field(default_factory=dict)
+    retry: _Retry | None = None
+    has_owned_changed: bool = False
 
 
 def _digest(obj: Obj) -> str:
@@ -71,7 +82,10 @@ class OperatorRunner:
         reference = get_controller_of(owned)
         namespace = owned["metadata"].get("namespace", "") if self._resource.namespaced else ""
         owner = self._objects.get(namespace, reference["name"]) if reference else None
-        return own_key(owner) if owner and reference and owner["metadata"]["uid"] == reference["uid"] else []
+        keys = own_key(owner) if owner and reference and owner["metadata"]["uid"] == reference["uid"] else []
+        for key in self._progress.keys() & keys:
+            self._progress[key].has_owned_changed = True
+        return keys
 
     async def _reconcile(self, key: str) -> float | None:
         obj = self._objects.get(*split_key(key))
@@ -83,14 +97,27 @@ class OperatorRunner:
             progress = self._progress[key] = _Progress(obj["metadata"]["uid"])
         if progress.written_version and not self._objects.has_seen(progress.written_version):
             return None  # the event of that write enqueues the key again
+        if (seconds := self._seconds_until_retry(obj, progress)) > 0:
+            return seconds
+        progress.retry, progress.has_owned_changed = None, False
         try:
             if is_being_deleted(obj):
                 await self._finalize(obj, progress)
             elif self._selector.matches(obj["metadata"].get("labels") or {}):
                 return await self._handle(obj, progress)
         except TemporaryError as error:
+            due = self._context.clock.monotonic() + error.delay_seconds
+            progress.retry = _Retry(due, _digest(obj), is_being_deleted(obj))
             return error.delay_seconds
         return None
+
+    def _seconds_until_retry(self, obj: Obj, progress: _Progress) -> float:
+        """Return the rest of a retry's delay if the only change is the status that the waiting handler has set."""
+        retry, is_own_write = progress.retry, obj["metadata"]["resourceVersion"] == progress.written_version
+        if retry is None or not is_own_write or progress.has_owned_changed:
+            return 0
+        is_unchanged = (retry.digest, retry.is_deleted) == (_digest(obj), is_being_deleted(obj))
+        return retry.due - self._context.clock.monotonic() if is_unchanged else 0
 
     async def _finalize(self, obj: Obj, progress: _Progress) -> None:
         finalizers = obj["metadata"].get("finalizers") or []
@@ -140,11 +167,16 @@ class OperatorRunner:
                     f"{self._name}: {getattr(handler, '__name__', 'handler')}: {str(error) or type(error).__name__}"
                 )
                 self._context.recorder.event(obj, "Warning", "HandlerFailed", message)
+                if isinstance(error, TemporaryError):
+                    await self._write_status(obj, progress, handling.status)
                 if not isinstance(error, PermanentError):
                     raise
+        await self._write_status(obj, progress, handling.status)
+
+    async def _write_status(self, obj: Obj, progress: _Progress, status: Obj) -> None:
         current = obj.get("status") or {}
-        if any(current.get(key) != value for key, value in handling.status.items()):
-            changes = {"metadata": {"uid": progress.uid}, "status": handling.status}
+        if any(current.get(key) != value for key, value in status.items()):
+            changes = {"metadata": {"uid": progress.uid}, "status": status}
             try:
                 await self._patch(obj, progress, changes, subresource="status")
             except NotFoundError:  # a custom resource without that subresource

@@ -82,6 +82,22 @@ def test_the_documented_operator(start, tmp_path, subresources):
     assert not directory.exists()
 
 
+def test_the_status_of_a_waiting_handler_is_written_and_does_not_shorten_the_wait(start):
+    operator = Operator("backups", BACKUPS)
+
+    @operator.reconcile
+    async def wait(it):
+        it.status["attempts"] = it.obj.get("status", {}).get("attempts", 0) + 1
+        raise TemporaryError("waiting for the disk", delay_seconds=30)
+
+    cluster = start(operator)
+    for change, seconds, attempts in ((backup(), 20, 1), (None, 15, 2), (backup(size=2), 1, 3)):
+        if change:
+            cluster.apply(change)
+        cluster.advance(seconds)
+        assert cluster.get("backups", "one")["status"] == {"attempts": attempts}
+
+
 def test_each_change_is_handled_once(start):
     operator = Operator("backups", BACKUPS)
     calls = recording(operator, "on_create", "on_update", "on_delete")

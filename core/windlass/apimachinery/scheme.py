@@ -190,6 +190,8 @@ class StoredDefaults(Protocol):
 class KindDefinition:
     """The definition of one served kind.
 
+    `KindDefinition.of(Resource("example.org", "v1", "websites"), Website, subresources=("status",))` is the short form.
+
     - `subresources`: the generic handler serves "status" and "scale". Others, such as "binding", "eviction" and "log",
       have their own handlers in `windlass.api` and `windlass.registry`, and are listed here for discovery.
     - `verbs`: the verbs of the resource itself. None means all.
@@ -226,6 +228,14 @@ class KindDefinition:
     served: bool = True
     third_party: bool = False
     versions: Sequence["KindDefinition"] = field(default=(), repr=False, compare=False)
+
+    @classmethod
+    def of(cls, resource: Resource, schema: "type[ObjectSchema]", **options: Any) -> "KindDefinition":
+        """Return the definition of a resource. `options` are the other fields. The kind is named after the schema's class."""
+        kind = options.pop("kind", schema.__name__.removesuffix("Schema"))
+        singular = options.pop("singular", kind.lower())
+        group, version, plural, namespaced = resource
+        return cls(group, version, kind, plural, singular, namespaced, schema, **options)
 
     def default_stored(self, obj: Obj) -> bool:
         """Add missing defaults to an object read from the store, and return whether any were missing."""

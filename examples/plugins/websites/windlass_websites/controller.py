@@ -1,12 +1,12 @@
 """Keeps the objects of each Website as planned. Garbage collection deletes them with it."""
 
-from windlass import Resource
 from windlass.apis.resources import DEPLOYMENTS, INGRESSES, SERVICES
 from windlass.operators import Handling, Operator
+from windlass_websites import RESOURCE
 from windlass_websites.plan import plan
 
 OWNED = {"deployments": DEPLOYMENTS, "services": SERVICES, "ingresses": INGRESSES}
-websites = Operator("websites", Resource("example.org", "v1", "websites"), owns=list(OWNED.values()))
+websites = Operator("websites", RESOURCE, owns=list(OWNED.values()))
 
 
 @websites.reconcile

@@ -14,6 +14,7 @@ from windlass.kinds import (  # fmt: skip
     Strategy,
     invalid,
 )
+from windlass_websites import RESOURCE
 
 
 class WebsiteSpec(ObjectSchema):
@@ -57,7 +58,7 @@ class WebsiteStrategy(Strategy):
     )
 
     def validate(self, obj: dict) -> list[FieldError]:
-        """Refuse a host that no name server could answer for."""
+        """Reject a host that is not a fully qualified domain name."""
         host = obj["spec"]["host"]
         return (
             []
@@ -66,7 +67,6 @@ class WebsiteStrategy(Strategy):
         )
 
 
-WEBSITES = KindDefinition(
-    group="example.org", version="v1", kind="Website", plural="websites", singular="website", namespaced=True,
-    schema=Website, strategy=WebsiteStrategy(), short_names=("site",), subresources=("scale", "status"),
-)  # fmt: skip
+WEBSITES = KindDefinition.of(
+    RESOURCE, Website, strategy=WebsiteStrategy(), short_names=("site",), subresources=("scale", "status")
+)

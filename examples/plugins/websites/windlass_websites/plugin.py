@@ -1,4 +1,4 @@
-"""What the distribution brings. Imports are light here: every Windlass process loads this module."""
+"""The plugin's hooks. Imports are light here: every Windlass process loads this module."""
 
 from collections.abc import Sequence
 

@@ -2,10 +2,13 @@
 
 import subprocess
 import sys
+from importlib import metadata
+from pathlib import Path
 
 import pytest
 from click.testing import CliRunner
 
+from windlass.cli import installing
 from windlass.cli.commands.plugins import plugins
 from windlass.config import PLUGINS_VARIABLE
 from windlass.errors import PluginError
@@ -115,7 +118,7 @@ def test_install_has_pip_tell_only_what_is_wrong_unless_asked(monkeypatch):
     commands = []
 
     def run(command, *, check):
-        commands.append(command[2:])
+        commands.append(list(command[3:]))
         return subprocess.CompletedProcess(command, 0)
 
     monkeypatch.setattr(subprocess, "run", run)
@@ -125,3 +128,14 @@ def test_install_has_pip_tell_only_what_is_wrong_unless_asked(monkeypatch):
     installed, checked = commands
     assert (installed[:3], installed[-2:]) == (["pip", "install", "--quiet"], ["-v", "./mine"])
     assert checked == ["windlass.cli", "plugins", "check"]
+
+
+def test_install_uses_uv_where_there_is_no_pip_and_never_replaces_windlass(monkeypatch):
+    commands = []
+    monkeypatch.setattr(installing, "find_spec", lambda _name: None)
+    monkeypatch.setattr(installing.shutil, "which", lambda name: f"/bin/{name}")
+    monkeypatch.setattr(installing, "run", lambda *words: commands.append((words, Path(words[-2]).read_text())))
+    installing.install(["./mine"])
+    ((command, constraints),) = commands
+    assert command[:6] == ("/bin/uv", "pip", "install", "--quiet", "--python", sys.executable)
+    assert constraints == f"windlass=={metadata.version('windlass')}\n"

@@ -6,7 +6,6 @@ from importlib import import_module
 import pytest
 from click.testing import CliRunner
 
-from windlass.cli.commands import plugins
 from windlass.cli.main import cli
 from windlass.errors import PluginError
 
@@ -48,7 +47,7 @@ def pip_calls(tmp_path, monkeypatch):
     monkeypatch.setenv("PYTHONPATH", str(info.parent))
     import_module("windlass_notes")
     calls = []
-    monkeypatch.setattr(plugins, "_pip", lambda *arguments: calls.append(arguments))
+    monkeypatch.setattr("windlass.cli.installing.uninstall", calls.append)
     yield calls
     del sys.modules["windlass_notes"]
 
@@ -68,7 +67,7 @@ def test_objects_must_be_deleted_first(tmp_path, pip_calls, windlass_cluster_fac
     assert pip_calls == []
     cluster.delete("notes", "a", "kube-public")
     uninstall(tmp_path, "notes", "--kubeconfig", cluster.kubeconfig)
-    assert pip_calls == [("uninstall", "--yes", "windlass-notes")]
+    assert pip_calls == ["windlass-notes"]
 
 
 def test_force_turns_obstacles_into_warnings(tmp_path, pip_calls):

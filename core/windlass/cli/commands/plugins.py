@@ -1,18 +1,16 @@
 """`windlass plugins`: list, check, trace, create, install and uninstall plugins."""
 
 import json
-import subprocess
 import sys
 from collections.abc import Sequence
 from dataclasses import replace
 from functools import partial
-from importlib.util import find_spec
 from pathlib import Path
 from typing import Any
 
 import click
 
-from windlass.cli import running_plugins
+from windlass.cli import installing, running_plugins
 from windlass.cli.local.datadir import DataDir
 from windlass.cli.local.recall import recall_plugins
 from windlass.cli.options import config_option, data_dir_option
@@ -27,7 +25,7 @@ from windlass.plugin import hookspecs
 from windlass.plugin.isolation.startup import HungError, call_with_deadline
 from windlass.plugin.loading.in_use import read_in_use
 from windlass.plugin.loading.manager import PluginManager
-from windlass.plugin.loading.trials import find_driver_mistakes, with_option_checks
+from windlass.plugin.loading.trials import find_driver_mistakes, find_route_mistakes, with_option_checks
 from windlass.store.interface import Store
 
 
@@ -172,7 +170,7 @@ def check(config_path: Path | None) -> None:
     """
     manager = _loaded(config_path)
     problems = manager.problems() or _scheduler_problems(manager)
-    problems += [*manager.mistakes(), *find_driver_mistakes(manager, Store)]
+    problems += [*manager.mistakes(), *find_driver_mistakes(manager, Store), *find_route_mistakes(manager)]
     for command in process_commands(manager).values():
         read_options(command, config_path)
     for record in manager.records.values():
@@ -231,13 +229,19 @@ def new(kind: str, directory: Path, name: str) -> None:
 @plugins.command("install", context_settings={"ignore_unknown_options": True})
 @click.argument("requirements", nargs=-1, required=True, type=click.UNPROCESSED)
 def install(requirements: Sequence[str]) -> None:
-    """Install plugin packages into Windlass's environment with pip, then check them. Accepts pip's options.
+    """Install plugin packages into Windlass's environment and check them. Accepts pip's options.
+
+    Uses uv if the environment has no pip, as after `uv tool install`.
 
     A plugin is code that runs with Windlass's privileges. Install only code that you trust with the whole cluster.
     """
     click.echo(f"Installing into {sys.prefix}")
-    _pip("install", *requirements)
-    _run_module("windlass.cli", "plugins", "check")
+    installing.install(requirements)
+    installing.run(sys.executable, "-P", "-m", "windlass.cli", "plugins", "check")
+    if Path(sys.prefix, "uv-receipt.toml").exists():
+        click.echo(
+            "`uv tool upgrade` and `uv tool install` remove them, unless the tool is installed with `--with PLUGIN`"
+        )
     click.echo("A running cluster loads them after `windlass restart`")
 
 
@@ -271,18 +275,5 @@ def uninstall(data_dir: DataDir, config_path: Path | None, kubeconfig: Path | No
         raise PluginError(f"{distribution} was not uninstalled: {'; '.join(obstacles)}. Pass --force to ignore this")
     for obstacle in obstacles:
         click.echo(f"warning: {obstacle}", err=True)
-    _pip("uninstall", "--yes", distribution)
+    installing.uninstall(distribution)
     click.echo(f"{distribution} is uninstalled. A running cluster unloads it after `windlass restart`")
-
-
-def _pip(command: str, *arguments: str) -> None:
-    if find_spec("pip") is None:
-        raise PluginError(f"{sys.prefix} has no pip; {command} the plugin with the tool that created this environment")
-    _run_module("pip", command, "--quiet", "--disable-pip-version-check", *arguments)  # a -v undoes --quiet
-
-
-def _run_module(*arguments: str) -> None:
-    """Run a Python module, and exit with its code if it fails."""
-    done = subprocess.run([sys.executable, "-m", *arguments], check=False)  # noqa: S603 - the user requested it
-    if done.returncode:
-        sys.exit(done.returncode)

@@ -68,6 +68,16 @@ def find_driver_mistakes(plugins: PluginManager, store: type) -> Iterator[str]:
                     yield f"{record.title}: {hook}: {mistake}"
 
 
+def find_route_mistakes(plugins: PluginManager) -> list[str]:
+    """Build the built-in routes with `report`, so that they check what other plugins add to them, such as dashboard pages."""
+    mistakes: list[str] = []
+    config = {"metrics": MagicMock(), "resources": frozenset(), "clock": SystemClock(), "report": mistakes.append}
+    for owned in plugins.registrations(hookspecs.register_routes):
+        if not plugins.records[owned.owner].is_third_party:
+            _try(plugins, partial(owned.value.build, config))
+    return mistakes
+
+
 def _try(plugins: PluginManager, call: Callable[[], Any]) -> Any:
     with suppress(Exception, SystemExit):
         return call_with_deadline(call, plugins.config.deadline_seconds)

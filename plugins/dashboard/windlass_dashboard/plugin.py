@@ -1,11 +1,11 @@
 """Registers the dashboard's route, the permission to read it, its command, and the hook for other plugins' pages."""
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from typing import TYPE_CHECKING, Any, ClassVar
 
 from windlass import DriverRegistration, hookimpl
 from windlass_dashboard import pages
-from windlass_dashboard.site import SITE_PATH, SiteArchive, SiteAuthorizer
+from windlass_dashboard.site import SITE_PATH, SiteArchive, SiteAuthorizer, read_pages
 
 if TYPE_CHECKING:
     import click
@@ -27,8 +27,15 @@ def add_hooks(pluginmanager: Any) -> None:
 @hookimpl
 def register_routes() -> Sequence[DriverRegistration]:
     """Register the archive of the dashboard's files."""
-    routes = {SITE_PATH: SiteArchive(_Hooks.relay.register_dashboard_pages)}
-    return [DriverRegistration("dashboard", lambda _config: routes, "serves the files of the web dashboard")]
+    pages_hook = _Hooks.relay.register_dashboard_pages
+
+    def build(config: Mapping[str, Any]) -> Mapping[str, SiteArchive]:
+        if report := config.get("report"):
+            for error in read_pages(pages_hook)[1]:
+                report(f"dashboard: {error}")
+        return {SITE_PATH: SiteArchive(pages_hook)}
+
+    return [DriverRegistration("dashboard", build, "serves the files of the web dashboard")]
 
 
 @hookimpl(trylast=True)

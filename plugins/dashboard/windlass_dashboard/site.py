@@ -56,7 +56,17 @@ class SiteAuthorizer:
 
 def build_archive(pages_hook: PagesHook) -> bytes:
     """Return the archive. A faulty page is left out, and `pages.json` has its error."""
-    files = dict(_read(STATIC, ""))
+    files, _ = read_pages(pages_hook)
+    buffer = io.BytesIO()
+    with zipfile.ZipFile(buffer, "w") as archive:
+        for name, content in (dict(_read(STATIC, "")) | files).items():
+            archive.writestr(name, content)
+    return buffer.getvalue()
+
+
+def read_pages(pages_hook: PagesHook) -> tuple[dict[str, bytes], list[str]]:
+    """Return the files of other plugins' pages, including `pages.json`, and the errors of the faulty pages."""
+    files: dict[str, bytes] = {}
     listed, errors = {}, []
     try:
         pages = [page for result in pages_hook() for page in result]
@@ -71,11 +81,7 @@ def build_archive(pages_hook: PagesHook) -> bytes:
         except (OSError, TypeError, ValueError) as error:
             errors.append(f"page {getattr(page, 'name', page)!r}: {error}")
     files[PAGES_FILE] = json.dumps({"pages": list(listed.values()), "errors": errors}).encode()
-    buffer = io.BytesIO()
-    with zipfile.ZipFile(buffer, "w") as archive:
-        for name, content in files.items():
-            archive.writestr(name, content)
-    return buffer.getvalue()
+    return files, errors
 
 
 def _page_files(page: Page, *, is_duplicate: bool) -> dict[str, bytes]:
@@ -84,7 +90,7 @@ def _page_files(page: Page, *, is_duplicate: bool) -> dict[str, bytes]:
     if is_duplicate:
         raise ValueError("another plugin has a page of this name")
     if not Path(page.directory, "page.js").is_file():
-        raise ValueError(f"{Path(page.directory, 'page.js')} does not exist")
+        raise ValueError(f"{Path(page.directory, 'page.js')} does not exist; is it in the distribution's package data?")
     return dict(_read(Path(page.directory), f"x/{page.name}/"))
 
 

@@ -4,6 +4,7 @@ import json
 import re
 import shutil
 import subprocess
+import tomllib
 from pathlib import Path
 
 import pytest
@@ -60,6 +61,9 @@ def test_all_load_and_pass_their_own_tests(environment, examples):
     assert len(examples) >= 8
     assert "nothing wrong" in environment.run("windlass", "plugins", "check").stdout
     assert "failed" not in environment.test(*examples)
+    # That run has used the first one's settings, so the others must have the same.
+    settings = [tomllib.loads((one / "pyproject.toml").read_text())["tool"].get("pytest") for one in examples]
+    assert settings == [settings[0]] * len(examples)
 
 
 def image(root):

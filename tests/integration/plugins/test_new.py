@@ -13,8 +13,15 @@ def test_every_type_installs_loads_and_passes_its_tests(environment, build_wheel
     assert f"my-{first}/pyproject.toml" in told
     for kind in others:
         Scaffold(kind, f"my-{kind}").write(tmp_path)
+    for name in ("page/page.js", "parts/__init__.py"):
+        path = made[0] / f"windlass_my_{first}" / name
+        path.parent.mkdir()
+        path.touch()
     told = environment.run("windlass", "plugins", "install", "--no-deps", *build_wheels(*made), cwd=tmp_path).stdout
     assert "nothing wrong" in told
+    (package,) = environment.root.glob(f"lib/*/site-packages/windlass_my_{first}")
+    assert (package / "page/page.js").exists()
+    assert (package / "parts/__init__.py").exists()
     listed = environment.run("windlass", "plugins", "list", cwd=tmp_path).stdout
     for line in ("scheduler_plugins/MyScheduler", "runtimes/my-runtime", "network_drivers/my-network"):
         assert line in listed

@@ -44,6 +44,13 @@ class Pool(ApiObject):
 def register_kinds():
     return [KindDefinition("example.org", "v1", "Pool", "pools", "pool", True, Pool)]
 """
+PAGE = """
+from windlass_dashboard import Page
+
+@hookimpl(optionalhook=True)
+def register_dashboard_pages():
+    return [Page("mine", "Mine", "/nowhere")]
+"""
 PROFILE = "[plugins.config.windlass-scheduler.profiles.batch.plugins.%s]\n%s"
 
 
@@ -111,6 +118,10 @@ def test_mistakes_in_a_plugin(check, source, message):
     (error,) = check(source)
     assert error.startswith("plugin odd ")
     assert message in error
+
+
+def test_a_dashboard_page_without_its_files(check):
+    assert check(PAGE)[0].startswith("dashboard: page 'mine': /nowhere/page.js does not exist")
 
 
 @pytest.mark.parametrize("key", ["blocked", "allowed", "allow_deprecated"])

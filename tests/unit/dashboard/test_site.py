@@ -33,7 +33,7 @@ def test_faulty_pages_are_reported_and_the_others_stay(tmp_path):
     assert {"index.html", "x/good/page.js"} <= names
     assert listed["pages"] == [{"name": "good", "title": "Good"}]
     assert listed["errors"] == [
-        f"page 'empty': {tmp_path}/none/page.js does not exist",
+        f"page 'empty': {tmp_path}/none/page.js does not exist; is it in the distribution's package data?",
         "page 'good': another plugin has a page of this name",
         "page 'text': register_dashboard_pages must return a list of windlass_dashboard.Page",
     ]

@@ -67,7 +67,6 @@ def test_a_deleted_pod_is_replaced(cluster, namespace, manifest):
 
 @pytest.mark.docker
 def test_agent_killed_and_started_again_adopts_what_runs(cluster, namespace, manifest):
-    """N59."""
     applied(cluster, namespace, manifest)
     before = running_containers(cluster, namespace)
     cluster.kill("hostagent")
@@ -81,7 +80,7 @@ def test_agent_killed_and_started_again_adopts_what_runs(cluster, namespace, man
 @pytest.mark.parametrize("victim", ["apiserver", "manager"])
 @pytest.mark.every_store
 def test_a_rollout_survives_the_control_plane(hollow_cluster, namespace, manifest, victim):
-    """P87 in the large: killed in the middle of a rollout, started again, the rollout ends with no pod too many."""
+    """Killed in the middle of a rollout, started again, the rollout ends with no pod too many."""
     cluster = hollow_cluster
     applied(cluster, namespace, manifest)
     # minReadySeconds keeps the rollout under way, although simulated pods start at once.

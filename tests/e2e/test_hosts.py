@@ -291,7 +291,7 @@ def test_network_policies_hold_between_hosts(hosts):
 
 @pytest.mark.parametrize("hosts_cluster", [pytest.param("docker", marks=pytest.mark.docker)], indirect=True)
 def test_a_host_is_cut_off_and_healed(hosts):
-    """K80: its pods leave Services and are replaced elsewhere; afterwards nothing is there twice, nor begun anew."""
+    """Its pods leave Services and are replaced elsewhere; afterwards nothing is there twice, nor begun anew."""
     near_node2 = {"weight": 100, "preference": {"matchExpressions": [
         {"key": "kubernetes.io/hostname", "operator": "In", "values": ["node2"]}]}}  # fmt: skip
     affinity = {"nodeAffinity": {"preferredDuringSchedulingIgnoredDuringExecution": [near_node2]}}

@@ -22,7 +22,6 @@ def web(hollow_cluster, namespace, manifest):
 
 @pytest.mark.every_store
 def test_apply_is_idempotent_and_dry_run_stores_nothing(kubectl, manifest):
-    """A41."""
     path = manifest()
     assert "created (server dry run)" in kubectl("apply", "--dry-run=server", "-f", path)
     assert "NotFound" in kubectl("get", "deployment", "web", check=False)

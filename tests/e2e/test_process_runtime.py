@@ -57,7 +57,6 @@ def test_a_killed_process_is_restarted(process_cluster, namespace, web):
 
 
 def test_agent_killed_and_started_again_adopts_what_runs(process_cluster, namespace, kubectl, web):
-    """N59."""
     before = main_processes(namespace)
     process_cluster.kill("hostagent")
     process_cluster.up()
@@ -98,7 +97,7 @@ def test_each_replica_serves_its_own_name(process_cluster, namespace, kubectl):
 @pytest.mark.usefixtures("web")
 @pytest.mark.parametrize("stopped", ["apiserver", "all but pods"])
 def test_a_restored_cluster_converges_with_what_still_runs(process_cluster, namespace, kubectl, tmp_path, stopped):
-    """R22: containers of pods that are in the backup go on, a pod deleted since is run again, what is newer goes."""
+    """Containers of pods that are in the backup go on, a pod deleted since is run again, what is newer goes."""
     before = {pod["metadata"]["name"]: pod["metadata"]["uid"] for pod in pods(process_cluster, namespace)}
     mains, file = main_processes(namespace), str(tmp_path / "all.backup")
     where = ("--data-dir", str(process_cluster.data_dir))

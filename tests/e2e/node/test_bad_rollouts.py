@@ -20,7 +20,7 @@ def available(kubectl):
 
 @pytest.mark.parametrize("change", [FAILING, BROKEN], ids=["failing-probe", "broken-image"])
 def test_a_bad_rollout_stops_at_what_may_be_unavailable(hollow_cluster, namespace, kubectl, manifest, change):
-    """P92: 75% stay available, the exit code tells, undo restores."""
+    """75% stay available, the exit code tells, undo restores."""
     kubectl("apply", "-f", manifest(replicas=4))
     kubectl("rollout", "status", "deployment/web", "--timeout=120s")
     template = {"metadata": {"annotations": {CODE: "1"}}, "spec": {"containers": [{"name": "main", **change}]}}

@@ -80,7 +80,7 @@ def test_an_image_that_was_never_imported(process_pods):
 
 
 def test_what_is_no_image_is_said_for_its_node(images, tmp_path):
-    """N70: another file's content, and an unknown node."""
+    """Another file's content, and an unknown node."""
     (tmp_path / "no.tar").write_bytes(b"not a tar\n" * 1000)
     done = images("import", str(tmp_path / "no.tar"))
     assert done.returncode == 1

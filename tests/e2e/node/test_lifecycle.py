@@ -157,7 +157,6 @@ def test_pre_stop_http_get_is_sent(pods, shell, recorder):
 @pytest.mark.docker
 @pytest.mark.parametrize("script", [STUBBORN, RUN], ids=["ignores-term", "heeds-term"])
 def test_deletion_ends_even_when_term_is_ignored_and_the_hook_hangs(pods, shell, script):
-    """N66."""
     hook = {"preStop": {"exec": {"command": ["sleep", "1000"]}}}
     pods.create("stubborn", shell("main", script, lifecycle=hook), terminationGracePeriodSeconds=2)
     pods.until_ready("stubborn")
@@ -185,7 +184,7 @@ def test_a_forced_deletion_leaves_nothing(cluster, pods, shell):
 )
 @pytest.mark.docker
 def test_the_reason_of_a_violent_end(pods, shell, script, code, reason):
-    """N66. (`$$` in a command is one dollar.)"""
+    """`$$` in a command is one dollar sign."""
     limits = {"limits": {"memory": "16Mi"}}
     lingering = f"sh -c '{script}'; trap \"exit $?\" USR1; echo ended; sleep 3600 & wait"
     pods.create("dies", shell("main", lingering, resources=limits), restartPolicy="Never")

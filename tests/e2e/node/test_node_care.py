@@ -56,7 +56,7 @@ def test_top_shows_what_pods_and_nodes_use(pods):
 
 
 def test_a_pod_that_fills_its_emptydir_is_evicted_and_others_are_not(pods):
-    """N71: over its sizeLimit; the pod is Failed with the reason that users know."""
+    """Over its sizeLimit; the pod is Failed with the reason that users know."""
     pods.create("neighbour", host(RUN))
     scratch = {"name": "scratch", "emptyDir": {"sizeLimit": "1Mi"}}
     mount = [{"name": "scratch", "mountPath": "/scratch"}]

@@ -97,7 +97,7 @@ def test_grpc_to_a_wrong_port(pods, shell):
 
 @pytest.mark.docker
 def test_hostile_commands_are_bounded(pods, shell):
-    """N73: endless output, a fork storm and a command that never ends; the node goes on."""
+    """Endless output, a fork storm and a command that never ends; the node goes on."""
     endless = {"exec": {"command": ["sh", "-c", "while :; do echo xxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxx; done"]}, **FAST}
     storm = {"exec": {"command": ["sh", "-c", "while :; do sleep 100 & done"]}, **FAST}
     hangs = {"exec": {"command": ["sleep", "1000"]}, **FAST}

@@ -164,7 +164,7 @@ def test_the_api_servers_own_service(cluster):
 
 
 def test_addresses_of_the_node_are_named_in_events(cluster, web):
-    """K77: the Service works, the address does not, and an event says why."""
+    """The Service works, the address does not, and an event says why."""
     ports = [{"port": 80, "targetPort": 8080}]
     spec = {"selector": {"app": "web"}, "ports": ports, "externalIPs": [cluster.gateway]}
     body = {"apiVersion": "v1", "kind": "Service", "metadata": {"name": "web"}, "spec": spec}

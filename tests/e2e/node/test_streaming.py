@@ -147,7 +147,7 @@ class TestCopy:
         assert (back / "with space").read_text() == "text"
 
     def test_a_hostile_tar_stays_in_its_place(self, cluster, image, namespace, tmp_path):
-        """N70: the pod's tar names files outside; kubectl writes nothing there, and our stream carries what it says."""
+        """The pod's tar names files outside; kubectl writes nothing there, and our stream carries what it says."""
         hostile = (
             "mkdir -p /evil/a && cd /evil && echo x > escaped && ln -s /etc a/link && "
             "printf '#!/bin/sh\\ncd /evil/a && exec /bin/busybox tar cf - ../escaped link\\n' > /evil/tar && chmod +x /evil/tar && "
@@ -254,7 +254,7 @@ class TestProxy:
         assert "error trying to reach" in refused.stderr
 
     def test_nodes_show_their_agent(self, cluster, web, namespace):
-        """S51: and nothing else on the node."""
+        """And nothing else on the node."""
         pods = json.loads(cluster.kubectl("get", "--raw", "/api/v1/nodes/node1/proxy/pods"))
         assert "web" in [item["metadata"]["name"] for item in pods["items"]]
         refused = cluster.run("kubectl", "get", "--raw", "/api/v1/nodes/node1:2181/proxy/", check=False)

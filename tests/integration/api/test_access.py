@@ -18,7 +18,7 @@ def every_path(api: Any) -> list[str]:
 
 
 def test_anonymous_is_refused_everywhere_but_health(api):
-    """S46: 401 as a Status on every route of the published document and on paths that do not exist."""
+    """401 as a Status on every route of the published document and on paths that do not exist."""
     paths = every_path(api)
     assert len(paths) > 60
     for number, path in enumerate(paths):
@@ -31,7 +31,7 @@ def test_anonymous_is_refused_everywhere_but_health(api):
 
 @pytest.mark.parametrize("verb", VERBS)
 def test_anonymous_is_refused_with_every_verb(api, verb):
-    """S46: the verb makes no difference, nor does a token that nobody issued or a query that asks for an upgrade."""
+    """The verb makes no difference, nor does a token that nobody issued or a query that asks for an upgrade."""
     for path in ("/api/v1/pods", "/api/v1/namespaces/default/pods/p/exec?command=id", "/apis/apps/v1/deployments"):
         for headers in ({}, {"Authorization": "Bearer guessed"}, {"Authorization": "Basic YTpi"}):
             assert api.request(verb, path, user="", headers=headers).status == 401
@@ -40,13 +40,13 @@ def test_anonymous_is_refused_with_every_verb(api, verb):
 
 
 def test_open_health_paths_show_no_objects(api):
-    """S46: the paths open to everybody answer what they are for, and nothing with a prefix of their names is open."""
+    """The paths open to everybody answer what they are for, and nothing with a prefix of their names is open."""
     for path in ("/healthzapi", "/livez-secret", "/readyzz"):
         api.request("GET", path, user="").expect(401)
 
 
 def test_a_certificate_of_another_authority_is_refused(api, tmp_path):
-    """S46: a self-made CA's `system:masters` gets no further than the handshake."""
+    """A self-made CA's `system:masters` gets no further than the handshake."""
     import ssl
 
     from windlass.auth.pki import CertificateAuthority, CertificateRequest
@@ -126,7 +126,7 @@ OWN = [
 
 @pytest.mark.parametrize(("verb", "path", "body"), FOREIGN)
 def test_a_node_reaches_nothing_of_others(confined, verb, path, body):
-    """S50: 403, and everything is as it was."""
+    """403, and everything is as it was."""
     before = confined.revision()
     headers = {"Content-Type": "application/merge-patch+json"} if verb == "PATCH" else {}
     said = confined.request(verb, path, body, user=NODE, headers=headers).expect(403)
@@ -137,7 +137,7 @@ def test_a_node_reaches_nothing_of_others(confined, verb, path, body):
 @pytest.mark.parametrize(("change", "part"), OWN[:1] + OWN[2:])
 @pytest.mark.parametrize("subresource", ["", "/status"])
 def test_a_node_does_not_steer_its_own_scheduling(confined, change, part, subresource):
-    """S50: own taints, restricted labels, owner references: 403, or without effect where status alone is written."""
+    """Own taints, restricted labels, owner references: 403, or without effect where status alone is written."""
     before = confined.request("GET", "/api/v1/nodes/one").json
     answer = confined.patch(f"/api/v1/nodes/one{subresource}", change, user=NODE)
     after = confined.request("GET", "/api/v1/nodes/one").json
@@ -148,7 +148,7 @@ def test_a_node_does_not_steer_its_own_scheduling(confined, change, part, subres
 
 
 def test_a_node_does_what_its_agent_needs(confined):
-    """S50: the confinement lets through what a host agent lives on."""
+    """The confinement lets through what a host agent lives on."""
     api = confined
     api.request("GET", "/api/v1/nodes/one", user=NODE).expect(200)
     for others in ("/api/v1/nodes", "/api/v1/nodes/two"):
@@ -165,7 +165,7 @@ def test_a_node_does_what_its_agent_needs(confined):
 
 
 def test_a_node_cannot_take_a_pod_over_by_its_status(confined):
-    """S50: a status write changes neither the pod's spec nor its labels."""
+    """A status write changes neither the pod's spec nor its labels."""
     pod = {"metadata": {"name": "kept"}, "spec": {**POD["spec"], "nodeName": "one"}}
     made = confined.request("POST", PODS, pod).expect(201)
     change = {"metadata": {"labels": {"a": "b"}}, "spec": {"nodeName": "two"}, **STATUS}
@@ -176,7 +176,7 @@ def test_a_node_cannot_take_a_pod_over_by_its_status(confined):
 
 
 def test_no_file_of_the_server_is_open_to_others(confined):
-    """S57: keys, kubeconfigs, database, journal, log: no access for group and others."""
+    """Keys, kubeconfigs, database, journal, log: no access for group and others."""
     found = [confined.data_dir.root, *confined.data_dir.root.rglob("*")]
     open_to_others = {
         str(path): oct(stat.S_IMODE(path.stat().st_mode))
@@ -188,7 +188,7 @@ def test_no_file_of_the_server_is_open_to_others(confined):
 
 
 def test_secrets_are_not_in_the_log(confined):
-    """S57: what the log says of refused requests holds no token and no body."""
+    """What the log says of refused requests holds no token and no body."""
     confined.request("GET", "/api/v1/pods", user="", headers={"Authorization": "Bearer very-secret-token"})
     confined.request("POST", SECRETS, b'{"metadata": {"name": "x"}, "data": {"k": "dmVyeS1zZWNyZXQ="')
     assert "very-secret" not in confined.log()

@@ -32,13 +32,13 @@ def zeros(size: int) -> bytes:
 
 
 def test_a_gibibyte_by_content_length_is_refused_unread(api, configmaps, unchanged):
-    """A34: 413 by the head alone."""
+    """413 by the head alone."""
     answer = api.raw(api.head("POST", configmaps, {**JSON, "Content-Length": str(GIB)}))
     assert answer.expect(413)["reason"] == "RequestEntityTooLarge"
 
 
 def test_a_gibibyte_in_chunks_is_refused_while_it_streams(api, configmaps, unchanged):
-    """A34: the answer comes long before the end, and the server stops reading."""
+    """The answer comes long before the end, and the server stops reading."""
     chunk = b"10000\r\n" + b" " * 65536 + b"\r\n"
     sent = 0
     with api.connect() as connection:
@@ -54,13 +54,13 @@ def test_a_gibibyte_in_chunks_is_refused_while_it_streams(api, configmaps, uncha
 
 
 def test_chunks_over_the_bound_get_413(api, configmaps, unchanged):
-    """A34: a client that stops to listen is told."""
+    """A client that stops to listen is told."""
     chunk = b"10000\r\n" + b" " * 65536 + b"\r\n"
     api.raw(api.head("POST", configmaps, {**JSON, "Transfer-Encoding": "chunked"}) + chunk * 60).expect(413)
 
 
 def test_a_gzip_bomb_is_not_unpacked(api, configmaps, unchanged):
-    """A34: a MiB that unpacks to a GiB."""
+    """A MiB that unpacks to a GiB."""
     bomb = zeros(GIB)
     assert len(bomb) < 2 << 20
     api.request("POST", configmaps, bomb, headers={"Content-Encoding": "gzip"}).expect(413)
@@ -76,19 +76,19 @@ def test_a_gzip_bomb_is_not_unpacked(api, configmaps, unchanged):
     ],
 )
 def test_encodings_that_are_not_so(api, configmaps, unchanged, body, encoding, status):
-    """A34: 400 for broken gzip, 415 for encodings that nobody offered."""
+    """400 for broken gzip, 415 for encodings that nobody offered."""
     api.request("POST", configmaps, body, headers={"Content-Encoding": encoding}).expect(status)
 
 
 def test_a_gzip_body_is_read(api, configmaps):
-    """A34: the bound does not cost what it protects."""
+    """The bound does not cost what it protects."""
     body = gzip.compress(json.dumps({"metadata": {"name": "packed"}}).encode())
     api.request("POST", configmaps, body, headers={"Content-Encoding": "gzip"}).expect(201)
 
 
 @pytest.mark.parametrize("length", ["12", "-1", "x", "1e3", "+50", "50, 51"])
 def test_wrong_lengths(api, configmaps, unchanged, length):
-    """A34: a length that is not the body's makes no object; if it is answered, then as a client's error."""
+    """A length that is not the body's makes no object; if it is answered, then as a client's error."""
     body = b'{"metadata": {"name": "wrong-length"}}'
     with api.connect() as connection:
         connection.sendall(api.head("POST", configmaps, {**JSON, "Content-Length": length}) + body)
@@ -97,21 +97,21 @@ def test_wrong_lengths(api, configmaps, unchanged, length):
 
 
 def test_a_body_that_ends_early_makes_no_object(api, configmaps, unchanged):
-    """A34: the client goes away in the middle of its body."""
+    """The client goes away in the middle of its body."""
     with api.connect() as connection:
         body = b'{"metadata": {"name": "early"}}'
         connection.sendall(api.head("POST", configmaps, {**JSON, "Content-Length": str(len(body) + 10)}) + body)
 
 
 def test_no_body_at_all(api, configmaps, unchanged):
-    """A34: neither length nor body."""
+    """Neither length nor body."""
     api.raw(api.head("POST", configmaps, JSON)).expect(400, 411)
     api.raw(api.head("PUT", f"{configmaps}/kept", JSON)).expect(400, 411)
 
 
 @pytest.mark.parametrize("media_type", ["text/plain", "application/xml", "multipart/form-data; boundary=x", "a" * 500])
 def test_wrong_content_types(api, configmaps, unchanged, media_type):
-    """A34: 415 before the body is looked at, for writes and patches."""
+    """415 before the body is looked at, for writes and patches."""
     body = {"metadata": {"name": "typed"}}
     api.request("POST", configmaps, body, headers={"Content-Type": media_type}).expect(415)
     api.patch(f"{configmaps}/kept", body, media_type).expect(415)
@@ -142,7 +142,7 @@ HOSTILE_JSON = {
 
 @pytest.mark.parametrize("name", HOSTILE_JSON)
 def test_hostile_json(api, configmaps, unchanged, name):
-    """A32: 400 that names the place; the same as a patch."""
+    """400 that names the place; the same as a patch."""
     for answer in (
         api.request("POST", configmaps, HOSTILE_JSON[name]),
         api.request("PUT", f"{configmaps}/kept", HOSTILE_JSON[name]),
@@ -152,7 +152,7 @@ def test_hostile_json(api, configmaps, unchanged, name):
 
 
 def test_duplicate_keys_are_an_error_when_asked_for(api, configmaps, unchanged):
-    """A32: fieldValidation=Strict refuses what it would have to choose from."""
+    """fieldValidation=Strict refuses what it would have to choose from."""
     body = b'{"metadata": {"name": "dup"}, "data": {"k": "1", "k": "2"}}'
     said = api.request("POST", f"{configmaps}?fieldValidation=Strict", body).expect(400, 422)
     assert '"k"' in said["message"] or "data.k" in said["message"]
@@ -182,7 +182,7 @@ HOSTILE_YAML = {
 
 @pytest.mark.parametrize("name", HOSTILE_YAML)
 def test_hostile_yaml(api, configmaps, unchanged, name):
-    """A33: 400 or 413; a value that is no string in YAML is no string in a ConfigMap either."""
+    """400 or 413; a value that is no string in YAML is no string in a ConfigMap either."""
     answer = api.request("POST", configmaps, HOSTILE_YAML[name], headers={"Content-Type": "application/yaml"})
     answer.expect(400, 413, 422)
 
@@ -216,21 +216,21 @@ JSON_PATCHES = {
 
 @pytest.mark.parametrize("name", JSON_PATCHES)
 def test_hostile_json_patches(api, configmaps, unchanged, name):
-    """A35: refused as a whole."""
+    """Refused as a whole."""
     answer = api.patch(f"{configmaps}/kept", JSON_PATCHES[name], "application/json-patch+json")
     answer.expect(400, 413, 422)
 
 
 @pytest.mark.parametrize("media_type", ["application/merge-patch+json", "application/strategic-merge-patch+json"])
 def test_deep_merge_patches(api, configmaps, unchanged, media_type):
-    """A35: a patch as deep as a recursion limit."""
+    """A patch as deep as a recursion limit."""
     for depth in (900, 5_000, 100_000):
         body = b'{"data":' * depth + b"1" + b"}" * depth
         api.patch(f"{configmaps}/kept", body, media_type).expect(400, 413, 422)
 
 
 def test_objects_that_no_store_takes(api, configmaps, unchanged):
-    """R12: 2 MB at once, then 1.2 MB of annotations by patch: refused before the store, others see nothing of it."""
+    """2 MB at once, then 1.2 MB of annotations by patch: refused before the store, others see nothing of it."""
     big = {"metadata": {"name": "big"}, "data": {"k": "x" * 2_000_000}}
     api.request("POST", configmaps, big).expect(413, 422)
     annotations = {"metadata": {"annotations": {f"a{n}": "x" * 100_000 for n in range(12)}}}
@@ -239,7 +239,7 @@ def test_objects_that_no_store_takes(api, configmaps, unchanged):
 
 
 def test_an_object_that_grows_by_small_patches_stays_within_the_bound(api, configmaps):
-    """R12: each step is small, the sum is not; the last good state stays."""
+    """Each step is small, the sum is not; the last good state stays."""
     api.request("POST", configmaps, {"metadata": {"name": "grows"}}).expect(201)
     statuses = [api.patch(f"{configmaps}/grows", {"data": {f"k{number}": "x" * 200_000}}).status for number in range(7)]
     kept = statuses.count(200)

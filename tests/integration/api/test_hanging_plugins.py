@@ -1,4 +1,4 @@
-"""P84 in a running server: a third party's admission plugin that hangs, exits, raises and comes back."""
+"""A third-party admission plugin that hangs, exits, raises and recovers in a running server."""
 
 import textwrap
 
@@ -68,7 +68,7 @@ def record(server):
     ("name", "said"), [("exits", "SystemExit: 3"), ("raises", "ZeroDivisionError: no luck"), ("spoils", "")]
 )
 def test_an_admission_plugin_that_breaks_is_named(server, name, said):
-    """P84: the request gets an error that names the plugin; nothing is stored; the next request is served."""
+    """The request gets an error that names the plugin; nothing is stored; the next request is served."""
     answer = create(server, name).expect(400, 422, 500)
     assert said in answer["message"]
     assert "moody" in answer["message"] or not said
@@ -78,7 +78,7 @@ def test_an_admission_plugin_that_breaks_is_named(server, name, said):
 
 
 def test_an_admission_plugin_that_never_returns(server, release):
-    """P84: others are served while it hangs; then it is named in the answer, the log, the list and a metric."""
+    """Others are served while it hangs; then it is named in the answer, the log, the list and a metric."""
     with server.connect() as connection:
         body = b'{"metadata": {"name": "hangs"}}'
         fields = {"Host": "api", "Content-Type": "application/json", "Content-Length": str(len(body))}

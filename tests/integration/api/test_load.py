@@ -44,7 +44,7 @@ def is_open(connection) -> bool:
 
 
 def test_slow_heads_and_bodies_hold_nobody_up(api, lease, configmaps):
-    """A36: 200 connections that dribble a head and 250 that dribble a body; health and heartbeats are answered while they wait."""
+    """200 connections that dribble a head and 250 that dribble a body; health and heartbeats are answered while they wait."""
     slow = []
     with ExitStack() as stack:
         for number in range(450):
@@ -63,7 +63,7 @@ def test_slow_heads_and_bodies_hold_nobody_up(api, lease, configmaps):
 
 
 def test_everybody_lists_everything_and_leases_are_renewed(api, lease, configmaps):
-    """A38: 50 clients list without limit, over and over; each is served or told when to come back."""
+    """50 clients list without limit, over and over; each is served or told when to come back."""
     with ThreadPoolExecutor(8) as writers:
         body = {"data": {"payload": "x" * 4000}}
         made = writers.map(
@@ -81,7 +81,7 @@ def test_everybody_lists_everything_and_leases_are_renewed(api, lease, configmap
 
 
 def test_one_object_many_writers(api, configmaps):
-    """A40: 64 writers that read and write back: as many versions as successes, the rest told of their conflict."""
+    """64 writers that read and write back: as many versions as successes, the rest told of their conflict."""
     path = f"{configmaps}/counter"
     api.request("POST", configmaps, {"metadata": {"name": "counter"}, "data": {"n": "0"}}).expect(201)
 
@@ -103,7 +103,7 @@ def test_one_object_many_writers(api, configmaps):
 
 
 def test_patches_and_subresources_do_not_clobber_each_other(api, namespace):
-    """A40: 32 writers of status, of finalizers and of labels: every one's last word is kept."""
+    """32 writers of status, of finalizers and of labels: every one's last word is kept."""
     pods = f"/api/v1/namespaces/{namespace}/pods"
     spec = {"containers": [{"name": "main", "image": "busybox:local"}]}
     api.request("POST", pods, {"metadata": {"name": "p"}, "spec": spec}).expect(201)
@@ -174,7 +174,7 @@ class KeptConnection:
 
 
 def test_made_up_requests_make_no_series(api, configmaps):
-    """A37: paths, verbs, names, agents and queries that clients make up grow no metric."""
+    """Paths, verbs, names, agents and queries that clients make up grow no metric."""
 
     def make_up(dice, talk) -> None:
         word = "".join(dice.choices("abcdefghij%/.-_~", k=dice.randrange(1, 30)))
@@ -217,7 +217,7 @@ BAD_NAMES = [
 
 @pytest.mark.parametrize(("name", "status"), BAD_NAMES)
 def test_names_in_paths(api, configmaps, name, status):
-    """A39: 400 or 404 with every verb, and nothing is made or reached outside."""
+    """400 or 404 with every verb, and nothing is made or reached outside."""
     before = api.revision()
     assert api.request("GET", f"{configmaps}/{name}").expect(400, 404)["code"] == status
     api.request("DELETE", f"{configmaps}/{name}").expect(400, 404)
@@ -233,7 +233,7 @@ def test_names_in_paths(api, configmaps, name, status):
     ["a/b", "..", ".", "", "a\nb", "x" * 300, "\u202eevil", "UPPER", "a b", "a%2Fb", "-a", "a-", "a..b", "ａ", 7, None],
 )
 def test_names_in_bodies(api, configmaps, name):
-    """A39: 422 (or 400) that names the field; generateName and namespace are held to the same."""
+    """422 (or 400) that names the field; generateName and namespace are held to the same."""
     before = api.revision()
     said = api.request("POST", configmaps, {"metadata": {"name": name}}).expect(400, 422)
     assert "name" in json.dumps(said)
@@ -246,12 +246,12 @@ def test_names_in_bodies(api, configmaps, name):
 
 @pytest.mark.parametrize("path", ["//api/v1/pods", "/api//v1/pods", "/api/v1/namespaces//pods", "/api/v1/pods//"])
 def test_empty_segments(api, path):
-    """A39: `//` is not collapsed into another resource."""
+    """`//` is not collapsed into another resource."""
     api.request("GET", path).expect(404)
 
 
 def test_bytes_that_are_no_http(api):
-    """A39: garbage in the request line is refused or cut off, and the server lives."""
+    """Garbage in the request line is refused or cut off, and the server lives."""
     for garbage in (
         b"\x00\x01\x02\r\n\r\n",
         b"GET / HTTP/9.9\r\n\r\n",
@@ -281,7 +281,7 @@ DEPLOYMENT = {
 
 
 def test_dry_run_changes_nothing(api, namespace):
-    """A41: every verb with dryRun=All answers as if it had happened, and the store's revision stays."""
+    """Every verb with dryRun=All answers as if it had happened, and the store's revision stays."""
     core, apps = f"/api/v1/namespaces/{namespace}", f"/apis/apps/v1/namespaces/{namespace}"
     pod = {"metadata": {"name": "p"}, "spec": DEPLOYMENT["spec"]["template"]["spec"]}
     config = api.request("POST", f"{core}/configmaps", {"metadata": {"name": "c"}, "data": {"k": "v"}}).expect(201)

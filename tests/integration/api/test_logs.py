@@ -94,7 +94,7 @@ async def test_output_over_a_websocket(api, agent, protocols):
 
 @pytest.mark.parametrize(("user", "code"), [("", 401), ("node-one", 403)])
 def test_a_websocket_is_refused_to_those_who_may_not(api, agent, user, code):
-    """S46, S50: the handshake is refused; a node's certificate gets no more of foreign pods this way than by HTTP."""
+    """The handshake is refused; a node's certificate gets no more of foreign pods this way than by HTTP."""
     containers = [{"name": "c", "image": "i"}]
     foreign = {"metadata": {"name": "foreign"}, "spec": {"nodeName": "elsewhere", "containers": containers}}
     api.request("POST", PODS, foreign).expect(201, 409)
@@ -120,7 +120,7 @@ def test_what_the_agent_does_not_have(api, agent):
 
 
 def test_an_agent_that_is_somebody_else(api, agent):
-    """S46: a server with a certificate that is not for its address is not believed; one that is away is 503."""
+    """A server with a certificate that is not for its address is not believed; one that is away is 503."""
     impostor = serve_agent(api, "manager")
     try:
         register(api, "two", impostor.server_address[1])

@@ -109,7 +109,7 @@ def version(obj):
 
 @pytest.mark.parametrize("how", ["stopped", "holds-the-lock"])
 def test_a_frozen_leader_does_nothing_twice(api, namespace, managers, holder, how):
-    """R09, R10: frozen in the middle of a rollout; the stand-by finishes it; the old leader's writes are refused."""
+    """Frozen in the middle of a rollout; the stand-by finishes it; the old leader's writes are refused."""
     pods = f"/api/v1/namespaces/{namespace}/pods"
     since = api.revision()
     old = managers("old", **holder)
@@ -150,7 +150,7 @@ def test_a_frozen_leader_does_nothing_twice(api, namespace, managers, holder, ho
 
 
 def test_a_namespace_of_thousands_goes_though_managers_are_killed(api, namespace, managers):
-    """R13: 5,000 objects; SIGKILL in the middle; whoever comes next goes on where it was."""
+    """5,000 objects; SIGKILL in the middle; whoever comes next goes on where it was."""
     configmaps = f"/api/v1/namespaces/{namespace}/configmaps"
     with ThreadPoolExecutor(8) as writers:
         list(writers.map(lambda part: fill(api, configmaps, part), range(8)))

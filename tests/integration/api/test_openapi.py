@@ -120,7 +120,7 @@ def body_of(document: Document, operation: dict[str, Any], data: st.DataObject) 
 
 @pytest.mark.parametrize("fraction", range(4))
 def test_random_requests_of_the_document(api, document, fraction):
-    """A31: every operation with bodies near and far from its schema: never a 5xx, every error a Status with a reason."""
+    """Every operation with bodies near and far from its schema: never a 5xx, every error a Status with a reason."""
     operations = document.operations[fraction::4]
     assert len(operations) > 20
 
@@ -167,7 +167,7 @@ def held(answer) -> None:
 
 
 def test_random_queries(api, document):
-    """A31: every parameter of lists and writes with values that mean nothing."""
+    """Every parameter of lists and writes with values that mean nothing."""
     dice = random.Random(31)
     values = [
         "",
@@ -194,7 +194,7 @@ def test_random_queries(api, document):
 
 
 def test_errors_name_their_fields(api):
-    """A31: a body with several faults: one answer that names each."""
+    """A body with several faults: one answer that names each."""
     body = {
         "metadata": {"name": "BAD"},
         "spec": {"containers": [{"name": "a_b", "image": "", "ports": [{"containerPort": 99999}]}]},

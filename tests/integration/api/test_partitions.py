@@ -215,9 +215,9 @@ async def ready(client):
 async def test_a_leader_whose_server_is_cut_off_ends_before_another_leads(
     drop, near, follower, clients, lease, load_clients
 ):
-    """R05, R06: by order of events, not by time; nothing of the old epoch is written after the new one began.
+    """By order of events, not by time; nothing of the old epoch is written after the new one began.
 
-    Under load (R06) every request is answered, the server notices the silence, and makes no threads for those who wait.
+    Under load every request is answered, the server notices the silence, and makes no threads for those who wait.
     """
     leaders, load = Leaders(lease), Load(clients[0])
     suspended = near.log_file.read_text().count("SUSPENDED")
@@ -290,7 +290,7 @@ def held_fresh(answer, asked):
 
 
 async def test_a_replica_on_a_follower_without_its_leader_says_nothing_old(drop, near, far, ensemble, follower):
-    """R18: write through one replica, read with resourceVersion>=x through the other: fresh, or it waits, or 504."""
+    """Write through one replica, read with resourceVersion>=x through the other: fresh, or it waits, or 504."""
     configmaps = "/api/v1/namespaces/default/configmaps"
     await asyncio.to_thread(far.request, "POST", configmaps, {"metadata": {"name": "watched"}})
     local, quorum = quorum_connection(ensemble, follower)

@@ -1,4 +1,4 @@
-"""W26: watchers that take a byte a second, and what they cost the others."""
+"""Watchers that take a byte a second, and what they cost the others."""
 
 import os
 import ssl
@@ -50,7 +50,7 @@ def connections_of(port):
 
 
 def test_watchers_of_a_byte_a_second_are_cut_off(api, configmaps):
-    """W26: memory holds events once, not per watcher; a fast watcher gets each; the slow are really closed."""
+    """Memory holds events once, not per watcher; a fast watcher gets each; the slow are really closed."""
     api.request("POST", configmaps, {"metadata": {"name": "big"}}).expect(201)
     fast = api.watch(configmaps, f"resourceVersion={api.revision()}")
 

@@ -52,7 +52,7 @@ def test_a_watch_from_an_earlier_write(api, configmaps):
 
 
 def test_a_stream_cut_between_two_events_of_one_burst(api, configmaps):
-    """W24: no two objects share a version, so what was not read yet is delivered exactly once after any cut."""
+    """No two objects share a version, so what was not read yet is delivered exactly once after any cut."""
     since = api.revision()
     with ThreadPoolExecutor(8) as writers:
         list(writers.map(lambda number: create(api, configmaps, f"c{number}"), range(24)))
@@ -150,7 +150,7 @@ def mortal(api):
 
 
 def test_a_server_killed_in_the_middle_of_streams(mortal, configmaps):
-    """W27, R08: SIGKILL under writes; a watch resumed from the last version shows every write once, in order."""
+    """SIGKILL under writes; a watch resumed from the last version shows every write once, in order."""
     api = mortal
     start = api.revision()
     acknowledged: list[str] = []
@@ -205,7 +205,7 @@ def resumed(api, configmaps: str, last: int, missing: int, listed) -> list:
 
 
 def test_versions_go_on_after_a_kill(mortal, configmaps):
-    """W27: a server started again on the same data hands out no version twice and loses nothing it said."""
+    """A server started again on the same data hands out no version twice and loses nothing it said."""
     api = mortal
     before = version(create(api, configmaps, "before"))
     api.kill()
@@ -219,7 +219,7 @@ def test_versions_go_on_after_a_kill(mortal, configmaps):
 
 
 def test_watchers_that_do_not_read_hold_nobody_up(mortal, configmaps):
-    """W26: 20 watchers that read nothing while 60 kB events pass: memory as without them, the fast one served."""
+    """20 watchers that read nothing while 60 kB events pass: memory as without them, the fast one served."""
     api = mortal
     create(api, configmaps, "big")
     since = api.revision()

@@ -76,7 +76,7 @@ class TestBridge(NetworkConformance):
         assert first.ips != second.ips
 
     async def test_a_reservation_without_a_link_is_taken_up(self, driver, netns):
-        """K78: killed between reserve and use; the next `add` goes on with the same address."""
+        """Killed between reserve and use; the next `add` goes on with the same address."""
         reserved = driver._ipams[0].reserve("half")
         made = await driver.add("half", netns())
         assert made.ips == (reserved,)
@@ -92,7 +92,7 @@ class TestBridge(NetworkConformance):
         ],
     )
     async def test_damage_is_named_and_repaired(self, driver, netns, command, damage):
-        """K79: `setup` again is enough, also for pods that were attached; foreign links and routes stay."""
+        """`setup` again is enough, also for pods that were attached; foreign links and routes stay."""
         one, two, host = netns(), netns(), driver._path
         await driver.add("one", one)
         other = await driver.add("two", two)
@@ -108,7 +108,7 @@ class TestBridge(NetworkConformance):
         assert "203.0.113.0/24" in _run(host, "ip route")
 
     async def test_pods_that_come_and_go_leave_nothing(self, driver, netns):
-        """N72: links, rules, reservations, open files and threads are what they were."""
+        """Links, rules, reservations, open files and threads are what they were."""
         path = netns()
 
         def held():

@@ -58,7 +58,7 @@ BIG_SLICE = {
 
 
 class _Node(threading.Thread):
-    """A loop of its own in the node's namespace; informers are filled by hand and never run: the API is away (K82)."""
+    """A loop of its own in the node's namespace; informers are filled by hand and never run: the API is away."""
 
     def __init__(self, netns_path, addresses, resolv_conf):
         super().__init__(name="dns-node", daemon=True)
@@ -137,7 +137,7 @@ def _ask(pod_path, server, name, kind="A", protocol="udp"):
 
 
 async def test_a_pod_gets_answers_over_udp_and_tcp(pod):
-    """C184, C185: names of Services from a pod's namespace, at its gateway; K82: while nothing feeds the informers."""
+    """C184, C185: names of Services from a pod's namespace, at its gateway, while nothing feeds the informers."""
     path, server = pod
     for protocol in ("udp", "tcp"):
         reply = _ask(path, server, "web.shop.svc.cluster.local", "A", protocol)

@@ -246,7 +246,7 @@ class TestNftables(ProxyConformance):
 
     @pytest.mark.parametrize("address", ["127.0.0.1", "169.254.169.254", "224.0.0.1", VIP, ONE, NODE_IP, "0.0.0.0"])
     async def test_martian_external_addresses_make_no_rule(self, proxy, network, address):
-        """K77: with a reason; the Service's other addresses are served."""
+        """With a reason; the Service's other addresses are served."""
         problems = await proxy.sync(keyed(state(endpoint(ONE), externalIPs=[address])))
         assert [problem.reason for problem in problems] == ["InvalidExternalIP"]
         listed = network.run(network.node, "nft", "list", "map", "inet", "windlass", "services4")
@@ -279,7 +279,7 @@ class TestNftables(ProxyConformance):
         assert await reach(VIP, 80) == f"{ONE}:8080"
 
     async def test_udp_flows_follow_their_service(self, proxy, network):
-        """K76: a flow to an endpoint that has left goes on with another one, from the same socket."""
+        """A flow to an endpoint that has left goes on with another one, from the same socket."""
         ports = [{"port": 53, "protocol": "UDP"}]
 
         def at(ip):
@@ -321,7 +321,7 @@ class TestNftables(ProxyConformance):
         assert network.ask(network.pods[ONE], VIP, 80)[0] == f"{ONE}:8080"
 
     async def test_a_connection_outlives_its_endpoint_in_the_service(self, proxy, network):
-        """K76: what is drained goes on to its end, and new connections go elsewhere."""
+        """What is drained goes on to its end, and new connections go elsewhere."""
         await proxy.sync(keyed(state(endpoint(ONE), port=8090)))
         server = network.start(network.pods[ONE], ECHO)
         client = network.start(network.pods[TWO], TALK, VIP)
@@ -335,7 +335,7 @@ class TestNftables(ProxyConformance):
         assert answers == ["before", "after", f"{TWO}:8080"]
 
     async def test_a_connection_that_nobody_answers_finds_another_endpoint(self, proxy, network):
-        """K76: the endpoint's host is lost, the endpoint leaves the Service; what the client sends again goes elsewhere."""
+        """The endpoint's host is lost, the endpoint leaves the Service; what the client sends again goes elsewhere."""
         deaf = "add table inet deaf; add chain inet deaf in { type filter hook input priority 0; policy drop; }"
         network.run(network.pods[ONE], "nft", deaf)
         await proxy.sync(keyed(state(endpoint(ONE))))
@@ -364,7 +364,7 @@ class TestNftables(ProxyConformance):
 
     @pytest.mark.parametrize("harm", ["flush table inet windlass", "delete table inet windlass"])
     async def test_what_others_do_to_our_table_is_noticed_and_repaired(self, proxy, network, reach, harm):
-        """K79: and their own tables are left alone."""
+        """And their own tables are left alone."""
         network.run(network.node, "nft", "add table inet foreign; add chain inet foreign theirs")
         await proxy.sync(keyed(state(endpoint(ONE))))
         await proxy.check()
@@ -377,7 +377,7 @@ class TestNftables(ProxyConformance):
         network.run(network.node, "nft", "delete", "table", "inet", "foreign")
 
     async def test_a_kill_during_sync_refuses_nobody(self, network, tmp_path):
-        """K75: whatever moment the process dies at, every connection is answered."""
+        """Whatever moment the process dies at, every connection is answered."""
         script = tmp_path / "syncing.py"
         script.write_text(SYNCING)
         command = ["nsenter", f"--net=/proc/{network.node}/ns/net", sys.executable, str(script)]

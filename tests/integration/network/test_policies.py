@@ -179,7 +179,7 @@ class TestNftables(PolicyConformance):
         assert rules() == before
 
     async def test_a_foreign_hand_is_seen_and_repaired(self, policies, network, reach):
-        """K79: other tables stay as they are."""
+        """Other tables stay as they are."""
         network.run(network.node, "nft add table inet foreign")
         await policies.sync({KEY: closed(ONE)})
         network.run(network.node, f"nft flush table {table_of('node-1')}")

@@ -143,7 +143,7 @@ async def test_a_peer_that_goes_leaves_no_way_and_one_that_moves_is_followed(wir
 
 
 async def test_what_others_break_is_repaired_and_what_is_theirs_stays(wire, netns, tmp_path):
-    """N72: the tunnel and its routes come back with the next word about peers; foreign routes are not touched."""
+    """The tunnel and its routes come back with the next word about peers; foreign routes are not touched."""
     drivers = await start(wire, tmp_path)
     await know_each_other(drivers)
     run(wire["one"], "ip", "route", "add", "203.0.113.0/24", "via", "192.0.2.2")

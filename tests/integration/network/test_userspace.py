@@ -73,7 +73,7 @@ class TestUserspace(ProxyConformance):
         assert {await reach(VIP, 80) for _ in range(8)} == {f"{TWO}:8080"}
 
     async def test_udp_flows_follow_their_service(self, proxy, network):
-        """K76: from the same socket, to the endpoint that there is."""
+        """From the same socket, to the endpoint that there is."""
         with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as client:
             client.setblocking(False)
             client.connect((VIP, 53))
@@ -87,7 +87,7 @@ class TestUserspace(ProxyConformance):
                     assert await loop.sock_recv(client, 100) == ip.encode()
 
     async def test_connections_that_have_begun_go_on(self, proxy, network):
-        """K76: the endpoint leaves its Service, the transfer ends."""
+        """The endpoint leaves its Service, the transfer ends."""
         command = ["nsenter", f"--net=/proc/{network.pods[ONE]}/ns/net", sys.executable, "-c", SLOW, ONE]
         with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE) as server:
             assert server.stdout.readline() == b"in\n"
@@ -102,7 +102,6 @@ class TestUserspace(ProxyConformance):
             writer.close()
 
     async def test_a_lost_route_is_noticed(self, proxy, network):
-        """K79."""
         await proxy.sync({})
         await proxy.check()
         network.run(network.node, *f"ip route del local {SERVICE_CIDR} dev lo table local".split())

@@ -61,19 +61,18 @@ def survive(machine, start_agent, victim, failpoints):
 @pytest.mark.docker
 @pytest.mark.parametrize("failpoints", LIVES, ids="+".join)
 def test_killed_at(machine, start_agent, sleeper, failpoints):
-    """N58: exactly one set of containers, never restarted; nothing leaks."""
+    """Exactly one set of containers, never restarted; nothing leaks."""
     survive(machine, start_agent, sleeper(lifecycle=HOOKS), failpoints)
 
 
 @pytest.mark.parametrize("failpoints", LIVES, ids="+".join)
 def test_killed_at_without_a_daemon(bare_machine, start_bare_agent, sleeper, failpoints):
-    """N58, with the process runtime."""
     survive(bare_machine, start_bare_agent, sleeper("host", lifecycle=HOOKS), failpoints)
 
 
 @pytest.mark.docker
 def test_what_runs_goes_on_while_the_agent_is_down(machine, sleeper):
-    """N59: the same containers with the same start, and a status that catches up."""
+    """The same containers with the same start, and a status that catches up."""
     machine.create("stays", sleeper())
     trapped = {"exec": {"command": ["sh", "-c", "until test -e /tmp/trapped; do sleep 0.1; done"]}}
     command = ["sh", "-c", "trap 'exit 0' TERM; : > /tmp/trapped; sleep 3600 & wait"]

@@ -22,7 +22,7 @@ def pod(machine, sleeper):
 
 
 def test_the_daemon_stands_still(machine, pod):
-    """N61: the node says so, and nothing is started twice when the daemon goes on."""
+    """The node says so, and nothing is started twice when the daemon goes on."""
     assert machine.dockerd.process is not None
     before = machine.main(pod)
     os.kill(machine.dockerd.process.pid, signal.SIGSTOP)
@@ -38,7 +38,6 @@ def test_the_daemon_stands_still(machine, pod):
 
 @pytest.mark.parametrize("verb", ["rm -f", "stop -t 0", "kill"])
 def test_a_container_is_ended_behind_our_back(machine, pod, verb):
-    """N63."""
     container = machine.main(pod)["containerID"].removeprefix("docker://")
     count = machine.main(pod)["restartCount"]
     machine.dockerd.docker(*verb.split(), container)
@@ -46,7 +45,6 @@ def test_a_container_is_ended_behind_our_back(machine, pod, verb):
 
 
 def test_the_sandbox_is_removed_behind_our_back(machine, pod):
-    """N63."""
     (sandbox,) = [name for name in machine.containers(pod) if "POD" in name or "main" not in name]
     machine.dockerd.docker("rm", "-f", sandbox)
     machine.wait(lambda: machine.main(pod).get("restartCount") == 1 and machine.is_ready(pod))
@@ -54,7 +52,6 @@ def test_the_sandbox_is_removed_behind_our_back(machine, pod):
 
 
 def test_a_renamed_container_is_still_ours_and_a_foreign_one_is_not(machine, pod):
-    """N63."""
     container = machine.main(pod)["containerID"].removeprefix("docker://")
     foreign = machine.dockerd.docker("run", "-d", "--network=none", "busybox:local", "sleep", "1000").strip()
     machine.dockerd.docker("rename", container, "somebody")
@@ -75,7 +72,6 @@ def pauses(dockerd, container):
 
 
 def test_a_paused_container_does_not_hold_up_its_deletion(machine, pod):
-    """N63."""
     container = machine.main(pod)["containerID"].removeprefix("docker://")
     machine.wait(lambda: pauses(machine.dockerd, container))
     machine.kubectl("delete", "pod", pod, "--timeout=90s")
@@ -156,7 +152,7 @@ def hanging(machine) -> Iterator[HangingProxy]:
 
 
 def test_one_container_whose_inspect_hangs_holds_up_its_own_pod_only(machine, hanging, sleeper):
-    """N62: others start, run and end; the node stays Ready; also with an agent that has just started."""
+    """Others start, run and end; the node stays Ready; also with an agent that has just started."""
     machine.create("hung", sleeper())
     machine.wait(lambda: machine.is_ready("hung"))
     hanging.victim = machine.main("hung")["containerID"].removeprefix("docker://").encode()

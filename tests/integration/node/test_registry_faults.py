@@ -1,4 +1,4 @@
-"""A registry that refuses, breaks off, lies and falls silent (N64)."""
+"""A registry that refuses, breaks off, lies and falls silent."""
 
 import gzip
 import hashlib
@@ -182,7 +182,7 @@ FAULTS = {
 
 
 def test_a_faulty_registry_costs_only_those_who_want_its_images(machine, registry):
-    """N64: each pod says what is wrong with its image, backs off and tries again; all others pull meanwhile."""
+    """Each pod says what is wrong with its image, backs off and tries again; all others pull meanwhile."""
     images = {name: registry.image(name) for name in ("stalled", *FAULTS, "good")}
     del registry.manifests["missing"]
     create(machine, "stalled", images["stalled"])
@@ -207,7 +207,6 @@ def test_a_faulty_registry_costs_only_those_who_want_its_images(machine, registr
 
 
 def test_a_private_image_is_pulled_with_the_pods_secret_only(machine, registry):
-    """N64."""
     registry.private = True
     image = registry.image("private")
     server = f"127.0.0.1:{registry.server_port}"

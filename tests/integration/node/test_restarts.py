@@ -37,7 +37,7 @@ def runs_again(machine, pod, before):
 
 
 def test_the_daemon_is_killed(machine, pod):
-    """N60: the pod is back with one restart more, and holds one address."""
+    """The pod is back with one restart more, and holds one address."""
     before, held = machine.main(pod), size(machine)
     machine.dockerd.kill()
     machine.wait(lambda: machine.node_condition()["status"] == "False")
@@ -48,7 +48,7 @@ def test_the_daemon_is_killed(machine, pod):
 
 
 def test_the_machine_loses_power(machine, pod):
-    """N74: all processes end at once, links and what lies in memory are gone; the cluster starts and converges."""
+    """All processes end at once, links and what lies in memory are gone; the cluster starts and converges."""
     before, held = machine.main(pod), size(machine)
     records = [machine.record(path.stem) for path in (machine.data_dir / "run").glob("*.json")]
     kill(*(record["pid"] for record in records))

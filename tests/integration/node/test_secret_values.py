@@ -1,4 +1,4 @@
-"""A Secret's value is where it belongs and nowhere else, whatever goes wrong and however much is logged (S53)."""
+"""A Secret's value is where it belongs and nowhere else, whatever goes wrong and however much is logged."""
 
 import base64
 import json
@@ -72,7 +72,6 @@ def inspected(dockerd):
 
 
 def test_nobody_else_learns_a_secret(machine, sleeper):
-    """S53."""
     machine.kubectl("apply", "-f", "-", text=secret("known", stringData={"key": CANARY}, immutable=True))
     known = {"secretKeyRef": {"name": "known", "key": "key"}}
     mount = {"name": "files", "mountPath": "/files"}

@@ -1,4 +1,4 @@
-"""Unpacking layers: what they hold arrives, and nothing leaves its directory (N70). Needs root: owners, overlays."""
+"""Unpacking layers: what they hold arrives, and nothing leaves its directory. Needs root: owners, overlays."""
 
 import os
 import shutil
@@ -177,7 +177,6 @@ def hostile():
 
 @pytest.mark.parametrize("entries", [pytest.param(entries, id=name) for name, entries in hostile()])
 def test_a_hostile_layer_is_refused_and_leaves_nothing(tmp_path, entries):
-    """N70."""
     store = ImageStore(tmp_path / "state", 4000)
     store.prepare()
     path = tmp_path / "image.tar"
@@ -209,14 +208,14 @@ def test_a_hostile_layer_is_refused_and_leaves_nothing(tmp_path, entries):
     ],
 )
 def test_what_points_outside_lands_inside(store, load, entries):
-    """N70: as a process with the layer as its root would see it."""
+    """As a process with the layer as its root would see it."""
     load(Saved([layer(*entries)]))
     assert (top(store) / "evil").read_text() == "x"
     assert not os.path.lexists("/evil")
 
 
 def test_a_symlink_is_replaced_not_followed(store, load, tmp_path):
-    """N70: symlink, then a file of the same name."""
+    """Symlink, then a file of the same name."""
     victim = tmp_path / "victim"
     victim.write_text("safe")
     load(Saved([layer(entry("f", kind=SYM, link=str(victim)), entry("f", b"mine"))]))
@@ -225,13 +224,13 @@ def test_a_symlink_is_replaced_not_followed(store, load, tmp_path):
 
 
 def test_devices_are_left_out(store, load):
-    """N70: an image has no say in devices."""
+    """An image has no say in devices."""
     load(Saved([layer(folder("dev"), entry("dev/sda", kind=tarfile.BLKTYPE), entry("dev/x", kind=tarfile.CHRTYPE))]))
     assert tree(top(store)) == ["dev"]
 
 
 def test_too_many_entries(store, load, monkeypatch):
-    """N70: a million entries are cut off at the bound."""
+    """A million entries are cut off at the bound."""
     monkeypatch.setattr(unpack, "MAX_ENTRIES", 10)
     with pytest.raises(ArchiveError, match="more than 10 entries"):
         load(Saved([layer(*(entry(f"f{n}") for n in range(20)))]))
@@ -239,7 +238,6 @@ def test_too_many_entries(store, load, monkeypatch):
 
 
 def test_a_wrong_digest_never_becomes_an_image(store, load):
-    """N64."""
     with pytest.raises(ArchiveError, match="layer digest mismatch"):
         load(Saved([layer(entry("f", b"1")), layer(entry("g", b"2"))], wrong_digest=True))
     assert store.find("app:1") is None

@@ -127,7 +127,7 @@ async def test_what_pods_refer_to_is_followed_as_the_node(node):
 
 
 async def test_a_pod_of_another_node_gives_nothing(node):
-    """S50: what no pod of this node refers to is refused, and the refusal is what the event says."""
+    """What no pod of this node refers to is refused, and the refusal is what the event says."""
     await node.admin.create(SECRETS, {"metadata": {"name": "far"}, "data": {}}, "default")
     pod = await node.pod({"secret": {"secretName": "far"}}, node="n2")
     assert not (await node.mount(pod)).ready

@@ -231,7 +231,7 @@ done 2>/dev/null
 
 
 async def test_n67_a_thousand_subpath_mounts_beside_a_container_that_swaps(machine, tmp_path):
-    """N67: a directory and a symlink to / take turns; whatever is mounted lies in the volume."""
+    """A directory and a symlink to / take turns; whatever is mounted lies in the volume."""
     async with machine.pod({"emptyDir": {}}) as pod:
         swapping = await pod.start(SWAP)
         await pod.until_printed(swapping, "started")

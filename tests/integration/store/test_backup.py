@@ -1,4 +1,4 @@
-"""Backups of ZooKeeper's tree, into SQLite and back, also into an ensemble that has not come as far (R22)."""
+"""Backups of ZooKeeper's tree, into SQLite and back, also into an ensemble that has not come as far."""
 
 import io
 

@@ -1,4 +1,4 @@
-"""R08: the connection is cut right after a request was forwarded."""
+"""The connection is cut right after a request was forwarded."""
 
 import asyncio
 
@@ -13,7 +13,7 @@ PADDED = b'{"pad":"' + b"x" * 300 + b'"}'
 
 
 async def test_one_object_and_a_truthful_answer(opened, proxy):
-    """R08: exactly one object, the caller gets its revision, never a conflict with itself."""
+    """Exactly one object, the caller gets its revision, never a conflict with itself."""
     store, witness = await opened(proxy.host), await opened()
     for number in range(5):
         key = f"a/b/c/{number}"
@@ -31,7 +31,7 @@ async def test_one_object_and_a_truthful_answer(opened, proxy):
 
 
 async def test_many_commits_in_flight(opened, proxy):
-    """R08 under load: all of 64 pipelined commits are settled, each once."""
+    """Under load, all of 64 pipelined commits are settled, each once."""
     store, witness = await opened(proxy.host), await opened()
     before = await witness.barrier()
     proxy.arm()
@@ -48,7 +48,7 @@ async def test_many_commits_in_flight(opened, proxy):
 
 
 async def test_the_follower_goes_on_where_it_was(opened, proxy):
-    """R02: no gap and no duplicate over cut connections."""
+    """No gap and no duplicate over cut connections."""
     store, writer = await opened(proxy.host), await opened()
     seen = []
 
@@ -72,7 +72,7 @@ async def test_the_follower_goes_on_where_it_was(opened, proxy):
 
 
 async def test_a_suspended_session_fails_at_once(opened, ensemble):
-    """R03: no waiting for a deadline when it is known that nobody answers."""
+    """No waiting for a deadline when it is known that nobody answers."""
     store = await opened(ensemble.servers[0].host, commit_timeout_seconds=30)
     ensemble.servers[0].kill()
     async with asyncio.timeout(60):

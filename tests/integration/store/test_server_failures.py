@@ -1,4 +1,4 @@
-"""R01 to R04: servers killed and frozen under writes."""
+"""Servers killed and frozen under writes."""
 
 import asyncio
 import os
@@ -88,7 +88,7 @@ class Workload:
 
 
 async def test_killing_the_leader(opened, ensemble):
-    """R01: every acknowledged write is readable, the others are all or nothing, writes resume."""
+    """Every acknowledged write is readable, the others are all or nothing, writes resume."""
 
     async def disturb(load):
         for _ in range(2):
@@ -102,7 +102,7 @@ async def test_killing_the_leader(opened, ensemble):
 
 
 async def test_killing_the_follower_that_we_use(opened, ensemble):
-    """R02: the watch has no gap, no duplicate, and never goes back."""
+    """The watch has no gap, no duplicate, and never goes back."""
 
     async def disturb(load):
         followers = [server for server in ensemble.servers if server.mode() == "follower"]
@@ -116,7 +116,7 @@ async def test_killing_the_follower_that_we_use(opened, ensemble):
 
 
 async def test_two_of_three_down(opened, ensemble):
-    """R03: refused at once or within the deadline, and all well again by itself."""
+    """Refused at once or within the deadline, and all well again by itself."""
 
     async def disturb(load):
         victims = ensemble.servers[:2]
@@ -134,7 +134,7 @@ async def test_two_of_three_down(opened, ensemble):
 
 
 async def test_freezing_the_leader(opened, ensemble):
-    """R04: one leader at a time; what the old one acknowledged stands."""
+    """One leader at a time; what the old one acknowledged stands."""
 
     async def disturb(load):
         import signal

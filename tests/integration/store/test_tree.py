@@ -45,7 +45,7 @@ def walk(client, path):
 
 
 async def test_strangers_are_refused(opened, client):
-    """R20: without credentials nothing is read or written, on no node of the tree."""
+    """Without credentials nothing is read or written, on no node of the tree."""
     store = await opened()
     revision = await store.create("a/b/c/x", CANARY)
     await store.update("a/b/c/x", b"{}" + b" " * (500 << 10), revision=revision)
@@ -65,7 +65,7 @@ async def test_strangers_are_refused(opened, client):
 
 
 async def test_no_znode_shows_a_secret(opened, client):
-    """R20: created, changed, too large for one request, deleted: who has the credentials reads it, and nobody else."""
+    """Created, changed, too large for one request, deleted: who has the credentials reads it, and nobody else."""
     store, other = await opened(), await opened()
     start = await store.barrier()
     values = {"core/secrets/a/large": CANARY + b" " * (500 << 10), "core/secrets/a/small": CANARY}
@@ -92,7 +92,7 @@ async def test_wrong_credentials_are_named(opened):
 
 @pytest.mark.parametrize("garbage", [b"", b"\x00\xff\n", b"{", b"[]\n{}", b'{"c":"x"}\n{}', b"{}" * 1000])
 async def test_garbage_in_an_object_hides_nothing_else(opened, client, garbage):
-    """R19: the bad one is counted and left out, its neighbours are listed."""
+    """The bad one is counted and left out, its neighbours are listed."""
     store = await opened()
     good = await store.create("a/b/c/good", b"{}")
     client().create(Paths(opened.root).object("a/b/c/bad"), garbage)
@@ -103,7 +103,7 @@ async def test_garbage_in_an_object_hides_nothing_else(opened, client, garbage):
 
 
 async def test_garbage_in_the_log_is_stepped_over(opened, client):
-    """R19: a bad entry is counted; the watch goes on."""
+    """A bad entry is counted; the watch goes on."""
     store = await opened()
     await store.create("a/b/c/x", b"{}")
     client().create(f"{Paths(opened.root).segment(0)}/", b"garbage", sequence=True)

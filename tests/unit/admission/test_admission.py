@@ -97,7 +97,6 @@ def test_default_tolerations_are_added_once():
     ],
 )
 def test_a_node_may_not_steer_scheduling_onto_itself(obj, old, message):
-    """S50."""
     with pytest.raises(ForbiddenError, match=message):
         NodeRestriction().validate(request("nodes", obj=obj, old=old, user=NODE, name="n1"))
     NodeRestriction().validate(request("nodes", obj={"metadata": {"name": "n1"}}, user=NODE, name="n1"))
@@ -146,6 +145,6 @@ def test_a_mirror_pod_gets_no_service_account():
     ],
 )
 def test_a_node_reads_nothing_through_a_pod_of_its_own_making(pod, message):
-    """S50: the node authoriser opens what a node's pods refer to, so a node may not write such a reference."""
+    """The node authoriser opens what a node's pods refer to, so a node may not write such a reference."""
     with pytest.raises(ForbiddenError, match=message):
         NodeRestriction().validate(request(obj=pod, user=NODE))

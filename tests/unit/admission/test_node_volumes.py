@@ -1,4 +1,4 @@
-"""S50: a node's certificate makes volumes for the claims that it was selected for, and shows nobody else's files."""
+"""A node's certificate makes volumes for the claims that it was selected for, and shows nobody else's files."""
 
 import pytest
 

@@ -122,7 +122,7 @@ async def test_an_approved_one_is_signed_for_as_long_as_it_asks(api, signer):
     ],
 )
 async def test_what_a_signer_cannot_sign_says_why(api, signer, asked, why):
-    """S50: no client gets what would pass for the API server's own certificate."""
+    """No client gets what would pass for the API server's own certificate."""
     await api.ok("POST", CSRS, asked)
     await api.patch(f"{CSRS}/ann/approval", decision("Approved"))
     async with asyncio.timeout(30):
@@ -149,7 +149,7 @@ async def test_a_decision_stays(api):
     ],
 )
 async def test_what_is_refused(api, asked, status, why):
-    """S50: nobody becomes an administrator that way."""
+    """Nobody becomes an administrator that way."""
     answer = await api.call("POST", CSRS, asked)
     assert answer.status == status, answer
     assert why in answer.json["message"]

@@ -135,7 +135,7 @@ class TestStoreAway:
         return AwayStore()
 
     async def test_readiness_needs_the_store_and_liveness_does_not(self, api):
-        """R03: readyz fails, livez is fine."""
+        """Readyz fails, livez is fine."""
         answer = await api.call("GET", "/readyz")
         assert answer.status == 500
         assert b"[-]store failed: gone" in answer.body

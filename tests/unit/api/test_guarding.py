@@ -28,7 +28,6 @@ CMS = "/api/v1/namespaces/default/configmaps"
     ],
 )
 async def test_anonymous_requests_are_401_save_health(api, path):
-    """S46."""
     answer = await api.call("GET", path, user="")
     assert (answer.status, answer.json["reason"]) == (401, "Unauthorized")
     assert answer.header("www-authenticate")
@@ -73,7 +72,7 @@ async def test_unforeseen_errors_give_nothing_away(api, make):
 
 @pytest.mark.parametrize(("error", "code"), [(StoreUnavailableError("x"), 503), (UnknownOutcomeError("x"), 504)])
 async def test_a_store_in_trouble(api, make, error, code):
-    """R03, R08: 503 with Retry-After when nothing was written, a truthful 504 when nobody knows."""
+    """503 with Retry-After when nothing was written, a truthful 504 when nobody knows."""
 
     async def troubled(*_args, **_kwargs):
         raise error

@@ -49,7 +49,6 @@ async def stored(api):
     ],
 )
 async def test_bodies_that_are_no_object(api, body):
-    """A32."""
     answer = await api.call("POST", CMS, body, headers={"content-type": "application/json"})
     assert answer.status in (400, 413, 422), answer
     assert answer.json["kind"] == "Status"
@@ -71,14 +70,12 @@ async def test_bodies_that_are_no_object(api, body):
     ],
 )
 async def test_yaml_bombs(api, body):
-    """A33."""
     answer = await api.call("POST", CMS, body, headers={"content-type": "application/yaml"})
     assert answer.status in (400, 413, 422)
     assert not await stored(api)
 
 
 async def test_body_bound_by_content_length_reads_nothing(api):
-    """A34."""
     answer = await api.call(
         "POST",
         CMS,
@@ -90,7 +87,7 @@ async def test_body_bound_by_content_length_reads_nothing(api):
 
 
 async def test_body_bound_while_streaming(api):
-    """A34: chunked, without a length."""
+    """Chunked, without a length."""
     answer = await api.call(
         "POST",
         CMS,
@@ -102,7 +99,7 @@ async def test_body_bound_while_streaming(api):
 
 
 async def test_gzip_bodies(api, make):
-    """A34: honest ones are read, bombs are cut, broken ones refused."""
+    """Honest ones are read, bombs are cut, broken ones refused."""
     headers = {"content-encoding": "gzip", "content-type": "application/json"}
     assert (
         await api.call("POST", CMS, gzip.compress(json.dumps(make.config_map()).encode()), headers=headers)
@@ -115,7 +112,6 @@ async def test_gzip_bodies(api, make):
 
 
 async def test_wrong_length_and_type(api, make):
-    """A34."""
     body = json.dumps(make.config_map()).encode()
     short = await api.call(
         "POST", CMS, headers={"content-length": str(len(body) + 5), "content-type": "application/json"}, chunks=[body]
@@ -146,7 +142,6 @@ async def test_wrong_length_and_type(api, make):
     ],
 )
 async def test_names_that_are_paths(api, make, name):
-    """A39."""
     for method, body in (("GET", None), ("PUT", make.config_map()), ("DELETE", None)):
         answer = await api.call(method, f"{CMS}/{name}", body)
         assert answer.status in (400, 404), answer
@@ -158,7 +153,7 @@ async def test_names_that_are_paths(api, make, name):
     "name", ["a/b", "..", "A", "ü", "a" * 300, "\u202eevil", "a b", "-a", "a_b", "x\u0000", "%2e", "", "a.-b"]
 )
 async def test_names_in_bodies(api, make, name):
-    """A39: nothing of the kind reaches the store."""
+    """Nothing of the kind reaches the store."""
     assert (await api.call("POST", CMS, make.config_map(name))).status in (400, 422)
     assert not await stored(api)
 
@@ -182,14 +177,13 @@ async def test_names_in_bodies(api, make, name):
     ],
 )
 async def test_paths_that_lead_nowhere(api, path):
-    """A39, S56."""
     answer = await api.call("GET", path)
     assert answer.status in (400, 404), answer
     assert answer.json["kind"] == "Status"
 
 
 async def test_a_body_of_another_namespace(api, make):
-    """S56: neither created there nor here."""
+    """Neither created there nor here."""
     body = make.config_map("mine")
     body["metadata"]["namespace"] = "kube-system"
     answer = await api.call("POST", CMS, body)
@@ -200,7 +194,6 @@ async def test_a_body_of_another_namespace(api, make):
 
 @given(st.binary(max_size=200))
 def test_any_path_parses_or_is_refused(raw):
-    """A31, A39."""
     try:
         parsed = parse_path(b"/" + raw)
     except (BadRequestError, NotFoundError):
@@ -280,7 +273,6 @@ def check(answer):
 @QUIET
 @given(data=st.data())
 async def test_no_body_makes_a_500(data, api):
-    """A31."""
     path, body = data.draw(PATHS), data.draw(JSON)
     if isinstance(body, dict) and data.draw(st.booleans()):
         body["metadata"] = {"name": "fuzz"}
@@ -290,7 +282,6 @@ async def test_no_body_makes_a_500(data, api):
 @QUIET
 @given(data=st.data())
 async def test_no_patch_makes_a_500(data, api, make):
-    """A31, A35."""
     path, body = "/apis/apps/v1/namespaces/default/deployments", make.deployment()
     await api.call("POST", path, body)
     kind = data.draw(st.sampled_from(["merge-patch", "strategic-merge-patch", "json-patch"]))
@@ -315,7 +306,6 @@ async def test_no_patch_makes_a_500(data, api, make):
 @QUIET
 @given(data=st.data())
 async def test_no_query_makes_a_500(data, api):
-    """A31, A43."""
     from urllib.parse import urlencode
 
     keys = st.sampled_from(

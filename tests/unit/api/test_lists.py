@@ -133,7 +133,7 @@ async def test_bad_resource_version_match(api, query):
 
 
 async def test_resource_versions(api, make, monkeypatch):
-    """R18: 0 is whatever is here, N is not older, the future is 504, an exact past is 410."""
+    """0 is whatever is here, N is not older, the future is 504, an exact past is 410."""
     await fill(api, make, 2)
     current = int((await api.get(CMS))["metadata"]["resourceVersion"])
     assert len((await api.get(f"{CMS}?resourceVersion=0"))["items"]) == 2

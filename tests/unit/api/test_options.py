@@ -10,7 +10,6 @@ MERGE = {"content-type": "application/merge-patch+json"}
 
 
 async def test_dry_run_on_every_verb_writes_nothing(api, make):
-    """A41."""
     await api.ok("POST", DEPLOYMENTS, make.deployment())
     await api.ok("POST", PODS, make.pod())
     before = await api.store.barrier()
@@ -41,7 +40,7 @@ async def test_dry_run_on_every_verb_writes_nothing(api, make):
 
 
 async def test_field_validation(api, make):
-    """C053, C055, A44: Strict refuses, Warn names, Ignore drops."""
+    """C053, C055: Strict refuses, Warn names, Ignore drops."""
     body = b'{"metadata":{"name":"one","bogus":1},"data":{"a":"1"},"foo":{"x":1},"immutable":false,"immutable":true}'
     strict = await api.call("POST", f"{CMS}?fieldValidation=Strict", body)
     assert strict.status == 400
@@ -79,7 +78,7 @@ async def lease(api, holder="m1", transitions=3):
 
 @pytest.mark.parametrize("verb", ["POST", "PUT", "PATCH", "DELETE"])
 async def test_only_the_leader_of_the_lease_may_write(api, make, verb):
-    """R09: a stale leader's write is refused by the fence."""
+    """A stale leader's write is refused by the fence."""
     await lease(api)
     await api.ok("POST", CMS, make.config_map())
     path, body = (
@@ -128,7 +127,7 @@ async def test_a_renewal_that_the_cache_has_is_not_read_from_the_store(api, make
 
 
 async def test_objects_have_a_bound_before_the_store(api, make):
-    """R12: 2 MB at once, then 1.2 MB by patches, are refused with 413."""
+    """2 MB at once, then 1.2 MB by patches, are refused with 413."""
     big = make.config_map()
     big["data"] = {"key": "x" * 2_000_000}
     answer = await api.call("POST", CMS, big)

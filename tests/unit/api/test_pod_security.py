@@ -12,7 +12,6 @@ FORBIDDEN = {
 
 @pytest.mark.parametrize("rule", FORBIDDEN)
 async def test_what_the_standard_forbids_is_403_and_not_stored(api, make, rule):
-    """N68."""
     await api.ok("POST", "/api/v1/namespaces", {"metadata": {"name": "shop", "labels": LABELS}})
     pods = "/api/v1/namespaces/shop/pods"
     refused = await api.call("POST", pods, make.pod(**FORBIDDEN[rule]))

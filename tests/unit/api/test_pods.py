@@ -149,14 +149,12 @@ class TestLogs:
 
 @pytest.mark.parametrize("address", ["169.254.169.254", "node.example.com", "0.0.0.0", "224.0.0.1"])
 def test_agents_are_only_sought_at_sane_addresses(address):
-    """S51."""
     node = {"metadata": {"name": "n"}, "status": {"addresses": [{"type": "InternalIP", "address": address}]}}
     with pytest.raises(UnavailableError):
         agent_url(node, "containerLogs", "ns", "p", "c")
 
 
 def test_names_are_quoted_in_the_agents_url():
-    """N69."""
     node = {"metadata": {"name": "n"}, "status": {"addresses": [{"type": "InternalIP", "address": "10.0.0.1"}]}}
     assert (
         agent_url(node, "containerLogs", "ns", "p", "../../etc")

@@ -1,4 +1,4 @@
-"""Which targets a proxy has, and which headers pass (S51)."""
+"""Which targets a proxy has, and which headers pass."""
 
 import pytest
 
@@ -50,7 +50,6 @@ def test_bad_names(text):
     ],
 )
 def test_addresses_that_are_no_pods(address):
-    """S51."""
     assert not is_proxyable(address)
     pod = {"status": {"podIP": address}, "spec": {}}
     with pytest.raises((BadRequestError, UnavailableError)):
@@ -68,7 +67,7 @@ def test_origins():
 
 
 def test_what_the_caller_shows_stays_here():
-    """S51: neither credentials nor hop-by-hop headers reach a pod."""
+    """Neither credentials nor hop-by-hop headers reach a pod."""
     raw = [
         (b"Host", b"api:6443"),
         (b"Authorization", b"Bearer secret"),

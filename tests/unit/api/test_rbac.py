@@ -1,4 +1,4 @@
-"""Roles and bindings, as those who have them meet them, and that nobody gives more than he has (S48)."""
+"""Roles and bindings, as those who have them meet them, and that nobody gives more than he has."""
 
 import base64
 
@@ -117,7 +117,6 @@ async def test_view_edit_and_admin_work_in_a_namespace(api):
 
 
 async def test_nobody_makes_a_role_beyond_his_rights(api, grant):
-    """S48."""
     await grant("User/ann", rule("create update patch", "roles", "rbac.authorization.k8s.io"), rule("get", "pods"))
     assert (await api.call("POST", ROLES, role("fine", rule("get", "pods")), **ANN)).status == 201
     refused = await api.call("POST", ROLES, role("more", rule("get list", "pods"), rule("get", "secrets")), **ANN)
@@ -140,7 +139,6 @@ async def test_nobody_makes_a_role_beyond_his_rights(api, grant):
 
 
 async def test_escalate_and_bind_are_rights_of_their_own(api, grant):
-    """S48."""
     group = "rbac.authorization.k8s.io"
     await grant("User/ann", rule("create escalate", "roles", group))
     assert (await api.call("POST", ROLES, role("any", rule("*", "*")), **ANN)).status == 201
@@ -159,7 +157,7 @@ async def test_escalate_and_bind_are_rights_of_their_own(api, grant):
 
 
 async def test_whose_rules_a_role_has_is_for_administrators_to_say(api, grant):
-    """S48: aggregation labels and selectors."""
+    """Aggregation labels and selectors."""
     await grant(
         "User/ann", rule("create update patch get", "clusterroles", "rbac.authorization.k8s.io"), everywhere=True
     )
@@ -186,7 +184,7 @@ async def test_a_put_that_creates_needs_the_right_to_create(api, grant):
 
 
 async def test_certificates_are_approved_by_whom_the_signer_is_entrusted_to(api, grant, tmp_path):
-    """S48: who may write a decision may not therefore make one."""
+    """Who may write a decision may not therefore make one."""
     group, signer = "certificates.k8s.io", "example.org/any"
     request = base64.b64encode(signing_request(tmp_path, "x")).decode()
     await api.ok(

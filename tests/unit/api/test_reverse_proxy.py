@@ -199,7 +199,7 @@ async def test_answers_without_a_body(backend, method, path, status):
 
 
 async def test_redirects_are_the_clients_to_follow(backend):
-    """S51: and no cookie of one pod reaches another."""
+    """And no cookie of one pod reaches another."""
     response = await forward(Client(), target(backend, "/moved"))
     assert response.status == 302
     assert ("location", "http://169.254.169.254/") in response.headers
@@ -258,6 +258,6 @@ async def test_a_backend_with_another_name_than_its_address(backend, tmp_path):
 
 
 async def test_a_backend_that_does_not_upgrade(backend):
-    """S49: no tunnel without a 101."""
+    """No tunnel without a 101."""
     with pytest.raises(BadRequestError, match="returned 204"):
         await forward(Client(subprotocols=["echo"]), target(backend, "/empty"))

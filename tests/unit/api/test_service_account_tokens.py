@@ -1,4 +1,4 @@
-"""TokenRequest, TokenReview and the issuer's documents over HTTP (C154, S47, S50)."""
+"""TokenRequest, TokenReview and the issuer's documents over HTTP (C154)."""
 
 import asyncio
 
@@ -132,7 +132,7 @@ async def test_what_a_token_may_live_and_be_bound_to(api):
 
 
 async def test_s50_a_node_gets_tokens_for_its_own_pods_only(api):
-    """S50: not unbound, not of a pod elsewhere, not of an account that none of its pods uses."""
+    """Not unbound, not of a pod elsewhere, not of an account that none of its pods uses."""
     mine, far = await make_pod(api), await make_pod(api, "far", "n2")
     await api.ok("POST", ACCOUNTS, {"metadata": {"name": "unused"}})
     path = f"{ACCOUNTS}/app/token"

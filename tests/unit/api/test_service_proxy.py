@@ -97,7 +97,7 @@ async def test_what_a_service_does_not_have(api, web):
 
 
 async def test_the_stores_port_is_no_target(api, make, backend, config):
-    """S51: not even for a pod that shares the network of the host where the store is."""
+    """Not even for a pod that shares the network of the host where the store is."""
     port = config.store_authorities[0].rpartition(":")[2]
     await api.ok("POST", f"{BASE}/pods", make.pod())
     await api.patch(f"{BASE}/pods/web/status", {"status": {"podIP": backend[0], "podIPs": [{"ip": backend[0]}]}})
@@ -107,7 +107,6 @@ async def test_the_stores_port_is_no_target(api, make, backend, config):
 
 @pytest.mark.parametrize("address", ["127.0.0.1", "169.254.169.254", "::1", "::ffff:127.0.0.1"])
 def test_endpoints_that_nobody_proxies_to(address):
-    """S51."""
     service = {"spec": {"ports": [{"name": "http", "port": 80}]}}
     slices = [endpoint_slice(endpoint(address), endpoint("10.0.0.1", ready=False), port=80)]
     with pytest.raises(UnavailableError):

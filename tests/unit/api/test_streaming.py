@@ -172,7 +172,7 @@ async def test_the_agents_refusal_is_told_on_the_error_channel(api, make, agents
 
 @pytest.mark.parametrize("route", ["exec?command=id&stdout=1", "attach?stdout=1", "portforward"])
 async def test_get_is_not_enough(api, make, agents, route):
-    """S49: reading rights run no command, whatever the method."""
+    """Reading rights run no command, whatever the method."""
     await ready(api, make)
     rbac, role = "/apis/rbac.authorization.k8s.io/v1", {"kind": "ClusterRole", "name": "reader"}
     rule = {"apiGroups": [""], "resources": ["*"], "verbs": ["get"]}

@@ -55,7 +55,7 @@ async def test_not_found(api):
 
 
 async def test_update_with_an_old_version_is_refused_in_kubernetes_words(api, make):
-    """A40: optimistic concurrency."""
+    """Optimistic concurrency."""
     first = await api.ok("POST", DEPLOYMENTS, make.deployment())
     await api.patch(f"{DEPLOYMENTS}/web", {"metadata": {"labels": {"a": "b"}}})
     answer = await api.call("PUT", f"{DEPLOYMENTS}/web", first)
@@ -68,7 +68,7 @@ async def test_update_with_an_old_version_is_refused_in_kubernetes_words(api, ma
 
 
 async def test_sixty_four_writers_of_one_object(api, make):
-    """A40: successes equal increments, the rest is told 409."""
+    """Successes equal increments, the rest is told 409."""
     made = await api.ok("POST", CMS, make.config_map())
     made["data"] = {"count": "0"}
     version = (await api.ok("PUT", f"{CMS}/one", made))["metadata"]["resourceVersion"]
@@ -127,7 +127,7 @@ async def test_server_owned_metadata_cannot_be_written(api, make):
 
 
 async def test_status_and_main_endpoints_do_not_clobber_each_other(api, make):
-    """A40, C065."""
+    """C065."""
     await api.ok("POST", DEPLOYMENTS, make.deployment())
     status = await api.patch(f"{DEPLOYMENTS}/web/status", {"status": {"replicas": 2}, "spec": {"replicas": 9}})
     assert (status["status"]["replicas"], status["spec"]["replicas"]) == (2, 3)
@@ -167,7 +167,7 @@ async def test_patch_with_a_version_is_conditional(api, make):
 
 
 async def test_json_patch_test_that_fails_changes_nothing(api, make):
-    """A35: atomic."""
+    """A patch is atomic."""
     await api.ok("POST", CMS, make.config_map())
     body = [{"op": "add", "path": "/data/x", "value": "1"}, {"op": "test", "path": "/data/key", "value": "other"}]
     answer = await api.call("PATCH", f"{CMS}/one", body, headers={"content-type": "application/json-patch+json"})
@@ -177,7 +177,7 @@ async def test_json_patch_test_that_fails_changes_nothing(api, make):
 
 @pytest.mark.parametrize("count", [10_001, 100_000])
 async def test_json_patch_bombs(api, make, count):
-    """A35: too many operations, and a copy that doubles."""
+    """Too many operations, and a copy that doubles."""
     await api.ok("POST", CMS, make.config_map())
     headers = {"content-type": "application/json-patch+json"}
     many = [{"op": "test", "path": "/data/key", "value": "value"}] * count
@@ -188,7 +188,6 @@ async def test_json_patch_bombs(api, make, count):
 
 
 async def test_merge_patch_depth_bomb(api, make):
-    """A35."""
     await api.ok("POST", CMS, make.config_map())
     bomb = b'{"data":' * 100_000 + b"1" + b"}" * 100_000
     answer = await api.call("PATCH", f"{CMS}/one", bomb, headers={"content-type": "application/merge-patch+json"})

@@ -61,7 +61,7 @@ async def test_watch_from_an_earlier_write(api, make):
 
 
 async def test_leaving_and_entering_a_selector(api, make):
-    """C091, W30."""
+    """C091."""
     await api.ok("POST", CMS, make.config_map("a", labels={"keep": "yes"}))
     query = f"{CMS}?watch=1&labelSelector=keep%3Dyes&resourceVersion={await version(api)}"
     async with api.watch(query) as watch:
@@ -93,7 +93,6 @@ async def test_all_watches_see_one_sequence(api, make):
 
 
 async def test_recreated_name_is_never_a_modification(api, make):
-    """W23."""
     made = await api.ok("POST", CMS, make.config_map("a"))
     await api.ok("DELETE", f"{CMS}/a")
     await api.ok("POST", CMS, make.config_map("a"))
@@ -139,7 +138,7 @@ async def test_initial_events_end_with_an_annotated_bookmark(api, make):
 
 
 async def test_bookmarks_move_an_idle_watch_on(api, make):
-    """W28: other kinds' changes reach the bookmark."""
+    """Other kinds' changes reach the bookmark."""
     async with api.watch(f"{CMS}?watch=1&allowWatchBookmarks=true&resourceVersion={await version(api)}") as watch:
         await api.ok("POST", "/api/v1/namespaces", {"metadata": {"name": "noise"}})
         current = await version(api)
@@ -189,7 +188,7 @@ async def test_lost_history_in_a_stream_is_an_error_event(api, make):
 
 
 async def test_slow_watchers_are_closed(api, make, monkeypatch):
-    """W26: the buffer is bounded; the slow one is told and cut off, others go on."""
+    """The buffer is bounded; the slow one is told and cut off, others go on."""
     monkeypatch.setattr(watcher, "BUFFER_EVENTS", 10)
     start = await version(api)
     async with api.watch(f"{CMS}?watch=1&resourceVersion={start}") as fast:

@@ -161,7 +161,7 @@ BROKEN = {
 
 @pytest.mark.parametrize("case", BROKEN)
 async def test_a_broken_webhook_fails_or_is_ignored(api, webhook, make, case):
-    """C013; its configuration can always be deleted (S52)."""
+    """C013; its configuration can always be deleted."""
     webhook.answers["/x"], words = BROKEN[case]
     rules = [{**RULE, "apiGroups": ["*"], "resources": ["*/*"], "operations": ["*"]}]
     await webhook.declare(api, "Mutating", timeoutSeconds=1 if case == "hangs" else 30, rules=rules)

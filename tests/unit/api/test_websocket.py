@@ -66,7 +66,7 @@ async def test_exact_output(api, make, log_backend, subprotocols):
 
 
 async def test_refusals_leave_nothing_open(api, make, log_backend):
-    """S46, S49: nobody gets a socket whom a GET would refuse."""
+    """Nobody gets a socket whom a GET would refuse."""
     await ready(api, make)
     for target, who in (
         (f"{PODS}/web/log", {"user": ""}),

@@ -1,4 +1,4 @@
-"""Request bodies: JSON and YAML (A32, A33, C052, C053)."""
+"""Request bodies: JSON and YAML (C052, C053)."""
 
 import json
 
@@ -40,7 +40,7 @@ PLACE = r"line \d+ column \d+"
     ],
 )
 def test_bad_json_names_its_place(body):
-    """A32: every one is a 400 that says where."""
+    """Every one is a 400 that says where."""
     with pytest.raises(BadRequestError, match=PLACE):
         parse_object(body)
 
@@ -172,7 +172,7 @@ def test_any_bytes_are_json_or_refused(body):
     ],
 )
 def test_yaml_scalars_mean_what_kubectl_means(text, value):
-    """A33: scalars as kubectl's YAML library reads them."""
+    """Scalars as kubectl's YAML library reads them."""
     parsed = parse_yaml(f"a: {text}".encode()).value
     assert parsed == {"a": value}
     assert type(parsed["a"]) is type(value)
@@ -200,7 +200,7 @@ BOMB = "a0: &a0 [x,x,x,x,x,x,x,x,x]\n" + "".join(
     ],
 )
 def test_yaml_bombs(count_steps, body):
-    """A33: alias bombs and giants are 413, before their nodes are made."""
+    """Alias bombs and giants are 413, before their nodes are made."""
 
     def refused():
         with pytest.raises(TooLargeError):
@@ -237,7 +237,7 @@ def test_yaml_bombs(count_steps, body):
     ],
 )
 def test_bad_yaml(body):
-    """A33: plain data only, one document."""
+    """Plain data only, one document."""
     with pytest.raises(BadRequestError):
         parse_yaml(body)
 

@@ -1,4 +1,4 @@
-"""The compiled decoder: checks, defaults, unknown fields, agreement with marshmallow (A44, C053, C055)."""
+"""The compiled decoder: checks, defaults, unknown fields, agreement with marshmallow (C053, C055)."""
 
 import importlib
 import sys
@@ -269,7 +269,7 @@ def gadget_schema():
 
 @given(raw=gadgets)
 def test_decoding_is_idempotent(raw):
-    """A44: what was decoded once decodes to itself, with nothing unknown."""
+    """What was decoded once decodes to itself, with nothing unknown."""
     schema = gadget_schema()
     first = decode(schema, raw)
     if first.errors:

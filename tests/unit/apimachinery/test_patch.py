@@ -1,4 +1,4 @@
-"""JSON Patch and merge patch: right, bounded, atomic (A35)."""
+"""JSON Patch and merge patch: right, bounded, atomic."""
 
 import copy
 import tracemalloc
@@ -84,7 +84,7 @@ def test_a_failed_test_names_its_path():
 
 
 def test_patch_is_atomic_and_reusable():
-    """A35: neither the object nor the patch changes, so a conflict may be retried with the same patch."""
+    """Neither the object nor the patch changes, so a conflict may be retried with the same patch."""
     original, operations = (
         copy.deepcopy(OBJECT),
         [
@@ -112,7 +112,7 @@ def test_patch_is_atomic_and_reusable():
     ],
 )
 def test_copies_are_bounded(count_steps, operations):
-    """A35: doubling and copying in circles end in 413 after few operations, before the copy that is too much is made."""
+    """Doubling and copying in circles end in 413 after few operations, before the copy that is too much is made."""
 
     def refused():
         with pytest.raises(TooLargeError):
@@ -138,7 +138,7 @@ def test_copies_are_bounded(count_steps, operations):
     ],
 )
 def test_an_operation_costs_the_same_however_many_there_are(count_steps, operation):
-    """A35: the largest allowed patch costs its length, not its square."""
+    """The largest allowed patch costs its length, not its square."""
     document = {"list": [], "name": "a"}
     few = count_steps(apply_json_patch, document, [operation] * 100)
     many = count_steps(apply_json_patch, document, [operation] * 2_000)
@@ -147,7 +147,7 @@ def test_an_operation_costs_the_same_however_many_there_are(count_steps, operati
 
 
 def test_too_many_operations_are_refused_unread(count_steps):
-    """A35: of 100,000 operations none is looked at."""
+    """Of 100,000 operations none is looked at."""
 
     def refused():
         with pytest.raises(TooLargeError, match="10000, got 100000"):
@@ -169,7 +169,7 @@ def test_too_many_operations_are_refused_unread(count_steps):
     ],
 )
 def test_values_go_only_where_there_is_a_place(operation, error):
-    """A35: RFC 6902, sections 4.1 and 4.3."""
+    """RFC 6902, sections 4.1 and 4.3."""
     with pytest.raises(error):
         apply_json_patch({"list": [1, 2, 3], "name": "a"}, [operation])
 
@@ -200,7 +200,7 @@ def test_merge_patch_by_the_rfc(original, patch, expected):
 
 
 def test_merge_patch_depth_is_bounded():
-    """A35: a depth bomb is 413, not a crash."""
+    """A depth bomb is 413, not a crash."""
     bomb = {}
     for _ in range(5_000):
         bomb = {"a": bomb}

@@ -116,7 +116,7 @@ def test_what_is_wrong_is_named(body, expected):
 
 @given(st.binary(max_size=300))
 def test_random_bytes_are_refused_or_read_and_nothing_else(raw):
-    """A31: no input ends in anything but an object or a 400."""
+    """No input ends in anything but an object or a 400."""
     for kind in ("Pod", "Deployment", "DeleteOptions"):
         try:
             assert isinstance(decode_object(envelope("apps/v1" if kind == "Deployment" else "v1", kind, raw)), dict)

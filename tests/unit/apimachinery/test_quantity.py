@@ -1,4 +1,4 @@
-"""Quantities: the reference table of A45, and laws that hold for all of them."""
+"""Quantities: a table of reference values, and laws that hold for all of them."""
 
 from decimal import Decimal
 
@@ -75,13 +75,13 @@ REFUSED = [
 
 @pytest.mark.parametrize(("text", "expected"), CANONICAL.items())
 def test_canonical_form(text, expected):
-    """A45: quantities print as Kubernetes prints them."""
+    """Quantities print as Kubernetes prints them."""
     assert quantity.canonical(text) == expected
 
 
 @pytest.mark.parametrize("text", REFUSED)
 def test_refused(text):
-    """A45: what is no quantity is refused with Kubernetes' words."""
+    """What is no quantity is refused with Kubernetes' words."""
     with pytest.raises(ValueError, match="quantit"):
         quantity.parse_quantity(text)
 

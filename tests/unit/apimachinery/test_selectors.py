@@ -1,4 +1,4 @@
-"""Label and field selectors (A43, C091)."""
+"""Label and field selectors (C091)."""
 
 import contextlib
 
@@ -74,7 +74,7 @@ def test_matches(text, matches):
     ],
 )
 def test_refused(text):
-    """A43: bad and oversized selectors are 400."""
+    """Bad and oversized selectors are 400."""
     with pytest.raises(BadRequestError):
         selectors.parse_label_selector(text)
 
@@ -116,7 +116,7 @@ def test_any_text_is_parsed_or_refused(text):
 @pytest.mark.parametrize("shape", ["(", "a", "!", "a=b,", "\\", "a in (b,c),", "\t\t\t="])
 @pytest.mark.parametrize("parse", [selectors.parse_label_selector, selectors.parse_field_selector])
 def test_hostile_selectors_cost_their_length(count_steps, parse, shape):
-    """A43: no selector costs more than its length."""
+    """No selector costs more than its length."""
 
     def try_to_parse(length):
         with contextlib.suppress(BadRequestError):

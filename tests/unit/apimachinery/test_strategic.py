@@ -170,7 +170,7 @@ def test_unknown_fields_merge_as_plain_json(gadget):
 
 
 def test_long_lists_cost_their_length(count_steps, patch_spec):
-    """A35: merging two lists of thousands costs their length, not its square."""
+    """Merging two lists of thousands costs their length, not its square."""
 
     def merge(length):
         many = [{"port": index} for index in range(length)]

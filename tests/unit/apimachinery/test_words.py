@@ -51,7 +51,7 @@ NOW = datetime(2024, 1, 2, 3, 4, 5, tzinfo=UTC)
     ],
 )
 def test_name_rules(rule, good, bad):
-    """A39: what is no name is refused, character by character."""
+    """What is no name is refused, character by character."""
     assert [text for text in good if rule(text)] == []
     assert [text for text in bad if not rule(text)] == []
 
@@ -175,7 +175,7 @@ def concrete_errors():
 
 @pytest.mark.parametrize("cls", concrete_errors())
 def test_status_round_trip(cls):
-    """A31: every refusal is a Status with reason and code, and reads back as the same error."""
+    """Every refusal is a Status with reason and code, and reads back as the same error."""
     details = ErrorDetails(
         group="apps",
         kind="deployments",

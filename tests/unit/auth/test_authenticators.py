@@ -40,7 +40,7 @@ def test_a_bad_token_file_names_the_line(tmp_path):
 
 
 def test_a_huge_token_is_refused(tmp_path):
-    """S47: 1 MB header."""
+    """1 MB header."""
     (tmp_path / "t").write_text("a,b,c\n")
     with pytest.raises(UnauthorizedError, match="longer than"):
         TokenFileAuthenticator(tmp_path / "t").authenticate(Credentials(bearer_token="x" * 1_000_000))

@@ -16,7 +16,6 @@ def authority(tmp_path):
 
 
 def test_files_are_for_their_owner_only(authority, tmp_path):
-    """S57."""
     certificate, key = authority.issue("admin", CertificateRequest("admin", ("system:masters",)))
     write_kubeconfig(
         tmp_path / "admin.kubeconfig",

@@ -1,4 +1,4 @@
-"""Tokens of service accounts: what is let in, and everything that is not (S47)."""
+"""Tokens of service accounts: what is let in, and everything that is not."""
 
 import base64
 import hashlib
@@ -105,7 +105,7 @@ def refused(box, token, audiences=()):
 
 
 def test_s47_hostile_tokens_are_refused(box):
-    """S47: alg none, HS256 with the public key, other audience and issuer, expired, future, kid out of the directory."""
+    """Alg none, HS256 with the public key, other audience and issuer, expired, future, kid out of the directory."""
     good = claims_of(box.token(**POD))
     kid = box.tokens.keys.key_id
     public = box.tokens.keys.private.public_key().public_bytes(
@@ -160,7 +160,7 @@ def test_noise_is_never_let_in_and_never_crashes(noise_box, text, part, data):
 
 @pytest.mark.parametrize("gone", [("pods", "ns", "web"), ("serviceaccounts", "ns", "app")])
 def test_a_token_ends_with_what_it_is_bound_to(box, gone):
-    """S47: pod gone, at the very next request although the token was good before."""
+    """Pod gone, at the very next request although the token was good before."""
     token = box.token(**POD)
     assert box.user(token)
     del box.reader.objects[gone]

@@ -45,7 +45,7 @@ async def test_errors_are_what_their_status_says(api, client):
 
 
 async def test_writes_carry_the_fence_and_reads_do_not(api, client):
-    """R09: the API server refuses a former leader's writes by this header."""
+    """The API server refuses a former leader's writes by this header."""
     leader = client.fenced(Fence("kube-system", "manager", "me", 7))
     await leader.create(PODS, {"metadata": {"name": "web", "namespace": "default"}})
     await leader.get(PODS, "web", "default")

@@ -53,7 +53,7 @@ async def test_nobody_waits_for_the_lease_of_a_candidate_that_is_known_to_be_dea
 
 
 async def test_a_leader_that_cannot_renew_stops_before_its_lease_runs_out(api, candidate, clock, background):
-    """R05: leader work stops before anybody else may begin."""
+    """Leader work stops before anybody else may begin."""
     work = Work()
     leader = background(candidate("a").run(work))
     await clock.advance(4)
@@ -64,7 +64,7 @@ async def test_a_leader_that_cannot_renew_stops_before_its_lease_runs_out(api, c
 
 
 async def test_a_silent_leader_is_replaced_in_a_new_term_and_notices(api, candidate, clock, background):
-    """R09: a paused leader finds itself replaced; its term is over."""
+    """A paused leader finds itself replaced; its term is over."""
     first, second = Work(), Work()
     background(candidate("a").run(first))
     await clock.settle()

@@ -61,7 +61,7 @@ async def test_resumes_a_broken_watch_without_a_new_list(api, informer, events, 
 
 
 async def test_lists_again_when_history_is_gone_and_tells_the_difference(api, informer, events, clock, background):
-    """R22: a watcher with an unknown version gets 410 and relists."""
+    """A watcher with an unknown version gets 410 and relists."""
     api.put(WHERE, pod("a"))
     api.put(WHERE, pod("b"))
     background(informer.run())

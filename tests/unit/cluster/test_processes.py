@@ -1,4 +1,4 @@
-"""Only processes that we started are ever signalled, and their files are private (S57)."""
+"""Only processes that we started are ever signalled, and their files are private."""
 
 import json
 import os

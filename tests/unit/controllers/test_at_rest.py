@@ -1,4 +1,4 @@
-"""P91: where nothing happens, nothing is written but Leases."""
+"""Where nothing happens, nothing is written but Leases."""
 
 import pytest
 

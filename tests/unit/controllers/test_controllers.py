@@ -96,7 +96,7 @@ async def test_orphans_are_adopted_and_strangers_released(cluster):
 
 
 async def test_a_restarted_controller_never_overshoots(cluster):
-    """R09: controllers that stop and start in the middle of their work end with exactly the wanted pods."""
+    """Controllers that stop and start in the middle of their work end with exactly the wanted pods."""
     created = set()
     pods = cluster.informers.informer(PODS)
     pods.on_event(lambda kind, old, new: created.add(new["metadata"]["uid"]) if new else None)
@@ -229,7 +229,7 @@ async def test_a_kind_whose_server_is_away_keeps_no_other_from_being_collected(c
 
 
 async def test_absent_owners_are_verified_by_uid(cluster):
-    """A42: an owner of that name with another uid is absent; one that lives keeps its dependents."""
+    """An owner of that name with another uid is absent; one that lives keeps its dependents."""
     cluster.run_controllers(GarbageCollector)
     owner = await cluster.client.create(CONFIGMAPS, config_map("owner"))
     await cluster.client.create(CONFIGMAPS, config_map("kept", owner))
@@ -247,7 +247,7 @@ async def test_absent_owners_are_verified_by_uid(cluster):
 
 
 async def test_a_namespace_is_emptied_then_goes(cluster):
-    """C067, R13: also when the controller is stopped in the middle."""
+    """C067: also when the controller is stopped in the middle."""
     await cluster.client.create(NAMESPACES, {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": "big"}})
     for number in range(1200):
         await cluster.client.create(CONFIGMAPS, config_map(f"c{number}", namespace="big"))

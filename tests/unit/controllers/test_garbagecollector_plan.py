@@ -25,7 +25,7 @@ states = st.dictionaries(st.integers(0, 6).map(lambda n: owner(f"o{n}")), st.sam
 
 @given(states)
 def test_nothing_is_deleted_while_an_owner_lives_or_may_live(owners):
-    """A42: neither a missing uid nor another namespace makes the collector delete wrongly."""
+    """Neither a missing uid nor another namespace makes the collector delete wrongly."""
     verdict = plan_dependent(node("x", *owners), owners, Graph())
     alive = {OwnerState.SOLID, OwnerState.UNKNOWN} & set(owners.values())
     if alive or not owners:

@@ -19,7 +19,7 @@ def manager(cluster, identity):
 
 
 async def test_one_manager_leads_and_the_next_takes_over_in_a_new_term(cluster):
-    """R09: what a former leader still writes is refused by the API server."""
+    """What a former leader still writes is refused by the API server."""
     first, second = manager(cluster, "a"), manager(cluster, "b")
     running = cluster.start(first.run())
 

@@ -106,7 +106,7 @@ def test_taints_settle_and_leave_others_alone(ready, unschedulable, may_evict, b
 
 
 def test_when_all_or_most_nodes_vanish_nobody_is_evicted():
-    """R16, K81: a slow store must not empty the cluster."""
+    """A slow store must not empty the cluster."""
     assert eviction_rate(3, ready=0) == 0
     assert eviction_rate(2, ready=1) > 0
     assert eviction_rate(10, ready=4) == 0
@@ -188,7 +188,7 @@ def test_pods_of_a_silent_node_are_not_ready():
 
 @pytest.mark.parametrize(("ready", "tainted"), [("True", True), ("Unknown", False), ("Unknown", True)])
 def test_a_node_is_out_of_service_when_it_is_silent_and_somebody_vouches_for_it(ready, tainted):
-    """K80: else its pods might still write to their volumes."""
+    """Else its pods might still write to their volumes."""
     taints = [{"key": "node.kubernetes.io/out-of-service", "effect": "NoExecute"}] if tainted else []
     node = {"spec": {"taints": taints}, "status": {"conditions": [{"type": "Ready", "status": ready}]}}
     assert is_out_of_service(node) == (ready != "True" and tainted)

@@ -1,4 +1,4 @@
-"""K80: pods that end on a silent node are let go when an operator vouches that it does not run, and not before."""
+"""Pods that end on a silent node are let go when an operator vouches that it does not run, and not before."""
 
 from windlass.apis.resources import NODES, PODS
 from windlass_controllers.podgc.controller import PodGcController

@@ -144,7 +144,7 @@ def test_a_stateful_set_that_is_made_again_keeps_the_pods_that_it_left(tmp_path)
 
 
 def test_when_all_nodes_fall_silent_the_first_of_them_keeps_its_pods_too(tmp_path):
-    """R16: heartbeats are seconds apart, so that one node is always silent before the others."""
+    """Heartbeats are seconds apart, so that one node is always silent before the others."""
     ready = {"conditions": [{"type": "Ready", "status": "True"}]}
     tolerations = [{"operator": "Exists", "effect": "NoExecute", "tolerationSeconds": 30}]
     spec = {**TEMPLATE["spec"], "nodeName": "n1", "tolerations": tolerations}

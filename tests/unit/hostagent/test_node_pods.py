@@ -129,7 +129,7 @@ async def test_a_changed_file_replaces_the_pod_after_its_end(box):
 
 
 async def test_nothing_is_remembered_of_static_pods_that_have_gone(box):
-    """N72: a node that runs for a year."""
+    """A node that runs for a year."""
     await box.start()
     for image in ("app:1", "app:2"):
         box.manager.add_static(static_pod(image))

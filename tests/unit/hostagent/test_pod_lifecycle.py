@@ -189,7 +189,7 @@ async def test_a_pod_deleted_before_it_started_is_simply_deleted(boxes, pod):
 
 
 async def test_nothing_is_remembered_of_pods_that_have_gone(boxes, pod):
-    """N72: a node that runs for a year."""
+    """A node that runs for a year."""
     node = boxes()
     await node.start()
 
@@ -213,7 +213,7 @@ async def test_nothing_is_remembered_of_pods_that_have_gone(boxes, pod):
 
 
 async def test_a_new_agent_adopts_what_runs(boxes, pod):
-    """N58, N59: the same container ids, no restart, no second write."""
+    """The same container ids, no restart, no second write."""
     first = boxes()
     await first.start()
     first.api.put(PODS, pod())
@@ -241,7 +241,7 @@ async def test_a_new_agent_removes_what_has_no_pod(boxes, pod):
 
 
 async def test_a_lost_sandbox_is_made_anew_with_the_count_kept(boxes, pod):
-    """N60, N63: someone removed the sandbox behind our back."""
+    """Someone removed the sandbox behind our back."""
     node = boxes()
     await node.start()
     node.api.put(PODS, pod())

@@ -49,7 +49,6 @@ def test_impossible_ranges_are_refused(text):
 
 
 def test_reservations_survive_and_are_released(tmp_path):
-    """K78."""
     first = FileIpam(tmp_path, RANGE)
     address = first.reserve("a")
     second = FileIpam(tmp_path, RANGE)
@@ -86,7 +85,7 @@ for number in range(40):
 
 
 def test_killed_reservers_give_no_address_twice(tmp_path):
-    """K78: several at once, each killed somewhere; what they had and nobody uses comes back."""
+    """Several at once, each killed somewhere; what they had and nobody uses comes back."""
     command = [sys.executable, "-c", RESERVE, str(tmp_path)]
     running = [subprocess.Popen([*command, str(n)], stdout=subprocess.PIPE, text=True) for n in range(4)]
     told = []
@@ -105,13 +104,11 @@ def test_killed_reservers_give_no_address_twice(tmp_path):
 
 
 def test_a_name_that_is_too_long_is_refused_with_its_bound():
-    """K83."""
     with pytest.raises(ValidationError, match="at most 15 characters"):
         BridgeSchema().load({"bridge": "wl" * 8})
 
 
 def test_long_names_that_begin_alike_lead_to_different_interfaces():
-    """K83."""
     names = {overlay_interface(bridge) for bridge in ("wl0", "wlcluster000001", "wlcluster000002")}
     assert len(names) == 3
     assert max(map(len, names)) <= MAX_INTERFACE_NAME
@@ -126,14 +123,12 @@ def test_long_names_that_begin_alike_lead_to_different_interfaces():
     ],
 )
 def test_ranges_that_overlap_are_refused_by_name(node_ip, services, why):
-    """K83."""
     with pytest.raises(ValueError, match=why):
         check_ranges(node_ip, ["10.244.0.0/24", "10.244.0.0/16"], [services])
     check_ranges("192.0.2.1", ["10.244.0.0/16", "fd00::/48"], ["10.96.0.0/12", "fd01::/108"])
 
 
 def test_an_mtu_that_does_not_fit_says_what_does():
-    """K83."""
     overlay = plan_overlay("wl0", "n", "192.0.2.1", [RANGE], 1400)
     assert [choose_mtu(asked, 1400, overlay=overlay) for asked in (0, 1300)] == [1350, 1300]
     assert choose_mtu(0, 1400, overlay=None) == 1400

@@ -59,7 +59,7 @@ def test_named_ports_take_the_slices_of_their_name():
 
 
 def test_nodes_and_the_api_keep_their_addresses():
-    """K77: the Service itself is served, and its owner is told."""
+    """The Service itself is served, and its owner is told."""
     config = replace(CONFIG, foreign_ips={"192.0.2.9"})
     whole = state(endpoint(ONE), externalIPs=["192.0.2.9", "192.0.2.1", "203.0.113.1"])
     found, problems = plan_frontends(whole, config)
@@ -241,7 +241,6 @@ def test_the_skeletons_rules_are_counted():
     ],
 )  # fmt: skip
 def test_martians(text, why):
-    """K77."""
     assert why in martian(text)
     assert bool(martian(text)) == bool(why)
 

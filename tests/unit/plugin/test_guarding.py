@@ -1,4 +1,4 @@
-"""P84 beyond loading: a third party's code that raises, exits, spins or never returns while the process runs."""
+"""Third-party code that raises, exits, spins or never returns while the process runs."""
 
 import asyncio
 import sys
@@ -54,7 +54,7 @@ def out_of_memory():
     ("function", "expected"), [(exits, "SystemExit: 3"), (raises, "ValueError: boom"), (out_of_memory, "MemoryError")]
 )
 async def test_what_a_plugin_raises_is_an_error_that_names_it(told, function, expected):
-    """P84: raise, sys.exit, more memory than there is."""
+    """Raise, sys.exit, more memory than there is."""
     calls = PluginCalls("bad", GUARD_SECONDS, told)
     before = failures("bad", "admit")
     with pytest.raises(InternalServerError, match=f"plugin bad: admit raised {expected}"):
@@ -78,7 +78,7 @@ async def test_a_refusal_and_a_value_pass(told):
 
 
 async def test_a_plugin_that_hangs_holds_nobody_up(told, release):
-    """P84: named after its deadline; the loop turns meanwhile; no second thread waits for it; it may come back."""
+    """Named after its deadline; the loop turns meanwhile; no second thread waits for it; it may come back."""
     calls = PluginCalls("stuck", 0.2, told)
     turns = 0
     hanging = asyncio.create_task(calls.call("admit", release.wait))
@@ -105,7 +105,7 @@ async def test_a_plugin_that_hangs_holds_nobody_up(told, release):
 
 
 def test_methods_of_a_scheduler_plugin_have_the_deadline(told, release):
-    """P84: synchronous methods end by their deadline; attributes and coroutines are the plugin's own."""
+    """Synchronous methods end by their deadline; attributes and coroutines are the plugin's own."""
 
     class Plugin:
         row_local = False
@@ -125,7 +125,7 @@ def test_methods_of_a_scheduler_plugin_have_the_deadline(told, release):
 
 
 def test_synchronous_calls_share_a_thread_until_one_hangs(told, release):
-    """P84: the scheduler makes thousands a second. What hangs keeps its thread, which is asked for nothing more."""
+    """The scheduler makes thousands a second. What hangs keeps its thread, which is asked for nothing more."""
     calls = PluginCalls("filters", GUARD_SECONDS, told)
     thread = calls.call_blocking("filter", threading.current_thread)
     assert thread is calls.call_blocking("filter", threading.current_thread) is not threading.current_thread()
@@ -141,7 +141,7 @@ def test_synchronous_calls_share_a_thread_until_one_hangs(told, release):
 
 
 async def test_code_that_holds_the_event_loop_is_named(told):
-    """P84, R10: a thread sees where the loop stands and whose code that is."""
+    """A thread sees where the loop stands and whose code that is."""
     stalls = []
     named = threading.Event()
 

@@ -1,4 +1,4 @@
-"""P84 for drivers in processes of their own: what they do to themselves stays there, is named, counted, and mended."""
+"""Drivers in their own processes: a failure is contained, reported, counted and recovered from."""
 
 from dataclasses import replace
 

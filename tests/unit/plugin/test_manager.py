@@ -1,4 +1,4 @@
-"""Plugins are loaded one at a time, by contract, and every one ends in a state that says why (P84, P85, P86)."""
+"""Plugins are loaded one at a time, by contract, and every one ends in a state that says why."""
 
 import sys
 from types import SimpleNamespace
@@ -47,7 +47,7 @@ def test_what_a_distribution_says_of_itself_is_parsed_once(make_plugin, monkeypa
 
 @pytest.mark.parametrize("name", ["../../bin/ls", "os", "/bin/sh", "plug_good:register_runtimes"])
 def test_a_driver_name_is_looked_up_and_nothing_else(make_plugin, name):
-    """P86: a name never becomes an import or a path."""
+    """A name never becomes an import or a path."""
     manager = load(make_plugin("good", GOOD))
     with pytest.raises(PluginError, match=r"no driver named .*installed: toy"):
         manager.driver(hookspecs.register_runtimes, name, {})
@@ -65,7 +65,7 @@ def test_a_driver_name_is_looked_up_and_nothing_else(make_plugin, name):
     ],
 )
 def test_a_plugin_that_cannot_be_imported_is_named_and_the_others_go_on(make_plugin, body, expected):
-    """P84: raise, missing dependency, sys.exit, os._exit, 2 GB, hang."""
+    """Raise, missing dependency, sys.exit, os._exit, 2 GB, hang."""
     bad = make_plugin("bad", "pass")
     with open(sys.path[0] + "/plug_bad.py", "w") as file:
         file.write(body)
@@ -100,7 +100,7 @@ def test_a_required_plugin_that_fails_is_fatal(make_plugin):
     ],
 )
 def test_a_broken_contract_stops_the_start_and_names_both_sides(make_plugin, body, expected):
-    """P85: misspelt hook, wrong signature, unsupported hook-spec version."""
+    """Misspelt hook, wrong signature, unsupported hook-spec version."""
     entry_point = make_plugin("odd", "pass")
     with open(sys.path[0] + "/plug_odd.py", "w") as file:
         file.write(HEADER + body)
@@ -151,7 +151,7 @@ def test_a_hook_need_not_name_its_arguments(make_plugin, rest):
     ],
 )
 def test_a_driver_that_cannot_be_called_stops_the_start(make_plugin, hook, method, expected):
-    """P85: what a class lacks is found before it is needed."""
+    """What a class lacks is found before it is needed."""
     made = "SchedulerPluginRegistration" if hook == "scheduler_plugins" else "DriverRegistration"
     manager = load(make_plugin("odd", f"""
         from windlass import SchedulerPluginRegistration
@@ -201,7 +201,6 @@ def test_a_driver_that_lacks_methods_is_refused_before_any_is_called(make_plugin
 
 
 def test_two_plugins_that_claim_one_driver_are_both_named(make_plugin):
-    """P85."""
     manager = load(make_plugin("first", GOOD), make_plugin("second", GOOD))
     with pytest.raises(PluginError, match="'toy' is claimed by plugin first and by plugin second"):
         manager.drivers(hookspecs.register_runtimes)
@@ -220,7 +219,6 @@ def test_two_plugins_that_claim_one_driver_are_both_named(make_plugin):
     ],
 )
 def test_a_hook_that_misbehaves_fails_its_plugin_only(make_plugin, body, expected):
-    """P84."""
     entry_point = make_plugin("odd", "pass")
     with open(sys.path[0] + "/plug_odd.py", "w") as file:
         file.write(HEADER + body)
@@ -301,7 +299,7 @@ FOREIGN_ADMISSION = """
 
 
 async def test_a_foreign_admission_plugin_is_guarded_and_its_record_says_what_it_did(make_plugin):
-    """P84: beyond loading, too: `plugins list` and the API name the plugin and what it did."""
+    """Beyond loading, too: `plugins list` and the API name the plugin and what it did."""
     manager = load(make_plugin("stuck", FOREIGN_ADMISSION), deadline_seconds=3.0)
     manager.check()
     plugin = manager.drivers(hookspecs.register_admission_plugins)["stuck"].value.build({})
@@ -341,7 +339,7 @@ def test_a_wrong_section_stops_the_start(make_plugin, config, expected):
 
 
 def test_problems_name_all_that_is_wrong_at_once(make_plugin):
-    """P85: one look at everything: a claimed name with both sides, a failed import, a bad section."""
+    """One look at everything: a claimed name with both sides, a failed import, a bad section."""
     manager = load(
         make_plugin("first", GOOD),
         make_plugin("second", GOOD),

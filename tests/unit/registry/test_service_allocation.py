@@ -381,7 +381,7 @@ async def test_somebody_elses_lease_of_such_a_name_is_left_alone(servers, labels
 
 
 def test_a_loopback_listener_has_no_address_for_pods():
-    """K77: no endpoint on 127.0.0.1, ours neither."""
+    """No endpoint on 127.0.0.1, ours neither."""
     assert advertised_address("127.0.0.1") == advertised_address("localhost") == advertised_address("::1") == ""
     assert advertised_address("192.0.2.9") == "192.0.2.9"
 

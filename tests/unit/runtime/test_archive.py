@@ -1,4 +1,4 @@
-"""Reading image archives: both forms, names, and everything that is wrong with them (N64, N70)."""
+"""Reading image archives: both forms, names, and everything that is wrong with them."""
 
 import gzip
 import io
@@ -137,7 +137,7 @@ def broken_archives():
 
 @pytest.mark.parametrize("data", [pytest.param(data, id=name) for name, data in broken_archives()])
 def test_what_is_no_image_archive_is_said_to_be_none(path, data):
-    """N70: whatever it is, it is one clear error."""
+    """Whatever it is, it is one clear error."""
     with pytest.raises(ArchiveError):
         images_of(path, data)
 
@@ -155,20 +155,20 @@ def test_an_index_that_contains_itself_ends(path):
 
 
 def test_a_blob_that_is_not_its_digest_is_refused(path):
-    """N64: a mismatch never runs."""
+    """A mismatch never runs."""
     data = oci_archive(Saved([LAYER])).replace(b'"schemaVersion": 2, "config"', b'"schemaVersion": 3, "config"')
     with pytest.raises(ArchiveError, match="digest mismatch: blob"):
         images_of(path, data)
 
 
 def test_a_packed_bomb_is_cut_off(path):
-    """N70: more than the limit is not unpacked, whatever the headers say."""
+    """More than the limit is not unpacked, whatever the headers say."""
     with pytest.raises(ArchiveError, match="unpacked data exceeds the limit"):
         images_of(path, gzip.compress(bytes(1 << 22)), limit=1 << 20)
 
 
 def test_a_header_is_not_read_into_memory(path):
-    """N70: a long name of a gigabyte is refused by its declared size."""
+    """A long name of a gigabyte is refused by its declared size."""
     info = tarfile.TarInfo("././@LongLink")
     info.type, info.size = tarfile.GNUTYPE_LONGNAME, 1 << 30
     with pytest.raises(ArchiveError, match=r"tar header of .* exceeds the limit"):
@@ -188,7 +188,7 @@ def test_damaged_zstd_is_an_archive_error(path):
 
 
 def test_random_damage_is_an_archive_error(path):
-    """N70: every damaged byte ends in an image or in one kind of error."""
+    """Every damaged byte ends in an image or in one kind of error."""
     good = docker_archive(Saved([LAYER]))
     step = max(1, len(good) // 400)
     for at in range(0, len(good), step):

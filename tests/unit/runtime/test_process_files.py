@@ -49,7 +49,7 @@ async def test_a_log_is_read_as_it_was_written(log):
 
 
 async def test_one_endless_line_is_cut_and_rotated(log):
-    """N69: however long a line, memory and disk stay bounded, and no byte that is kept is changed."""
+    """However long a line, memory and disk stay bounded, and no byte that is kept is changed."""
     writer = LogWriter(log, rotate_bytes=1 << 18, max_files=3)
     for _ in range(64):
         writer.feed("stdout", b"x" * 65536)
@@ -69,7 +69,6 @@ async def test_rotated_parts_are_read_in_order(log):
 
 
 async def test_a_log_that_is_a_symlink_is_neither_read_nor_written(log, tmp_path):
-    """N69."""
     secret = tmp_path / "secret"
     secret.write_text("2026-01-01T00:00:00.000000000Z stdout F secret\n")
     log.symlink_to(secret)
@@ -81,7 +80,6 @@ async def test_a_log_that_is_a_symlink_is_neither_read_nor_written(log, tmp_path
 
 
 async def test_a_log_that_becomes_a_fifo_hangs_nobody(log):
-    """N69."""
     writer = LogWriter(log, rotate_bytes=100)
     writer.feed("stdout", b"before\n")
     log.unlink()
@@ -93,7 +91,7 @@ async def test_a_log_that_becomes_a_fifo_hangs_nobody(log):
 
 
 async def test_foreign_and_endless_content_is_skipped(log):
-    """N69: binary, and ten megabytes without an end of line."""
+    """Binary, and ten megabytes without an end of line."""
     log.write_bytes(
         os.urandom(1 << 16) + b"\n" + b"z" * (10 << 20) + b"\n2026-01-01T00:00:00.000000000Z stdout F good\n"
     )
@@ -103,7 +101,7 @@ async def test_foreign_and_endless_content_is_skipped(log):
 
 
 async def test_the_last_lines_of_an_endless_file(log):
-    """N69: a file of ten gigabytes costs no more than its end."""
+    """A file of ten gigabytes costs no more than its end."""
     line = b"2026-01-01T00:00:00.000000000Z stdout F "
     with log.open("wb") as file:
         file.truncate(10 << 30)
@@ -134,7 +132,7 @@ async def test_a_carriage_return_is_dropped_only_before_a_newline(log):
 
 
 async def test_a_full_disk_loses_output_and_nothing_else(log, monkeypatch):
-    """N71: the shim lives on."""
+    """The shim lives on."""
     writer = LogWriter(log)
 
     def full(*_args):
@@ -381,7 +379,6 @@ def test_plain_processes_refuse_what_needs_root():
 
 
 def test_a_default_pids_bound():
-    """N72."""
     settings = translate.Settings(pids_limit=99)
     assert translate.container_record(container(), HOST, {}, settings)["resources"]["pids_limit"] == 99
     mine = container(resources=ContainerResources(pids_limit=7))

@@ -96,7 +96,7 @@ async def test_a_failed_bind_gives_the_room_back_and_is_tried_again(cluster, err
 
 
 async def test_a_bind_whose_answer_was_lost_is_settled_by_looking(cluster):
-    """P90: the node's room is not given away while the pod may be on it, and the pod is not bound a second time."""
+    """The node's room is not given away while the pod may be on it, and the pod is not bound a second time."""
 
     async def bind(namespace, pod_name, node_name, uid=""):
         await FakeCluster.bind(cluster, namespace, pod_name, node_name, uid)
@@ -216,7 +216,7 @@ async def test_a_deleted_pod_is_dropped_even_while_it_is_being_bound(cluster):
 
 
 async def test_a_node_that_vanishes_before_the_bind_sends_the_pod_elsewhere(cluster):
-    """P90: vanished between score and bind."""
+    """Vanished between score and bind."""
 
     class Slow:
         def __init__(self):
@@ -241,7 +241,7 @@ async def test_a_node_that_vanishes_before_the_bind_sends_the_pod_elsewhere(clus
 
 
 async def test_many_pods_few_vanishing_nodes(cluster):
-    """P90: 1,000 pods, 10 nodes of which 5 go: none above allocatable, none bound twice, all pending ones say why."""
+    """1,000 pods, 10 nodes of which 5 go: none above allocatable, none bound twice, all pending ones say why."""
     for index in range(10):
         cluster.node(f"n{index}", pods="110", cpu="8")
     async with running(cluster) as scheduler:

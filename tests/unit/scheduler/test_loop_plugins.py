@@ -19,7 +19,7 @@ from windlass_scheduler.registrations import REGISTRATIONS
 )
 @pytest.mark.parametrize("point", ["filter", "score", "reserve", "pre_bind", "bind", "permit", "pre_filter"])
 async def test_a_plugin_that_fails_fails_that_pod_only(cluster, point, error, told):
-    """P84: raising in any extension point is named in the pod's condition; others go on; it is tried again."""
+    """Raising in any extension point is named in the pod's condition; others go on; it is tried again."""
 
     class Bad:
         broken = True
@@ -84,7 +84,7 @@ async def test_functions_of_one_node_as_plugins(cluster):
 
 
 def test_plugins_that_do_not_fit_together_are_errors(cluster):
-    """P85: doubled names and configuration for nobody are refused at start, both named."""
+    """Doubled names and configuration for nobody are refused at start, both named."""
     for registrations, config, names in (
         ((*REGISTRATIONS, SchedulerPluginRegistration("NodePorts", lambda _: None)), {}, "NodePorts"),
         (REGISTRATIONS, {"plugins": {"NodePort": {}}}, "NodePort"),

@@ -373,7 +373,7 @@ def test_columns_agree_with_the_oracle(build, *, pod_templates, steps, first_nod
 
 
 def test_a_batch_never_goes_above_allocatable(build):
-    """P90: heterogeneous nodes, more pods than fit: as many are placed as fit, none above what nodes can give."""
+    """Heterogeneous nodes, more pods than fit: as many are placed as fit, none above what nodes can give."""
     core = build.core([build.node(f"n{index}", cpu=str(1 + index % 4), pods=str(5 + index % 7)) for index in range(50)])
     places = [
         core.place(build.pod(f"p{index}", requests={"cpu": "300m", "memory": "64Mi"}), 599 - index)

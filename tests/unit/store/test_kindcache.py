@@ -91,7 +91,7 @@ def test_an_older_change_is_skipped():
 
 
 def test_memory_per_object_is_bounded():
-    """R14: at most 4 kB for an object of 1 kB."""
+    """At most 4 kB for an object of 1 kB."""
     import gc
     import tracemalloc
 

@@ -21,7 +21,6 @@ def test_register_stores_builds_each(tmp_path):
 
 
 def test_the_sqlite_file_is_its_owners_alone(tmp_path):
-    """S57."""
     store = build("sqlite", tmp_path)
 
     async def use():

@@ -1,4 +1,4 @@
-"""Backups and restores between stores: whole, as of one revision, and never taken for another history (R22)."""
+"""Backups and restores between stores: whole, as of one revision, and never taken for another history."""
 
 import asyncio
 import io
@@ -152,7 +152,7 @@ async def test_what_is_there_is_replaced_by_force_only(opened, kind):
 
 @pytest.mark.parametrize("kind", KINDS)
 async def test_whoever_watched_the_old_store_must_list_anew(opened, kind):
-    """R22: also from revisions after the backup, which the restored store would otherwise reach again."""
+    """Also from revisions after the backup, which the restored store would otherwise reach again."""
     store = await opened(kind)
     await fill(store, 5)
     file = await saved(store)

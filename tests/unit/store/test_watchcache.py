@@ -65,7 +65,7 @@ async def test_a_store_of_one_process_is_not_asked_while_the_cache_is_up_to_date
 
 
 async def test_barrier_of_a_silent_store_ends(fixture, monkeypatch):
-    """R18: waits, then says so; never an old answer."""
+    """Waits, then says so; never an old answer."""
 
     async def never():
         await asyncio.Event().wait()
@@ -111,7 +111,7 @@ async def test_watchers_share_encoded_lines(fixture):
 
 
 async def test_an_object_leaves_and_enters_a_selection(fixture):
-    """C091, W30."""
+    """C091."""
     watch = fixture.pods.watch(fixture.cache.revision, "", parse_label_selector("app=web"))
     r1 = await fixture.put("p", app="web")
     r2 = await fixture.put("p", revision=r1, app="other")
@@ -141,7 +141,6 @@ async def test_fields_and_namespaces_select_watchers(fixture):
 
 
 async def test_recreated_is_never_modified(fixture):
-    """W23."""
     watch = fixture.pods.watch(fixture.cache.revision)
     r1 = await fixture.put("p")
     r2 = await fixture.delete("p", r1)
@@ -151,7 +150,7 @@ async def test_recreated_is_never_modified(fixture):
 
 
 async def test_history_is_bounded(fixture, monkeypatch):
-    """W25: what has left the ring is Compacted, what is in it is complete."""
+    """What has left the ring is Compacted, what is in it is complete."""
     monkeypatch.setattr(kindcache, "HISTORY_CHANGES", 5)
     revisions = [await fixture.put(f"p{number}") for number in range(8)]
     await fixture.seen()
@@ -161,7 +160,6 @@ async def test_history_is_bounded(fixture, monkeypatch):
 
 
 async def test_a_slow_watcher_is_ended_and_others_are_not(fixture, monkeypatch):
-    """W26."""
     monkeypatch.setattr(watcher, "BUFFER_EVENTS", 3)
     slow, quick = fixture.pods.watch(fixture.cache.revision), fixture.pods.watch(fixture.cache.revision)
     taken = []
@@ -215,7 +213,7 @@ GARBAGE = [
 
 @pytest.mark.parametrize("garbage", GARBAGE)
 async def test_a_bad_value_is_counted_and_left_out(fixture, garbage):
-    """R19: its neighbours are listed and watched."""
+    """Its neighbours are listed and watched."""
     await fixture.store.create("core/pods/default/bad", garbage)
     await fixture.put("good")
     await fixture.seen()
@@ -235,7 +233,7 @@ async def test_a_bad_value_over_a_good_one_takes_it_away(fixture):
 
 
 async def test_keys_of_others_are_not_ours(fixture):
-    """R19: a key of another shape does not stop the follower."""
+    """A key of another shape does not stop the follower."""
     await fixture.store.create("stray", b"{}")
     await fixture.put("good")
     await fixture.seen()

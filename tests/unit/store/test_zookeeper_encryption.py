@@ -1,4 +1,4 @@
-"""R20: what stands in a znode instead of a Secret."""
+"""What stands in a znode instead of a Secret."""
 
 import pytest
 

@@ -108,7 +108,7 @@ async def test_what_was_committed_here_is_not_read_back(followed):
 
 
 async def test_anothers_entry_comes_before_our_later_one(followed):
-    """R02: an offer further on is no reason to skip what stands before it."""
+    """An offer further on is no reason to skip what stands before it."""
     ensemble, follower, take = followed
     ensemble.write(1)
     ensemble.write(3)
@@ -136,7 +136,7 @@ async def test_an_entry_that_was_offered_and_read_comes_once(followed):
 
 
 async def test_anothers_entry_after_ours_is_found(followed):
-    """W26: nobody tells of it, as the watch stood on an entry of our own; so the follower looks after a moment."""
+    """Nobody tells of it, as the watch stood on an entry of our own; so the follower looks after a moment."""
     ensemble, follower, take = followed
     follower.offer(0, 0, entry(0), revision(0))
     assert await take(1) == expected(0)
@@ -145,7 +145,7 @@ async def test_anothers_entry_after_ours_is_found(followed):
 
 
 async def test_a_barrier_that_knows_more_makes_it_look(followed):
-    """R18: a revision that no commit of ours accounts for is another's."""
+    """A revision that no commit of ours accounts for is another's."""
     ensemble, follower, take = followed
     follower.offer(0, 0, entry(0), revision(0))
     assert await take(1) == expected(0)

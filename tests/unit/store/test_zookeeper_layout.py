@@ -25,7 +25,7 @@ TEXT = st.text(st.characters(exclude_categories=["Cs"]), min_size=1, max_size=60
 
 @given(TEXT)
 def test_names_are_one_safe_component(key):
-    """A39: nothing reaches outside the tree, and every key has one name."""
+    """Nothing reaches outside the tree, and every key has one name."""
     name = encode_name(key)
     assert decode_name(name) == key
     assert name not in {".", ".."}
@@ -59,7 +59,7 @@ def test_entries(value, key, created, version, change_type):
 
 @given(st.binary(max_size=80))
 def test_garbage_is_malformed_or_read(data):
-    """R19: no other exception comes out."""
+    """No other exception comes out."""
     for decode in (decode_object, decode_entry):
         try:
             decode(data)

@@ -165,7 +165,7 @@ async def test_a_segment_that_another_process_sealed_is_passed_by_without_a_look
 
 @pytest.mark.parametrize("cut_after", range(SEGMENT_ENTRIES - 4, SEGMENT_ENTRIES + 12))
 async def test_a_connection_cut_around_the_end_of_a_segment(tree, cut_after):
-    """R08: the seal may be lost, and with it commits to a segment that never began. Each happens once, and says when."""
+    """The seal may be lost, and with it commits to a segment that never began. Each happens once, and says when."""
     ours, done = committer(tree), {}
     send = tree.send
 

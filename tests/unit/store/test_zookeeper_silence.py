@@ -1,4 +1,4 @@
-"""R06: a server that took the connection and then says nothing, while requests keep coming."""
+"""A server that took the connection and then says nothing, while requests keep coming."""
 
 import asyncio
 import struct
@@ -44,7 +44,7 @@ class SilentServer:
 
 
 async def test_a_silent_server_is_left_however_busy_we_are():
-    """R06: that it takes all we send says nothing."""
+    """That it takes all we send says nothing."""
     async with SilentServer() as server:
         settings = ZooKeeperSettings(session_timeout_seconds=SESSION_SECONDS, read_timeout_seconds=GUARD_SECONDS)
         connection = Connection(server.host, "", settings)

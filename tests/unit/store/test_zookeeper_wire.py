@@ -139,7 +139,7 @@ async def session(server, connection, number):
 
 
 async def test_a_connection_that_breaks_fails_all_that_were_sent(connect):
-    """R08: every one of them hears that its answer is lost; the next session works."""
+    """Every one of them hears that its answer is lost; the next session works."""
     async with Server(hold=50) as server, asyncio.timeout(GUARD_SECONDS):
         connection = await connect(server)
         answers = await connection.replies([*(GetData(f"/n{n}", None) for n in range(49)), GetData("/cut", None)])
@@ -164,7 +164,7 @@ async def test_an_answer_out_of_turn_ends_the_connection(connect):
 
 
 async def test_the_next_server_is_told_what_the_last_one_knew(connect):
-    """R02: one that lags behind refuses us, so that nobody's view goes back."""
+    """One that lags behind refuses us, so that nobody's view goes back."""
     async with Server() as server, asyncio.timeout(GUARD_SECONDS):
         connection = await connect(server)
         (got,) = await connection.replies([GetData("/n", None)])
@@ -175,7 +175,7 @@ async def test_the_next_server_is_told_what_the_last_one_knew(connect):
 
 
 async def test_a_watcher_hears_of_a_change_or_of_the_end(connect):
-    """W26: after the connection nobody would tell it, so it is told once to look for itself."""
+    """After the connection nobody would tell it, so it is told once to look for itself."""
     async with Server() as server, asyncio.timeout(GUARD_SECONDS):
         connection = await connect(server)
         heard = []
@@ -216,6 +216,6 @@ def test_who_is_refused_learns_where_credentials_stand():
 
 @pytest.mark.parametrize("error", [ConnectionLoss, SessionExpiredError, SessionMovedError])
 def test_what_says_nothing_about_a_write_leaves_it_open(error):
-    """R08: it is settled by looking for it."""
+    """It is settled by looking for it."""
     with pytest.raises(ReplyLostError):
         Reply(None, 0, error()).get()

@@ -1,4 +1,4 @@
-"""What the simulation's invariant checker notices at a commit (P90): a simulation that cannot fail shows nothing."""
+"""What the simulation's invariant checker notices at a commit: a simulation that cannot fail shows nothing."""
 
 import pytest
 

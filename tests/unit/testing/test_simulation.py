@@ -8,7 +8,7 @@ from windlass_controllers.replicaset import plan
 
 @pytest.mark.parametrize("seed", seeds(4))
 def test_everything_comes_right(seed):
-    """P87, P88, P89, P90, P91: dying managers, a failing store, two leaders, vanishing nodes; then rest."""
+    """Dying managers, a failing store, two leaders, vanishing nodes; then rest."""
     simulate([seed])
 
 

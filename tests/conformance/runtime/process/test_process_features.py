@@ -236,7 +236,7 @@ async def test_mounts(box, tmp_path):
 
 
 async def test_a_mount_whose_place_is_a_symlink_stays_inside(box, tmp_path):
-    """N67: the place of a mount is resolved as the container sees it."""
+    """The place of a mount is resolved as the container sees it."""
     (tmp_path / "volume").mkdir()
     (tmp_path / "volume/escape").symlink_to("/etc")
     (tmp_path / "evil").mkdir()
@@ -300,7 +300,7 @@ async def test_a_mount_that_cannot_travel_back_is_refused(box, tmp_path):
 
 
 async def test_a_fork_bomb_meets_its_bound(box):
-    """N72: the pids limit holds, and the container can still be stopped."""
+    """The pids limit holds, and the container can still be stopped."""
     bomb = (
         "b() { b & b & exec sleep 1000; }; b & exec sleep 1000"  # a shell that cannot fork ends: the first forks once
     )
@@ -321,7 +321,7 @@ async def test_a_child_that_runs_out_of_memory_is_the_reason_of_a_clean_exit(box
 
 
 async def test_out_of_memory_is_said_and_told(box):
-    """N66: OOMKilled, and an event while it happens."""
+    """OOMKilled, and an event while it happens."""
     seen = []
 
     async def listen():
@@ -350,7 +350,7 @@ async def test_the_images_own_stop_signal(box):
 
 
 async def test_removing_a_pod_leaves_no_group_mount_or_process(box):
-    """N72: nothing is left: cgroups, mounts, processes, files."""
+    """Nothing is left: cgroups, mounts, processes, files."""
     descriptors = len(list(Path("/proc/self/fd").iterdir()))
     for _ in range(3):
         sandbox = await box.pod()
@@ -411,7 +411,7 @@ async def test_a_start_whose_caller_gives_up_goes_on_and_can_be_stopped(box):
 
 
 async def test_after_a_reboot_nothing_counts_as_running(box, monkeypatch):
-    """N74: process ids and start times begin anew, and may name somebody else."""
+    """Process ids and start times begin anew, and may name somebody else."""
     container = await box.start()
     sandbox = box.sandbox
     with monkeypatch.context() as patch:

@@ -69,7 +69,7 @@ async def test_a_command_that_is_not_there(box):
 
 
 async def test_a_command_that_takes_too_long_is_killed_with_all_it_started(box):
-    """N73: a probe that forks without end, and writes without end."""
+    """A probe that forks without end, and writes without end."""
     container = await box.start(resources=ContainerResources(pids_limit=200))
     for script in ("while :; do (while :; do :; done) & sleep 0.01; done", "while :; do echo spam; done"):
         with pytest.raises(ExecTimeoutError):

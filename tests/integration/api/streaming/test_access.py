@@ -31,7 +31,7 @@ SPDY = {"Connection": "Upgrade", "Upgrade": "SPDY/3.1", "X-Stream-Protocol-Versi
 class TestWhoMay:
     @pytest.mark.parametrize("path", STREAMS)
     def test_nobody_and_strangers_are_refused(self, api, agent, path):
-        """S46, S49: over WebSocket, POST and SPDY alike, with a Status as the handshake's answer."""
+        """Over WebSocket, POST and SPDY alike, with a Status as the handshake's answer."""
         api.issue("eve", "eve", ())
         for user, code in (("", 401), ("eve", 403)):
             assert api.request("GET", path, user=user, headers=UPGRADE).expect(code)["kind"] == "Status"
@@ -54,7 +54,7 @@ class TestWhoMay:
         ["/exec/default/web/main?command=id&stdout=1", "/attach/default/web/main?stdout=1", "/portForward/default/web"],
     )
     def test_the_agent_lets_in_nobody_else(self, api, agent, path):
-        """S46: no certificate 401, a node's 403; the URL's names are labels and never paths."""
+        """No certificate 401, a node's 403; the URL's names are labels and never paths."""
         for user, code in (("", 401), ("node-one", 403), ("apiserver-kubelet-client", 101)):
             context = ssl.create_default_context(cafile=api.data_dir.pki / "ca.crt")
             if user:
@@ -101,7 +101,6 @@ class TestNodeProxy:
         assert api.rss_kib() - before < 60 * 1024
 
     def test_a_loopback_pod_is_no_target(self, api, agent):
-        """S51."""
         assert api.request("GET", f"{PODS}/web:2181/proxy/").expect(400)["message"] == "address not allowed"
 
     def test_only_who_may(self, api, agent):
@@ -111,7 +110,7 @@ class TestNodeProxy:
 
 
 def test_hostile_text_reaches_no_terminal(api, agent, kubectl):
-    """S55: ESC, CR, NUL, bidi and newlines in a pod's status and annotations; our own log keeps to one record per line."""
+    """ESC, CR, NUL, bidi and newlines in a pod's status and annotations; our own log keeps to one record per line."""
     hostile = "\x1b[31mred\rback\u202eflip\nPOD  forged  line"
     body = {"metadata": {"annotations": {"note": hostile}}, "status": {"phase": "Running", "reason": hostile}}
     api.patch(f"{PODS}/web/status", body).expect(200)

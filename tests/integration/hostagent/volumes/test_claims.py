@@ -216,7 +216,7 @@ async def test_a_mount_that_stays_keeps_the_data(box, pod, disk, monkeypatch):
 
 
 async def test_what_a_claim_holds_is_shown_and_is_not_the_pods_ephemeral_storage(box, pod, disk):
-    """N71: else a database would be evicted for its data."""
+    """Else a database would be evicted for its data."""
     disk()
     (disk.folder / "file").write_bytes(b"x" * 100_000)
     await box.mount(pod(CLAIM))

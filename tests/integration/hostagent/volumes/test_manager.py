@@ -329,7 +329,7 @@ async def test_only_block_volumes_are_devices(box, pod):
 
 
 async def test_usage_is_what_the_summary_shows(box, pod):
-    """N71: what evictions go by; the node's own file systems are not the pod's."""
+    """What evictions go by; the node's own file systems are not the pod's."""
     await box.mount(pod({"emptyDir": {}}, {"hostPath": {"path": "/"}}, MEMORY))
     (box.volume("empty-dir") / "f").write_bytes(b"x" * 100_000)
     (box.volume("empty-dir", "vol2") / "f").write_bytes(b"x" * 50_000)

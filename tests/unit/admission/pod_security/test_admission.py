@@ -59,7 +59,6 @@ def validate(
 
 
 def test_a_pod_below_its_namespaces_level_is_refused_with_the_rules_name():
-    """N68."""
     with pytest.raises(ForbiddenError) as refused:
         validate(HOST, labels(enforce="baseline", enforce_version="v1.30"))
     assert str(refused.value) == REFUSAL

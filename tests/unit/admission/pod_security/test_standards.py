@@ -96,14 +96,12 @@ RESTRICTED = [
 
 @pytest.mark.parametrize(("spec", "words"), BASELINE, ids=lambda value: value if isinstance(value, str) else "")
 def test_baseline_refuses(spec, words):
-    """N68."""
     assert violations(spec, {}, "baseline") == [words]
     assert violations(spec, {}, "privileged") == []
 
 
 @pytest.mark.parametrize(("spec", "words"), RESTRICTED, ids=lambda value: value if isinstance(value, str) else "")
 def test_restricted_refuses(spec, words):
-    """N68."""
     assert ", ".join(violations(spec, {}, "restricted")) == words
 
 

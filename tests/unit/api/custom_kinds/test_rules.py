@@ -116,7 +116,6 @@ async def test_what_cannot_be_told_apart_is_not_compared(api, custom):
 
 
 async def test_a_rule_that_costs_too_much_is_cut_off(api, custom):
-    """A43"""
     await custom.declare(
         ruled(custom, {"rule": "self.ports.all(a, self.ports.all(b, self.ports.all(c, a != b || b != c || true)))"})
     )

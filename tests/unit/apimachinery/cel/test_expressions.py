@@ -172,6 +172,6 @@ BOMBS = [
 
 @pytest.mark.parametrize("source", BOMBS)
 def test_a_bomb_is_cut_off(source):
-    """A43: what counts is work done, so that a slow machine cuts off at the same place; it takes a fifth of a second."""
+    """What counts is work done, so that a slow machine cuts off at the same place; it takes a fifth of a second."""
     with pytest.raises(BudgetError, match="operation cancelled: actual cost limit exceeded"):
         evaluate(source, names=LONG, free={"copy": list(LONG)}, name="y" * 1000)

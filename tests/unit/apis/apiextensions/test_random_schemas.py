@@ -1,4 +1,4 @@
-"""Random schemas: each is refused with the places, or whatever is sent to its kind is judged without a surprise (A44)."""
+"""Random schemas: each is refused with the places, or whatever is sent to its kind is judged without a surprise."""
 
 import random
 

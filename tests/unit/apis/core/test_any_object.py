@@ -80,7 +80,7 @@ def object_of(schema, dice, depth=0):
 
 @pytest.mark.parametrize("kind", KINDS, ids=lambda kind: kind.resource.qualified)
 def test_strategies_survive_every_decoded_object(kind):
-    """A39: odd names, paths, signs and sizes end as field errors, never as a traceback; defaults are filled in at once."""
+    """Odd names, paths, signs and sizes end as field errors, never as a traceback; defaults are filled in at once."""
     dice = random.Random(kind.kind)
     survived = 0
     for _ in range(150):

@@ -155,8 +155,9 @@ class TestUpdate:
     def test_the_primary_family_stays(self, services):
         old = services.create(spec={"ports": [PORT], "clusterIP": "fd00::1", "ipFamilies": ["IPv6"]})
         assert services.update(old, spec={"ports": [PORT]})["spec"]["ipFamilies"] == ["IPv6"]
-        assert services.update_problems(old, spec={"ports": [PORT], "ipFamilies": ["IPv4"]})[1:] == [
-            'spec.ipFamilies[0]: Invalid value: ["IPv4"]: may not change once set'
+        assert services.update_problems(old, spec={"ports": [PORT], "ipFamilies": ["IPv4"]}) == [
+            'spec.clusterIPs[0]: Invalid value: "fd00::1": expected an IPv4 value, as in `ipFamilies`',
+            'spec.ipFamilies[0]: Invalid value: ["IPv4"]: may not change once set',
         ]
 
     def test_leaving_out_what_was_given_out_changes_nothing(self, services):
@@ -214,4 +215,5 @@ def test_selectable_fields(services):
 @pytest.mark.parametrize("empty", ["", None])
 def test_an_empty_source_range_is_refused(services, empty):
     found = services.problems(spec={"type": "LoadBalancer", "ports": [PORT], "loadBalancerSourceRanges": [empty]})
-    assert [line.split(":")[0] for line in found] == ["spec.loadBalancerSourceRanges[0]"]
+    detail = "must be a valid CIDR value, (e.g. 10.9.8.0/24 or 2001:db8::/64)"
+    assert found == [f'spec.loadBalancerSourceRanges[0]: Invalid value: "": {detail}']

@@ -55,7 +55,7 @@ def test_good_metadata():
     ],
 )
 def test_rules(meta, expected):
-    """A39: names that could lead elsewhere are refused before anything is stored."""
+    """Names that could lead elsewhere are refused before anything is stored."""
     assert expected in fields(check(**meta))
 
 

@@ -1,4 +1,4 @@
-"""K80: over any history of pods, agents, attachers and a controller that is behind, nothing is detached under a pod."""
+"""Over any history of pods, agents, attachers and a controller that is behind, nothing is detached under a pod."""
 
 import copy
 

@@ -1,4 +1,4 @@
-"""C407, K80: volumes are attached to the nodes of their pods, and detached from a lost one only when that is safe."""
+"""C407: volumes are attached to the nodes of their pods, and detached from a lost one only when that is safe."""
 
 import asyncio
 

@@ -32,7 +32,7 @@ class Unreliable(Client):
 
 
 async def test_claims_and_volumes_pair_off_whatever_gets_lost(cluster, make):
-    """P88, P89: two binders at once, a third of their writes failing or unanswered: each claim one volume, none twice."""
+    """Two binders at once, a third of their writes failing or unanswered: each claim one volume, none twice."""
     reliable = cluster.client
     flaky = [Unreliable(reliable.transport, seed) for seed in (1, 2)]
     for client in flaky:

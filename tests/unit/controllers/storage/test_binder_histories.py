@@ -1,4 +1,4 @@
-"""P87, P89: the binder over any history: binders that die after any write, several at once and behind, claims that go."""
+"""The binder over any history: binders that die after any write, several at once and behind, claims that go."""
 
 import copy
 

@@ -28,7 +28,7 @@ def test_next(text, expected):
 
 
 def test_time_zones_and_clock_changes():
-    """A45: New York is five hours behind in winter, four in summer; the hour that the clocks skip is made up for."""
+    """New York is five hours behind in winter, four in summer; the hour that the clocks skip is made up for."""
     daily = Schedule("30 2 * * *", "America/New_York")
     assert rfc3339(daily.next_after(parse_rfc3339("2026-03-01T00:00:00Z"))) == "2026-03-01T07:30:00Z"
     assert rfc3339(daily.next_after(parse_rfc3339("2026-06-01T00:00:00Z"))) == "2026-06-01T06:30:00Z"
@@ -41,7 +41,7 @@ def test_time_zones_and_clock_changes():
     ["", "* * * *", "* * * * * *", "60 * * * *", "*/0 * * * *", "@sometimes", "@every ", "٣ * * * *", "0 0 30 2 *"],
 )
 def test_no_schedules(text):
-    """A45: what is none, and what never comes due."""
+    """What is none, and what never comes due."""
     with pytest.raises(ScheduleError):
         Schedule(text)
 

@@ -216,7 +216,7 @@ def test_odd_indexes(text, expected):
 @settings(max_examples=examples(50), deadline=None)
 @given(st.integers(1, 5), st.integers(1, 4), st.booleans(), st.integers(1, 4), st.integers(0, 1 << 32))
 def test_however_it_goes_every_end_is_counted_once(completions, parallelism, indexed, at_a_time, seed):
-    """P87: the controller may die after any write; what it finds next leads to the same numbers."""
+    """The controller may die after any write; what it finds next leads to the same numbers."""
     with patch("windlass_controllers.job.tally.MAX_UNCOUNTED", at_a_time):
         run_to_the_end(completions, parallelism, indexed, seed)
 

@@ -80,7 +80,7 @@ def test_a_name_without_such_records_has_no_data(ask, name, kind):
     ],
 )  # fmt: skip
 def test_a_name_that_nothing_has_does_not_exist(ask, name):
-    """K82: a spoofed suffix, a namespace that does not exist."""
+    """A spoofed suffix, a namespace that does not exist."""
     for kind in ("A", "AAAA", "SRV", "PTR"):
         assert ask(name, kind) == NO_NAME
 
@@ -94,7 +94,7 @@ def test_other_names_are_somebody_elses(ask, name):
 
 
 def test_a_dot_inside_a_label_is_no_border(resolver):
-    """K82: one label `svc.cluster` does not end in our zone."""
+    """One label `svc.cluster` does not end in our zone."""
     assert resolver.resolve(("web", "shop", "svc.cluster", "local"), "A") is None
     assert resolver.resolve(("web.shop", "svc", "cluster", "local"), "A").code == NXDOMAIN
 
@@ -128,7 +128,6 @@ def test_every_address_survives_being_a_label(address):
 
 @given(st.lists(st.text(min_size=1, max_size=12), max_size=7), st.sampled_from(["A", "AAAA", "SRV", "PTR", "TXT"]))
 def test_no_name_is_too_strange(resolver_of_all, labels, kind):
-    """K82."""
     resolver_of_all.resolve((*labels, "svc", "cluster", "local"), kind)
     resolver_of_all.resolve((*labels, "cluster", "local"), kind)
     resolver_of_all.resolve(tuple(labels), kind)

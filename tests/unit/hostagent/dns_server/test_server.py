@@ -122,7 +122,7 @@ async def test_without_an_answer_from_upstream_there_is_an_error(server, forward
 @pytest.mark.parametrize("kind", ["ANY", "AXFR", "IXFR"])
 @pytest.mark.parametrize("name", ["cluster.local", "example.com", f"web.shop.{SVC}"])
 async def test_the_zone_is_handed_to_nobody(server, kind, name):
-    """K82: ANY and transfers are refused, over both protocols."""
+    """ANY and transfers are refused, over both protocols."""
     for tcp in (False, True):
         reply = await ask(server, query(name, kind), tcp)
         assert (reply.header.rcode, reply.rr) == (5, [])
@@ -240,14 +240,14 @@ def shared():
 @settings(max_examples=examples(130))
 @given(st.binary(max_size=600))
 def test_noise_never_crashes(shared, data):
-    """K82: every message is answered, ignored or handed on; nothing else happens."""
+    """Every message is answered, ignored or handed on; nothing else happens."""
     _survives(shared, data)
 
 
 @settings(max_examples=examples(200))
 @given(st.data())
 def test_broken_questions_never_crash(shared, data):
-    """K82: a real question with bytes changed, cut or added: pointers that go round, lengths that lie."""
+    """A real question with bytes changed, cut or added: pointers that go round, lengths that lie."""
     message = bytearray(query(f"_http._tcp.web.shop.{SVC}", "SRV", size=1232))
     for _ in range(data.draw(st.integers(1, 6))):
         message[data.draw(st.integers(2, len(message) - 1))] = data.draw(st.integers(0, 255))
@@ -320,7 +320,7 @@ async def test_a_reply_is_kept_and_ages(upstream):
 
 
 async def test_forged_replies_are_passed_over(upstream):
-    """K82: another identity, another question, a cut message, noise; then the true one."""
+    """Another identity, another question, a cut message, noise; then the true one."""
 
     def answer(data):
         identity = struct.unpack("!H", data[:2])[0]

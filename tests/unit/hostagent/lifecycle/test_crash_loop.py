@@ -26,7 +26,7 @@ def starts_of(node):
 
 
 async def test_an_hour_of_crashes(boxes, pod):
-    """N65: 10 s doubling to 5 min; a bounded number of writes; events that say the same are counted, not repeated."""
+    """10 s doubling to 5 min; a bounded number of writes; events that say the same are counted, not repeated."""
     node = boxes()
     times = starts_of(node)
     await node.start()
@@ -54,7 +54,7 @@ async def test_ten_good_minutes_forgive(boxes, pod):
 
 
 async def test_a_wall_clock_that_goes_back_an_hour_holds_nobody_up(boxes, pod):
-    """N74: back-off and grace go by the steady clock."""
+    """Back-off and grace go by the steady clock."""
     node = boxes()
     times = starts_of(node)
     await node.start()

@@ -209,7 +209,6 @@ async def test_a_failing_post_start_hook_kills_the_container(boxes, pod):
 
 
 async def test_a_hanging_post_start_hook_does_not_outlive_the_pod(boxes, pod):
-    """N66."""
     node, journal = await begin(boxes)
     journal.exec_seconds["warm"] = 10**6
     node.api.put(PODS, pod(containers=[container("main", lifecycle={"postStart": hook("warm")})]))
@@ -235,7 +234,6 @@ async def test_pre_stop_runs_before_the_stop_and_within_the_grace(boxes, pod):
 
 
 async def test_a_hanging_pre_stop_hook_is_cut_at_the_grace(boxes, pod):
-    """N66."""
     node, journal = await begin(boxes)
     journal.exec_seconds["drain"] = 10**6
     node.api.put(

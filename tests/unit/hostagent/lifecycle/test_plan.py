@@ -151,7 +151,6 @@ def test_a_back_off_counts_from_the_steady_end():
 
 @pytest.mark.parametrize("now", [-1e9, 0.0, 99.0])
 def test_a_clock_that_went_back_holds_nobody_up_longer_than_the_delay(now):
-    """N74."""
     ended = seen(status("main", EXITED, code=1), ended={"main-0": 100.0})
     assert plan_pod(pod(container("main")), ended, {"main": BackOff(10.0, 95.0)}, now).wake_seconds == 10.0
 

@@ -47,7 +47,7 @@ def test_files_are_mounted_and_follow_the_pods_address(context, pod, tmp_path):
 
 
 def test_a_file_that_a_container_has_filled_is_written_anew(context, pod, tmp_path):
-    """N71: and not read, for it may be larger than the memory."""
+    """And not read, for it may be larger than the memory."""
     node_files(context, pod(), container(), ["10.0.0.2"])
     hosts = tmp_path / "pods/uid-1/etc-hosts"
     wanted = hosts.read_bytes()

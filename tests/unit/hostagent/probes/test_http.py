@@ -121,7 +121,7 @@ async def test_a_redirect_on_the_same_host_is_followed():
 
 
 async def test_a_redirect_to_another_host_is_not_followed():
-    """N73: the other server never hears of it."""
+    """The other server never hears of it."""
     async with server(lambda _, w: w.write(OK)) as (other, heard):
         moved = f"HTTP/1.1 302 Found\r\nLocation: http://localhost:{other}/\r\nContent-Length: 4\r\n\r\ngone".encode()
         async with server(lambda _, w: w.write(moved)) as (port, _):
@@ -156,7 +156,7 @@ async def endless(writer, head):
     ],
 )
 async def test_an_endless_answer_is_cut(head, result):
-    """N73: bounded bytes, whatever the container sends."""
+    """Bounded bytes, whatever the container sends."""
     async with server(lambda _, w: endless(w, head)) as (port, requests):
         assert (await probe_http(target(port), 20)).result == result
         while "broken" not in requests:

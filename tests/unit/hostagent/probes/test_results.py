@@ -36,7 +36,6 @@ def test_defaults_are_the_apis():
 
 
 def test_a_period_of_zero_is_no_busy_loop():
-    """N73."""
     assert parse_probe("liveness", {"periodSeconds": 0, "timeoutSeconds": 0}).period_seconds == 10
     assert parse_probe("liveness", {"periodSeconds": 0.0001}).period_seconds == 1
 

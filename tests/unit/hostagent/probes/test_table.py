@@ -196,7 +196,6 @@ async def test_a_startup_probe_that_never_passes_kills(boxes, pod):
 
 
 async def test_a_command_that_times_out_failed_and_a_runtime_that_fails_says_nothing(boxes, pod):
-    """N73."""
     liveness = probe("alive", periodSeconds=1, failureThreshold=3)
     node, commands, create = await run(boxes, pod, container={"livenessProbe": liveness})
     commands.results["alive"] = RuntimeDriverError("no answer")
@@ -213,7 +212,7 @@ async def test_a_command_that_times_out_failed_and_a_runtime_that_fails_says_not
 
 
 async def test_a_probe_never_overlaps_itself_and_bounds_the_others(boxes, pod):
-    """N73: a command that hangs is asked once; probes of other containers go on."""
+    """A command that hangs is asked once; probes of other containers go on."""
     node = boxes()
     commands = Commands(node)
     gate = asyncio.Event()
@@ -264,7 +263,7 @@ async def test_a_pod_that_ends_is_not_killed_for_its_liveness(boxes, pod):
 
 
 async def test_a_new_agent_keeps_ready_what_was_ready_and_spreads_its_probes(boxes, pod):
-    """N59: no flapping, and two hundred pods are not all asked in the same second."""
+    """No flapping, and two hundred pods are not all asked in the same second."""
     node = boxes()
     Commands(node)
     await node.start()

@@ -1,4 +1,4 @@
-"""The agent's server over real mutual TLS: who gets in, and what they get (S46)."""
+"""The agent's server over real mutual TLS: who gets in, and what they get."""
 
 import asyncio
 import datetime as dt
@@ -162,7 +162,6 @@ async def test_the_api_server_reads_logs(server, pki):
 
 @pytest.mark.parametrize("name", ["other", "..%2f..%2fetc", "%2e%2e"])
 async def test_unknown_containers_are_404(server, pki, name):
-    """N69."""
     assert (await ask(server, pki, "apiserver", f"/containerLogs/default/web/{name}"))[0] == 404
 
 

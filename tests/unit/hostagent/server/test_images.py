@@ -1,4 +1,4 @@
-"""The agent's image routes: uploads bounded and cleaned away, the runtime's word passed on (N70)."""
+"""The agent's image routes: uploads bounded and cleaned away, the runtime's word passed on."""
 
 import asyncio
 import json

@@ -137,7 +137,7 @@ async def test_ports_move_and_one_that_is_taken_is_told_and_had_later(health, mo
 
 
 def test_whose_addresses_no_service_may_have():
-    """K77: those of nodes and of the API, as they are now."""
+    """Those of nodes and of the API, as they are now."""
     nodes, slices = Informer(), Informer()
     slices.add_index("service", service_of)
     foreign = ForeignAddresses(nodes, slices)

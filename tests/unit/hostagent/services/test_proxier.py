@@ -92,7 +92,7 @@ async def test_a_failed_step_is_followed_by_a_whole_sync(setup):
 
 
 async def test_interference_is_repaired(setup):
-    """K79: within the time between two checks."""
+    """Within the time between two checks."""
     setup.proxy.intact = False
     await setup.clock.advance(CHECK_SECONDS)
     await setup.until(lambda: setup.proxy.intact)
@@ -100,7 +100,6 @@ async def test_interference_is_repaired(setup):
 
 
 async def test_what_is_not_served_is_an_event_once(setup):
-    """K77."""
     setup.web("127.0.0.1", ONE)
     await setup.until(lambda: setup.events)
     setup.web("127.0.0.1", TWO)

@@ -56,7 +56,7 @@ class Runtime:
 
 
 async def test_the_nodes_files_count_as_the_pods(tmp_path):
-    """N71: a pod that fills its /etc/hosts, or its termination log, is evicted like one that fills its own layer."""
+    """A pod that fills its /etc/hosts, or its termination log, is evicted like one that fills its own layer."""
     log = tmp_path / "pods" / "u1" / "containers" / "a" / "0" / "termination-log"
     log.parent.mkdir(parents=True)
     log.write_bytes(b"x" * 1_000_000)

@@ -1,4 +1,4 @@
-"""K80: a node stages what is attached to it, and says what it uses for as long as anything of it is left."""
+"""A node stages what is attached to it, and says what it uses for as long as anything of it is left."""
 
 import asyncio
 

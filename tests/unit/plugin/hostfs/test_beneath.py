@@ -1,4 +1,4 @@
-"""Paths beneath a directory that somebody hostile may change meanwhile (N67)."""
+"""Paths beneath a directory that somebody hostile may change meanwhile."""
 
 import os
 import tempfile
@@ -110,7 +110,7 @@ def test_a_file_in_the_way_is_an_error(top):
 
 
 def test_n67_a_thousand_looks_while_somebody_swaps(top):
-    """N67: a directory and a symlink to / take turns under the same name; nothing outside is ever opened or made."""
+    """A directory and a symlink to / take turns under the same name; nothing outside is ever opened or made."""
     (top / "real").mkdir()
     stop = threading.Event()
 

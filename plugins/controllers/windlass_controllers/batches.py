@@ -1,4 +1,4 @@
-"""Large workloads: writes in growing batches, and plans in a thread."""
+"""Support for large workloads: slow-start batches for writes, and threads for plans."""
 
 from collections.abc import Awaitable, Callable, Iterator, Sequence
 from typing import TypeVar, TypeVarTuple
@@ -9,7 +9,7 @@ from windlass.aio import every, offload, yield_to_loop
 T = TypeVar("T")
 Args = TypeVarTuple("Args")
 AT_ONCE = 32
-"""How many writes are in flight. Each needs a connection, and their responses are handled in one iteration of the loop."""
+"""The maximum number of concurrent writes. Each needs a connection, and one loop iteration handles all responses."""
 MANY_OBJECTS = 200
 FREED_AT_ONCE = 50
 POD_COST = 20
@@ -46,6 +46,7 @@ async def slow_start(items: Sequence[T], act: Callable[[T], Awaitable[object]], 
 
     while done < len(items) and not errors:
         batch = items[done : done + size]
+        # The workers share one iterator, so each item is handled once.
         await every(*map(work, [iter(batch)] * min(AT_ONCE, len(batch))))
         done += size
         size *= 2

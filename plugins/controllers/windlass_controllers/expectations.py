@@ -1,8 +1,8 @@
-"""What a controller has written and its informers have not shown it yet.
+"""Tracks a controller's writes that its informer cache does not show yet.
 
-A controller that counts in a cache which lags behind its own writes overshoots. Store revisions are one growing number,
-so it is enough to remember the highest one written per key: the cache is fit to count in once it has seen that.
-After a restart there is nothing to remember: the first list shows every write that was committed.
+A controller that counts objects in a cache that lags behind its own writes overshoots. Store revisions increase
+monotonically, so it is enough to remember the highest one written per key: the cache is current once it has seen that
+revision. Nothing needs to survive a restart, because the first list includes every committed write.
 """
 
 from collections.abc import Mapping
@@ -24,7 +24,7 @@ class Expectations:
         self._gone: dict[str, dict[str, tuple[str, str, float]]] = {}
 
     def wrote(self, key: str, obj: Mapping[str, Any] | None) -> None:
-        """Expect to see the object that a write returned. None stands for a write that found no object."""
+        """Expect the object that a write returned. None means that the write found no object."""
         version = str(((obj or {}).get("metadata") or {}).get("resourceVersion") or "")
         if version.isdecimal() and not self._informer.has_seen(version):
             before = self._versions.get(key, (0, 0.0))[0]

@@ -46,7 +46,7 @@ class Claim:
 
 
 def plan_claim(owner: Mapping[str, Any], candidates: Iterable[Obj]) -> Claim:
-    """Sort candidates by whose they are and whether the owner's `spec.selector` matches. Pure."""
+    """Classify candidates by their controller and by whether the owner's `spec.selector` matches. Pure."""
     selector = from_label_selector(owner["spec"].get("selector"))
     deleting = is_being_deleted(owner)
     claim = Claim()

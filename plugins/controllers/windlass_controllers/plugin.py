@@ -59,7 +59,7 @@ def register_controllers() -> Sequence[ControllerRegistration]:
 
 @hookimpl
 def register_metrics_sources() -> Sequence[DriverRegistration]:
-    """Return the source that reads what pods publish of themselves."""
+    """Return the source for metrics that pods expose in the Prometheus text format."""
 
     def build(config: Mapping[str, Any]) -> Any:
         from windlass_controllers.horizontalpodautoscaler.published import PublishedMetrics  # noqa: PLC0415

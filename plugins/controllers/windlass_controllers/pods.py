@@ -13,7 +13,7 @@ Pod = Mapping[str, Any]
 
 
 def is_active(pod: Pod) -> bool:
-    """Return whether a pod runs or may yet run."""
+    """Return whether a pod has neither terminated nor been deleted."""
     return phase_of(pod) not in {"Succeeded", "Failed"} and not is_being_deleted(pod)
 
 
@@ -23,7 +23,7 @@ def phase_of(pod: Pod) -> str:
 
 
 def ready_since(pod: Pod) -> datetime | None:
-    """Return since when the pod has been ready; None when it is not."""
+    """Return when the pod became ready, or None if it is not ready."""
     condition = find_condition((pod.get("status") or {}).get("conditions"), "Ready")
     if condition is None or condition.get("status") != "True":
         return None

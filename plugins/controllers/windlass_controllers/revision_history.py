@@ -20,7 +20,7 @@ DEFAULT_LIMIT = 10
 
 
 class RevisionHistory:
-    """The snapshots of one controller's objects. `owners` is the collection that they belong to."""
+    """The ControllerRevisions of one controller's workloads. `owners` is the workloads' resource."""
 
     def __init__(self, context: ControllerContext, owners: Resource) -> None:
         self._client, self._owners = context.client, owners
@@ -29,7 +29,7 @@ class RevisionHistory:
         self.expected = Expectations(self.informer, context.clock)
 
     def of(self, owner: Obj) -> list[Obj]:
-        """Return the owner's snapshots."""
+        """Return the owner's revisions."""
         return list(self.informer.by_index(CONTROLLER_INDEX, owner["metadata"]["uid"]))
 
     async def settle(self, key: str, owner: Obj, pods: Sequence[Obj], keep: Sequence[str] = ()) -> Obj | None:
@@ -66,7 +66,7 @@ class RevisionHistory:
         return current
 
     async def _adopt(self, key: str, owner: Obj, candidates: list[Obj]) -> list[Obj]:
-        """Take the snapshots that a predecessor has left: under another name the same template would replace every pod."""
+        """Adopt a deleted predecessor's revisions. A new name for the same template would replace every pod."""
         adopted = await claim_dependents(self._client, self._owners, CONTROLLERREVISIONS, owner, candidates)
         for revision in adopted:
             self.expected.wrote(key, revision)

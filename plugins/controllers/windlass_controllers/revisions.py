@@ -20,7 +20,7 @@ HASH_LENGTH = 10
 
 @dataclass(slots=True)
 class RevisionPlan:
-    """The revision of the present template, and what to write for it. `update` is None or `create` is."""
+    """The current template's revision, whether to create or renumber it, and the revisions to delete."""
 
     current: Obj
     create: bool = False
@@ -29,12 +29,12 @@ class RevisionPlan:
 
 
 def snapshot(owner: Mapping[str, Any]) -> Obj:
-    """Return the data of the owner's present template."""
+    """Return the revision data for the owner's current template."""
     return {"spec": {"template": {**(owner["spec"].get("template") or {}), "$patch": "replace"}}}
 
 
 def is_snapshot_of(revision: Mapping[str, Any], owner: Mapping[str, Any]) -> bool:
-    """Return whether a revision has the owner's present template, in whichever form that was stored."""
+    """Return whether a revision has the owner's current template, in whichever form that was stored."""
     template = revision.get("data")
     for key in ("spec", "template"):
         template = template.get(key) if isinstance(template, dict) else None
@@ -54,7 +54,7 @@ def template_hash(owner: Mapping[str, Any], collisions: int) -> str:
 
 
 def new_revision(owner: Mapping[str, Any], number: int, collisions: int) -> Obj:
-    """Build the snapshot of the present template."""
+    """Build the ControllerRevision of the current template."""
     name = template_hash(owner, collisions)
     labels = ((owner["spec"].get("template") or {}).get("metadata") or {}).get("labels") or {}
     return {
@@ -78,7 +78,7 @@ def _change_cause(owner: Mapping[str, Any]) -> Obj:
 
 
 def hash_of(revision: Mapping[str, Any]) -> str:
-    """Return a snapshot's short name."""
+    """Return a revision's hash, or its name if it has no hash label."""
     return str((revision["metadata"].get("labels") or {}).get(HASH_LABEL) or revision["metadata"]["name"])
 
 

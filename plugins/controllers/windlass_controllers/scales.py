@@ -1,4 +1,4 @@
-"""The `scale` subresource of whatever kind an object names."""
+"""Access to the `scale` subresource of any kind."""
 
 from windlass import Clock, NotFoundError, Obj, Resource
 from windlass.client import Client, discover
@@ -7,7 +7,7 @@ DISCOVERY_SECONDS = 30.0
 
 
 class Scales:
-    """Reads and writes Scales by apiVersion and kind, which discovery leads to their collections."""
+    """Reads and writes Scales by apiVersion and kind, which it resolves through discovery."""
 
     def __init__(self, client: Client, clock: Clock) -> None:
         self._client, self._clock = client, clock

@@ -1,4 +1,4 @@
-"""Which Services select which pods."""
+"""Matches Services and pods by selector."""
 
 from collections.abc import Mapping
 from typing import Any

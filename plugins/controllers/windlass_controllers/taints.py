@@ -27,7 +27,7 @@ def is_tolerated(taint: Taint, toleration: Mapping[str, Any]) -> bool:
 
 
 def no_execute(taints: Sequence[Taint]) -> list[Taint]:
-    """Return the taints that drive pods away."""
+    """Return the NoExecute taints."""
     return [taint for taint in taints if taint.get("effect") == "NoExecute"]
 
 
@@ -52,7 +52,7 @@ def eviction_time(
 
 
 def taint_time(taint: Taint, first_seen: Mapping[tuple[str, str], datetime]) -> datetime:
-    """Return since when a taint has been there."""
+    """Return when a taint was added."""
     if taint.get("timeAdded"):
         return parse_rfc3339(taint["timeAdded"])
     return first_seen[(taint["key"], str(taint.get("value") or ""))]

@@ -123,7 +123,7 @@ class AttachDetachController(KeyedController):
             try:
                 made = await self._client.create(VOLUMEATTACHMENTS, wanted)
             except AlreadyExistsError:
-                continue  # our copy is older
+                continue  # the cache is stale
             self._written[VOLUMEATTACHMENTS].wrote(name, made)
         self._record_event(name, plan.blocked)
 

@@ -33,9 +33,9 @@ class AttachPlan:
 
 
 def is_managed(attachment: Obj, volume: Obj | None) -> bool:
-    """Return whether an attachment has the name that this controller gives. Any other is left to its creator.
+    """Return whether an attachment is named as this controller names them. Others are left to their creators.
 
-    The name is a hash of the node and the volume's handle. Once the volume is gone, only its form can be checked.
+    The name is a hash of the node and the volume's handle. After the volume is deleted, only its format can be checked.
     """
     name = attachment["metadata"]["name"]
     if volume is None:

@@ -29,7 +29,7 @@ class ClusterRoleAggregationController(KeyedController):
         )
 
     async def reconcile(self, name: str) -> float | None:
-        """Give a role the rules of its parts."""
+        """Set a role's rules to those of the roles that it aggregates."""
         role = self._roles.get("", name)
         if role is None or not role.get("aggregationRule"):
             return None

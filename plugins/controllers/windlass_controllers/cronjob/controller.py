@@ -1,4 +1,4 @@
-"""Begins Jobs by the clock."""
+"""Creates Jobs on the schedules of CronJobs."""
 
 from collections.abc import Sequence
 
@@ -28,7 +28,7 @@ class CronJobController(KeyedController):
         self.loop.feed(self._jobs, keys_of_owner("CronJob", lambda _job: ()))
 
     async def reconcile(self, key: str) -> float | None:
-        """Begin what is due, remove what is old, and report."""
+        """Create the Job that is due, delete old Jobs, and update the status."""
         if not (self._expected.are_met(key) and self._written.are_met(key)):
             return 1.0
         namespace, name = split_key(key)
@@ -42,7 +42,7 @@ class CronJobController(KeyedController):
             plan = plan_cron(cron_job, owned, self._clock.now())
         except ScheduleError as error:
             self._recorder.event(cron_job, "Warning", "UnparseableSchedule", f"unparseable schedule: {error}")
-            return None  # only a change of the object can help, and brings the key back
+            return None  # only an update can fix the schedule, and that enqueues the key
         for kind, reason, message in plan.events:
             self._recorder.event(cron_job, kind, reason, message)
         await self._delete(key, cron_job, plan.delete)
@@ -88,6 +88,6 @@ class CronJobController(KeyedController):
 
 
 def _bare(status: Obj) -> Obj:
-    """Return a status without the versions of its Jobs, which change all the time."""
+    """Return a status without its Jobs' resource versions, which change constantly."""
     active = [{k: v for k, v in a.items() if k != "resourceVersion"} for a in status.get("active") or ()]
     return {**{k: v for k, v in status.items() if v}, "active": active}

@@ -11,13 +11,13 @@ from windlass.objects import get_controller_of, is_being_deleted, is_condition_t
 from windlass.objects.workloads import Schedule
 from windlass_controllers.job.plan import is_finished
 
-MAX_MISSED = 100
+MAX_MISSED = 100  # where Kubernetes starts to warn
 SCHEDULED = "batch.kubernetes.io/cronjob-scheduled-timestamp"
 
 
 @dataclass(slots=True)
 class CronPlan:
-    """What to do. `create` is the Job that is due; `wake_seconds` until the next one may be."""
+    """The actions of one sync. `create` is the Job that is due, and `wake_seconds` the time until the next run."""
 
     status: Obj
     create: Obj | None = None
@@ -65,13 +65,13 @@ def new_job(cron_job: Mapping[str, Any], due: datetime) -> Obj:
 
 
 def last_due(schedule: Schedule, earliest: datetime, now: datetime) -> tuple[datetime | None, int]:
-    """Return the newest moment in (earliest, now], and how many there were, at most a hundred and one."""
+    """Return the latest scheduled time in (earliest, now], and the number of such times, up to MAX_MISSED + 1."""
     found: datetime | None = None
     count, moment = 0, earliest
     while (moment := schedule.next_after(moment)) <= now:
         found, count = moment, count + 1
         if count > MAX_MISSED:
-            # Too many to walk through one by one: look from near the end.
+            # Too many to iterate over: search backwards from now instead.
             return _newest(schedule, now) or found, count
     return found, count
 
@@ -87,7 +87,7 @@ def _newest(schedule: Schedule, now: datetime) -> datetime | None:
 
 
 def plan_cron(cron_job: Mapping[str, Any], jobs: Sequence[Obj], now: datetime) -> CronPlan:
-    """Return what to do for a CronJob with the Jobs that it owns. Raises ScheduleError."""
+    """Return the plan for a CronJob and the Jobs that it owns. Raises ScheduleError."""
     spec, status = cron_job["spec"], cron_job.get("status") or {}
     owned = [j for j in jobs if (get_controller_of(j) or {}).get("uid") == cron_job["metadata"]["uid"]]
     listed = {a.get("uid"): a.get("name") for a in status.get("active") or ()}

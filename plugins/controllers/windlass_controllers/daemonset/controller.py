@@ -47,7 +47,7 @@ class DaemonSetController(WorkloadController):
             return None
         revision = await self._history.settle(key, daemon_set, owned)
         if revision is None:
-            return 0.0  # the name was taken: the new collision count comes back as an event
+            return 0.0  # name collision: the updated collision count enqueues the key
         views = await compute(view_nodes, daemon_set, self._nodes.list(), owned)
         plan = await compute(plan_daemons, daemon_set, views, hash_of(revision), self._clock.now())
         failure = await self._apply(key, daemon_set, plan, hash_of(revision))

@@ -1,4 +1,4 @@
-"""On which nodes a DaemonSet's pods belong, and how a pod is tied to its node. Pure."""
+"""Decides which nodes need a DaemonSet's pod, and pins each pod to its node. Pure."""
 
 from collections.abc import Mapping
 from typing import Any
@@ -21,7 +21,7 @@ NO_NETWORK = "node.kubernetes.io/network-unavailable"
 
 
 def daemon_tolerations(spec: Mapping[str, Any]) -> list[Obj]:
-    """Return the pod's tolerations with those that every daemon has: it stays where others leave."""
+    """Return the pod's tolerations plus those that keep every daemon pod on unhealthy or cordoned nodes."""
     wanted = [{"key": key, "operator": "Exists", "effect": "NoExecute"} for key in LOST]
     wanted += [{"key": key, "operator": "Exists", "effect": "NoSchedule"} for key in PRESSED]
     if spec.get("hostNetwork"):
@@ -71,6 +71,7 @@ def _tied(affinity: Mapping[str, Any] | None, node_name: str) -> Obj:
 def new_pod(daemon_set: Mapping[str, Any], node_name: str, revision_hash: str, suffix: str) -> Obj:
     """Build a pod for a node. The scheduler binds it, so it stays pending if the node lacks capacity."""
     template = daemon_set["spec"]["template"]
+    # With the dash and the five-character suffix, the name fits in a 63-character DNS label.
     prefix, spec = f"{daemon_set['metadata']['name'][:57]}-", template.get("spec") or {}
     tied = {"affinity": _tied(spec.get("affinity"), node_name), "tolerations": daemon_tolerations(spec)}
     return pod_from_template(daemon_set, template, prefix + suffix, prefix, {HASH_LABEL: revision_hash}, **tied)

@@ -1,4 +1,4 @@
-"""What a DaemonSet needs: pods for nodes that lack one, none where it does not belong, new ones for old. Pure."""
+"""Plans a DaemonSet's pod creations, deletions, rolling updates and status. Pure."""
 
 from collections import defaultdict
 from collections.abc import Iterable, Mapping, Sequence
@@ -13,12 +13,12 @@ from windlass_controllers.daemonset.nodes import node_of, node_verdict
 from windlass_controllers.pods import phase_of, pod_count, seconds_until_available
 from windlass_controllers.revisions import HASH_LABEL
 
-BURST = 250
+BURST = 250  # kube-controller-manager's limit per sync
 
 
 @dataclass(slots=True)
 class DaemonPlan:
-    """Create a pod on each of those nodes; delete those pods. `failed` are among them and were Failed."""
+    """The nodes that need a pod, and the pods to delete. `failed` are the deleted pods whose phase is Failed."""
 
     create: list[str] = field(default_factory=list)
     delete: list[Obj] = field(default_factory=list)
@@ -38,7 +38,7 @@ class NodeView:
 def view_nodes(
     daemon_set: Mapping[str, Any], nodes: Iterable[Mapping[str, Any]], pods: Iterable[Obj]
 ) -> list[NodeView]:
-    """Group the DaemonSet's pods by node. A deleted node gets a view that wants no pod."""
+    """Group the DaemonSet's pods by node. A deleted node gets a view on which no pod may run."""
     by_node: dict[str, list[Obj]] = defaultdict(list)
     for pod in pods:
         by_node[node_of(pod)].append(pod)
@@ -71,7 +71,7 @@ def is_new(pod: Mapping[str, Any], revision_hash: str) -> bool:
 def plan_daemons(
     daemon_set: Mapping[str, Any], views: Sequence[NodeView], revision_hash: str, now: datetime
 ) -> DaemonPlan:
-    """Return what to do now. At most 250 pods are created at a time."""
+    """Return the pods to create and delete. At most 250 are created per sync."""
     plan = DaemonPlan()
     wanting = [view for view in views if view.should_run]
     unavailable, surge = bounds(daemon_set, len(wanting))
@@ -130,7 +130,7 @@ class _Round:
         return not self._available(pod), not is_new(pod, self.revision_hash), age
 
     def in_place(self, views: Sequence[NodeView], max_unavailable: int, plan: DaemonPlan) -> None:
-        """Delete old pods: those that do not work at once, others as far as enough stay available."""
+        """Delete old pods: unavailable ones immediately, and available ones as far as maxUnavailable allows."""
         broken: list[Obj] = []
         working: list[Obj] = []
         missing = 0
@@ -169,7 +169,7 @@ class _Round:
 def plan_status(
     daemon_set: Mapping[str, Any], views: Sequence[NodeView], revision_hash: str, now: datetime
 ) -> tuple[Obj, float | None]:
-    """Return the status, and in how many seconds a pod becomes available just by waiting (None: none will)."""
+    """Return the status, and the seconds until the next ready pod becomes available, or None."""
     seconds = int(daemon_set["spec"].get("minReadySeconds") or 0)
     counts = dict.fromkeys(("desired", "current", "mis", "ready", "available", "updated"), 0)
     waits: list[float] = []

@@ -1,4 +1,4 @@
-"""What a Deployment writes into its ReplicaSets' annotations: revisions and sizes. Pure."""
+"""The revision and size annotations of a Deployment's ReplicaSets. Pure."""
 
 from collections.abc import Iterable, Mapping
 from typing import Any
@@ -27,7 +27,7 @@ def annotations_of(obj: Mapping[str, Any]) -> Mapping[str, str]:
 
 
 def number(obj: Mapping[str, Any], annotation: str) -> int:
-    """Return an annotation read as a number, 0 when it is not one."""
+    """Return an annotation as an integer, or 0 if it is missing or invalid."""
     text = annotations_of(obj).get(annotation, "")
     return int(text) if text.isdecimal() else 0
 
@@ -38,14 +38,14 @@ def highest_revision(replica_sets: Iterable[Mapping[str, Any]]) -> int:
 
 
 def size_annotations(replicas: int, max_surge: int) -> Obj:
-    """Return the annotations by which a later resize finds the proportions."""
+    """Return the annotations that proportional scaling reads later."""
     return {DESIRED: str(replicas), MAX: str(replicas + max_surge)}
 
 
 def new_set_annotations(deployment: Mapping[str, Any], replica_set: Mapping[str, Any] | None, revision: int) -> Obj:
-    """Return the new ReplicaSet's annotations: the Deployment's (change-cause among them) and the revision.
+    """Return the new ReplicaSet's annotations: the Deployment's, including change-cause, and the revision.
 
-    A ReplicaSet that comes back (rollback) gets a new revision and keeps its old ones in `revision-history`.
+    A ReplicaSet that is reused by a rollback gets a new revision and keeps its old ones in `revision-history`.
     """
     result = dict(annotations_of(replica_set)) if replica_set is not None else {}
     result |= {key: value for key, value in annotations_of(deployment).items() if key not in _OWN}

@@ -1,4 +1,4 @@
-"""Drives Deployments: applies the plan's steps through ReplicaSets."""
+"""Reconciles Deployments by creating, scaling and deleting their ReplicaSets."""
 
 from collections.abc import Mapping
 from typing import Any
@@ -66,7 +66,7 @@ class DeploymentController(KeyedController):
         return [key] if key in self._recreating else []
 
     async def reconcile(self, key: str) -> float | None:
-        """Take one Deployment one step further."""
+        """Apply the next step of one Deployment's rollout."""
         namespace, name = split_key(key)
         deployment = self._deployments.get(namespace, name)
         if deployment is None:
@@ -75,7 +75,7 @@ class DeploymentController(KeyedController):
             self._first_status_due.pop(key, None)
             return None
         if not (self._expected_sets.are_met(key) and self._expected_own.are_met(key)):
-            return 1.0  # the events that are awaited bring the key back; this is for one that gets lost
+            return 1.0  # the awaited events enqueue the key; this is in case one is lost
         candidates = candidates_for(deployment, self._sets)
         sets = await claim_dependents(self._client, DEPLOYMENTS, REPLICASETS, deployment, candidates)
         observed = Observed(deployment, sets, self._old_pods_remain(deployment, sets), self._clock.now())
@@ -139,7 +139,7 @@ class DeploymentController(KeyedController):
         self._expected_own.wrote(key, written)
 
     async def _create(self, key: str, deployment: Obj, plan: DeploymentPlan) -> bool:
-        """Create the new ReplicaSet. False when another one has its name: the next step tries another hash."""
+        """Create the new ReplicaSet. Return False after a name collision; the next step then uses another hash."""
         assert plan.create is not None
         metadata = plan.create["metadata"]
         try:

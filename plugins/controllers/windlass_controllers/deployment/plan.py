@@ -1,6 +1,6 @@
-"""One step of a Deployment: what to create, resize, annotate and delete, and what to report. Pure.
+"""Plans one step of a Deployment: what to create, scale, annotate and delete, and the status. Pure.
 
-A step changes at most one thing that others depend on; the next one starts from what the world then shows.
+A step makes at most one change that later steps depend on. The next step starts from the observed state.
 """
 
 from collections.abc import Mapping, Sequence
@@ -49,7 +49,7 @@ class Observed:
 
 @dataclass(slots=True)
 class DeploymentPlan:
-    """What to do, in this order: create, update (whole objects with their events), delete, annotate, report."""
+    """The actions of one step, in order: create, update, delete, and write the revision annotation and the status."""
 
     create: Obj | None = None
     updates: list[Obj] = field(default_factory=list)
@@ -74,7 +74,7 @@ def plan_deployment(observed: Observed) -> DeploymentPlan:
         else:
             _recreate(plan, observed, new, old)
         _clean_up(plan, deployment, new, old)
-    # A size changed in this step counts in the report: unavailableReplicas must not lag behind what was just decided.
+    # The status uses this step's new sizes, so that unavailableReplicas does not lag behind them.
     changed = {rs["metadata"]["uid"]: rs for rs in plan.updates}
     everyone = [changed.get(rs["metadata"]["uid"], rs) for rs in sets] + ([plan.create] if plan.create else [])
     shown = changed.get(new["metadata"]["uid"], new) if new is not None else None

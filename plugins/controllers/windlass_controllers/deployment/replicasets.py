@@ -22,12 +22,12 @@ def available_of(replica_set: Mapping[str, Any]) -> int:
 
 
 def total(replica_sets: Iterable[Mapping[str, Any]], field: str) -> int:
-    """Add up one number of the statuses."""
+    """Return the sum of one status field."""
     return sum(int((rs.get("status") or {}).get(field) or 0) for rs in replica_sets)
 
 
 def by_age(replica_sets: Iterable[Obj]) -> list[Obj]:
-    """Sort, the oldest first."""
+    """Sort by creation time, oldest first."""
     return sorted(replica_sets, key=lambda rs: (rs["metadata"].get("creationTimestamp") or "", rs["metadata"]["name"]))
 
 
@@ -46,7 +46,7 @@ def find_new(deployment: Mapping[str, Any], replica_sets: Iterable[Obj]) -> Obj 
 
 
 def old_sets(replica_sets: Iterable[Obj], new: Mapping[str, Any] | None) -> list[Obj]:
-    """Return the others, the oldest first."""
+    """Return all ReplicaSets but the new one, oldest first."""
     uid = new["metadata"]["uid"] if new is not None else None
     return [rs for rs in by_age(replica_sets) if rs["metadata"]["uid"] != uid]
 
@@ -81,7 +81,7 @@ def _says_nothing(key: str, value: Any) -> bool:
 
 
 def template_hash(template: Mapping[str, Any], collision_count: int) -> str:
-    """Return ten letters that name a template; another count gives another name for the same one."""
+    """Return a ten-character hash of a template. `collision_count` changes it after a name collision."""
     digest = hashlib.sha256(_comparable(template) + str(collision_count or "").encode()).digest()
     return "".join(SUFFIX_ALPHABET[byte % len(SUFFIX_ALPHABET)] for byte in digest[:10])
 
@@ -115,9 +115,9 @@ def new_replica_set(deployment: Mapping[str, Any], replicas: int, annotations: M
 
 
 def plan_cleanup(deployment: Mapping[str, Any], old: Sequence[Obj], revision_of: Any) -> list[Obj]:
-    """Return the old ReplicaSets beyond revisionHistoryLimit that are empty and settled."""
+    """Return the old ReplicaSets beyond revisionHistoryLimit that have no pods and an up-to-date status."""
     limit = deployment["spec"].get("revisionHistoryLimit")
-    if limit is None or limit >= 2**31 - 1:
+    if limit is None or limit >= 2**31 - 1:  # in Kubernetes, the largest int32 means no limit
         return []
     alive = sorted(
         (rs for rs in old if not rs["metadata"].get("deletionTimestamp")),

@@ -1,6 +1,6 @@
-"""How far each ReplicaSet may grow or shrink now: rolling update, recreate, proportional resize. Pure.
+"""Computes ReplicaSet sizes for rolling updates, Recreate and proportional scaling. Pure.
 
-Sizes are {uid of the ReplicaSet: new spec.replicas}; only those that change are in it.
+`Sizes` maps a ReplicaSet's uid to its new `spec.replicas`, and has only those that change.
 """
 
 import math
@@ -28,7 +28,7 @@ def surge_and_unavailable(deployment: Mapping[str, Any]) -> tuple[int, int]:
     rolling = (deployment["spec"].get("strategy") or {}).get("rollingUpdate") or {}
     surge = pod_count(rolling.get("maxSurge", "25%"), replicas)
     unavailable = pod_count(rolling.get("maxUnavailable", "25%"), replicas, round_down=True)
-    if not surge and not unavailable:
+    if not surge and not unavailable:  # rounding can cause this, and the rollout could never progress
         unavailable = 1
     return surge, min(unavailable, replicas)
 
@@ -44,7 +44,10 @@ def size_of_new(deployment: Mapping[str, Any], new: Mapping[str, Any] | None, ol
 
 
 def sizes_of_old(deployment: Mapping[str, Any], new: Mapping[str, Any], old: Sequence[Obj]) -> Sizes:
-    """Return how the old ReplicaSets may shrink: unhealthy pods first, then as many as stay available elsewhere."""
+    """Return the old ReplicaSets' new sizes.
+
+    Unavailable pods are removed first, then as many as maxUnavailable allows.
+    """
     _, unavailable = surge_and_unavailable(deployment)
     min_available = wanted_replicas(deployment) - unavailable
     everything = wanted_replicas(new) + sum(map(wanted_replicas, old))
@@ -74,7 +77,7 @@ def is_resize(deployment: Mapping[str, Any], replica_sets: Sequence[Obj]) -> boo
 
 
 def plan_resize(deployment: Mapping[str, Any], new: Obj | None, old: Sequence[Obj]) -> Sizes:
-    """Return the sizes for a changed spec.replicas: all to the only one; else in proportion to what each has."""
+    """Return the sizes after spec.replicas changed. Several active ReplicaSets are scaled proportionally."""
     wanted = wanted_replicas(deployment)
     everyone = [*old, *([new] if new is not None else [])]
     active = [rs for rs in everyone if wanted_replicas(rs)]
@@ -124,4 +127,5 @@ def _proportional(deployment: Mapping[str, Any], active: Sequence[Obj]) -> Sizes
 def _share(replica_set: Mapping[str, Any], new_max: int, difference: int) -> int:
     before = number(replica_set, MAX) or max(1, new_max - difference)
     size = wanted_replicas(replica_set)
+    # Round half up, as Kubernetes does. Python's `round` rounds half to even.
     return math.floor(size * new_max / before + 0.5) - size

@@ -1,4 +1,4 @@
-"""What a Deployment reports: counts, Available, Progressing, ReplicaFailure. Pure."""
+"""Computes a Deployment's status: the counts, and the conditions Available, Progressing and ReplicaFailure. Pure."""
 
 from collections.abc import Mapping, Sequence
 from datetime import datetime
@@ -17,7 +17,7 @@ PAUSED, RESUMED = "DeploymentPaused", "DeploymentResumed"
 
 
 def counts(deployment: Mapping[str, Any], new: Obj | None, everyone: Sequence[Obj]) -> Obj:
-    """Return the numbers of the status."""
+    """Return the counts of the status."""
     available = total(everyone, "availableReplicas")
     status: Obj = {
         "observedGeneration": deployment["metadata"].get("generation", 0),
@@ -34,7 +34,7 @@ def counts(deployment: Mapping[str, Any], new: Obj | None, everyone: Sequence[Ob
 
 
 def is_complete(deployment: Mapping[str, Any], status: Mapping[str, Any]) -> bool:
-    """Return whether all wanted pods are of the new template and available, and no others are left."""
+    """Return whether all desired pods are updated and available, and no old pods remain."""
     wanted = wanted_replicas(deployment)
     numbers = [int(status.get(key) or 0) for key in ("updatedReplicas", "replicas", "availableReplicas")]
     seen = int(status.get("observedGeneration") or 0) >= int(deployment["metadata"].get("generation") or 0)
@@ -164,7 +164,7 @@ def has_progressed(before: Mapping[str, Any], after: Mapping[str, Any]) -> bool:
 
 def _has_deadline(deployment: Mapping[str, Any]) -> bool:
     seconds = deployment["spec"].get("progressDeadlineSeconds")
-    return seconds is not None and seconds != 2**31 - 1
+    return seconds is not None and seconds != 2**31 - 1  # in Kubernetes, the largest int32 means no deadline
 
 
 def _overdue_seconds(deployment: Mapping[str, Any], condition: Mapping[str, Any], now: datetime) -> float:
@@ -186,4 +186,5 @@ def _seconds_to_deadline(
         return None
     if condition.get("reason") in {NEW_AVAILABLE, TIMED_OUT} or is_complete(deployment, status):
         return None
+    # One second more, so that the deadline has certainly passed at the next sync.
     return max(0.0, -_overdue_seconds(deployment, condition, now)) + 1.0

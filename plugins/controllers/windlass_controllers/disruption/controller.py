@@ -1,4 +1,4 @@
-"""Keeps the status of PodDisruptionBudgets: how many of their pods may be evicted now."""
+"""Maintains the status of PodDisruptionBudgets, including how many pods may be evicted."""
 
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Any
@@ -62,7 +62,7 @@ class DisruptionController(KeyedController):
         return self._budgets_of({"metadata": {"namespace": owner["metadata"]["namespace"], "labels": labels}})
 
     async def reconcile(self, key: str) -> float | None:
-        """Count one budget's pods and report."""
+        """Count one budget's pods and update its status."""
         namespace, name = split_key(key)
         budget = self._budgets.get(namespace, name)
         if budget is None:

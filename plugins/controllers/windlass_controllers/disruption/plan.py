@@ -1,4 +1,4 @@
-"""How many pods of a budget are expected, healthy, and may be missed. Pure."""
+"""Computes a PodDisruptionBudget's expected and healthy pods and its allowed disruptions. Pure."""
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
@@ -18,7 +18,7 @@ DELETION_SECONDS = 120.0
 
 @dataclass(frozen=True, slots=True)
 class BudgetPlan:
-    """The new status. `again_seconds`: when a granted eviction runs out. `not_deleted`: pods whose eviction has run out."""
+    """The new status, the seconds until a granted eviction expires, and the pods whose eviction has expired."""
 
     status: Obj
     again_seconds: float | None

@@ -1,4 +1,4 @@
-"""Keeps the Endpoints of every Service that selects pods."""
+"""Maintains the Endpoints of every Service with a selector."""
 
 from windlass.apis.resources import ENDPOINTS, PODS, SERVICES
 from windlass.client import own_key, split_key

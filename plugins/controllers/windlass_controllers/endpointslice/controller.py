@@ -1,4 +1,4 @@
-"""Keeps the EndpointSlices of every Service that selects pods."""
+"""Maintains the EndpointSlices of every Service with a selector."""
 
 from collections.abc import Callable, Mapping
 from typing import Any
@@ -40,7 +40,7 @@ def slices_of(manager: str) -> Callable[[Mapping[str, Any]], list[str]]:
 
 
 class EndpointSliceController(KeyedController):
-    """A key is one Service. Never plans on slices that do not show its own last writes."""
+    """A key is one Service. It is planned only when the cache shows all earlier writes."""
 
     def __init__(self, context: ControllerContext) -> None:
         super().__init__("endpointslice", context)

@@ -1,4 +1,4 @@
-"""Which endpoints a Service should have: from its pods, by address family and by the ports that they have. Pure."""
+"""Computes a Service's desired endpoints from its pods, grouped by address family and ports. Pure."""
 
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Any, NamedTuple
@@ -13,12 +13,12 @@ ZONE = "topology.kubernetes.io/zone"
 
 
 class PortSet(NamedTuple):
-    """Ports that endpoints of one slice share: (name, protocol, number, application protocol) each, sorted."""
+    """The sorted ports that a slice's endpoints share, each as (name, protocol, number, application protocol)."""
 
     ports: tuple[tuple[str, str, int | None, str], ...]
 
     def as_wire(self) -> list[Obj]:
-        """Return them as a slice has them."""
+        """Return the ports in the format of an EndpointSlice."""
         made = []
         for name, protocol, number, application in self.ports:
             port: Obj = {"name": name, "protocol": protocol}
@@ -31,7 +31,7 @@ class PortSet(NamedTuple):
 
 
 def families_of(service: Mapping[str, Any]) -> Sequence[str]:
-    """Return the address families that a Service is about; without a word of them, IPv4."""
+    """Return a Service's address families, which default to IPv4."""
     return tuple((service.get("spec") or {}).get("ipFamilies") or ("IPv4",))
 
 
@@ -43,7 +43,7 @@ def addresses_of(pod: Mapping[str, Any], family: str) -> list[str]:
 
 
 def find_port(pod: Mapping[str, Any], port: Mapping[str, Any]) -> int | None:
-    """Return a pod's number for a Service's port; None when it has no port of that name."""
+    """Resolve a Service's target port for a pod. Return None if the pod has no port of that name."""
     target = port.get("targetPort") or port["port"]
     if isinstance(target, int):
         return target
@@ -58,7 +58,7 @@ def find_port(pod: Mapping[str, Any], port: Mapping[str, Any]) -> int | None:
 
 
 def ports_of(service: Mapping[str, Any], pod: Mapping[str, Any]) -> PortSet:
-    """Return the ports of one pod behind a Service; a headless Service without ports has one empty set."""
+    """Return a pod's ports for a Service. The set is empty for a headless Service without ports."""
     found = []
     for port in (service.get("spec") or {}).get("ports") or ():
         number = find_port(pod, port)

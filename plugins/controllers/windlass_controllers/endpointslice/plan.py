@@ -12,7 +12,7 @@ from windlass import Obj
 from windlass.objects import new_controller_ref
 from windlass_controllers.endpointslice.desired import PortSet
 
-MAX_ENDPOINTS = 100
+MAX_ENDPOINTS = 100  # kube-controller-manager's default
 SERVICE_NAME = "kubernetes.io/service-name"
 MANAGED_BY = "endpointslice.kubernetes.io/managed-by"
 HEADLESS = "service.kubernetes.io/headless"
@@ -21,7 +21,7 @@ MANAGER = "endpointslice-controller.k8s.io"
 
 @dataclass(slots=True)
 class SlicePlan:
-    """What to write. New slices have a `generateName`."""
+    """The slices to write. New slices have a `generateName`."""
 
     create: list[Obj] = field(default_factory=list)
     update: list[Obj] = field(default_factory=list)
@@ -35,7 +35,7 @@ def identity(endpoint: Mapping[str, Any]) -> str:
 
 
 def ports_key(obj: Mapping[str, Any]) -> PortSet:
-    """Return a slice's ports as the plan compares them."""
+    """Return a slice's ports in a comparable form."""
     return PortSet(
         tuple(
             sorted(

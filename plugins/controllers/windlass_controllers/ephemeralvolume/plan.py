@@ -1,4 +1,4 @@
-"""Which claims a pod's own volumes need. Pure."""
+"""Plans the claims of a pod's generic ephemeral volumes. Pure."""
 
 from collections.abc import Callable, Iterator, Mapping
 from typing import Any
@@ -9,7 +9,7 @@ from windlass.objects.volumes import claim_of, is_owned
 
 
 class NotOursError(Exception):
-    """A claim has the name that a pod's volume needs and is not that pod's."""
+    """A claim has the name that a pod's volume needs, but the pod does not own it."""
 
 
 def ephemeral_volumes(pod: Mapping[str, Any]) -> Iterator[Obj]:

@@ -48,21 +48,21 @@ class GarbageCollector:
         self.queue = WorkQueue(context.clock)
         self._kinds: dict[tuple[str, str], Resource] = {}
         self._definitions: dict[str, None] = {}
-        """The names of all CustomResourceDefinitions that there are or were."""
+        """The names of existing and recently deleted CustomResourceDefinitions."""
         self._followed: dict[Resource, Callable[[], None]] = {}
         self._synced: list[Informer] = []
         self._versions: dict[tuple[str, str], dict[Resource, Informer]] = {}
-        """By group and kind, the versions that are followed: all that were ever preferred."""
+        """The watched versions of each group and kind: all that were ever the preferred one."""
         self._absent: dict[tuple[str, str], None] = {}
         self._reported: dict[tuple[str, str], None] = {}
 
     async def run(self) -> None:
-        """Work until cancelled."""
+        """Collect garbage until cancelled."""
         try:
             await self._follow_new_kinds()
             try:
                 await within(self._clock, SYNC_SECONDS, self._wait_synced())
-            except TimeoutError:  # a kind whose server is away must not keep all others from being collected
+            except TimeoutError:  # an unavailable aggregated API must not block the collection of all other kinds
                 missing = [informer.resource.qualified for informer in self._synced if not informer.has_synced]
                 log.warning("collecting_without_some_kinds", missing=missing)
             async with asyncio.TaskGroup() as group:
@@ -157,7 +157,7 @@ class GarbageCollector:
                 return node_of(found, resource.api_version, node.kind)
         return None
 
-    # -- judging one object
+    # -- reconciling one object
 
     async def reconcile(self, uid: str) -> float | None:
         """Reconcile one object: apply its own deletion policy, or check its owners."""
@@ -201,7 +201,7 @@ class GarbageCollector:
         return OwnerState.WAITING if known.waits_for_dependents else OwnerState.SOLID
 
     async def _live(self, node: Node) -> Obj | None:
-        """Read an object; None when another has its name. Raises NotFoundError."""
+        """Read an object from the API server. Return None if it was replaced. Raises NotFoundError."""
         live = await self._client.get(self._kinds[_group_kind(node)], node.name, node.namespace)
         return live if live["metadata"]["uid"] == node.uid else None
 
@@ -248,10 +248,10 @@ class GarbageCollector:
             live = await self._client.get(resource, owner.name, node.namespace if resource.namespaced else "")
         except NotFoundError as error:
             if error.details.name != owner.name and not await self._has_lost_definition(resource):
-                return OwnerState.UNKNOWN  # it is the path that was not found: what is not served may still be there
+                return OwnerState.UNKNOWN  # the resource is not served, so the owner may still exist
             live = {"metadata": {"uid": ""}}
         if live["metadata"]["uid"] != owner.uid:
-            _remember(self._absent, (owner.uid, node.namespace))  # a uid never comes back
+            _remember(self._absent, (owner.uid, node.namespace))  # UIDs are never reused
             return OwnerState.ABSENT
         waiting = node_of(live, owner.api_version, owner.kind).waits_for_dependents
         return OwnerState.WAITING if waiting else OwnerState.SOLID
@@ -283,7 +283,7 @@ class GarbageCollector:
     # -- deletion policies
 
     async def _orphan_dependents(self, node: Node, live: Obj) -> float | None:
-        """Take the owner reference from every dependent, then the finalizer from the owner."""
+        """Remove the owner reference from every dependent, then the finalizer from the owner."""
         for dependent in await self._all_dependents(node, live["metadata"]["resourceVersion"]):
             try:
                 if current := await self._live(dependent):
@@ -316,7 +316,7 @@ class GarbageCollector:
             self.queue.retry(node.uid)
 
     async def _patch(self, node: Node, live: Mapping[str, Any], metadata: Obj) -> Obj:
-        """Change metadata of exactly the object that was read. Raises ConflictError when it has changed since."""
+        """Patch the metadata of the object that was read. Raises ConflictError if it has changed since."""
         known = live["metadata"]
         patch = {"metadata": {"uid": known["uid"], "resourceVersion": known["resourceVersion"], **metadata}}
         return await self._client.patch(self._kinds[_group_kind(node)], node.name, patch, node.namespace)
@@ -328,7 +328,7 @@ def _group_kind(of: Node | Owner) -> tuple[str, str]:
 
 
 def _remember(known: dict[Any, None], key: Hashable) -> None:
-    """Add a key; the oldest is forgotten when there are too many."""
+    """Add a key, evicting the oldest above the limit."""
     known[key] = None
     if len(known) > REMEMBERED:
         del known[next(iter(known))]

@@ -20,7 +20,7 @@ class Owner(NamedTuple):
 
 
 class Node(NamedTuple):
-    """What is known of one object."""
+    """One object in the graph."""
 
     uid: str
     api_version: str
@@ -38,7 +38,7 @@ class Node(NamedTuple):
 
     @property
     def orphans_dependents(self) -> bool:
-        """Whether the object is being deleted and its dependents shall stay."""
+        """Whether the object is being deleted with the Orphan policy."""
         return self.deleting and ORPHAN in self.finalizers
 
 
@@ -71,7 +71,7 @@ def owners_of(obj: Mapping[str, Any]) -> tuple[Owner, ...]:
 
 
 class Graph:
-    """All objects by uid, and the dependents of every uid, also of those that are not (or no longer) there."""
+    """All objects by uid, and the dependents of every uid, including uids that are not in the graph."""
 
     def __init__(self) -> None:
         self._nodes: dict[str, Node] = {}
@@ -93,7 +93,7 @@ class Graph:
         return self._dependents.get(uid, ())
 
     def put(self, node: Node) -> Node | None:
-        """Add or replace an object; return what it was."""
+        """Add or replace an object, and return the previous node."""
         old = self._nodes.get(node.uid)
         self._link(old.owners if old is not None else (), node.owners, node.uid)
         self._nodes[node.uid] = node

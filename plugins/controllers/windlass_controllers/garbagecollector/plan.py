@@ -27,7 +27,10 @@ class OwnerState(StrEnum):
 
 @dataclass(frozen=True, slots=True)
 class Verdict:
-    """`drop` these owner uids; or delete with `policy`; `unblock` first the references that would close a circle."""
+    """Either `drop` references to these owner uids, or delete the object with `policy`.
+
+    `unblock` first clears blockOwnerDeletion on its references, so that an ownership cycle cannot deadlock.
+    """
 
     drop: frozenset[str] = frozenset()
     policy: str = ""
@@ -85,11 +88,11 @@ def plan_event(old: Node | None, new: Node | None, graph: Graph) -> list[str]:
 
 
 def without_owners(references: Sequence[Mapping[str, Any]], uids: Iterable[str]) -> list[Mapping[str, Any]] | None:
-    """Return the references to others, None for none."""
+    """Return the references to all other owners, or None if there are none."""
     dropped = set(uids)
     return [reference for reference in references if reference.get("uid") not in dropped] or None
 
 
 def unblocked(references: Sequence[Mapping[str, Any]]) -> list[dict[str, Any]]:
-    """Return the references with none blocking its owner's deletion."""
+    """Return the references with blockOwnerDeletion cleared."""
     return [{**reference, "blockOwnerDeletion": False} for reference in references]

@@ -29,7 +29,7 @@ PERIOD_SECONDS = 15.0
 
 @dataclass(slots=True)
 class Memory:
-    """What is remembered of one autoscaler."""
+    """The in-memory state of one autoscaler."""
 
     uid: str
     spec: Mapping[str, Any] = field(default_factory=dict)
@@ -123,7 +123,7 @@ class HorizontalPodAutoscalerController(KeyedController):
         return verdict
 
     async def _why_not_selected(self, key: str, selector: str, pods: list[Obj]) -> tuple[str, str] | None:
-        """Return reason and message when it is not clear whose pods these are."""
+        """Return a reason and message if the selector is missing or its pods match several autoscalers."""
         if not selector:
             return "InvalidSelector", "the HPA target's scale is missing a selector"
         namespace = split_key(key)[0]
@@ -162,7 +162,7 @@ class HorizontalPodAutoscalerController(KeyedController):
         return Verdict(wanted, conditions=[*verdict.conditions, told], metrics=verdict.metrics), True
 
     async def _report(self, autoscaler: Obj, replicas: int, verdict: Verdict, *, has_scaled: bool = False) -> None:
-        """Write the status if it is another."""
+        """Write the status if it changed."""
         before = autoscaler.get("status") or {}
         status = status_of(before, replicas, verdict, has_scaled=has_scaled, now=self._clock.now())
         if normal_status(autoscaler, status) != before:

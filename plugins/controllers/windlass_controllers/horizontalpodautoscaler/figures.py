@@ -19,11 +19,11 @@ from windlass.objects import find_condition, from_decimal, is_being_deleted
 from windlass_controllers.pods import phase_of
 
 Pod = Mapping[str, Any]
-TOLERANCE = 0.1
+TOLERANCE = 0.1  # this and the following two are kube-controller-manager's defaults
 CPU_INITIALIZATION = timedelta(minutes=5)
 """How long after its start a pod's CPU usage is attributed to initialization."""
 INITIAL_READINESS = timedelta(seconds=30)
-"""How long after its start a pod that is not ready counts as one that never was."""
+"""A pod that became unready this soon after its start is treated as never having been ready."""
 
 
 class UncountableError(Exception):
@@ -32,7 +32,7 @@ class UncountableError(Exception):
 
 @dataclass(frozen=True, slots=True)
 class Sample:
-    """What one pod uses. `taken_at` and `window` where it was measured over a time."""
+    """One pod's metric value. `taken_at` and `window` are set if it was measured over an interval."""
 
     value: int
     taken_at: datetime | None = None
@@ -53,7 +53,7 @@ class Yardstick(Protocol):
 
 @dataclass(frozen=True, slots=True)
 class Amount:
-    """So much is wanted of each pod."""
+    """A target average value per pod."""
 
     wanted: int
 
@@ -63,13 +63,13 @@ class Amount:
         return average / self.wanted, {"averageValue": quantity(average)}
 
     def full(self, pod: str) -> int:  # noqa: ARG002
-        """Return just what is wanted."""
+        """Return the target value."""
         return self.wanted
 
 
 @dataclass(frozen=True, slots=True)
 class Utilization:
-    """So many percent of what the pods request are wanted of them together."""
+    """A target percentage of the pods' total requests."""
 
     wanted: int
     requests: Mapping[str, int]
@@ -85,17 +85,17 @@ class Utilization:
         return percent / self.wanted, {"averageUtilization": percent, "averageValue": quantity(used // len(known))}
 
     def full(self, pod: str) -> int:
-        """Return the whole request, or more where more is wanted."""
+        """Return the whole request, or the target if that is above 100%."""
         return self.requests[pod] * max(100, self.wanted) // 100
 
 
 def quantity(value: int) -> str:
-    """Write thousandths as a quantity."""
+    """Format milli-units as a quantity."""
     return from_decimal(Decimal(value).scaleb(-3))
 
 
 def requests_of(pods: Iterable[Pod], resource: str, container: str = "") -> dict[str, int]:
-    """Return what each pod requests for its containers, or for that one. Raises UncountableError."""
+    """Return each pod's requests, for all containers or the named one. Raises MetricError."""
     found = {}
     for pod in pods:
         spec, name = pod["spec"], pod["metadata"]["name"]
@@ -161,7 +161,7 @@ def replicas_by_pods(
     *,
     is_cpu: bool = False,
 ) -> tuple[int, Obj]:
-    """Return the replica count that the pods' metrics propose, and their current value. Raises UncountableError."""
+    """Return the replica count that the pods' metrics propose, and their current value. Raises MetricError."""
     if not pods:
         raise UncountableError("No pods returned by selector while calculating replica count")
     groups = group_pods(pods, samples, now, is_cpu=is_cpu)
@@ -176,6 +176,7 @@ def replicas_by_pods(
         values |= {name: 0 if wants_more else yardstick.full(name) for name in groups.missing}
     if wants_more:
         values |= dict.fromkeys(groups.unready, 0)
+    # Recompute with the conservative values, and do not scale if that reverses the direction.
     careful, _ = yardstick.compare(values)
     proposed = math.ceil(careful * len(values))
     turns = (careful > 1) != wants_more or (proposed < replicas if wants_more else proposed > replicas)

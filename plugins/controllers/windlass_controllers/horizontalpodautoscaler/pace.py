@@ -10,7 +10,7 @@ from windlass.objects.workloads import DEFAULT_SCALING_BEHAVIOR
 
 DOWN_WINDOW_SECONDS = 300
 LONGEST = timedelta(seconds=3600)
-"""No window and no period is longer: what is older is forgotten."""
+"""The longest allowed window or period. Older history is dropped."""
 WITHIN = ("DesiredWithinRange", "the desired count is within the acceptable range")
 TOO_MANY = ("TooManyReplicas", "the desired replica count is more than the maximum replica count")
 TOO_FEW = ("TooFewReplicas", "the desired replica count is less than the minimum replica count")
@@ -29,18 +29,18 @@ HELD_DOWN = (
 
 @dataclass(slots=True)
 class History:
-    """What was recommended and what was done, with the times. Kept in memory, as Kubernetes does."""
+    """Recent recommendations and scaling changes with their times. Kept only in memory, as in Kubernetes."""
 
     recommendations: list[tuple[datetime, int]] = field(default_factory=list)
     changes: list[tuple[datetime, int]] = field(default_factory=list)
 
     def forget(self, now: datetime) -> None:
-        """Drop what no window reaches."""
+        """Drop the entries that are older than any window."""
         self.recommendations = [one for one in self.recommendations if one[0] > now - LONGEST]
         self.changes = [one for one in self.changes if one[0] > now - LONGEST]
 
     def change_within(self, seconds: int, now: datetime) -> int:
-        """Return by how much replicas have changed of late."""
+        """Return the net change of replicas in the last `seconds`."""
         since = now - timedelta(seconds=seconds)
         return sum(change for moment, change in self.changes if moment > since)
 
@@ -55,7 +55,7 @@ class Paced(NamedTuple):
 
 
 def pace(spec: ObjView, replicas: int, recommended: int, history: History, now: datetime) -> Paced:
-    """Return what becomes of a recommendation."""
+    """Apply the stabilization windows, the scaling policies and the replica limits to a recommendation."""
     behavior = {
         direction: (spec.get("behavior") or {}).get(direction) or DEFAULT_SCALING_BEHAVIOR[direction]
         for direction in DEFAULT_SCALING_BEHAVIOR
@@ -93,7 +93,7 @@ def _allow(
 
 
 def up_limit(rules: ObjView, replicas: int, history: History, now: datetime) -> int:
-    """Return how many replicas there may be at most by the policies for scaling up."""
+    """Return the highest replica count that the scale-up policies allow."""
     if rules["selectPolicy"] == "Disabled":
         return replicas
     found: list[int] = []
@@ -105,7 +105,7 @@ def up_limit(rules: ObjView, replicas: int, history: History, now: datetime) -> 
 
 
 def down_limit(rules: ObjView, replicas: int, history: History, now: datetime) -> int:
-    """Return how many replicas there may be at least by the policies for scaling down."""
+    """Return the lowest replica count that the scale-down policies allow."""
     if rules["selectPolicy"] == "Disabled":
         return replicas
     found: list[int] = []

@@ -3,8 +3,8 @@
     metadata:
       annotations: {prometheus.io/scrape: "true", prometheus.io/port: "8000", prometheus.io/path: /metrics}
 
-A gauge is its value; a counter counts as its growth per second between two scrapes. A metric with several series is their sum,
-or the sum of those that the metric's selector chooses by their labels.
+A gauge is used as is, and a counter as its rate per second between two scrapes. A metric with several series is the sum
+of those that its selector matches, or of all if it has none.
 """
 
 import asyncio
@@ -64,7 +64,7 @@ class PublishedMetrics:
         return None if found is None else sum(found.values())
 
     async def external_metric(self, query: MetricQuery) -> float | None:  # noqa: ARG002
-        """Know nothing of the world outside."""
+        """Return None: this source has no external metrics."""
         return None
 
     async def _value(self, query: MetricQuery, pod: Pod) -> float | None:
@@ -100,7 +100,7 @@ def _annotation(pod: Pod, name: str) -> str:
 
 
 def parse_figure(text: str, query: MetricQuery) -> tuple[float | None, bool]:
-    """Return the sum of a metric's chosen series, and whether it is a counter. Raises ValueError for what is no such text."""
+    """Return the sum of a metric's selected series, and whether it is a counter. Raises ValueError for invalid text."""
     selector = from_label_selector(query.selector or {})
     for family in text_string_to_metric_families(text):
         chosen = [one.value for one in family.samples if one.name == query.name and selector.matches(one.labels)]

@@ -128,7 +128,7 @@ class FigureReader:
         return replicas, f"external metric {query.name}({format_label_selector(query.selector) or 'nil'})", current
 
     async def _query_sources(self, query: MetricQuery, fetch: Callable[[MetricsSource], Awaitable[T | None]]) -> T:
-        """Return the first source's result. Raises UncountableError if a source fails or none has the metric."""
+        """Return the first source's result. Raises MetricError if a source fails or none has the metric."""
         for name, source in self._sources.items():
             try:
                 async with asyncio.timeout(SOURCE_TIMEOUT_SECONDS):
@@ -164,7 +164,7 @@ async def _by_value(wanted: Part, value: int, target: Target) -> tuple[int, Obj]
 
 
 def _called(kind: str, source: Part) -> str:
-    """Return what errors call a metric."""
+    """Return a metric's description for error messages."""
     words = {
         "Resource": f"{source.get('name')} resource metric value",
         "ContainerResource": f"{source.get('container')} container metric value",

@@ -39,13 +39,13 @@ def open_index(pod: Mapping[str, Any]) -> list[str]:
 
 
 def _left_key(pod: Obj) -> list[str]:
-    """Return the key of a pod that is being deleted and waits to be counted, though it is no Job's any more."""
+    """Return the key of an orphaned, terminating pod that still has the tracking finalizer."""
     is_left = is_being_deleted(pod) and is_tracked(pod) and get_controller_of(pod) is None
     return [f"{LEFT}{key}" for key in own_key(pod)] if is_left else []
 
 
 class JobController(KeyedController):
-    """A key is one Job, or a pod that left one. Counts only in caches that show all its own writes, of pods and of the Job."""
+    """A key is a Job, or a pod orphaned from one. Pods are counted only when the caches show all earlier writes."""
 
     def __init__(self, context: ControllerContext) -> None:
         super().__init__("job", context, gather_seconds=self._gather_seconds)
@@ -144,7 +144,7 @@ class JobController(KeyedController):
             await self._writer.delete(key, job, pod)
 
     async def _release(self, key: str, pods: list[Obj]) -> None:
-        """Take the finalizers off pods that have been counted. Raises ApiError."""
+        """Remove the finalizers from counted pods. Raises ApiError."""
         error = await slow_start(pods, lambda pod: self._release_one(key, pod), first=len(pods))
         if error is not None:
             raise error
@@ -162,7 +162,7 @@ class JobController(KeyedController):
         try:
             written = await self._client.patch(PODS, metadata["name"], patch, metadata["namespace"])
         except (ConflictError, NotFoundError):
-            return False  # a newer version is on its way here, and brings the key back
+            return False  # the watch event of the change enqueues the key
         self._expected.wrote(key, written)
         return True
 

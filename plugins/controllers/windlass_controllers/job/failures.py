@@ -1,4 +1,4 @@
-"""What the failure of a pod means to its Job: the first rule of podFailurePolicy that matches decides. Pure."""
+"""Evaluates a Job's podFailurePolicy for a failed pod. The first matching rule applies. Pure."""
 
 from collections.abc import Mapping
 from dataclasses import dataclass
@@ -14,7 +14,7 @@ FAIL_JOB = "FailJob"
 
 @dataclass(frozen=True, slots=True)
 class Verdict:
-    """Count, Ignore, FailIndex or FailJob, and for the last one why."""
+    """The action (Count, Ignore, FailIndex or FailJob) and a message that names the rule."""
 
     action: str
     message: str = ""
@@ -31,7 +31,7 @@ def _ended(pod: Mapping[str, Any]) -> list[tuple[str, int]]:
 
 
 def verdict(job: Mapping[str, Any], pod: Mapping[str, Any]) -> Verdict:
-    """Return what a failed pod means."""
+    """Return the action for a failed pod."""
     rules = (job["spec"].get("podFailurePolicy") or {}).get("rules") or ()
     where = key_of(pod)
     for index, rule in enumerate(rules):

@@ -1,4 +1,4 @@
-"""Completion indexes: sets of them as text, and which pod has which. Pure."""
+"""Parses and formats the completion indexes of Indexed Jobs. Pure."""
 
 from collections.abc import Iterable, Mapping
 from typing import Any
@@ -9,7 +9,7 @@ IGNORED = "batch.kubernetes.io/job-index-ignored-failure-count"
 
 
 def parse_indexes(text: str | None, completions: int) -> set[int]:
-    """Read `1,3-5`; what is beyond the completions, or no number, is left out."""
+    """Parse text such as `1,3-5`. Invalid parts and indexes beyond `completions` are ignored."""
     found: set[int] = set()
     for part in (text or "").split(","):
         first, _, last = part.partition("-")
@@ -19,7 +19,7 @@ def parse_indexes(text: str | None, completions: int) -> set[int]:
 
 
 def format_indexes(indexes: Iterable[int]) -> str:
-    """Write a set as ranges; two in a row are still written apart, as Kubernetes does it."""
+    """Format a set as ranges. Two consecutive indexes are listed separately, as in Kubernetes."""
     parts: list[str] = []
     run: list[int] = []
     for index in [*sorted(indexes), None]:

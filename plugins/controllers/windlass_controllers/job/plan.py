@@ -1,4 +1,4 @@
-"""What a Job needs now: pods to create and delete, and how it stands. Pure."""
+"""Plans a Job's pod creations and deletions, and its status. Pure."""
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
@@ -12,7 +12,7 @@ from windlass_controllers.job.indexes import index_of, parse_indexes
 from windlass_controllers.job.tally import Tally, tally, within_bounds
 from windlass_controllers.replicaset.plan import rank_for_deletion, restarts
 
-BURST = 500
+BURST = 500  # kube-controller-manager's limit per sync
 FIRST_DELAY_SECONDS = 10.0
 MAX_DELAY_SECONDS = 600.0
 FAILURE_TARGET = "FailureTarget"
@@ -21,7 +21,7 @@ SUCCESS_TARGET = "SuccessCriteriaMet"
 
 @dataclass(frozen=True, slots=True)
 class PodWanted:
-    """A pod to create. `index` None in a Job without indexes; `failures` is how often the index has failed."""
+    """A pod to create. `index` is None in a non-indexed Job, and `failures` counts the index's failures."""
 
     index: int | None = None
     failures: int = 0
@@ -52,7 +52,7 @@ def is_finished(job: Mapping[str, Any]) -> bool:
 
 
 def plan_job(job: Mapping[str, Any], pods: Sequence[Obj], now: datetime) -> JobPlan:
-    """Return what to do for a Job with the pods that it owns."""
+    """Return the plan for a Job and the pods that it owns."""
     counted = tally(job, pods)
     written = within_bounds(job, counted, pods)
     spec, before = job["spec"], job.get("status") or {}
@@ -67,7 +67,7 @@ def plan_job(job: Mapping[str, Any], pods: Sequence[Obj], now: datetime) -> JobP
         started = rfc3339(now)
     ending = _ending(spec, conditions, counted, started, now)
     if ending is not None:
-        started = started or rfc3339(now)  # a suspended Job can end without having run
+        started = started or rfc3339(now)  # a suspended Job can finish without having run
         conditions = _mark(conditions, ending, now)
         plan.delete = list(counted.active)
         _finish(plan, conditions, ending, counted, now)
@@ -108,7 +108,7 @@ class _Ending:
 def _ending(
     spec: Mapping[str, Any], conditions: Sequence[Mapping[str, Any]], counted: Tally, started: str | None, now: datetime
 ) -> _Ending | None:
-    """Return whether the Job is finishing. An outcome that was already decided does not change."""
+    """Return the Job's outcome, or None if it is still running. A recorded outcome never changes."""
     for kind, failed in ((FAILURE_TARGET, True), (SUCCESS_TARGET, False)):
         found = next((c for c in conditions if c["type"] == kind and c.get("status") == "True"), None)
         if found is not None:
@@ -223,7 +223,7 @@ def backoff_seconds(failures: int, last_failure: str, now: datetime) -> float:
 
 
 def _manage(plan: JobPlan, spec: Mapping[str, Any], counted: Tally, now: datetime) -> None:
-    """Create what is missing, delete what is too much."""
+    """Plan the creation of missing pods and the deletion of excess ones."""
     parallelism = int(spec.get("parallelism") or 0)
     if spec.get("completionMode") == "Indexed":
         wanted = _missing_indexes(plan, spec, counted, parallelism, now)

@@ -40,7 +40,7 @@ def has_failed(job: Mapping[str, Any], pod: Mapping[str, Any]) -> bool:
 
 @dataclass(slots=True)
 class Tally:
-    """What there is of a Job's pods, and what has been counted."""
+    """A Job's pods by state, and its counters."""
 
     active: list[Obj] = field(default_factory=list)
     terminating: int = 0
@@ -62,16 +62,16 @@ class Tally:
 
     @property
     def all_succeeded(self) -> int:
-        """Successes, those about to be counted included."""
+        """The number of successes, including uncounted ones."""
         return self.succeeded + len(self.uncounted_succeeded)
 
     @property
     def all_failed(self) -> int:
-        """Failures, those about to be counted included."""
+        """The number of failures, including uncounted ones."""
         return self.failed + len(self.uncounted_failed)
 
     def status_fields(self, *, indexed: bool, per_index: bool) -> Obj:
-        """Return the counted part of the status."""
+        """Return the counters of the status."""
         made: Obj = {
             "active": len(self.active),
             "ready": self.ready,
@@ -120,7 +120,7 @@ def within_bounds(job: Mapping[str, Any], counted: Tally, pods: Sequence[Obj]) -
 
 
 def _settle_listed(made: Tally, listed: Mapping[str, Any], pods: Sequence[Obj]) -> None:
-    """Count those that were listed and have lost their finalizer; the others stay listed."""
+    """Count the listed pods that no longer have the finalizer. The others stay listed."""
     waiting = {pod["metadata"]["uid"] for pod in pods if is_tracked(pod)}
     for uid in listed.get("succeeded") or ():
         if uid in waiting:
@@ -157,7 +157,7 @@ def _take(made: Tally, job: Mapping[str, Any], pod: Obj, *, indexed: bool) -> No
 
 
 def _take_success(made: Tally, job: Mapping[str, Any], pod: Obj, *, indexed: bool) -> None:
-    """List a success to be counted. A second one of an index that is done, or of none, adds nothing."""
+    """List a success as uncounted. In an Indexed Job, a pod with an invalid or completed index is ignored."""
     uid, index = pod["metadata"]["uid"], index_of(pod)
     if uid in made.uncounted_failed:  # it was deleted while it ran, and is listed as a failure
         return

@@ -1,4 +1,4 @@
-"""From a Job's template to a pod. Pure."""
+"""Builds a pod from a Job's template. Pure."""
 
 from collections.abc import Mapping
 from typing import Any
@@ -10,7 +10,7 @@ from windlass_controllers.job.tally import FINALIZER
 from windlass_controllers.pods import pod_from_template
 
 INDEX_ENV = "JOB_COMPLETION_INDEX"
-MAX_BASE = 57
+MAX_BASE = 57  # with a dash and the five-character suffix, a name fits in a 63-character DNS label
 
 
 def new_pod(job: Mapping[str, Any], wanted: PodWanted, suffix: str) -> Obj:
@@ -34,7 +34,7 @@ def new_pod(job: Mapping[str, Any], wanted: PodWanted, suffix: str) -> Obj:
 
 
 def _with_index(container: Obj) -> Obj:
-    """Add the variable, unless the container has one of that name."""
+    """Add JOB_COMPLETION_INDEX, unless the container already defines it."""
     env = container.get("env") or []
     if any(entry["name"] == INDEX_ENV for entry in env):
         return container

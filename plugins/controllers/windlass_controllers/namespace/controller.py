@@ -43,7 +43,7 @@ class NamespaceController(KeyedController):
         self._sweep_retries: dict[str, int] = {}
 
     async def run(self) -> None:
-        """Work until cancelled."""
+        """Reconcile and sweep namespaces until cancelled."""
         async with asyncio.TaskGroup() as group:
             group.create_task(self._sweeps.run(self.sweep))
             await super().run()
@@ -95,7 +95,7 @@ class NamespaceController(KeyedController):
         for item in filter(_is_content, discovery.resources):
             try:
                 items = (await self._client.list(item.resource, name, metadata_only=True)).get("items") or []
-                # Checked after the listing, and deleted by uid: nothing of a new namespace of that name is touched.
+                # Checking after the list and deleting by uid protects a new namespace of the same name.
                 if items and await self._is_active(name):
                     return {}
                 await self._delete_each(item.resource, items)
@@ -129,7 +129,7 @@ class NamespaceController(KeyedController):
         return found
 
     async def _empty_resource(self, namespace: str, item: DiscoveredResource, found: Emptying) -> None:
-        """Delete a resource's objects, a chunk at a time; note what stays, waiting for its finalizers or grace."""
+        """Delete a resource's objects in chunks, and record those that wait for finalizers or a grace period."""
         resource, whole = item.resource, "deletecollection" in item.verbs
         continue_, kept = "", 0
         while True:

@@ -1,4 +1,4 @@
-"""What a namespace that is being emptied reports, and when it is done. Pure."""
+"""Computes the status of a terminating namespace, and whether it can be finalized. Pure."""
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
@@ -12,7 +12,7 @@ FINALIZER = "kubernetes"
 
 @dataclass(slots=True)
 class Emptying:
-    """What one round found. `remaining`: objects by resource; `finalizers`: how many wait for which finalizer."""
+    """The result of one deletion pass. Remaining objects are counted by resource and by finalizer."""
 
     remaining: dict[str, int] = field(default_factory=dict)
     finalizers: dict[str, int] = field(default_factory=dict)
@@ -21,7 +21,7 @@ class Emptying:
 
     @property
     def is_empty(self) -> bool:
-        """Whether nothing is left and nothing is unknown."""
+        """Whether no content remains and no request failed."""
         return not (self.remaining or self.discovery_failures or self.content_failures)
 
     def note(self, resource: str, items: Sequence[Mapping[str, Any]], count: int) -> None:

@@ -28,7 +28,7 @@ def policy_of(one: Mapping[str, Any]) -> list[str]:
 
 
 def reach_of(policy: Mapping[str, Any]) -> set[str]:
-    """Return the namespaces whose pods a policy's rules may mean: its own, or `ANYWHERE`."""
+    """Return the namespaces that a policy's peers can be in: its own, or `ANYWHERE`."""
     own = policy["metadata"]["namespace"]
     return {own if peer.namespace_selector is None else ANYWHERE for peer in all_pod_peers(policy)}
 
@@ -43,7 +43,7 @@ def peer_selections(policy: Mapping[str, Any]) -> list[Selection]:
 
 
 class NetworkPolicyController(KeyedController):
-    """A key is one policy. Never plans on slices that do not show its own last writes."""
+    """A key is one policy. It is planned only when the cache shows all earlier writes."""
 
     def __init__(self, context: ControllerContext) -> None:
         super().__init__("networkpolicy", context)

@@ -15,7 +15,7 @@ DEFAULT_CLUSTER_CIDRS = ("10.244.0.0/16",)
 
 
 class NodeIpamController(KeyedController):
-    """A key is one node; one worker, so that ranges are given out one after the other."""
+    """A key is one node. There is a single worker, so that allocations cannot race."""
 
     def __init__(self, context: ControllerContext) -> None:
         super().__init__("nodeipam", context, workers=1)
@@ -27,7 +27,7 @@ class NodeIpamController(KeyedController):
         self.loop.feed(self._nodes, own_key)
 
     async def run(self) -> None:
-        """Work until cancelled."""
+        """Allocate ranges until cancelled."""
         await self._nodes.wait_synced()
         stop = await self._nodes.subscribe(self._note)
         try:
@@ -60,16 +60,15 @@ class NodeIpamController(KeyedController):
         if pod_cidrs(node):
             self._record_event(node, self._clash(node))
             return None
-        # An earlier write may have counted though we have not seen it: the same range again, never another one.
+        # An earlier write may have succeeded without appearing in the cache yet, so a retry must use the same range.
         cidrs = self._given.get(name) or allocate_all(self._ranges, name)
         if not cidrs:
             self._record_event(node, f"Node {name} status is now: CIDRNotAvailable")
             return None
         self._given[name] = cidrs
         spec = {**(node.get("spec") or {}), "podCIDR": cidrs[0], "podCIDRs": cidrs}
-        await update_existing(
-            self._client, NODES, {**node, "spec": spec}
-        )  # if it was deleted, that event frees the range
+        # If the node was deleted, that event frees the range.
+        await update_existing(self._client, NODES, {**node, "spec": spec})
         return None
 
     def _clash(self, node: Obj) -> str:

@@ -1,4 +1,4 @@
-"""Which part of a cluster range is whose. Pure, no I/O."""
+"""Allocates subnets of a cluster CIDR to nodes. Pure."""
 
 import ipaddress
 from collections.abc import Iterable, Sequence
@@ -8,7 +8,7 @@ PREFIXES = {4: 24, 6: 64}
 
 
 class ClusterRange:
-    """One cluster range cut into equal parts; each part has at most one node that got it from here."""
+    """A cluster CIDR divided into equal subnets. Each subnet is allocated to at most one node."""
 
     def __init__(self, network: Network, prefix: int) -> None:
         if prefix < network.prefixlen:
@@ -22,14 +22,14 @@ class ClusterRange:
         self._next = 0
 
     def hold(self, node: str, cidrs: Iterable[str]) -> None:
-        """Note what a node has; ranges outside of this one, and what is no range, do not count."""
+        """Mark a node's CIDRs as in use. Invalid CIDRs and those outside this range are ignored."""
         for cidr in cidrs:
             for part in self._parts(cidr):
                 self._owners.setdefault(part, set()).add(node)
                 self._held.setdefault(node, set()).add(part)
 
     def release(self, node: str) -> None:
-        """Forget a node."""
+        """Free a node's subnets."""
         for part in self._held.pop(node, ()):
             owners = self._owners[part]
             owners.discard(node)
@@ -84,7 +84,7 @@ def _network(cidr: str) -> Network | None:
 
 
 def allocate_all(ranges: Sequence[ClusterRange], node: str) -> list[str]:
-    """Give a node one part of each range; all or nothing."""
+    """Allocate one subnet of each range to a node, or none at all."""
     found = [cidr for cidr in (part.allocate(node) for part in ranges) if cidr is not None]
     if len(found) == len(ranges):
         return found

@@ -1,8 +1,8 @@
 """Detects nodes that stop sending heartbeats, and keeps node taints in sync with conditions and cordons.
 
-A node is alive while its Lease changes. That is measured by our own clock from the moment we saw it change, so neither
-a skewed clock on a node nor a pause of ours makes a node look dead. Each node states its own grace period as
-the duration of its Lease, so the period and the node's heartbeat interval cannot disagree.
+A node is alive while its Lease changes. The time since the last observed change is measured with the controller's own
+clock, so neither clock skew on a node nor a pause of the controller makes a node look dead. Each node declares its
+grace period as the duration of its Lease, so the period cannot disagree with the node's heartbeat interval.
 
 The cache of Leases may lag in a busy or disconnected manager, so the Lease is read from the API server before a node is
 marked.
@@ -48,7 +48,7 @@ class NodeLifecycleController(KeyedController):
     def __init__(self, context: ControllerContext) -> None:
         super().__init__("nodelifecycle", context)
         self._nodes = context.informers.informer(NODES)
-        self._leases = context.informers.informer(LEASES)  # all: garbage collection follows them anyway, and shares
+        self._leases = context.informers.informer(LEASES)  # unfiltered, to share the garbage collector's informer
         self._pods = context.informers.informer(PODS)
         self._pods.add_index(NODE_INDEX, node_index)
         self._heartbeats: dict[str, tuple[str, float]] = {}
@@ -84,7 +84,7 @@ class NodeLifecycleController(KeyedController):
         return CHECK_SECONDS
 
     def _silent_seconds(self, node: Obj) -> float:
-        """Return for how long neither the Lease nor, where there is none, the node's own status has changed."""
+        """Return the seconds since the Lease last changed, or the node's status if it has no Lease."""
         name, now = node["metadata"]["name"], self._clock.monotonic()
         lease = self._leases.get(LEASE_NAMESPACE, name)
         beat = _renew_time(lease)

@@ -1,4 +1,4 @@
-"""What a node's silence, conditions and cordon mean for its taints and conditions. Pure."""
+"""Computes a node's taints and conditions from its heartbeats, conditions and cordon. Pure."""
 
 from collections.abc import Mapping
 from dataclasses import dataclass
@@ -9,6 +9,7 @@ from windlass.objects import find_condition, set_condition
 from windlass_controllers.taints import NOT_READY, UNREACHABLE, UNSCHEDULABLE
 
 GRACE_SECONDS = 40.0
+# kube-controller-manager's defaults for the unhealthy zone threshold, the large cluster size and the eviction rates.
 UNHEALTHY_FRACTION = 0.55
 LARGE_CLUSTER = 50
 NORMAL_RATE, SLOW_RATE = 0.1, 0.01
@@ -30,7 +31,7 @@ def grace_period(lease: Mapping[str, Any] | None) -> float:
 def plan_silence(
     node: Mapping[str, Any], silent_seconds: float, now: str, grace_seconds: float = GRACE_SECONDS
 ) -> list[Obj] | None:
-    """Return the node's new conditions when it has been silent for too long; None when nothing changes."""
+    """Return the node's new conditions if its heartbeat has timed out, or None if nothing changes."""
     if silent_seconds <= grace_seconds:
         return None
     before = (node.get("status") or {}).get("conditions") or []
@@ -55,10 +56,11 @@ def ready_status(node: Mapping[str, Any]) -> str:
 
 
 def plan_taints(node: Mapping[str, Any], now: str, *, may_evict: bool, all_are_lost: bool = False) -> list[Obj] | None:
-    """Return the node's new taints; None when they are right.
+    """Return the node's new taints, or None if they are unchanged.
 
-    Ours follow the conditions and the cordon; others stay as they are. `may_evict` False: no new NoExecute taint now.
-    `all_are_lost`: no node is ready, so that those which fell silent first lose that taint again.
+    This controller's taints follow the conditions and the cordon; others are kept. Without `may_evict`, no NoExecute
+    taint is added. `all_are_lost` means that no node is ready, which removes that taint from nodes that already have
+    it.
     """
     spec = node.get("spec") or {}
     before = spec.get("taints") or []
@@ -71,7 +73,7 @@ def plan_taints(node: Mapping[str, Any], now: str, *, may_evict: bool, all_are_l
         if (key, effect) not in present
     ]
     if _has_evicting(node) and not may_evict:
-        # A limit on evictions takes nothing back by itself; that is for the recovery of the node.
+        # The rate limit never removes a taint. Only the node's recovery does.
         added = [taint for taint in added if taint["effect"] != "NoExecute"]
     result = kept + added
     return result if result != before else None
@@ -116,10 +118,10 @@ def needs_eviction(node: Mapping[str, Any]) -> bool:
 
 
 def eviction_rate(nodes: int, ready: int) -> float:
-    """Return how many nodes per second may begin to lose their pods.
+    """Return how many nodes per second may be tainted for eviction.
 
-    When no node is ready, the trouble is more likely ours: none. When most are not: slowly, or not at all in a small
-    cluster.
+    If no node is ready, the control plane is the more likely cause, so the rate is zero. If most nodes are not ready,
+    it is reduced, or zero in a small cluster.
     """
     bad = nodes - ready
     if not ready:

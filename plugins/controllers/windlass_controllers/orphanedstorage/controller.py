@@ -22,7 +22,7 @@ NODE_INDEX = "storage-node"
 FINALIZERS = {PERSISTENTVOLUMES: PROVISIONER_FINALIZER, VOLUMESNAPSHOTCONTENTS: CONTENT_FINALIZER}
 RESOURCES = {resource.plural: resource for resource in (*FINALIZERS, PERSISTENTVOLUMECLAIMS)}
 REPORT_AGAIN_SECONDS = 900.0
-"""Events expire."""
+"""Events expire, so they are recorded again."""
 
 
 def node_of(resource: Resource, obj: Mapping[str, Any]) -> list[str]:
@@ -40,7 +40,7 @@ def _keys(resource: Resource, obj: Obj) -> list[str]:
 
 
 class OrphanedStorageController(KeyedController):
-    """A key is a volume, a snapshot content or a claim, after its resource."""
+    """A key is the resource and name of a volume, a snapshot content or a claim."""
 
     def __init__(self, context: ControllerContext) -> None:
         super().__init__("orphaned-storage", context)

@@ -50,7 +50,7 @@ def _claim_key(volume: Mapping[str, Any]) -> list[str]:
 
 
 def _volume_index(volume: Mapping[str, Any]) -> list[str]:
-    """Index volumes by the claim that they name, those that any may have by class."""
+    """Index volumes by the claim that they name, and unclaimed volumes by class."""
     return [f"claim/{key}" for key in _claim_key(volume)] or [class_key(volume)]
 
 
@@ -153,7 +153,7 @@ class PersistentVolumeBinder(KeyedController):
         )
 
     def _snapshot_content(self, claim: Mapping[str, Any]) -> Obj | None:
-        """Return the ready content of the very snapshot that now has the name in a claim's dataSource."""
+        """Return the ready content of the snapshot that currently has the name in a claim's dataSource."""
         kind, key = source_of_content(claim)
         snapshot = self._snapshots.get(*split_key(key)) if kind == "VolumeSnapshot" else None
         if snapshot is None:
@@ -167,7 +167,7 @@ class PersistentVolumeBinder(KeyedController):
         return content_to_restore(its, (snapshot.get("status") or {}).get("boundVolumeSnapshotContentName", ""))
 
     def _origin(self, claim: Mapping[str, Any]) -> str | None:
-        """Return the node that has the content which a claim's volume starts with; see `View`."""
+        """Return the node that has a claim's data source. See `View`."""
         kind, key = source_of_content(claim)
         if kind == "VolumeSnapshot":
             ready = self._snapshot_content(claim)
@@ -225,7 +225,7 @@ class PersistentVolumeBinder(KeyedController):
         if step.obj is not None:
             written = await update_existing(self._client, step.resource, step.obj, subresource=step.subresource)
             if written is None:
-                return None  # its deletion comes as an event
+                return None  # the deletion's watch event follows
             self._written[step.resource].wrote(key, written)
         if step.other:
             self.loop.queue.add(f"{CLAIM}{step.other}")

@@ -210,7 +210,7 @@ def _release(volume: Obj, now: str) -> Step:
         failure = Telling("VolumeFailedRecycle", "No recycler plugin found for the volume!", "Warning")
         return volume_phase(volume, "Failed", now, failure)
     if PROVISIONED_BY in annotations(volume) or volume["spec"].get("csi"):
-        return NOTHING  # the driver removes it, and then the object
+        return NOTHING  # the driver deletes the data, and then the object
     name = volume["metadata"]["name"]
     text = f'error getting deleter volume plugin for volume "{name}": no deletable volume plugin matched'
     return volume_phase(volume, "Failed", now, Telling("VolumeFailedDelete", text, "Warning"))

@@ -23,7 +23,7 @@ from windlass.objects.volumes import (
 
 @dataclass(frozen=True, slots=True)
 class Telling:
-    """An event about the object of the step."""
+    """An Event to record for the step's object."""
 
     reason: str
     message: str
@@ -45,7 +45,7 @@ NOTHING = Step()
 
 
 def with_annotations(obj: Obj, values: Mapping[str, str | None]) -> Obj:
-    """Return a copy with annotations set, or taken away (None)."""
+    """Return a copy with these annotations set. A value of None removes one."""
     found = {**annotations(obj), **values}
     metadata = {**obj["metadata"], "annotations": {key: value for key, value in found.items() if value is not None}}
     return {**obj, "metadata": metadata}
@@ -72,13 +72,13 @@ def _bind_claim(claim: Obj, volume: Obj) -> Step:
     status = claim.get("status") or {}
     wanted = {**status, "phase": "Bound", "accessModes": list(volume["spec"].get("accessModes") or ())}
     if status.get("phase") != "Bound" or "storage" not in (status.get("capacity") or {}):
-        # Later differences are intended: a volume has grown, and its file system has not yet.
+        # Set only once: after an expansion, the claim's capacity lags until the file system has grown too.
         wanted["capacity"] = {"storage": volume["spec"]["capacity"]["storage"]}
     return NOTHING if wanted == status else Step(PERSISTENTVOLUMECLAIMS, {**claim, "status": wanted}, "status")
 
 
 def claim_phase(claim: Obj, phase: str, telling: Telling | None = None) -> Step:
-    """Give a claim without a volume its phase."""
+    """Set the phase of a claim that has no volume."""
     status = claim.get("status") or {}
     gone = ("accessModes", "capacity", "phase")
     wanted = {"phase": phase, **{key: value for key, value in status.items() if key not in gone}}
@@ -92,7 +92,7 @@ def phase_of(obj: Mapping[str, Any]) -> str:
 
 
 def volume_phase(volume: Obj, phase: str, now: str, failure: Telling | None = None) -> Step:
-    """Give a volume its phase, and the failure that led to it."""
+    """Set a volume's phase, with the failure that caused it, if any."""
     status: Obj = {"phase": phase, "lastPhaseTransitionTime": now}
     if failure is not None:
         status |= {"reason": failure.reason, "message": failure.message}

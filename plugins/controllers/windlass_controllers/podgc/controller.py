@@ -53,7 +53,7 @@ class PodGcController(KeyedController):
         self.loop.feed(self._pods, self._note_pod)
 
     async def run(self) -> None:
-        """Work until cancelled."""
+        """Collect pods until cancelled."""
         self.loop.queue.add(ENDED)
         await super().run()
 

@@ -7,6 +7,7 @@ from typing import Any
 from windlass import Obj
 from windlass.objects import find_condition, set_condition
 
+# Both as in kube-controller-manager. The quarantine gives a re-created Node time to appear.
 QUARANTINE_SECONDS = 40.0
 DEFAULT_MAX_TERMINATED_PODS = 12_500
 COLLECTED = "DeletionByPodGC"

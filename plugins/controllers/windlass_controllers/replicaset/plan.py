@@ -1,4 +1,4 @@
-"""What a ReplicaSet needs: how many pods to create, which to delete, what to report. Pure."""
+"""Plans a ReplicaSet's pod creations and deletions, and its status. Pure."""
 
 import heapq
 from collections import Counter
@@ -21,21 +21,21 @@ from windlass_controllers.pods import (
     wanted_replicas,
 )
 
-BURST = 500
+BURST = 500  # kube-controller-manager's limit per sync
 DELETION_COST = "controller.kubernetes.io/pod-deletion-cost"
 _PHASES = {"Pending": 0, "Unknown": 1}
 
 
 @dataclass(frozen=True, slots=True)
 class ReplicaPlan:
-    """Create that many pods, or delete those."""
+    """The number of pods to create, or the pods to delete."""
 
     create: int = 0
     delete: Sequence[Obj] = ()
 
 
 def plan_replicas(replica_set: Mapping[str, Any], owned: Iterable[Obj], now: datetime) -> ReplicaPlan:
-    """Compare the wanted number with the active pods. At most 500 changes at a time."""
+    """Compare the desired replicas with the active pods. At most 500 pods change per sync."""
     active = [pod for pod in owned if is_active(pod)]
     missing = wanted_replicas(replica_set) - len(active)
     if missing >= 0:
@@ -65,7 +65,7 @@ def rank_for_deletion(pods: Sequence[Obj], now: datetime, limit: int = BURST) ->
             str(pod["metadata"].get("name")),
         )
 
-    return heapq.nsmallest(limit, pods, key=rank)  # `sorted` would keep the interpreter lock throughout
+    return heapq.nsmallest(limit, pods, key=rank)  # `sorted` would hold the GIL throughout
 
 
 def deletion_cost(pod: Pod) -> int:
@@ -89,6 +89,7 @@ def _descending(text: str) -> tuple[int, ...]:
 
 def new_pod(replica_set: Mapping[str, Any], suffix: str) -> Obj:
     """Build a pod from the template. Its name is chosen here, so that a retried request creates only one pod."""
+    # As with `generateName`, the prefix is cut to 58 characters, so that the name fits in a 63-character DNS label.
     prefix = f"{replica_set['metadata']['name'][:247]}-"
     return pod_from_template(replica_set, replica_set["spec"].get("template") or {}, prefix[:58] + suffix, prefix, {})
 
@@ -118,9 +119,8 @@ def plan_status(
         told = {"type": "ReplicaFailure", "status": "True", "reason": failure[0], "message": failure[1]}
         known = find_condition(before.get("conditions"), "ReplicaFailure")
         if known is not None and known.get("reason") == failure[0]:
-            told["message"] = (
-                known.get("message") or ""
-            )  # the next one names another pod: no reason to write, and to try, again
+            # Keep the first message. Each error names another pod, and writing it would trigger another attempt.
+            told["message"] = known.get("message") or ""
         conditions = set_condition(before.get("conditions"), told, rfc3339(now))
     if conditions:
         status["conditions"] = conditions

@@ -7,7 +7,7 @@ from windlass_controllers.replicaset.controller import ReplicaSetController
 
 
 def as_replica_set(replication_controller: Obj) -> Obj:
-    """Show the map of labels as a ReplicaSet's selector; everything else has the same names. An empty map selects nothing."""
+    """Convert the label map to a ReplicaSet's selector. An empty map selects nothing. All other fields are the same."""
     spec = replication_controller["spec"]
     labels = spec.get("selector")
     selector = {"matchLabels": labels} if labels else None

@@ -26,7 +26,7 @@ class Monitors:
         self._gone: OrderedDict[str, None] = OrderedDict()
 
     async def follow(self, names: Iterable[str]) -> dict[Sort, Informer]:
-        """Return the informers of all served resources that some of the names are about."""
+        """Return the informers of all served resources that these quota names count."""
         found = {}
         served = await self._served()
         self._release_unserved(served)
@@ -72,7 +72,7 @@ class Monitors:
             self._notify(metadata["namespace"], GONE)
 
     async def usages(self, quota: Obj, sort: Sort, objects: Sequence[Obj]) -> list[dict[str, str]]:
-        """Return what each object uses that the quota counts."""
+        """Return the usage of each object that the quota counts."""
         spec = quota.get("spec") or {}
         parts = slices(objects, USAGE_COST)
         return [self._usage(sort, obj) async for part in parts for obj in part if counts(spec, sort, obj)]

@@ -29,7 +29,7 @@ class RootCaPublisher(KeyedController):
         self.loop.feed(self._published, namespace_key)
 
     async def run(self) -> None:
-        """Work until cancelled."""
+        """Publish the certificate until cancelled."""
         if not self._certificate:
             log.warning("root_ca_unknown", why="the manager's kubeconfig has no certificate authority")
         await super().run()

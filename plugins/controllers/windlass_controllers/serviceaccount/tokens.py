@@ -32,7 +32,7 @@ class TokenController(KeyedController):
         return [key for secret in secrets for key in own_key(secret)]
 
     async def reconcile(self, key: str) -> float | None:
-        """Fill or delete one Secret."""
+        """Populate or delete one Secret."""
         namespace, name = split_key(key)
         secret = self._secrets.get(namespace, name)
         if secret is None or is_being_deleted(secret):
@@ -55,7 +55,8 @@ class TokenController(KeyedController):
         name, uid = annotations.get(ACCOUNT_NAME, ""), annotations.get(ACCOUNT_UID)
         account = self._accounts.get(namespace, name)
         if account is None or (uid and uid != account["metadata"]["uid"]):
-            escaped = "".join(f"\\{char}" if char in "\\,=" else char for char in name)  # it may be any text
+            # the annotation is not validated
+            escaped = "".join(f"\\{char}" if char in "\\,=" else char for char in name)
             listed = await self._client.list(SERVICEACCOUNTS, namespace, field_selector=f"metadata.name={escaped}")
             account = next(iter(listed["items"]), None)
         return None if account is None or (uid and uid != account["metadata"]["uid"]) else account

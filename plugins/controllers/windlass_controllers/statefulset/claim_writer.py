@@ -15,7 +15,7 @@ from windlass_controllers.statefulset.identity import claim_templates, ordinal_o
 
 
 class ClaimWriter:
-    """The writes on claims of the StatefulSet controller."""
+    """Writes claims for the StatefulSet controller."""
 
     def __init__(self, context: ControllerContext) -> None:
         self._client, self._recorder = context.client, context.recorder
@@ -31,7 +31,7 @@ class ClaimWriter:
             elif is_being_deleted(there) or (
                 pod is None and goes_with_a_former_pod(there, pod_name(stateful_set, ordinal))
             ):
-                # A pod that took it now would lose it with its next restart.
+                # A pod that used this claim now would lose it at its next restart.
                 error = ConflictError(f"pvc {metadata['name']} is being deleted")
                 self._record_event(
                     stateful_set, "FailedCreate", claim, ordinal, f"failed error: {error}", event_type="Warning"
@@ -42,7 +42,7 @@ class ClaimWriter:
         try:
             await self._client.create(PERSISTENTVOLUMECLAIMS, claim)
         except AlreadyExistsError:
-            return  # our copy is older, and the name is what counts
+            return  # the cache is stale, and any claim of this name will do
         except ApiError as error:
             if not error.namespace_is_going:
                 self._record_event(

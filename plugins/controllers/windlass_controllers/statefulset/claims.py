@@ -28,7 +28,7 @@ def wanted_claims(stateful_set: Mapping[str, Any], ordinal: int) -> Iterator[Obj
 
 
 def is_claim_of(stateful_set: Mapping[str, Any], name: str) -> bool:
-    """Return whether a claim's name is one that a pod of the set would have."""
+    """Return whether a claim's name matches one of the StatefulSet's templates."""
     for template in claim_templates(stateful_set):
         prefix = f"{template['metadata'].get('name', '')}-{stateful_set['metadata']['name']}-"
         if name.startswith(prefix) and name.removeprefix(prefix).isdecimal():

@@ -1,4 +1,4 @@
-"""Keeps the numbered pods of each StatefulSet."""
+"""Maintains the ordered pods of each StatefulSet."""
 
 from windlass import ApiError, Obj
 from windlass.aio import each
@@ -45,7 +45,7 @@ class StatefulSetController(WorkloadController):
             return None
         revisions = await self._settle_revisions(key, stateful_set, owned)
         if revisions is None:
-            return 0.0  # the name was taken: the new collision count comes back as an event
+            return 0.0  # name collision: the updated collision count enqueues the key
         plan = await compute(plan_pods, stateful_set, owned, revisions, self._clock.now())
         await self._claims.settle(stateful_set, owned)
         created: list[Obj] = []
@@ -60,7 +60,7 @@ class StatefulSetController(WorkloadController):
         return plan.again_seconds
 
     async def _claim(self, stateful_set: Obj) -> list[Obj]:
-        """Return the set's own pods; of orphans only those that have one of its names."""
+        """Claim and return the StatefulSet's pods. Orphans are adopted only if their names match."""
         owned = self._pods.by_index(CONTROLLER_INDEX, stateful_set["metadata"]["uid"])
         orphans = orphans_for(stateful_set, self._pods)
         candidates = [*owned, *(pod for pod in orphans if ordinal_of(stateful_set, pod) is not None)]

@@ -18,14 +18,14 @@ def pod_name(stateful_set: Mapping[str, Any], ordinal: int) -> str:
 
 
 def ordinal_of(stateful_set: Mapping[str, Any], pod: Mapping[str, Any]) -> int | None:
-    """Return a pod's number; None when its name is none of this set's."""
+    """Return a pod's ordinal, or None if its name does not belong to this StatefulSet."""
     prefix, _, number = pod["metadata"]["name"].rpartition("-")
     ours = prefix == stateful_set["metadata"]["name"] and number.isdecimal() and str(int(number)) == number
     return int(number) if ours else None
 
 
 def ordinals(stateful_set: Mapping[str, Any]) -> range:
-    """Return the numbers that should have a pod."""
+    """Return the ordinals that should have a pod."""
     start = int((stateful_set["spec"].get("ordinals") or {}).get("start") or 0)
     return range(start, start + wanted_replicas(stateful_set))
 
@@ -42,17 +42,17 @@ def has_revision(pod: Mapping[str, Any], revision: Mapping[str, Any]) -> bool:
 
 
 def claim_templates(stateful_set: Mapping[str, Any]) -> Sequence[Obj]:
-    """Return the patterns of the claims that each pod has."""
+    """Return the StatefulSet's volumeClaimTemplates."""
     return stateful_set["spec"].get("volumeClaimTemplates") or ()
 
 
 def claim_name(stateful_set: Mapping[str, Any], template: Mapping[str, Any], ordinal: int) -> str:
-    """Return the name of one pod's claim: it outlives the pod, so the next one of that number finds it."""
+    """Return the name of a pod's claim. It depends only on the ordinal, so a replacement pod reuses the claim."""
     return f"{template['metadata'].get('name', '')}-{pod_name(stateful_set, ordinal)}"
 
 
 def _volumes(stateful_set: Mapping[str, Any], ordinal: int, own: Sequence[Obj]) -> list[Obj]:
-    """Return a pod's volumes: those of its claims, and of its template's own those that have other names."""
+    """Return a pod's volumes: one per claim template, and those of the pod template that have other names."""
     claimed = {
         template["metadata"].get("name", ""): claim_name(stateful_set, template, ordinal)
         for template in claim_templates(stateful_set)
@@ -64,7 +64,7 @@ def _volumes(stateful_set: Mapping[str, Any], ordinal: int, own: Sequence[Obj]) 
 
 
 def new_pod(stateful_set: Mapping[str, Any], ordinal: int, revision: Mapping[str, Any]) -> Obj:
-    """Build a pod from a snapshot's template."""
+    """Build a pod from a revision's template."""
     template, name = revision["data"]["spec"]["template"], pod_name(stateful_set, ordinal)
     labels = {NAME_LABEL: name, INDEX_LABEL: str(ordinal), HASH_LABEL: revision_label(revision)}
     pod = pod_from_template(stateful_set, template, name, f"{stateful_set['metadata']['name']}-", labels, hostname=name)

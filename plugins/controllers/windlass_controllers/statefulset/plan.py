@@ -1,7 +1,8 @@
-"""What a StatefulSet needs next: one step after another, or all at once. Pure.
+"""Plans a StatefulSet's next steps, for ordered or parallel pod management. Pure.
 
-In order: what is missing from the lowest number up, each pod available before the next; then what is too much from the
-highest number down; then old templates from the highest number down to the partition.
+In ordered mode, missing pods are created from the lowest ordinal up, and each must be available before the next. Then
+excess pods are deleted from the highest ordinal down. Then outdated pods are replaced from the highest ordinal down to
+the partition.
 """
 
 from collections.abc import Mapping, Sequence
@@ -18,7 +19,7 @@ from windlass_controllers.statefulset.identity import has_revision, ordinal_of, 
 
 @dataclass(frozen=True, slots=True)
 class Revisions:
-    """The snapshot that pods had before, and the newest; the same one when no update is under way."""
+    """The current and the update revision. They are the same unless an update is in progress."""
 
     current: Obj
     update: Obj
@@ -69,7 +70,7 @@ class _Set:
 def plan_pods(
     stateful_set: Mapping[str, Any], pods: Sequence[Obj], revisions: Revisions, now: datetime
 ) -> StatefulPlan:
-    """Return the next steps. `pods` are those that the set owns; names that are none of its own are left alone."""
+    """Return the next steps. `pods` are the owned pods; those whose names have no ordinal are ignored."""
     held = {n: pod for pod in pods if (n := ordinal_of(stateful_set, pod)) is not None}
     one = _Set(stateful_set["spec"], ordinals(stateful_set), held, revisions, now)
     plan = StatefulPlan()
@@ -125,7 +126,7 @@ def _shrink(one: _Set, plan: StatefulPlan) -> bool:
 
 
 def _update(one: _Set, plan: StatefulPlan) -> None:
-    """Delete pods of an old template, the highest number first, as many as may be missing."""
+    """Delete outdated pods, the highest ordinal first, as far as maxUnavailable allows."""
     if not one.rolling:
         return
     rolling = (one.spec.get("updateStrategy") or {}).get("rollingUpdate") or {}
@@ -143,7 +144,7 @@ def _update(one: _Set, plan: StatefulPlan) -> None:
         if is_being_deleted(pod):
             return
         if not one.healthy(pod):
-            plan.delete.append(pod)  # it is missing already
+            plan.delete.append(pod)  # it is already unavailable
             if allowed == 1:
                 return
             continue

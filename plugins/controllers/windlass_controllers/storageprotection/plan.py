@@ -29,7 +29,7 @@ def _uses(pod: Mapping[str, Any], claim: Mapping[str, Any]) -> bool:
 
 
 def wanted_finalizers(obj: Obj, finalizer: str, *, used: bool) -> list[str] | None:
-    """Return the finalizers that the object should have; None when they are right."""
+    """Return the object's desired finalizers, or None if they are unchanged."""
     finalizers = list(obj["metadata"].get("finalizers") or ())
     if is_being_deleted(obj):
         return [name for name in finalizers if name != finalizer] if finalizer in finalizers and not used else None

@@ -1,4 +1,4 @@
-"""Whether and when a pod must leave its node. Pure."""
+"""Decides whether and when a pod is evicted for its node's taints. Pure."""
 
 from collections.abc import Mapping
 from datetime import datetime

@@ -1,4 +1,4 @@
-"""Gives snapshots their content, shows how far that is, and removes what no snapshot is left of."""
+"""Creates the contents of VolumeSnapshots, mirrors their status, and deletes orphaned contents."""
 
 from typing import Any
 

@@ -20,7 +20,7 @@ class NoSnapshotError(WindlassError):
 
 
 def content_name(snapshot: Mapping[str, Any]) -> str:
-    """Return the name of a snapshot's content: the one that it names, else one of its own."""
+    """Return the name of a snapshot's content: the pre-provisioned one, or one derived from its UID."""
     named = snapshot["spec"]["source"].get("volumeSnapshotContentName")
     return str(named or f"snapcontent-{snapshot['metadata']['uid']}")
 
@@ -89,7 +89,7 @@ def new_content(snapshot: Obj, claim: Obj | None, volume: Obj | None, classes: I
 
 
 def shown_status(snapshot: Mapping[str, Any], content: Mapping[str, Any]) -> Obj:
-    """Return the status of a snapshot by its content's. Raises NoSnapshotError when that is another's."""
+    """Derive a snapshot's status from its content. Raises NoSnapshotError if that is bound to another snapshot."""
     reference, metadata = content["spec"]["volumeSnapshotRef"], snapshot["metadata"]
     same = (reference.get("namespace"), reference.get("name")) == (metadata["namespace"], metadata["name"])
     if not same or reference.get("uid") not in (None, "", metadata["uid"]):

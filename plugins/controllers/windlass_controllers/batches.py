@@ -8,10 +8,10 @@ from windlass.aio import every, offload, yield_to_loop
 
 T = TypeVar("T")
 Args = TypeVarTuple("Args")
-AT_ONCE = 32
+MAX_CONCURRENT_WRITES = 32
 """The maximum number of concurrent writes. Each needs a connection, and one loop iteration handles all responses."""
 MANY_OBJECTS = 200
-FREED_AT_ONCE = 50
+FREE_SLICE_SIZE = 50
 POD_COST = 20
 """The cost of a step that a controller takes for each pod, for `slices`."""
 
@@ -23,8 +23,8 @@ async def compute(plan: Callable[[*Args], T], *args: *Args) -> T:
 
 async def free(responses: list[Obj]) -> None:
     """Empty a list of API responses in slices. Freeing hundreds of parsed pods at once takes over 10 ms."""
-    while len(responses) > FREED_AT_ONCE:
-        del responses[-FREED_AT_ONCE:]
+    while len(responses) > FREE_SLICE_SIZE:
+        del responses[-FREE_SLICE_SIZE:]
         await yield_to_loop()
     responses.clear()
 
@@ -47,7 +47,7 @@ async def slow_start(items: Sequence[T], act: Callable[[T], Awaitable[object]], 
     while done < len(items) and not errors:
         batch = items[done : done + size]
         # The workers share one iterator, so each item is handled once.
-        await every(*map(work, [iter(batch)] * min(AT_ONCE, len(batch))))
+        await every(*map(work, [iter(batch)] * min(MAX_CONCURRENT_WRITES, len(batch))))
         done += size
         size *= 2
     return errors[0] if errors else None

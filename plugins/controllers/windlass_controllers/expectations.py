@@ -21,7 +21,7 @@ class Expectations:
         self._informer = informer
         self._clock = clock
         self._versions: dict[str, tuple[int, float]] = {}
-        self._gone: dict[str, dict[str, tuple[str, str, float]]] = {}
+        self._deleted: dict[str, dict[str, tuple[str, str, float]]] = {}
 
     def wrote(self, key: str, obj: Mapping[str, Any] | None) -> None:
         """Expect the object that a write returned. None means that the write found no object."""
@@ -35,7 +35,7 @@ class Expectations:
         metadata = obj["metadata"]
         expires = self._clock.monotonic() + EXPIRES_SECONDS
         entry = (str(metadata.get("namespace") or ""), metadata["name"], expires)
-        self._gone.setdefault(key, {})[metadata["uid"]] = entry
+        self._deleted.setdefault(key, {})[metadata["uid"]] = entry
 
     def are_met(self, key: str) -> bool:
         """Return whether the cache shows all of the key's writes. An expectation expires after 5 minutes."""
@@ -44,19 +44,19 @@ class Expectations:
         if version and not self._informer.has_seen(str(version)) and now < expires:
             return False
         self._versions.pop(key, None)
-        waiting = self._gone.get(key, {})
+        waiting = self._deleted.get(key, {})
         for uid, (namespace, name, until) in list(waiting.items()):
-            if now >= until or self._has_gone(uid, namespace, name):
+            if now >= until or self._is_deleted(uid, namespace, name):
                 del waiting[uid]
         if not waiting:
-            self._gone.pop(key, None)
+            self._deleted.pop(key, None)
         return not waiting
 
     def forget(self, key: str) -> None:
         """Drop the expectations of a deleted object's key."""
         self._versions.pop(key, None)
-        self._gone.pop(key, None)
+        self._deleted.pop(key, None)
 
-    def _has_gone(self, uid: str, namespace: str, name: str) -> bool:
+    def _is_deleted(self, uid: str, namespace: str, name: str) -> bool:
         metadata = (self._informer.get(namespace, name) or {}).get("metadata", {})
         return metadata.get("uid") != uid or bool(metadata.get("deletionTimestamp"))

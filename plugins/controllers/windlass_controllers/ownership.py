@@ -72,7 +72,7 @@ async def claim_dependents(
         kept = [r for r in obj["metadata"]["ownerReferences"] if r.get("uid") != owner["metadata"]["uid"]]
         await _set_owners(client, resource, obj, kept)
     owned = claim.owned
-    if claim.adopt and await _still_lives(client, owner_resource, owner):
+    if claim.adopt and await _can_adopt(client, owner_resource, owner):
         reference = new_controller_ref(owner)
         for obj in claim.adopt:
             others = [r for r in obj["metadata"].get("ownerReferences") or () if r.get("uid") != reference["uid"]]
@@ -82,7 +82,7 @@ async def claim_dependents(
     return owned
 
 
-async def _still_lives(client: Client, resource: Resource, owner: Mapping[str, Any]) -> bool:
+async def _can_adopt(client: Client, resource: Resource, owner: Mapping[str, Any]) -> bool:
     """Read the owner from the API server, not the cache, because a terminating owner must not adopt objects."""
     metadata = owner["metadata"]
     try:

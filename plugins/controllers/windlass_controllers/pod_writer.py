@@ -22,7 +22,7 @@ class PodWriter:
         self._client, self._clock, self._recorder = context.client, context.clock, context.recorder
         self._expected = expected
 
-    def tell(self, owner: Obj, kind: str, reason: str, message: str) -> None:
+    def record_event(self, owner: Obj, kind: str, reason: str, message: str) -> None:
         """Record an event about the workload."""
         self._recorder.event(owner, kind, reason, message)
 
@@ -32,10 +32,10 @@ class PodWriter:
             pod = await self._create_once(owner, build)
         except ApiError as error:
             if not error.namespace_is_going:
-                self.tell(owner, "Warning", "FailedCreate", f"Error creating: {error}")
+                self.record_event(owner, "Warning", "FailedCreate", f"Error creating: {error}")
             raise
         self._expected.wrote(key, pod)
-        self.tell(owner, "Normal", "SuccessfulCreate", f"Created pod: {pod['metadata']['name']}")
+        self.record_event(owner, "Normal", "SuccessfulCreate", f"Created pod: {pod['metadata']['name']}")
         return pod
 
     async def _create_once(self, owner: Obj, build: Build) -> Obj:
@@ -66,10 +66,10 @@ class PodWriter:
             if not await delete_existing(self._client, PODS, pod):
                 return
         except ApiError as error:
-            self.tell(owner, "Warning", "FailedDelete", f"Error deleting: {error}")
+            self.record_event(owner, "Warning", "FailedDelete", f"Error deleting: {error}")
             raise
         self._expected.deleted(key, pod)
-        self.tell(owner, "Normal", "SuccessfulDelete", f"Deleted pod: {pod['metadata']['name']}")
+        self.record_event(owner, "Normal", "SuccessfulDelete", f"Deleted pod: {pod['metadata']['name']}")
 
 
 def _is_of(pod: Obj, owner: Obj) -> bool:

@@ -43,7 +43,9 @@ class RevisionHistory:
         namespace = owner["metadata"]["namespace"]
         history = self.of(owner)
         history += await self._adopt(key, owner, orphans_for(owner, self.informer))
-        kept = DEFAULT_LIMIT if limit is None else len(history) if limit < 0 else int(limit)
+        if limit is None:
+            limit = DEFAULT_LIMIT
+        kept = len(history) if limit < 0 else int(limit)
         plan = plan_revisions(owner, history, used, collisions, kept)
         current = plan.current
         if plan.create:

@@ -30,7 +30,7 @@ class ServiceSelection:
         self._pods = pods
         services.add_selector_index(SELECTING, _selections)
         services.add_index(SELECTING, lambda service: [SELECTING] if selects_pods(service) else [])
-        self.sought = services.index_values(SELECTING)
+        self.selecting_services = services.index_values(SELECTING)
         """A live view that is empty while no Service selects pods."""
 
     def services_of(self, pod: Obj) -> list[str]:

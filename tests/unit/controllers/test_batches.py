@@ -1,7 +1,7 @@
 import asyncio
 
 from windlass.errors import ForbiddenError
-from windlass_controllers.batches import AT_ONCE, slow_start
+from windlass_controllers.batches import MAX_CONCURRENT_WRITES, slow_start
 
 
 async def test_a_refusal_ends_it_after_its_batch():
@@ -30,4 +30,4 @@ async def test_a_bounded_number_is_under_way_at_a_time():
 
     assert await slow_start(range(1000), act, first=1000) is None
     assert sorted(done) == list(range(1000))
-    assert most == AT_ONCE
+    assert most == MAX_CONCURRENT_WRITES

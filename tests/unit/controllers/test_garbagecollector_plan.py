@@ -26,16 +26,16 @@ states = st.dictionaries(st.integers(0, 6).map(lambda n: owner(f"o{n}")), st.sam
 @given(states)
 def test_nothing_is_deleted_while_an_owner_lives_or_may_live(owners):
     """Neither a missing uid nor another namespace makes the collector delete wrongly."""
-    verdict = plan_dependent(node("x", *owners), owners, Graph())
+    decision = plan_dependent(node("x", *owners), owners, Graph())
     alive = {OwnerState.SOLID, OwnerState.UNKNOWN} & set(owners.values())
     if alive or not owners:
-        assert not verdict.policy
+        assert not decision.policy
     else:
-        assert verdict.policy
+        assert decision.policy
     solid = {o.uid for o, state in owners.items() if state is OwnerState.SOLID}
-    assert not verdict.drop & solid
+    assert not decision.drop & solid
     if OwnerState.UNKNOWN in owners.values():
-        assert verdict.retry
+        assert decision.retry
 
 
 def test_one_solid_owner_keeps_it_and_the_absent_ones_are_dropped():
@@ -56,8 +56,8 @@ def test_a_circle_is_unblocked():
     graph.put(node("pod2", owner("pod1"), deleting=True, finalizers=[FOREGROUND]))
     third = node("pod3", owner("pod2"))
     graph.put(third)
-    verdict = plan_dependent(third, {owner("pod2"): OwnerState.WAITING}, graph)
-    assert (verdict.policy, verdict.unblock) == ("Foreground", True)
+    decision = plan_dependent(third, {owner("pod2"): OwnerState.WAITING}, graph)
+    assert (decision.policy, decision.unblock) == ("Foreground", True)
 
 
 def test_only_blocking_dependents_hold_up_their_owner():

@@ -38,7 +38,7 @@ from windlass_controllers.endpoints.controller import EndpointsController
 from windlass_controllers.endpointslice import controller as endpointslice
 from windlass_controllers.garbagecollector.controller import GarbageCollector
 from windlass_controllers.garbagecollector.graph import FOREGROUND, node_of
-from windlass_controllers.horizontalpodautoscaler.controller import HorizontalPodAutoscalerController, Memory
+from windlass_controllers.horizontalpodautoscaler.controller import AutoscalerState, HorizontalPodAutoscalerController
 from windlass_controllers.job.controller import JobController
 from windlass_controllers.networkpolicy.controller import NetworkPolicyController
 from windlass_controllers.nodelifecycle.controller import LEASE_NAMESPACE, NodeLifecycleController
@@ -286,7 +286,7 @@ async def test_an_autoscaler_reads_few_pods_per_iteration():
         metric = {"type": "Resource", "resource": {"name": "memory", "target": {"averageUtilization": 50}}}
         autoscaler = named(minReplicas=1, maxReplicas=2 * SIZE, metrics=[metric])
         scale = {"spec": {"replicas": SIZE}, "status": {"replicas": SIZE, "selector": "app=web"}}
-        decision = await controller._recommend("default/web", autoscaler, scale, Memory("web"))
+        decision = await controller._recommend("default/web", autoscaler, scale, AutoscalerState("web"))
         assert decision.metrics[0]["resource"]["current"]["averageUtilization"] == 50
 
     assert await most_per_iteration(evaluate(), read) <= MOST
@@ -351,7 +351,7 @@ async def test_endpoint_slices_are_listed_in_small_pages(cluster):
 
 
 async def test_the_responses_of_created_pods_are_freed_in_slices(cluster, monkeypatch):
-    context, freed, count = context_of(cluster), [], 4 * batches.FREED_AT_ONCE
+    context, freed, count = context_of(cluster), [], 4 * batches.FREE_SLICE_SIZE
 
     class Response(dict):
         def __del__(self):
@@ -366,5 +366,5 @@ async def test_the_responses_of_created_pods_are_freed_in_slices(cluster, monkey
     context.informers.informer(REPLICASETS)._set(owner)
     monkeypatch.setattr(controller._writer, "create", create)
     monkeypatch.setattr(batches, "MANY_OBJECTS", count)  # a thread could drop its arguments at any time
-    assert await most_per_iteration(controller.reconcile("default/web"), freed) == batches.FREED_AT_ONCE
+    assert await most_per_iteration(controller.reconcile("default/web"), freed) == batches.FREE_SLICE_SIZE
     assert len(total) == count

@@ -6,15 +6,15 @@ from hypothesis import strategies as st
 
 from tests.support.pods import build_pod
 from windlass.clock import rfc3339
-from windlass_controllers.namespace.plan import Emptying, finalized, needs_emptying, plan_status
+from windlass_controllers.namespace.plan import DeletionPass, finalized, needs_emptying, plan_status
 from windlass_controllers.nodelifecycle.plan import (
     EvictionLimiter,
     eviction_rate,
     grace_period,
     needs_eviction,
     not_ready_pod,
-    plan_silence,
     plan_taints,
+    plan_unknown_conditions,
     ready_status,
 )
 from windlass_controllers.podgc.plan import (
@@ -46,20 +46,20 @@ def ids(taints):
 
 
 def test_a_silent_node_becomes_unknown_once():
-    assert plan_silence(node(), 40, STAMP) is None
-    conditions = plan_silence(node(), 41, STAMP)
+    assert plan_unknown_conditions(node(), 40, STAMP) is None
+    conditions = plan_unknown_conditions(node(), 41, STAMP)
     quiet = {"metadata": {}, "status": {"conditions": conditions}}
     assert ready_status(quiet) == "Unknown"
     assert conditions[0]["reason"] == "NodeStatusUnknown"
-    assert plan_silence(quiet, 100, STAMP) is None
+    assert plan_unknown_conditions(quiet, 100, STAMP) is None
 
 
 @pytest.mark.parametrize(
     ("lease", "seconds"), [(None, 40), ({"spec": {}}, 40), ({"spec": {"leaseDurationSeconds": 12}}, 12)]
 )
 def test_the_grace_period_is_the_duration_of_the_lease(lease, seconds):
-    assert plan_silence(node(), seconds, STAMP, grace_period(lease)) is None
-    assert plan_silence(node(), seconds + 1, STAMP, grace_period(lease))[0]["status"] == "Unknown"
+    assert plan_unknown_conditions(node(), seconds, STAMP, grace_period(lease)) is None
+    assert plan_unknown_conditions(node(), seconds + 1, STAMP, grace_period(lease))[0]["status"] == "Unknown"
 
 
 @pytest.mark.parametrize(
@@ -223,15 +223,15 @@ def test_orphaned_and_stuck_pods():
 def test_a_namespace_says_what_holds_it_and_then_goes():
     namespace = {"metadata": {"name": "x", "deletionTimestamp": STAMP}, "spec": {"finalizers": ["kubernetes", "mine"]}}
     assert needs_emptying(namespace)
-    found = Emptying()
+    found = DeletionPass()
     found.note("pods", [{"metadata": {"finalizers": ["f"]}}, {"metadata": {}}], 2)
     assert not found.is_empty
     conditions = {c["type"]: c for c in plan_status(namespace, found, STAMP)["conditions"]}
     assert conditions["NamespaceContentRemaining"]["status"] == "True"
     assert "pods has 2" in conditions["NamespaceContentRemaining"]["message"]
     assert "f in 1" in conditions["NamespaceFinalizersRemaining"]["message"]
-    assert not Emptying(discovery_failures={"x/v1": "down"}).is_empty
-    assert Emptying().is_empty
+    assert not DeletionPass(discovery_failures={"x/v1": "down"}).is_empty
+    assert DeletionPass().is_empty
     after = finalized(namespace)
     assert after["spec"]["finalizers"] == ["mine"]
     assert not needs_emptying(after)

@@ -79,8 +79,8 @@ class AttachDetachController(KeyedController):
             yield from _volume_of_claim(claim) if claim is not None else ()
 
     def _volumes_of_node(self, node: Obj) -> list[str]:
-        there = self._attachments.by_index(NODE_INDEX, node["metadata"]["name"])
-        return [name for attachment in there for name in _volume_of(attachment)]
+        attachments = self._attachments.by_index(NODE_INDEX, node["metadata"]["name"])
+        return [name for attachment in attachments for name in _volume_of(attachment)]
 
     def _volumes_of_driver(self, driver: Obj) -> list[str]:
         return [
@@ -121,16 +121,16 @@ class AttachDetachController(KeyedController):
                 self._written[VOLUMEATTACHMENTS].deleted(name, attachment)
         for wanted in plan.create:
             try:
-                made = await self._client.create(VOLUMEATTACHMENTS, wanted)
+                created = await self._client.create(VOLUMEATTACHMENTS, wanted)
             except AlreadyExistsError:
                 continue  # the cache is stale
-            self._written[VOLUMEATTACHMENTS].wrote(name, made)
+            self._written[VOLUMEATTACHMENTS].wrote(name, created)
         self._record_event(name, plan.blocked)
 
     def _record_event(self, name: str, blocked: list[Obj]) -> None:
         """Record one event for each pod that waits for another node to release the volume."""
-        told = self._blocked.get(name, set())
+        reported = self._blocked.get(name, set())
         for pod in blocked:
-            if pod["metadata"]["uid"] not in told:
+            if pod["metadata"]["uid"] not in reported:
                 self._recorder.event(pod, "Warning", "FailedAttachVolume", BLOCKED % name)
         self._blocked[name] = {pod["metadata"]["uid"] for pod in blocked}

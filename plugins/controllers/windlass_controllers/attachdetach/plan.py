@@ -65,8 +65,10 @@ def plan_attachments(
         if volume is not None and node_name in wanted and not is_being_deleted(attachment):
             if (attachment.get("status") or {}).get("attached") and node is not None:
                 _list(plan, node, unique_name(volume))
-        elif node is None or _take_off(plan, node, attachment):
-            plan.delete += [] if is_being_deleted(attachment) else [attachment]
+        else:
+            may_detach = node is None or _unlist(plan, node, attachment)
+            if may_detach and not is_being_deleted(attachment):
+                plan.delete.append(attachment)
     if volume is not None:
         _attach(plan, volume, users, held)
     return plan
@@ -78,15 +80,15 @@ def _list(plan: AttachPlan, node: Obj, name: str) -> None:
         plan.report.append((node, [*listed, {"name": name, "devicePath": ""}]))
 
 
-def _take_off(plan: AttachPlan, node: Obj, attachment: Obj) -> bool:
+def _unlist(plan: AttachPlan, node: Obj, attachment: Obj) -> bool:
     """Remove a volume from a node's list if it may be detached. Return whether the node can no longer mount it."""
     node_name, listed = node["metadata"]["name"], _attached(node)
 
-    def is_it(name: str) -> bool:
+    def is_this_volume(name: str) -> bool:
         return attachment_name(name, node_name) == str(attachment["metadata"]["name"])
 
-    kept = [entry for entry in listed if not is_it(entry["name"])]
-    in_use = any(is_it(name) for name in (node.get("status") or {}).get("volumesInUse") or ())
+    kept = [entry for entry in listed if not is_this_volume(entry["name"])]
+    in_use = any(is_this_volume(name) for name in (node.get("status") or {}).get("volumesInUse") or ())
     if len(kept) < len(listed) and (not in_use or is_out_of_service(node)):
         plan.report.append((node, kept))
     return len(kept) == len(listed)

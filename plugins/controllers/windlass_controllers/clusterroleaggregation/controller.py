@@ -10,11 +10,11 @@ from windlass.objects.access import aggregated_rules
 from windlass.plugin.interfaces.controller import ControllerContext
 from windlass_controllers.keyed import KeyedController
 
-WHOLES = "aggregated"
+AGGREGATED = "aggregated"
 
 
-def _is_whole(role: Mapping[str, Any]) -> list[str]:
-    return [WHOLES] if role.get("aggregationRule") else []
+def _aggregated_index(role: Mapping[str, Any]) -> list[str]:
+    return [AGGREGATED] if role.get("aggregationRule") else []
 
 
 class ClusterRoleAggregationController(KeyedController):
@@ -23,9 +23,9 @@ class ClusterRoleAggregationController(KeyedController):
     def __init__(self, context: ControllerContext) -> None:
         super().__init__("clusterrole-aggregation", context)
         self._roles = context.informers.informer(CLUSTERROLES)
-        self._roles.add_index(WHOLES, _is_whole)
+        self._roles.add_index(AGGREGATED, _aggregated_index)
         self.loop.feed(
-            self._roles, lambda _: [role["metadata"]["name"] for role in self._roles.by_index(WHOLES, WHOLES)]
+            self._roles, lambda _: [role["metadata"]["name"] for role in self._roles.by_index(AGGREGATED, AGGREGATED)]
         )
 
     async def reconcile(self, name: str) -> float | None:

@@ -55,10 +55,10 @@ class CronJobController(KeyedController):
             return
         namespace, name = plan.create["metadata"]["namespace"], plan.create["metadata"]["name"]
         try:
-            made = await self._client.create(JOBS, plan.create, namespace)
+            created = await self._client.create(JOBS, plan.create, namespace)
         except AlreadyExistsError:
-            made = await self._client.get(JOBS, name, namespace)
-            if (get_controller_of(made) or {}).get("uid") != cron_job["metadata"]["uid"]:
+            created = await self._client.get(JOBS, name, namespace)
+            if (get_controller_of(created) or {}).get("uid") != cron_job["metadata"]["uid"]:
                 self._recorder.event(
                     cron_job,
                     "Warning",
@@ -70,9 +70,9 @@ class CronJobController(KeyedController):
             if not error.namespace_is_going:
                 self._recorder.event(cron_job, "Warning", "FailedCreate", f"Error creating job: {error}")
             raise
-        self._expected.wrote(key, made)
+        self._expected.wrote(key, created)
         self._recorder.event(cron_job, "Normal", "SuccessfulCreate", f"Created job {name}")
-        plan.status["active"] = [*(a for a in plan.status["active"] if a["name"] != name), reference(made)]
+        plan.status["active"] = [*(a for a in plan.status["active"] if a["name"] != name), reference(created)]
 
     async def _delete(self, key: str, cron_job: Obj, jobs: Sequence[Obj]) -> None:
         for job in jobs:
@@ -81,13 +81,13 @@ class CronJobController(KeyedController):
                 self._recorder.event(cron_job, "Normal", "SuccessfulDelete", f"Deleted job {job['metadata']['name']}")
 
     async def _report(self, key: str, cron_job: Obj, plan: CronPlan) -> None:
-        gone = {job["metadata"]["uid"] for job in plan.delete}
-        plan.status["active"] = [a for a in plan.status["active"] if a["uid"] not in gone]
-        if _bare(plan.status) != _bare(cron_job.get("status") or {}):
+        deleted = {job["metadata"]["uid"] for job in plan.delete}
+        plan.status["active"] = [a for a in plan.status["active"] if a["uid"] not in deleted]
+        if _without_versions(plan.status) != _without_versions(cron_job.get("status") or {}):
             self._written.wrote(key, await self._update_status(CRONJOBS, cron_job, plan.status))
 
 
-def _bare(status: Obj) -> Obj:
+def _without_versions(status: Obj) -> Obj:
     """Return a status without its Jobs' resource versions, which change constantly."""
     active = [{k: v for k, v in a.items() if k != "resourceVersion"} for a in status.get("active") or ()]
     return {**{k: v for k, v in status.items() if v}, "active": active}

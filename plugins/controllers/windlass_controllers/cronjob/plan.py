@@ -108,11 +108,11 @@ def plan_cron(cron_job: Mapping[str, Any], jobs: Sequence[Obj], now: datetime) -
         message = "too many missed start times. Set or decrease .spec.startingDeadlineSeconds or check clock skew"
         plan.events.append(("Warning", "TooManyMissedTimes", message))
     if due is not None:
-        _begin(plan, cron_job, running, due)
+        _start_job(plan, cron_job, running, due)
     return plan
 
 
-def _begin(plan: CronPlan, cron_job: Mapping[str, Any], running: Sequence[Obj], due: datetime) -> None:
+def _start_job(plan: CronPlan, cron_job: Mapping[str, Any], running: Sequence[Obj], due: datetime) -> None:
     policy = cron_job["spec"].get("concurrencyPolicy") or "Allow"
     name = job_name(cron_job, due)
     if any(j["metadata"]["name"] == name for j in running):
@@ -131,8 +131,8 @@ def _begin(plan: CronPlan, cron_job: Mapping[str, Any], running: Sequence[Obj], 
 def _status(before: Mapping[str, Any], owned: Sequence[Obj], running: Sequence[Obj]) -> Obj:
     status: Obj = {key: before[key] for key in ("lastScheduleTime", "lastSuccessfulTime") if before.get(key)}
     status["active"] = [reference(j) for j in sorted(running, key=lambda j: j["metadata"]["name"])]
-    ends = [j["status"].get("completionTime") or "" for j in owned if finished_as(j) == "Complete"]
-    newest = max([*ends, status.get("lastSuccessfulTime", "")], default="")
+    completion_times = [j["status"].get("completionTime") or "" for j in owned if finished_as(j) == "Complete"]
+    newest = max([*completion_times, status.get("lastSuccessfulTime", "")], default="")
     if newest:
         status["lastSuccessfulTime"] = newest
     return status
@@ -144,17 +144,17 @@ def _job_events(owned: Sequence[Obj], running: Sequence[Obj], listed: Mapping[An
     As in Kubernetes, a manually created Job is not active, so the concurrency policy ignores it.
     """
     uids, active = {j["metadata"]["uid"] for j in owned}, {j["metadata"]["uid"] for j in running}
-    news = [
+    events = [
         ("Normal", "MissingJob", f"Active job went missing: {name}") for uid, name in listed.items() if uid not in uids
     ]
     for job in owned:
-        name, ended, uid = job["metadata"]["name"], finished_as(job), job["metadata"]["uid"]
-        if ended and uid in listed:
-            news.append(("Normal", "SawCompletedJob", f"Saw completed job: {name}, condition: {ended}"))
-        elif not ended and uid not in active:
+        name, finished, uid = job["metadata"]["name"], finished_as(job), job["metadata"]["uid"]
+        if finished and uid in listed:
+            events.append(("Normal", "SawCompletedJob", f"Saw completed job: {name}, condition: {finished}"))
+        elif not finished and uid not in active:
             message = f"Saw a job that the controller did not create or forgot: {name}"
-            news.append(("Warning", "UnexpectedJob", message))
-    return news
+            events.append(("Warning", "UnexpectedJob", message))
+    return events
 
 
 def reference(job: Mapping[str, Any]) -> Obj:
@@ -175,8 +175,8 @@ def _expired(spec: Mapping[str, Any], owned: Sequence[Obj]) -> list[Obj]:
     found: list[Obj] = []
     for kind, key, default in (("Complete", "successfulJobsHistoryLimit", 3), ("Failed", "failedJobsHistoryLimit", 1)):
         limit = spec.get(key)
-        ended = [j for j in owned if finished_as(j) == kind and not is_being_deleted(j)]
-        ended.sort(key=lambda j: str((j.get("status") or {}).get("startTime") or ""))
+        finished = [j for j in owned if finished_as(j) == kind and not is_being_deleted(j)]
+        finished.sort(key=lambda j: str((j.get("status") or {}).get("startTime") or ""))
         keep = default if limit is None else int(limit)
-        found += ended[: max(0, len(ended) - keep)]
+        found += finished[: max(0, len(finished) - keep)]
     return found

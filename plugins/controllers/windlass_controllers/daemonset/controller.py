@@ -60,16 +60,16 @@ class DaemonSetController(WorkloadController):
     async def _apply(self, key: str, daemon_set: Obj, plan: DaemonPlan, revision_hash: str) -> ApiError | None:
         for pod in plan.failed:
             where = f"{pod['metadata']['name']} on node {pod['spec'].get('nodeName', '')}"
-            self._writer.tell(
+            self._writer.record_event(
                 daemon_set, "Warning", "FailedDaemonPod", f"Found failed daemon pod {where}, will try to kill it"
             )
-        refused = await slow_start(
+        delete_error = await slow_start(
             plan.delete, lambda pod: self._writer.delete(key, daemon_set, pod), first=len(plan.delete)
         )
-        made = await slow_start(
+        create_error = await slow_start(
             plan.create,
             lambda node: self._writer.create(
                 key, daemon_set, lambda suffix: new_pod(daemon_set, node, revision_hash, suffix)
             ),
         )
-        return made or refused
+        return create_error or delete_error

@@ -10,8 +10,8 @@ from windlass_controllers.revisions import HASH_LABEL
 from windlass_controllers.taints import is_tolerated
 
 NODE_NAME = "metadata.name"
-LOST = ("node.kubernetes.io/not-ready", "node.kubernetes.io/unreachable")
-PRESSED = (
+NO_EXECUTE_TAINTS = ("node.kubernetes.io/not-ready", "node.kubernetes.io/unreachable")
+NO_SCHEDULE_TAINTS = (
     "node.kubernetes.io/disk-pressure",
     "node.kubernetes.io/memory-pressure",
     "node.kubernetes.io/pid-pressure",
@@ -22,15 +22,15 @@ NO_NETWORK = "node.kubernetes.io/network-unavailable"
 
 def daemon_tolerations(spec: Mapping[str, Any]) -> list[Obj]:
     """Return the pod's tolerations plus those that keep every daemon pod on unhealthy or cordoned nodes."""
-    wanted = [{"key": key, "operator": "Exists", "effect": "NoExecute"} for key in LOST]
-    wanted += [{"key": key, "operator": "Exists", "effect": "NoSchedule"} for key in PRESSED]
+    wanted = [{"key": key, "operator": "Exists", "effect": "NoExecute"} for key in NO_EXECUTE_TAINTS]
+    wanted += [{"key": key, "operator": "Exists", "effect": "NoSchedule"} for key in NO_SCHEDULE_TAINTS]
     if spec.get("hostNetwork"):
         wanted.append({"key": NO_NETWORK, "operator": "Exists", "effect": "NoSchedule"})
     own = list(spec.get("tolerations") or ())
     return own + [t for t in wanted if t not in own]
 
 
-def node_verdict(spec: Mapping[str, Any], node: Mapping[str, Any]) -> tuple[bool, bool]:
+def node_eligibility(spec: Mapping[str, Any], node: Mapping[str, Any]) -> tuple[bool, bool]:
     """Return whether a pod should be scheduled on a node, and whether an existing one may keep running."""
     if spec.get("nodeName") and spec["nodeName"] != node["metadata"]["name"]:
         return False, False
@@ -59,13 +59,13 @@ def node_of(pod: Mapping[str, Any]) -> str:
     return ""
 
 
-def _tied(affinity: Mapping[str, Any] | None, node_name: str) -> Obj:
+def _pinned_affinity(affinity: Mapping[str, Any] | None, node_name: str) -> Obj:
     """Return an affinity for exactly one node, which already satisfies the template's node terms."""
     field = {"key": NODE_NAME, "operator": "In", "values": [node_name]}
     required = {"nodeSelectorTerms": [{"matchFields": [field]}]}
-    made = dict(affinity or {})
-    node_affinity = {**(made.get("nodeAffinity") or {}), "requiredDuringSchedulingIgnoredDuringExecution": required}
-    return {**made, "nodeAffinity": node_affinity}
+    result = dict(affinity or {})
+    node_affinity = {**(result.get("nodeAffinity") or {}), "requiredDuringSchedulingIgnoredDuringExecution": required}
+    return {**result, "nodeAffinity": node_affinity}
 
 
 def new_pod(daemon_set: Mapping[str, Any], node_name: str, revision_hash: str, suffix: str) -> Obj:
@@ -73,5 +73,5 @@ def new_pod(daemon_set: Mapping[str, Any], node_name: str, revision_hash: str, s
     template = daemon_set["spec"]["template"]
     # With the dash and the five-character suffix, the name fits in a 63-character DNS label.
     prefix, spec = f"{daemon_set['metadata']['name'][:57]}-", template.get("spec") or {}
-    tied = {"affinity": _tied(spec.get("affinity"), node_name), "tolerations": daemon_tolerations(spec)}
-    return pod_from_template(daemon_set, template, prefix + suffix, prefix, {HASH_LABEL: revision_hash}, **tied)
+    overrides = {"affinity": _pinned_affinity(spec.get("affinity"), node_name), "tolerations": daemon_tolerations(spec)}
+    return pod_from_template(daemon_set, template, prefix + suffix, prefix, {HASH_LABEL: revision_hash}, **overrides)

@@ -9,7 +9,7 @@ from typing import Any
 from windlass import Obj
 from windlass.apimachinery.meta import is_ready
 from windlass.objects import is_being_deleted
-from windlass_controllers.daemonset.nodes import node_of, node_verdict
+from windlass_controllers.daemonset.nodes import node_eligibility, node_of
 from windlass_controllers.pods import phase_of, pod_count, seconds_until_available
 from windlass_controllers.revisions import HASH_LABEL
 
@@ -46,7 +46,7 @@ def view_nodes(
     views = []
     for node in nodes:
         name = node["metadata"]["name"]
-        should_run, may_stay = node_verdict(spec, node)
+        should_run, may_stay = node_eligibility(spec, node)
         views.append(NodeView(name, should_run, may_stay, by_node.pop(name, [])))
     views += [NodeView(name, should_run=False, may_stay=False, pods=found) for name, found in by_node.items() if name]
     return sorted(views, key=lambda view: view.name)
@@ -171,26 +171,30 @@ def plan_status(
 ) -> tuple[Obj, float | None]:
     """Return the status, and the seconds until the next ready pod becomes available, or None."""
     seconds = int(daemon_set["spec"].get("minReadySeconds") or 0)
-    counts = dict.fromkeys(("desired", "current", "mis", "ready", "available", "updated"), 0)
+    counts = dict.fromkeys(("desired", "current", "misscheduled", "ready", "available", "updated"), 0)
     waits: list[float] = []
     for view in views:
         alive = _live(view)
         if not view.should_run:
-            counts["mis"] += bool(alive)
+            if alive:
+                counts["misscheduled"] += 1
             continue
         counts["desired"] += 1
         if not alive:
             continue
         counts["current"] += 1
         until = [seconds_until_available(pod, seconds, now) for pod in alive]
-        counts["ready"] += any(is_ready(pod) for pod in alive)
-        counts["available"] += 0 in until
-        counts["updated"] += any(is_new(pod, revision_hash) for pod in alive)
+        if any(is_ready(pod) for pod in alive):
+            counts["ready"] += 1
+        if 0 in until:
+            counts["available"] += 1
+        if any(is_new(pod, revision_hash) for pod in alive):
+            counts["updated"] += 1
         waits += [wait for wait in until if wait]
     status: Obj = {
         "currentNumberScheduled": counts["current"],
         "desiredNumberScheduled": counts["desired"],
-        "numberMisscheduled": counts["mis"],
+        "numberMisscheduled": counts["misscheduled"],
         "numberReady": counts["ready"],
         "numberAvailable": counts["available"],
         "numberUnavailable": counts["desired"] - counts["available"],

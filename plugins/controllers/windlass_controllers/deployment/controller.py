@@ -143,7 +143,7 @@ class DeploymentController(KeyedController):
         assert plan.create is not None
         metadata = plan.create["metadata"]
         try:
-            made = await self._client.create(REPLICASETS, plan.create, metadata["namespace"])
+            stored = await self._client.create(REPLICASETS, plan.create, metadata["namespace"])
         except AlreadyExistsError:
             found = await self._client.get(REPLICASETS, metadata["name"], metadata["namespace"])
             owner = get_controller_of(found)
@@ -151,16 +151,16 @@ class DeploymentController(KeyedController):
             if ours and find_new(deployment, [found]) is not None:
                 self._expected_sets.wrote(key, found)
                 return True
-            await self._note_collision(key, deployment)
+            await self._count_collision(key, deployment)
             return False
         except ApiError as error:
             message = f'Failed to create new replica set "{metadata["name"]}": {error}'
             self._recorder.event(deployment, "Warning", "ReplicaSetCreateError", message)
             raise
-        self._expected_sets.wrote(key, made)
+        self._expected_sets.wrote(key, stored)
         return True
 
-    async def _note_collision(self, key: str, deployment: Obj) -> None:
+    async def _count_collision(self, key: str, deployment: Obj) -> None:
         before = deployment.get("status") or {}
         status = {**before, "collisionCount": int(before.get("collisionCount") or 0) + 1}
         await self._report(key, deployment, status)

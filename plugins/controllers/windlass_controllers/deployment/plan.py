@@ -76,9 +76,9 @@ def plan_deployment(observed: Observed) -> DeploymentPlan:
         _clean_up(plan, deployment, new, old)
     # The status uses this step's new sizes, so that unavailableReplicas does not lag behind them.
     changed = {rs["metadata"]["uid"]: rs for rs in plan.updates}
-    everyone = [changed.get(rs["metadata"]["uid"], rs) for rs in sets] + ([plan.create] if plan.create else [])
+    all_sets = [changed.get(rs["metadata"]["uid"], rs) for rs in sets] + ([plan.create] if plan.create else [])
     shown = changed.get(new["metadata"]["uid"], new) if new is not None else None
-    plan.status, plan.again_seconds = plan_status(deployment, shown, everyone, observed.now, progress=plan.progress)
+    plan.status, plan.again_seconds = plan_status(deployment, shown, all_sets, observed.now, progress=plan.progress)
     return plan
 
 

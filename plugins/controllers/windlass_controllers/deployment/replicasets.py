@@ -13,7 +13,7 @@ from windlass_controllers.deployment.annotations import REVISION, number
 from windlass_controllers.pods import wanted_replicas
 
 HASH_LABEL = "pod-template-hash"
-_EMPTY_MEANS_SOMETHING = frozenset({"emptyDir", "labelSelector", "namespaceSelector", "storageClassName"})
+_SIGNIFICANT_IF_EMPTY = frozenset({"emptyDir", "labelSelector", "namespaceSelector", "storageClassName"})
 
 
 def available_of(replica_set: Mapping[str, Any]) -> int:
@@ -65,18 +65,18 @@ def _without_hash(template: Mapping[str, Any]) -> Obj:
 
 def _pruned(value: Any) -> Any:
     if isinstance(value, dict):
-        return {key: _pruned(item) for key, item in value.items() if not _says_nothing(key, item)}
+        return {key: _pruned(item) for key, item in value.items() if not _is_empty_field(key, item)}
     if isinstance(value, list):
         return [_pruned(item) for item in value]
     return value
 
 
-def _says_nothing(key: str, value: Any) -> bool:
+def _is_empty_field(key: str, value: Any) -> bool:
     """Return whether a field has the same effect as its absence."""
     if key == "readOnly":
         return not value
     if value in ("", [], {}):
-        return key not in _EMPTY_MEANS_SOMETHING
+        return key not in _SIGNIFICANT_IF_EMPTY
     return value is None
 
 
@@ -93,13 +93,13 @@ def new_replica_set(deployment: Mapping[str, Any], replicas: int, annotations: M
     label = {HASH_LABEL: template_hash(template, int((deployment.get("status") or {}).get("collisionCount") or 0))}
     labels = {**((template.get("metadata") or {}).get("labels") or {}), **label}
     selector = spec["selector"]
-    made: Obj = {
+    set_spec: Obj = {
         "replicas": replicas,
         "selector": {**selector, "matchLabels": {**(selector.get("matchLabels") or {}), **label}},
         "template": {**template, "metadata": {**(template.get("metadata") or {}), "labels": labels}},
     }
     if spec.get("minReadySeconds"):
-        made["minReadySeconds"] = spec["minReadySeconds"]
+        set_spec["minReadySeconds"] = spec["minReadySeconds"]
     return {
         "apiVersion": "apps/v1",
         "kind": "ReplicaSet",
@@ -110,7 +110,7 @@ def new_replica_set(deployment: Mapping[str, Any], replicas: int, annotations: M
             "annotations": dict(annotations),
             "ownerReferences": [new_controller_ref(deployment)],
         },
-        "spec": made,
+        "spec": set_spec,
     }
 
 

@@ -39,8 +39,8 @@ def size_of_new(deployment: Mapping[str, Any], new: Mapping[str, Any] | None, ol
     if not is_rolling(deployment) or current > wanted:
         return wanted
     surge, _ = surge_and_unavailable(deployment)
-    room = wanted + surge - current - sum(map(wanted_replicas, old))
-    return current + max(0, min(room, wanted - current))
+    headroom = wanted + surge - current - sum(map(wanted_replicas, old))
+    return current + max(0, min(headroom, wanted - current))
 
 
 def sizes_of_old(deployment: Mapping[str, Any], new: Mapping[str, Any], old: Sequence[Obj]) -> Sizes:
@@ -79,10 +79,11 @@ def is_resize(deployment: Mapping[str, Any], replica_sets: Sequence[Obj]) -> boo
 def plan_resize(deployment: Mapping[str, Any], new: Obj | None, old: Sequence[Obj]) -> Sizes:
     """Return the sizes after spec.replicas changed. Several active ReplicaSets are scaled proportionally."""
     wanted = wanted_replicas(deployment)
-    everyone = [*old, *([new] if new is not None else [])]
-    active = [rs for rs in everyone if wanted_replicas(rs)]
+    all_sets = [*old, *([new] if new is not None else [])]
+    active = [rs for rs in all_sets if wanted_replicas(rs)]
     if len(active) <= 1:
-        chosen = active[0] if active else new or (old[-1] if old else None)
+        newest = new or (old[-1] if old else None)
+        chosen = active[0] if active else newest
         return _changes({chosen["metadata"]["uid"]: wanted}, [chosen]) if chosen is not None else {}
     if new is not None and _is_saturated(deployment, new):
         return {rs["metadata"]["uid"]: 0 for rs in old if wanted_replicas(rs)}

@@ -16,16 +16,16 @@ NEW_AVAILABLE, TIMED_OUT = "NewReplicaSetAvailable", "ProgressDeadlineExceeded"
 PAUSED, RESUMED = "DeploymentPaused", "DeploymentResumed"
 
 
-def counts(deployment: Mapping[str, Any], new: Obj | None, everyone: Sequence[Obj]) -> Obj:
+def counts(deployment: Mapping[str, Any], new: Obj | None, all_sets: Sequence[Obj]) -> Obj:
     """Return the counts of the status."""
-    available = total(everyone, "availableReplicas")
+    available = total(all_sets, "availableReplicas")
     status: Obj = {
         "observedGeneration": deployment["metadata"].get("generation", 0),
-        "replicas": total(everyone, "replicas"),
+        "replicas": total(all_sets, "replicas"),
         "updatedReplicas": total([new], "replicas") if new is not None else 0,
-        "readyReplicas": total(everyone, "readyReplicas"),
+        "readyReplicas": total(all_sets, "readyReplicas"),
         "availableReplicas": available,
-        "unavailableReplicas": max(0, sum(map(wanted_replicas, everyone)) - available),
+        "unavailableReplicas": max(0, sum(map(wanted_replicas, all_sets)) - available),
     }
     collisions = (deployment.get("status") or {}).get("collisionCount")
     if collisions:
@@ -44,7 +44,7 @@ def is_complete(deployment: Mapping[str, Any], status: Mapping[str, Any]) -> boo
 def plan_status(
     deployment: Mapping[str, Any],
     new: Obj | None,
-    everyone: Sequence[Obj],
+    all_sets: Sequence[Obj],
     now: datetime,
     *,
     progress: Obj | None = None,
@@ -53,17 +53,17 @@ def plan_status(
 
     `progress` is the reason and message of a Progressing condition caused by this sync, such as a new ReplicaSet.
     """
-    status = counts(deployment, new, everyone)
+    status = counts(deployment, new, all_sets)
     moment = rfc3339(now)
     conditions = _with(_conditions(deployment), _available(deployment, status), moment)
     conditions = _with(conditions, _progressing(deployment, status, new, now, progress), moment)
     failure = find_condition((new.get("status") or {}).get("conditions"), FAILURE) if new is not None else None
-    failure = failure or next((f for rs in everyone if (f := _failure(rs)) is not None), None)
+    failure = failure or next((f for rs in all_sets if (f := _failure(rs)) is not None), None)
     if failure is None:
         conditions = remove_condition(conditions, FAILURE)
     else:
-        told = {key: failure[key] for key in ("type", "status", "reason", "message") if key in failure}
-        conditions = _with(conditions, told, moment)
+        update = {key: failure[key] for key in ("type", "status", "reason", "message") if key in failure}
+        conditions = _with(conditions, update, moment)
     status["conditions"] = conditions
     return status, _seconds_to_deadline(deployment, conditions, status, now)
 
@@ -79,7 +79,7 @@ def _failure(replica_set: Mapping[str, Any]) -> Mapping[str, Any] | None:
 def _available(deployment: Mapping[str, Any], status: Mapping[str, Any]) -> Obj:
     _, unavailable = surge_and_unavailable(deployment)
     enough = int(status.get("availableReplicas") or 0) >= wanted_replicas(deployment) - unavailable
-    told = (
+    update = (
         {"status": "True", "reason": "MinimumReplicasAvailable", "message": "Deployment has minimum availability."}
         if enough
         else {
@@ -88,17 +88,17 @@ def _available(deployment: Mapping[str, Any], status: Mapping[str, Any]) -> Obj:
             "message": "Deployment does not have minimum availability.",
         }
     )
-    return {"type": AVAILABLE, **told}
+    return {"type": AVAILABLE, **update}
 
 
-def _with(conditions: Sequence[Mapping[str, Any]], told: Mapping[str, Any] | None, moment: str) -> list[Obj]:
+def _with(conditions: Sequence[Mapping[str, Any]], update: Mapping[str, Any] | None, moment: str) -> list[Obj]:
     """Set a condition. `lastUpdateTime` changes with its status or reason, or if `refresh` is true."""
-    if told is None:
+    if update is None:
         return [dict(condition) for condition in conditions]
-    wanted = {key: value for key, value in told.items() if key != "refresh"}
+    wanted = {key: value for key, value in update.items() if key != "refresh"}
     before = find_condition(conditions, wanted["type"])
     same = before is not None and all(before.get(key) == wanted.get(key) for key in ("status", "reason"))
-    if same and not told.get("refresh"):
+    if same and not update.get("refresh"):
         return [dict(condition) for condition in conditions]
     return set_condition(conditions, {**wanted, "lastUpdateTime": moment}, moment)
 
@@ -115,7 +115,7 @@ def _progressing(
         return {"type": PROGRESSING, "status": "True", **progress, "refresh": True}
     if not _has_deadline(deployment):
         return None
-    whose = (
+    subject = (
         f'ReplicaSet "{new["metadata"]["name"]}"'
         if new is not None
         else (f'Deployment "{deployment["metadata"]["name"]}"')
@@ -124,13 +124,13 @@ def _progressing(
     if before is not None and before.get("reason") == NEW_AVAILABLE and settled:
         return None
     if is_complete(deployment, status):
-        message = f"{whose} has successfully progressed."
+        message = f"{subject} has successfully progressed."
         return _refreshed("True", NEW_AVAILABLE, message)
     if has_progressed(deployment.get("status") or {}, status):
-        message = f"{whose} is progressing."
+        message = f"{subject} is progressing."
         return _refreshed("True", "ReplicaSetUpdated", message)
     if _is_late(deployment, before, now):
-        return {**_refreshed("False", TIMED_OUT, f"{whose} has timed out progressing."), "refresh": False}
+        return {**_refreshed("False", TIMED_OUT, f"{subject} has timed out progressing."), "refresh": False}
     return None
 
 

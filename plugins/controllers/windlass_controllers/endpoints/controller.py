@@ -20,7 +20,7 @@ class EndpointsController(KeyedController):
         self._endpoints = context.informers.informer(ENDPOINTS)
         self._selection = ServiceSelection(self._services, self._pods)
         self.loop.feed(self._services, own_key)
-        self.loop.feed(self._pods, self._selection.services_of, among=self._selection.sought)
+        self.loop.feed(self._pods, self._selection.services_of, among=self._selection.selecting_services)
         self.loop.feed(self._endpoints, own_key)
 
     async def reconcile(self, key: str) -> float | None:

@@ -19,11 +19,11 @@ HEADLESS = "service.kubernetes.io/headless"
 
 
 def _address(endpoint: Mapping[str, Any]) -> Obj:
-    made: Obj = {"ip": endpoint["addresses"][0], "targetRef": endpoint["targetRef"]}
+    result: Obj = {"ip": endpoint["addresses"][0], "targetRef": endpoint["targetRef"]}
     for key in ("nodeName", "hostname"):
         if key in endpoint:
-            made[key] = endpoint[key]
-    return made
+            result[key] = endpoint[key]
+    return result
 
 
 def _order(address: Obj) -> tuple[str, str]:

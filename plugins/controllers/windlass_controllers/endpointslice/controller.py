@@ -54,7 +54,7 @@ class EndpointSliceController(KeyedController):
         self._writer = SliceWriter(context.client, self._slices, context.clock)
         self._lookups.append(self._nodes)
         self.loop.feed(self._services, own_key)
-        self.loop.feed(self._pods, self._selection.services_of, among=self._selection.sought)
+        self.loop.feed(self._pods, self._selection.services_of, among=self._selection.selecting_services)
         self.loop.feed(self._slices, slices_of(MANAGER))
 
     async def reconcile(self, key: str) -> float | None:

@@ -19,15 +19,15 @@ class PortSet(NamedTuple):
 
     def as_wire(self) -> list[Obj]:
         """Return the ports in the format of an EndpointSlice."""
-        made = []
+        result = []
         for name, protocol, number, application in self.ports:
             port: Obj = {"name": name, "protocol": protocol}
             if number is not None:
                 port["port"] = number
             if application:
                 port["appProtocol"] = application
-            made.append(port)
-        return made
+            result.append(port)
+        return result
 
 
 def families_of(service: Mapping[str, Any]) -> Sequence[str]:
@@ -75,11 +75,15 @@ def endpoint_of(service: Mapping[str, Any], pod: Mapping[str, Any], addresses: S
     """Build one endpoint."""
     spec, metadata = pod["spec"], pod["metadata"]
     publish = bool((service.get("spec") or {}).get("publishNotReadyAddresses"))
-    ending = is_being_deleted(pod)
+    terminating = is_being_deleted(pod)
     serving = is_ready(pod) or publish
     endpoint: Obj = {
         "addresses": list(addresses),
-        "conditions": {"ready": publish or (is_ready(pod) and not ending), "serving": serving, "terminating": ending},
+        "conditions": {
+            "ready": publish or (is_ready(pod) and not terminating),
+            "serving": serving,
+            "terminating": terminating,
+        },
         "targetRef": {
             "kind": "Pod",
             "namespace": metadata["namespace"],

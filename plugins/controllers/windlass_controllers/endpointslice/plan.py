@@ -104,14 +104,14 @@ def plan_slices(
 def _plan_group(
     owner: SliceOwner, key: tuple[str, PortSet], wanted: list[Obj], slices: list[Obj], plan: SlicePlan
 ) -> None:
-    open_ones = {identity(e): e for e in wanted}
+    unplaced = {identity(e): e for e in wanted}
     labels = dict(owner.labels)
     kept: list[tuple[Obj, list[Obj], bool]] = []
     for one in sorted(slices, key=lambda s: str(s["metadata"].get("name"))):
         before = one.get("endpoints") or []
-        now = [open_ones.pop(identity(e)) for e in before if identity(e) in open_ones]
+        now = [unplaced.pop(identity(e)) for e in before if identity(e) in unplaced]
         kept.append((one, now, now != before or one["metadata"].get("labels") != labels))
-    left = list(open_ones.values())
+    left = list(unplaced.values())
     for _, now, written in sorted(kept, key=lambda k: (not k[2], -len(k[1]))):
         if left and (written or len(left) <= MAX_ENDPOINTS - len(now)):
             taken, left = left[: MAX_ENDPOINTS - len(now)], left[MAX_ENDPOINTS - len(now) :]

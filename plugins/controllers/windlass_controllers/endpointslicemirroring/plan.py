@@ -4,7 +4,7 @@ from collections.abc import Mapping
 from typing import Any
 
 from windlass import Obj
-from windlass_controllers.endpointslice.desired import FAMILIES, PortSet
+from windlass_controllers.endpointslice.desired import PortSet
 from windlass_controllers.endpointslice.plan import MANAGED_BY, SERVICE_NAME, SliceOwner, ports_key
 
 MANAGER = "endpointslicemirroring-controller.k8s.io"
@@ -29,11 +29,11 @@ def mirror_owner(endpoints: Mapping[str, Any]) -> SliceOwner:
 
 
 def _endpoint(address: Mapping[str, Any], *, ready: bool) -> Obj:
-    made: Obj = {"addresses": [address["ip"]], "conditions": {"ready": ready}}
+    result: Obj = {"addresses": [address["ip"]], "conditions": {"ready": ready}}
     for key in ("hostname", "nodeName", "targetRef"):
         if address.get(key):
-            made[key] = address[key]
-    return made
+            result[key] = address[key]
+    return result
 
 
 def mirrored_endpoints(endpoints: Mapping[str, Any]) -> dict[tuple[str, PortSet], list[Obj]]:
@@ -44,6 +44,6 @@ def mirrored_endpoints(endpoints: Mapping[str, Any]) -> dict[tuple[str, PortSet]
         sides = [(a, True) for a in subset.get("addresses") or ()]
         sides += [(a, False) for a in subset.get("notReadyAddresses") or ()]
         for address, ready in sides[:MAX_ADDRESSES]:
-            family = FAMILIES[":" in address["ip"]]
+            family = "IPv6" if ":" in address["ip"] else "IPv4"
             found.setdefault((family, ports), []).append(_endpoint(address, ready=ready))
     return found

@@ -4,7 +4,7 @@ from windlass import AlreadyExistsError, ApiError, Obj
 from windlass.apis.resources import PERSISTENTVOLUMECLAIMS, PODS
 from windlass.client import own_key, split_key
 from windlass.plugin.interfaces.controller import ControllerContext
-from windlass_controllers.ephemeralvolume.plan import NotOursError, ephemeral_volumes, missing_claim, needs_claims
+from windlass_controllers.ephemeralvolume.plan import ClaimNotOwnedError, ephemeral_volumes, missing_claim, needs_claims
 from windlass_controllers.keyed import KeyedController
 from windlass_controllers.storageprotection.controller import USED_CLAIMS, claim_keys
 
@@ -42,7 +42,7 @@ class EphemeralVolumeController(KeyedController):
                     await self._client.create(PERSISTENTVOLUMECLAIMS, claim, namespace)
             except AlreadyExistsError:
                 again = 1.0  # just created, or another owner's: the cache will show which
-            except NotOursError as error:
+            except ClaimNotOwnedError as error:
                 self._record_event(pod, volume, error)
                 again = BLOCKED_SECONDS
             except ApiError as error:

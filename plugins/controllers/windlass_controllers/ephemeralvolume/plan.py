@@ -8,7 +8,7 @@ from windlass.objects import is_being_deleted, new_controller_ref
 from windlass.objects.volumes import claim_of, is_owned
 
 
-class NotOursError(Exception):
+class ClaimNotOwnedError(Exception):
     """A claim has the name that a pod's volume needs, but the pod does not own it."""
 
 
@@ -22,12 +22,12 @@ def ephemeral_volumes(pod: Mapping[str, Any]) -> Iterator[Obj]:
 def missing_claim(pod: Mapping[str, Any], volume: Obj, claim: Callable[[str], Obj | None]) -> Obj | None:
     """Return the claim to create for a volume, or None if it exists. Raises NotOursError."""
     name = claim_of(pod, volume)
-    there = claim(name)
-    if there is None:
+    existing = claim(name)
+    if existing is None:
         return new_claim(pod, volume)
-    if not is_owned(there, pod):
+    if not is_owned(existing, pod):
         namespace = pod["metadata"]["namespace"]
-        raise NotOursError(
+        raise ClaimNotOwnedError(
             f"PVC {namespace}/{name} was not created for pod {namespace}/{pod['metadata']['name']} (pod is not owner)"
         )
     return None

@@ -30,8 +30,8 @@ from windlass_controllers.garbagecollector.plan import (
 WORKERS = 16
 RETRY_SECONDS = 5.0
 SYNC_SECONDS = 30.0
-REMEMBERED = 10_000
-REMEMBERED_KINDS = 1000
+CACHE_SIZE = 10_000
+MAX_REMOVED_KINDS = 1000
 """How many kinds stay known after their removal, so that the dependents of their objects can still be collected."""
 IGNORED = frozenset({("", "events"), ("events.k8s.io", "events")})
 log = get_logger(__name__)
@@ -119,7 +119,7 @@ class GarbageCollector:
             if not versions:
                 del self._versions[key]
         removed = [key for key, resource in self._kinds.items() if resource not in served and key not in self._versions]
-        for key in removed[:-REMEMBERED_KINDS]:
+        for key in removed[:-MAX_REMOVED_KINDS]:
             del self._kinds[key]
 
     def _handler(self, api_version: str, kind: str) -> Callable[[str, Obj | None, Obj | None], None]:
@@ -207,24 +207,24 @@ class GarbageCollector:
 
     async def _check_owners(self, node: Node, live: Obj) -> float | None:
         states = {owner: await self._state_of(owner, node) for owner in node.owners}
-        verdict = plan_dependent(node, states, self.graph)
-        if verdict.drop:
-            references = without_owners(live["metadata"]["ownerReferences"], verdict.drop)
+        decision = plan_dependent(node, states, self.graph)
+        if decision.drop:
+            references = without_owners(live["metadata"]["ownerReferences"], decision.drop)
             await self._patch(node, live, {"ownerReferences": references})
-        if verdict.unblock:
+        if decision.unblock:
             live = await self._patch(node, live, {"ownerReferences": unblocked(live["metadata"]["ownerReferences"])})
-        if verdict.policy:
+        if decision.policy:
             resource = self._kinds[_group_kind(node)]
             await self._client.delete(
                 resource,
                 node.name,
                 node.namespace,
                 uid=node.uid,
-                propagation_policy=verdict.policy,
+                propagation_policy=decision.policy,
                 resource_version=live["metadata"]["resourceVersion"],
             )
-            log.info("collected", kind=node.kind, namespace=node.namespace, name=node.name, policy=verdict.policy)
-        return RETRY_SECONDS if verdict.retry else None
+            log.info("collected", kind=node.kind, namespace=node.namespace, name=node.name, policy=decision.policy)
+        return RETRY_SECONDS if decision.retry else None
 
     async def _state_of(self, owner: Owner, node: Node) -> OwnerState:
         state = self._known_state(owner, node)
@@ -330,5 +330,5 @@ def _group_kind(of: Node | Owner) -> tuple[str, str]:
 def _remember(known: dict[Any, None], key: Hashable) -> None:
     """Add a key, evicting the oldest above the limit."""
     known[key] = None
-    if len(known) > REMEMBERED:
+    if len(known) > CACHE_SIZE:
         del known[next(iter(known))]

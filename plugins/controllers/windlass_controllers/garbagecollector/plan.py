@@ -26,7 +26,7 @@ class OwnerState(StrEnum):
 
 
 @dataclass(frozen=True, slots=True)
-class Verdict:
+class Decision:
     """Either `drop` references to these owner uids, or delete the object with `policy`.
 
     `unblock` first clears blockOwnerDeletion on its references, so that an ownership cycle cannot deadlock.
@@ -38,19 +38,19 @@ class Verdict:
     retry: bool = False
 
 
-def plan_dependent(node: Node, owners: Mapping[Owner, OwnerState], graph: Graph) -> Verdict:
+def plan_dependent(node: Node, owners: Mapping[Owner, OwnerState], graph: Graph) -> Decision:
     """Decide an object's outcome from the states of its owners."""
     by_state = {state: {o.uid for o, s in owners.items() if s is state} for state in OwnerState}
     unknown = bool(by_state[OwnerState.UNKNOWN])
     if not owners:
-        return Verdict()
+        return Decision()
     if by_state[OwnerState.SOLID]:
-        return Verdict(drop=frozenset(by_state[OwnerState.ABSENT] | by_state[OwnerState.WAITING]), retry=unknown)
+        return Decision(drop=frozenset(by_state[OwnerState.ABSENT] | by_state[OwnerState.WAITING]), retry=unknown)
     if unknown:
-        return Verdict(retry=True)
+        return Decision(retry=True)
     if by_state[OwnerState.WAITING] and graph.dependent_uids(node.uid):
-        return Verdict(policy="Foreground", unblock=any(d.waits_for_dependents for d in graph.dependents(node.uid)))
-    return Verdict(policy=own_policy(node.finalizers))
+        return Decision(policy="Foreground", unblock=any(d.waits_for_dependents for d in graph.dependents(node.uid)))
+    return Decision(policy=own_policy(node.finalizers))
 
 
 def own_policy(finalizers: Iterable[str]) -> str:

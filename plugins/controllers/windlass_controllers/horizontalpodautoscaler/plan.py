@@ -8,7 +8,7 @@ from typing import Any
 from windlass import Obj
 from windlass.clock import rfc3339
 from windlass.objects import set_condition
-from windlass_controllers.horizontalpodautoscaler.pace import History, pace
+from windlass_controllers.horizontalpodautoscaler.behavior import History, apply_behavior
 
 Condition = tuple[str, str, str, str]
 """Type, status, reason and message."""
@@ -35,64 +35,64 @@ class Failure:
 
     reason: str
     message: str
-    told: str
+    event_message: str
     status: Obj
 
 
 @dataclass(frozen=True, slots=True)
-class Verdict:
+class Decision:
     """The desired replica count and its reason. None means that it is unknown, and the target is not scaled."""
 
     replicas: int | None
-    why: str = ""
+    reason: str = ""
     conditions: Sequence[Condition] = ()
     metrics: Sequence[Obj] = field(default_factory=tuple)
 
 
-def judge_bounds(spec: Mapping[str, Any], replicas: int) -> Verdict | None:
+def decide_by_limits(spec: Mapping[str, Any], replicas: int) -> Decision | None:
     """Decide without metrics if the target is scaled to zero or is outside the replica limits."""
     if not replicas:
         message = "scaling is disabled since the replica count of the target is zero"
-        return Verdict(0, conditions=[GOT_SCALE, ("ScalingActive", "False", "ScalingDisabled", message)])
+        return Decision(0, conditions=[GOT_SCALE, ("ScalingActive", "False", "ScalingDisabled", message)])
     if replicas > spec["maxReplicas"]:
-        return Verdict(spec["maxReplicas"], "Current number of replicas above Spec.MaxReplicas", [GOT_SCALE])
+        return Decision(spec["maxReplicas"], "Current number of replicas above Spec.MaxReplicas", [GOT_SCALE])
     if replicas < spec["minReplicas"]:
-        return Verdict(spec["minReplicas"], "Current number of replicas below Spec.MinReplicas", [GOT_SCALE])
+        return Decision(spec["minReplicas"], "Current number of replicas below Spec.MinReplicas", [GOT_SCALE])
     return None
 
 
-def judge(
-    spec: Mapping[str, Any], replicas: int, figures: Sequence[Proposal | Failure], history: History, now: datetime
-) -> Verdict:
+def decide(
+    spec: Mapping[str, Any], replicas: int, results: Sequence[Proposal | Failure], history: History, now: datetime
+) -> Decision:
     """Use the largest proposal. If any metric failed, never scale down. If all failed, do nothing."""
-    known = [figure for figure in figures if isinstance(figure, Proposal)]
-    unknown = [figure for figure in figures if isinstance(figure, Failure)]
-    metrics = [figure.status for figure in figures]
-    most = max(known, key=lambda figure: figure.replicas, default=None)
-    if most is None or (unknown and most.replicas < replicas):
+    known = [result for result in results if isinstance(result, Proposal)]
+    unknown = [result for result in results if isinstance(result, Failure)]
+    metrics = [result.status for result in results]
+    highest = max(known, key=lambda result: result.replicas, default=None)
+    if highest is None or (unknown and highest.replicas < replicas):
         message = f"the HPA was unable to compute the replica count: {unknown[0].message}"
-        return Verdict(
+        return Decision(
             None, conditions=[GOT_SCALE, ("ScalingActive", "False", unknown[0].reason, message)], metrics=metrics
         )
-    paced = pace(spec, replicas, most.replicas, history, now)
-    history.recommendations.append((now, most.replicas))
-    found = f"the HPA was able to successfully calculate a replica count from {most.name}"
+    limited = apply_behavior(spec, replicas, highest.replicas, history, now)
+    history.recommendations.append((now, highest.replicas))
+    found = f"the HPA was able to successfully calculate a replica count from {highest.name}"
     conditions: list[Condition] = [
-        ("AbleToScale", "True", *paced.able),
+        ("AbleToScale", "True", *limited.able),
         ("ScalingActive", "True", "ValidMetricFound", found),
-        ("ScalingLimited", str(paced.is_limited), *paced.limited),
+        ("ScalingLimited", str(limited.is_limited), *limited.limited),
     ]
-    why = f"{most.name} above target" if most.replicas > replicas else "All metrics below target"
-    return Verdict(paced.replicas, why, conditions, metrics)
+    reason = f"{highest.name} above target" if highest.replicas > replicas else "All metrics below target"
+    return Decision(limited.replicas, reason, conditions, metrics)
 
 
-def status_of(before: Mapping[str, Any], replicas: int, verdict: Verdict, *, has_scaled: bool, now: datetime) -> Obj:
+def status_of(before: Mapping[str, Any], replicas: int, decision: Decision, *, has_scaled: bool, now: datetime) -> Obj:
     """Return the new status. Equal input gives equal output, so that it is written only when something changed."""
     conditions = before.get("conditions")
-    for kind, status, reason, message in verdict.conditions:
-        told = {"type": kind, "status": status, "reason": reason, "message": message}
-        conditions = set_condition(conditions, told, rfc3339(now))
-    desired = before.get("desiredReplicas") or 0 if verdict.replicas is None else verdict.replicas
+    for kind, status, reason, message in decision.conditions:
+        condition = {"type": kind, "status": status, "reason": reason, "message": message}
+        conditions = set_condition(conditions, condition, rfc3339(now))
+    desired = (before.get("desiredReplicas") or 0) if decision.replicas is None else decision.replicas
     found = {**before, "currentReplicas": replicas, "desiredReplicas": desired, "conditions": conditions}
-    found["currentMetrics"] = list(verdict.metrics)
+    found["currentMetrics"] = list(decision.metrics)
     return found | ({"lastScaleTime": rfc3339(now)} if has_scaled else {})

@@ -76,7 +76,7 @@ class PublishedMetrics:
                 response = await self._client.raw(
                     "GET", f"/api/v1/namespaces/{metadata['namespace']}/pods/{metadata['name']}:{port}/proxy/{path}"
                 )
-            total, is_counter = parse_figure(response.body.decode(errors="replace"), query)
+            total, is_counter = parse_metric(response.body.decode(errors="replace"), query)
         except (ApiError, ValueError):
             return None
         if total is None or not is_counter:
@@ -99,7 +99,7 @@ def _annotation(pod: Pod, name: str) -> str:
     return str((pod["metadata"].get("annotations") or {}).get(ANNOTATION + name) or "")
 
 
-def parse_figure(text: str, query: MetricQuery) -> tuple[float | None, bool]:
+def parse_metric(text: str, query: MetricQuery) -> tuple[float | None, bool]:
     """Return the sum of a metric's selected series, and whether it is a counter. Raises ValueError for invalid text."""
     selector = from_label_selector(query.selector or {})
     for family in text_string_to_metric_families(text):

@@ -27,7 +27,7 @@ from windlass_controllers.ownership import (
 from windlass_controllers.pod_writer import PodWriter
 
 OPEN_INDEX = "open-pods-of-job"
-LEFT = "left:"
+ORPHAN_PREFIX = "left:"
 
 
 def open_index(pod: Mapping[str, Any]) -> list[str]:
@@ -38,10 +38,10 @@ def open_index(pod: Mapping[str, Any]) -> list[str]:
     return [f"{pod['metadata']['namespace']}/{reference['name']}"]
 
 
-def _left_key(pod: Obj) -> list[str]:
+def _orphan_key(pod: Obj) -> list[str]:
     """Return the key of an orphaned, terminating pod that still has the tracking finalizer."""
-    is_left = is_being_deleted(pod) and is_tracked(pod) and get_controller_of(pod) is None
-    return [f"{LEFT}{key}" for key in own_key(pod)] if is_left else []
+    is_orphan = is_being_deleted(pod) and is_tracked(pod) and get_controller_of(pod) is None
+    return [f"{ORPHAN_PREFIX}{key}" for key in own_key(pod)] if is_orphan else []
 
 
 class JobController(KeyedController):
@@ -56,19 +56,19 @@ class JobController(KeyedController):
         self._expected = Expectations(self._pods, context.clock)
         self._written = Expectations(self._jobs, context.clock)
         self._writer = PodWriter(context, self._expected)
-        self._proven: dict[str, int] = {}
+        self._batch_sizes: dict[str, int] = {}
         """How many pods a Job's last sync created without an error. The next sync can start with a larger batch."""
         self.loop.feed(self._jobs, own_key)
         possible_owners = matching_owners(self._jobs)
-        self.loop.feed(self._pods, keys_of_owner("Job", lambda orphan: possible_owners(orphan) + _left_key(orphan)))
+        self.loop.feed(self._pods, keys_of_owner("Job", lambda orphan: possible_owners(orphan) + _orphan_key(orphan)))
 
     def _gather_seconds(self, key: str) -> float:
         return gather_seconds(self._pods.count(OPEN_INDEX, key))
 
     async def reconcile(self, key: str) -> float | None:
         """Reconcile one Job."""
-        if key.startswith(LEFT):
-            await self._release_left(key)
+        if key.startswith(ORPHAN_PREFIX):
+            await self._release_orphan(key)
             return None
         if not (self._expected.are_met(key) and self._written.are_met(key)):
             return 1.0
@@ -76,7 +76,7 @@ class JobController(KeyedController):
         job, pods = self._jobs.get(namespace, name), self._pods.by_index(OPEN_INDEX, key)
         await self._release_strays(key, job, pods)
         if job is None:
-            self._proven.pop(key, None)
+            self._batch_sizes.pop(key, None)
             self._expected.forget(key)
             self._written.forget(key)
             return None
@@ -112,10 +112,10 @@ class JobController(KeyedController):
         return create_error or error or withdraw_error
 
     async def _create_all(self, key: str, job: Obj, plan: JobPlan, created: list[Obj]) -> ApiError | None:
-        first = self._proven.get(key, 1)
+        first = self._batch_sizes.get(key, 1)
         error = await slow_start(plan.create, lambda wanted: self._create(key, job, wanted, created), first=first)
         if plan.create:
-            self._proven[key] = 1 if error else max(first, len(plan.create))
+            self._batch_sizes[key] = 1 if error else max(first, len(plan.create))
         return error
 
     async def _write_status(self, key: str, job: Obj, plan: JobPlan, created: list[Obj]) -> ApiError | None:
@@ -166,9 +166,9 @@ class JobController(KeyedController):
         self._expected.wrote(key, written)
         return True
 
-    async def _release_left(self, key: str) -> None:
-        pod = self._pods.get(*split_key(key.removeprefix(LEFT)))
-        if pod is not None and _left_key(pod):
+    async def _release_orphan(self, key: str) -> None:
+        pod = self._pods.get(*split_key(key.removeprefix(ORPHAN_PREFIX)))
+        if pod is not None and _orphan_key(pod):
             await self._release_one(key, pod)
         self._expected.forget(key)
 

@@ -13,14 +13,14 @@ FAIL_JOB = "FailJob"
 
 
 @dataclass(frozen=True, slots=True)
-class Verdict:
+class FailureAction:
     """The action (Count, Ignore, FailIndex or FailJob) and a message that names the rule."""
 
     action: str
     message: str = ""
 
 
-def _ended(pod: Mapping[str, Any]) -> list[tuple[str, int]]:
+def _exit_codes(pod: Mapping[str, Any]) -> list[tuple[str, int]]:
     status = pod.get("status") or {}
     entries = [*(status.get("initContainerStatuses") or ()), *(status.get("containerStatuses") or ())]
     return [
@@ -30,7 +30,7 @@ def _ended(pod: Mapping[str, Any]) -> list[tuple[str, int]]:
     ]
 
 
-def verdict(job: Mapping[str, Any], pod: Mapping[str, Any]) -> Verdict:
+def match_failure_policy(job: Mapping[str, Any], pod: Mapping[str, Any]) -> FailureAction:
     """Return the action for a failed pod."""
     rules = (job["spec"].get("podFailurePolicy") or {}).get("rules") or ()
     where = key_of(pod)
@@ -40,17 +40,17 @@ def verdict(job: Mapping[str, Any], pod: Mapping[str, Any]) -> Verdict:
             if matched:
                 name, code = matched
                 text = f"Container {name} for pod {where} failed with exit code {code} matching {rule['action']} rule at index {index}"
-                return Verdict(rule["action"], text)
+                return FailureAction(rule["action"], text)
         elif any(_has_condition(pattern, pod) for pattern in rule.get("onPodConditions") or ()):
             kind = next(p["type"] for p in rule["onPodConditions"] if _has_condition(p, pod))
             text = f"Pod {where} has condition {kind} matching {rule['action']} rule at index {index}"
-            return Verdict(rule["action"], text)
-    return Verdict(COUNT)
+            return FailureAction(rule["action"], text)
+    return FailureAction(COUNT)
 
 
 def _matches_code(requirement: Mapping[str, Any], pod: Mapping[str, Any]) -> tuple[str, int] | None:
     wanted, values = requirement.get("containerName"), requirement.get("values") or ()
-    for name, code in _ended(pod):
+    for name, code in _exit_codes(pod):
         if code == 0 or (wanted and name != wanted):
             continue
         if (code in values) == (requirement["operator"] == "In"):

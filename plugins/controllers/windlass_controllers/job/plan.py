@@ -9,7 +9,7 @@ from windlass import Obj
 from windlass.clock import parse_rfc3339, rfc3339
 from windlass.objects import is_condition_true, remove_condition, set_condition
 from windlass_controllers.job.indexes import index_of, parse_indexes
-from windlass_controllers.job.tally import Tally, tally, within_bounds
+from windlass_controllers.job.tally import Tally, limit_uncounted, tally
 from windlass_controllers.replicaset.plan import rank_for_deletion, restarts
 
 BURST = 500  # kube-controller-manager's limit per sync
@@ -54,7 +54,7 @@ def is_finished(job: Mapping[str, Any]) -> bool:
 def plan_job(job: Mapping[str, Any], pods: Sequence[Obj], now: datetime) -> JobPlan:
     """Return the plan for a Job and the pods that it owns."""
     counted = tally(job, pods)
-    written = within_bounds(job, counted, pods)
+    written = limit_uncounted(job, counted, pods)
     spec, before = job["spec"], job.get("status") or {}
     conditions = list(before.get("conditions") or ())
     plan = JobPlan(status={}, release=written.release)
@@ -65,12 +65,12 @@ def plan_job(job: Mapping[str, Any], pods: Sequence[Obj], now: datetime) -> JobP
     started = before.get("startTime")
     if started is None and not spec.get("suspend"):
         started = rfc3339(now)
-    ending = _ending(spec, conditions, counted, started, now)
-    if ending is not None:
+    outcome = _outcome(spec, conditions, counted, started, now)
+    if outcome is not None:
         started = started or rfc3339(now)  # a suspended Job can finish without having run
-        conditions = _mark(conditions, ending, now)
+        conditions = _mark(conditions, outcome, now)
         plan.delete = list(counted.active)
-        _finish(plan, conditions, ending, counted, now)
+        _finish(plan, conditions, outcome, counted, now)
     elif spec.get("suspend"):
         conditions = _suspend(plan, conditions, counted, now)
         started = None
@@ -97,7 +97,7 @@ def _counts(spec: Mapping[str, Any], counted: Tally) -> Obj:
 
 
 @dataclass(frozen=True, slots=True)
-class _Ending:
+class _Outcome:
     """A Job's outcome: whether it `failed`, and the reason shown to users."""
 
     failed: bool
@@ -105,28 +105,28 @@ class _Ending:
     message: str
 
 
-def _ending(
+def _outcome(
     spec: Mapping[str, Any], conditions: Sequence[Mapping[str, Any]], counted: Tally, started: str | None, now: datetime
-) -> _Ending | None:
+) -> _Outcome | None:
     """Return the Job's outcome, or None if it is still running. A recorded outcome never changes."""
     for kind, failed in ((FAILURE_TARGET, True), (SUCCESS_TARGET, False)):
         found = next((c for c in conditions if c["type"] == kind and c.get("status") == "True"), None)
         if found is not None:
-            return _Ending(failed, str(found.get("reason") or ""), str(found.get("message") or ""))
+            return _Outcome(failed, str(found.get("reason") or ""), str(found.get("message") or ""))
     if counted.job_failure:
-        return _Ending(failed=True, reason="PodFailurePolicy", message=counted.job_failure)
+        return _Outcome(failed=True, reason="PodFailurePolicy", message=counted.job_failure)
     limit = int(spec.get("backoffLimit") or 0)
     if counted.all_failed > limit or _restarted_too_often(spec, counted, limit):
-        return _Ending(
+        return _Outcome(
             failed=True, reason="BackoffLimitExceeded", message="Job has reached the specified backoff limit"
         )
     deadline = spec.get("activeDeadlineSeconds")
     if deadline is not None and started and (now - parse_rfc3339(started)).total_seconds() >= int(deadline):
         message = "Job was active longer than specified deadline"
-        return _Ending(failed=True, reason="DeadlineExceeded", message=message)
+        return _Outcome(failed=True, reason="DeadlineExceeded", message=message)
     if spec.get("completionMode") == "Indexed":
-        return _indexed_ending(spec, counted)
-    return _plain_ending(spec, counted)
+        return _indexed_outcome(spec, counted)
+    return _non_indexed_outcome(spec, counted)
 
 
 def _restarted_too_often(spec: Mapping[str, Any], counted: Tally, limit: int) -> bool:
@@ -136,52 +136,52 @@ def _restarted_too_often(spec: Mapping[str, Any], counted: Tally, limit: int) ->
     return count > 0 if limit == 0 else count >= limit
 
 
-def _plain_ending(spec: Mapping[str, Any], counted: Tally) -> _Ending | None:
+def _non_indexed_outcome(spec: Mapping[str, Any], counted: Tally) -> _Outcome | None:
     completions = spec.get("completions")
     one_is_enough = completions is None and counted.all_succeeded > 0 and not counted.active
     done = one_is_enough or (completions is not None and counted.all_succeeded >= int(completions))
     message = "Reached expected number of succeeded pods"
-    return _Ending(failed=False, reason="CompletionsReached", message=message) if done else None
+    return _Outcome(failed=False, reason="CompletionsReached", message=message) if done else None
 
 
-def _indexed_ending(spec: Mapping[str, Any], counted: Tally) -> _Ending | None:
+def _indexed_outcome(spec: Mapping[str, Any], counted: Tally) -> _Outcome | None:
     completions = int(spec.get("completions") or 0)
-    most = spec.get("maxFailedIndexes")
-    if most is not None and len(counted.failed_indexes) > int(most):
+    max_failed = spec.get("maxFailedIndexes")
+    if max_failed is not None and len(counted.failed_indexes) > int(max_failed):
         message = "Job has exceeded the specified maximal number of failed indexes"
-        return _Ending(failed=True, reason="MaxFailedIndexesExceeded", message=message)
+        return _Outcome(failed=True, reason="MaxFailedIndexesExceeded", message=message)
     if len(counted.completed) >= completions:
         message = "Reached expected number of succeeded pods"
-        return _Ending(failed=False, reason="CompletionsReached", message=message)
+        return _Outcome(failed=False, reason="CompletionsReached", message=message)
     for index, rule in enumerate((spec.get("successPolicy") or {}).get("rules") or ()):
         wanted = rule.get("succeededIndexes")
         of = parse_indexes(wanted, completions) if wanted else set(range(completions))
         need = rule.get("succeededCount")
         if len(of & counted.completed) >= (len(of) if need is None else int(need)):
-            return _Ending(failed=False, reason="SuccessPolicy", message=f"Matched rules at index {index}")
+            return _Outcome(failed=False, reason="SuccessPolicy", message=f"Matched rules at index {index}")
     if len(counted.completed | counted.failed_indexes) >= completions and not counted.active:
-        return _Ending(failed=True, reason="FailedIndexes", message="Job has failed indexes")
+        return _Outcome(failed=True, reason="FailedIndexes", message="Job has failed indexes")
     return None
 
 
-def _mark(conditions: list[Obj], ending: _Ending, now: datetime) -> list[Obj]:
-    kind = FAILURE_TARGET if ending.failed else SUCCESS_TARGET
-    return _set(conditions, kind, ending, now)
+def _mark(conditions: list[Obj], outcome: _Outcome, now: datetime) -> list[Obj]:
+    kind = FAILURE_TARGET if outcome.failed else SUCCESS_TARGET
+    return _set(conditions, kind, outcome, now)
 
 
-def _set(conditions: list[Obj], kind: str, ending: _Ending, now: datetime) -> list[Obj]:
+def _set(conditions: list[Obj], kind: str, outcome: _Outcome, now: datetime) -> list[Obj]:
     stamp = rfc3339(now)
-    condition = {"type": kind, "status": "True", "reason": ending.reason, "message": ending.message}
+    condition = {"type": kind, "status": "True", "reason": outcome.reason, "message": outcome.message}
     return [{"lastProbeTime": stamp, **c} for c in set_condition(conditions, condition, stamp)]
 
 
-def _finish(plan: JobPlan, conditions: list[Obj], ending: _Ending, counted: Tally, now: datetime) -> None:
+def _finish(plan: JobPlan, conditions: list[Obj], outcome: _Outcome, counted: Tally, now: datetime) -> None:
     """Mark the Job as finished once none of its pods runs and all are counted."""
-    open_ones = counted.active or counted.terminating or counted.uncounted_succeeded or counted.uncounted_failed
-    if not open_ones:
-        conditions = _set(conditions, "Failed" if ending.failed else "Complete", ending, now)
-        if ending.failed:
-            plan.events.append(("Warning", ending.reason, ending.message))
+    unsettled = counted.active or counted.terminating or counted.uncounted_succeeded or counted.uncounted_failed
+    if not unsettled:
+        conditions = _set(conditions, "Failed" if outcome.failed else "Complete", outcome, now)
+        if outcome.failed:
+            plan.events.append(("Warning", outcome.reason, outcome.message))
         else:
             plan.status["completionTime"] = rfc3339(now)
             plan.events.append(("Normal", "Completed", "Job completed"))
@@ -193,7 +193,7 @@ def _suspend(plan: JobPlan, conditions: list[Obj], counted: Tally, now: datetime
     if is_condition_true(conditions, "Suspended"):
         return conditions
     plan.events.append(("Normal", "Suspended", "Job suspended"))
-    return _set(conditions, "Suspended", _Ending(failed=False, reason="JobSuspended", message="Job suspended"), now)
+    return _set(conditions, "Suspended", _Outcome(failed=False, reason="JobSuspended", message="Job suspended"), now)
 
 
 def _resume(plan: JobPlan, conditions: list[Obj], now: datetime) -> list[Obj]:
@@ -230,8 +230,8 @@ def _manage(plan: JobPlan, spec: Mapping[str, Any], counted: Tally, now: datetim
     else:
         wanted = _wanted_plain(plan, spec, counted, parallelism, now)
     occupied = len(counted.active) + (counted.terminating if spec.get("podReplacementPolicy") == "Failed" else 0)
-    room = max(0, parallelism - occupied)
-    plan.create = wanted[: min(room, BURST)]
+    free_slots = max(0, parallelism - occupied)
+    plan.create = wanted[: min(free_slots, BURST)]
 
 
 def _wanted_plain(

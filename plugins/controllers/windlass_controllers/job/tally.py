@@ -11,7 +11,7 @@ from typing import Any
 from windlass import Obj
 from windlass.apimachinery.meta import is_ready
 from windlass.objects import is_being_deleted
-from windlass_controllers.job.failures import FAIL_INDEX, FAIL_JOB, IGNORE, verdict
+from windlass_controllers.job.failures import FAIL_INDEX, FAIL_JOB, IGNORE, match_failure_policy
 from windlass_controllers.job.indexes import failures_of, format_indexes, index_of, parse_indexes
 from windlass_controllers.pods import is_active, phase_of
 
@@ -72,7 +72,7 @@ class Tally:
 
     def status_fields(self, *, indexed: bool, per_index: bool) -> Obj:
         """Return the counters of the status."""
-        made: Obj = {
+        counts: Obj = {
             "active": len(self.active),
             "ready": self.ready,
             "terminating": self.terminating,
@@ -84,12 +84,12 @@ class Tally:
             for name, uids in (("succeeded", self.uncounted_succeeded), ("failed", self.uncounted_failed))
             if uids
         }
-        made["uncountedTerminatedPods"] = uncounted
+        counts["uncountedTerminatedPods"] = uncounted
         if indexed:
-            made["completedIndexes"] = format_indexes(self.completed)
+            counts["completedIndexes"] = format_indexes(self.completed)
         if per_index:
-            made["failedIndexes"] = format_indexes(self.failed_indexes)
-        return made
+            counts["failedIndexes"] = format_indexes(self.failed_indexes)
+        return counts
 
 
 def tally(job: Mapping[str, Any], pods: Sequence[Obj]) -> Tally:
@@ -97,18 +97,18 @@ def tally(job: Mapping[str, Any], pods: Sequence[Obj]) -> Tally:
     spec, status = job["spec"], job.get("status") or {}
     indexed = spec.get("completionMode") == "Indexed"
     completions = int(spec.get("completions") or 0)
-    made = Tally(succeeded=int(status.get("succeeded") or 0), failed=int(status.get("failed") or 0))
+    counts = Tally(succeeded=int(status.get("succeeded") or 0), failed=int(status.get("failed") or 0))
     if indexed:
-        made.completed = parse_indexes(status.get("completedIndexes"), completions)
-        made.failed_indexes = parse_indexes(status.get("failedIndexes"), completions)
-    _settle_listed(made, status.get("uncountedTerminatedPods") or {}, pods)
+        counts.completed = parse_indexes(status.get("completedIndexes"), completions)
+        counts.failed_indexes = parse_indexes(status.get("failedIndexes"), completions)
+    _settle_listed(counts, status.get("uncountedTerminatedPods") or {}, pods)
     for pod in pods:
-        _take(made, job, pod, indexed=indexed)
-    made.failed_indexes = {index for index in made.failed_indexes - made.completed if index < completions}
-    return made
+        _take(counts, job, pod, indexed=indexed)
+    counts.failed_indexes = {index for index in counts.failed_indexes - counts.completed if index < completions}
+    return counts
 
 
-def within_bounds(job: Mapping[str, Any], counted: Tally, pods: Sequence[Obj]) -> Tally:
+def limit_uncounted(job: Mapping[str, Any], counted: Tally, pods: Sequence[Obj]) -> Tally:
     """Return the part of a tally that may be written now. Terminated pods beyond the limit wait for a later sync."""
     if len(counted.release) <= MAX_UNCOUNTED:
         return counted
@@ -119,71 +119,74 @@ def within_bounds(job: Mapping[str, Any], counted: Tally, pods: Sequence[Obj]) -
     return tally(job, [pod for pod in pods if pod["metadata"]["uid"] not in later])
 
 
-def _settle_listed(made: Tally, listed: Mapping[str, Any], pods: Sequence[Obj]) -> None:
+def _settle_listed(counts: Tally, listed: Mapping[str, Any], pods: Sequence[Obj]) -> None:
     """Count the listed pods that no longer have the finalizer. The others stay listed."""
     waiting = {pod["metadata"]["uid"] for pod in pods if is_tracked(pod)}
     for uid in listed.get("succeeded") or ():
         if uid in waiting:
-            made.uncounted_succeeded.add(uid)
+            counts.uncounted_succeeded.add(uid)
         else:
-            made.succeeded += 1
+            counts.succeeded += 1
     for uid in listed.get("failed") or ():
         if uid in waiting:
-            made.uncounted_failed.add(uid)
+            counts.uncounted_failed.add(uid)
         else:
-            made.failed += 1
+            counts.failed += 1
 
 
-def _take(made: Tally, job: Mapping[str, Any], pod: Obj, *, indexed: bool) -> None:
+def _take(counts: Tally, job: Mapping[str, Any], pod: Obj, *, indexed: bool) -> None:
     if is_active(pod):
-        made.active.append(pod)
-        made.ready += is_ready(pod)
+        counts.active.append(pod)
+        if is_ready(pod):
+            counts.ready += 1
         return
     if is_being_deleted(pod) and phase_of(pod) not in {"Succeeded", "Failed"}:
-        made.terminating += 1
+        counts.terminating += 1
     failed = has_failed(job, pod)
     was_withdrawn = is_being_deleted(pod) and not is_tracked(pod)
     if failed and not was_withdrawn:
-        _take_failure(made, job, pod, index_of(pod))
+        _take_failure(counts, job, pod, index_of(pod))
     if not is_tracked(pod):
         return
     if phase_of(pod) == "Succeeded":
-        _take_success(made, job, pod, indexed=indexed)
-        made.release.append(pod)
+        _take_success(counts, job, pod, indexed=indexed)
+        counts.release.append(pod)
     elif failed:
-        if verdict(job, pod).action != IGNORE:
-            made.uncounted_failed.add(pod["metadata"]["uid"])
-        made.release.append(pod)
+        if match_failure_policy(job, pod).action != IGNORE:
+            counts.uncounted_failed.add(pod["metadata"]["uid"])
+        counts.release.append(pod)
 
 
-def _take_success(made: Tally, job: Mapping[str, Any], pod: Obj, *, indexed: bool) -> None:
+def _take_success(counts: Tally, job: Mapping[str, Any], pod: Obj, *, indexed: bool) -> None:
     """List a success as uncounted. In an Indexed Job, a pod with an invalid or completed index is ignored."""
     uid, index = pod["metadata"]["uid"], index_of(pod)
-    if uid in made.uncounted_failed:  # it was deleted while it ran, and is listed as a failure
+    if uid in counts.uncounted_failed:  # it was deleted while it ran, and is listed as a failure
         return
     if not indexed:
-        made.uncounted_succeeded.add(uid)
+        counts.uncounted_succeeded.add(uid)
     elif index is not None and index < int(job["spec"].get("completions") or 0):
-        if index not in made.completed or uid in made.uncounted_succeeded:
-            made.uncounted_succeeded.add(uid)
-        made.completed.add(index)
+        if index not in counts.completed or uid in counts.uncounted_succeeded:
+            counts.uncounted_succeeded.add(uid)
+        counts.completed.add(index)
 
 
-def _take_failure(made: Tally, job: Mapping[str, Any], pod: Obj, index: int | None) -> None:
-    found = verdict(job, pod)
-    made.last_failure = max(made.last_failure, _ended_at(pod))
+def _take_failure(counts: Tally, job: Mapping[str, Any], pod: Obj, index: int | None) -> None:
+    found = match_failure_policy(job, pod)
+    counts.last_failure = max(counts.last_failure, _finished_at(pod))
     if found.action == FAIL_JOB:
-        made.job_failure = made.job_failure or found.message
+        counts.job_failure = counts.job_failure or found.message
     limit = job["spec"].get("backoffLimitPerIndex")
     if index is None or limit is None:
         return
-    count = failures_of(pod) + (found.action != IGNORE)
-    made.index_failures[index] = max(count, made.index_failures.get(index, 0))
+    count = failures_of(pod)
+    if found.action != IGNORE:
+        count += 1
+    counts.index_failures[index] = max(count, counts.index_failures.get(index, 0))
     if found.action == FAIL_INDEX or count > int(limit):
-        made.failed_indexes.add(index)
+        counts.failed_indexes.add(index)
 
 
-def _ended_at(pod: Mapping[str, Any]) -> str:
+def _finished_at(pod: Mapping[str, Any]) -> str:
     status, metadata = pod.get("status") or {}, pod["metadata"]
     ends = [
         str(entry["state"]["terminated"].get("finishedAt") or "")

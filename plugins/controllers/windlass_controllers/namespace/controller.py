@@ -17,7 +17,7 @@ from windlass.objects import normal_status
 from windlass.plugin.interfaces.controller import ControllerContext
 from windlass_controllers.batches import slow_start
 from windlass_controllers.keyed import KeyedController, delete_existing
-from windlass_controllers.namespace.plan import Emptying, finalized, needs_emptying, plan_status
+from windlass_controllers.namespace.plan import DeletionPass, finalized, needs_emptying, plan_status
 
 CHUNK = 100
 CONCURRENCY = 16
@@ -109,15 +109,15 @@ class NamespaceController(KeyedController):
         except NotFoundError:
             return False
 
-    async def _report(self, namespace: Obj, found: Emptying) -> Obj:
+    async def _report(self, namespace: Obj, found: DeletionPass) -> Obj:
         status = plan_status(namespace, found, rfc3339(self._clock.now()))
         if normal_status(namespace, status) == namespace.get("status"):
             return namespace
         return await self._client.update(NAMESPACES, {**namespace, "status": status}, subresource="status")
 
-    async def _empty(self, namespace: str) -> Emptying:
+    async def _empty(self, namespace: str) -> DeletionPass:
         discovery = await self._served.get()
-        found = Emptying(discovery_failures=discovery.failures)
+        found = DeletionPass(discovery_failures=discovery.failures)
         for item in filter(_is_content, discovery.resources):
             try:
                 await self._empty_resource(namespace, item, found)
@@ -128,7 +128,7 @@ class NamespaceController(KeyedController):
                 )
         return found
 
-    async def _empty_resource(self, namespace: str, item: DiscoveredResource, found: Emptying) -> None:
+    async def _empty_resource(self, namespace: str, item: DiscoveredResource, found: DeletionPass) -> None:
         """Delete a resource's objects in chunks, and record those that wait for finalizers or a grace period."""
         resource, whole = item.resource, "deletecollection" in item.verbs
         continue_, kept = "", 0

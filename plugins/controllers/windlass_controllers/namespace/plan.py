@@ -11,7 +11,7 @@ FINALIZER = "kubernetes"
 
 
 @dataclass(slots=True)
-class Emptying:
+class DeletionPass:
     """The result of one deletion pass. Remaining objects are counted by resource and by finalizer."""
 
     remaining: dict[str, int] = field(default_factory=dict)
@@ -46,7 +46,7 @@ def finalized(namespace: Mapping[str, Any]) -> Obj:
     return {**namespace, "spec": {**spec, "finalizers": kept}}
 
 
-def plan_status(namespace: Mapping[str, Any], found: Emptying, now: str) -> Obj:
+def plan_status(namespace: Mapping[str, Any], found: DeletionPass, now: str) -> Obj:
     """Return a status that explains why a namespace still exists."""
     conditions = (namespace.get("status") or {}).get("conditions")
     for condition in _conditions(found):
@@ -54,7 +54,7 @@ def plan_status(namespace: Mapping[str, Any], found: Emptying, now: str) -> Obj:
     return {**(namespace.get("status") or {}), "phase": "Terminating", "conditions": conditions}
 
 
-def _conditions(found: Emptying) -> list[Obj]:
+def _conditions(found: DeletionPass) -> list[Obj]:
     failures = "; ".join(f"{group}: {why}" for group, why in sorted(found.discovery_failures.items()))
     left = ", ".join(f"{name} has {count} resource instances" for name, count in sorted(found.remaining.items()))
     held = ", ".join(f"{name} in {count} resource instances" for name, count in sorted(found.finalizers.items()))
@@ -107,8 +107,8 @@ def _conditions(found: Emptying) -> list[Obj]:
     ]
 
 
-def _condition(kind: str, trouble: str, words: tuple[str, str, str, str]) -> Obj:
-    bad_reason, bad_prefix, good_reason, good_message = words
-    if trouble:
-        return {"type": kind, "status": "True", "reason": bad_reason, "message": bad_prefix + trouble}
+def _condition(kind: str, problem: str, texts: tuple[str, str, str, str]) -> Obj:
+    bad_reason, bad_prefix, good_reason, good_message = texts
+    if problem:
+        return {"type": kind, "status": "True", "reason": bad_reason, "message": bad_prefix + problem}
     return {"type": kind, "status": "False", "reason": good_reason, "message": good_message}

@@ -15,7 +15,7 @@ from windlass_controllers.endpointslice.writer import SliceWriter
 from windlass_controllers.keyed import KeyedController
 from windlass_controllers.networkpolicy.plan import PeerSelection, plan_policy
 
-POLICY_INDEX, REACH_INDEX, PEER_INDEX = "policy", "reach", "peer"
+POLICY_INDEX, NAMESPACE_INDEX, PEER_INDEX = "policy", "reach", "peer"
 ANYWHERE = "*"
 
 
@@ -27,7 +27,7 @@ def policy_of(one: Mapping[str, Any]) -> list[str]:
     return [f"{metadata['namespace']}/{owner['name']}" for owner in metadata.get("ownerReferences") or ()]
 
 
-def reach_of(policy: Mapping[str, Any]) -> set[str]:
+def peer_namespaces(policy: Mapping[str, Any]) -> set[str]:
     """Return the namespaces that a policy's peers can be in: its own, or `ANYWHERE`."""
     own = policy["metadata"]["namespace"]
     return {own if peer.namespace_selector is None else ANYWHERE for peer in all_pod_peers(policy)}
@@ -52,13 +52,13 @@ class NetworkPolicyController(KeyedController):
         self._pods = informers.informer(PODS)
         self._namespaces = informers.informer(NAMESPACES)
         self._slices = informers.informer(ENDPOINTSLICES)
-        self._policies.add_index(REACH_INDEX, reach_of)
+        self._policies.add_index(NAMESPACE_INDEX, peer_namespaces)
         self._policies.add_selector_index(PEER_INDEX, peer_selections)
         self._slices.add_index(POLICY_INDEX, policy_of)
         self._writer = SliceWriter(context.client, self._slices, context.clock)
         self.loop.feed(self._policies, own_key)
-        self.loop.feed(self._pods, self._speaking_of, among=self._policies)
-        self.loop.feed(self._namespaces, lambda _: self._looking_at_namespaces())
+        self.loop.feed(self._pods, self._policies_of_pod, among=self._policies)
+        self.loop.feed(self._namespaces, lambda _: self._policies_with_namespace_selectors())
         self.loop.feed(self._slices, policy_of)
 
     def _labels(self, names: Iterable[str]) -> dict[str, dict[str, str]]:
@@ -79,7 +79,7 @@ class NetworkPolicyController(KeyedController):
                 namespaces.add(pod["metadata"]["namespace"])
         return list(found.values()), namespaces
 
-    def _speaking_of(self, pod: Obj) -> list[str]:
+    def _policies_of_pod(self, pod: Obj) -> list[str]:
         """Return the policies that a pod is a peer of."""
         name = pod["metadata"]["namespace"]
         near = self._policies.selecting(PEER_INDEX, name, pod["metadata"].get("labels"))
@@ -88,14 +88,14 @@ class NetworkPolicyController(KeyedController):
             key
             for policy in near
             if any(
-                PeerSelection(peer, policy["metadata"]["namespace"], labels).takes(pod)
+                PeerSelection(peer, policy["metadata"]["namespace"], labels).selects(pod)
                 for peer in all_pod_peers(policy)
             )
             for key in own_key(policy)
         ]
 
-    def _looking_at_namespaces(self) -> list[str]:
-        return [key for policy in self._policies.by_index(REACH_INDEX, ANYWHERE) for key in own_key(policy)]
+    def _policies_with_namespace_selectors(self) -> list[str]:
+        return [key for policy in self._policies.by_index(NAMESPACE_INDEX, ANYWHERE) for key in own_key(policy)]
 
     async def reconcile(self, key: str) -> float | None:
         """Reconcile one policy's slices. The garbage collector removes those of a deleted policy."""

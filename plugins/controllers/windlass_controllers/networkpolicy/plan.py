@@ -25,7 +25,7 @@ class PeerSelection:
             selector = from_label_selector(peer.namespace_selector)
             self._namespaces = {name for name, labels in namespaces.items() if selector.matches(labels)}
 
-    def takes(self, pod: Mapping[str, Any]) -> bool:
+    def selects(self, pod: Mapping[str, Any]) -> bool:
         """Return whether a pod is selected. It must have its own address and must not have terminated."""
         metadata = pod["metadata"]
         return (
@@ -65,7 +65,7 @@ def plan_policy(
     for name, peer in sorted(peers.items()):
         selection = PeerSelection(peer, metadata["namespace"], namespaces)
         desired: dict[tuple[str, PortSet], list[Obj]] = {}
-        for pod in filter(selection.takes, known):
+        for pod in filter(selection.selects, known):
             for family in FAMILIES:
                 addresses = addresses_of(pod, family)
                 if addresses:

@@ -21,7 +21,7 @@ class NodeIpamController(KeyedController):
         super().__init__("nodeipam", context, workers=1)
         self._nodes = context.informers.informer(NODES)
         self._ranges = cluster_ranges(context.config.get("cluster_cidrs") or DEFAULT_CLUSTER_CIDRS)
-        self._given: dict[str, list[str]] = {}
+        self._allocated: dict[str, list[str]] = {}
         self._reported: dict[str, str] = {}
         """Each node's allocation problem, by name. It is reported once, and retried when a node is deleted."""
         self.loop.feed(self._nodes, own_key)
@@ -46,7 +46,7 @@ class NodeIpamController(KeyedController):
             else:
                 part.hold(name, cidrs)
         if new is None or cidrs:
-            self._given.pop(name, None)
+            self._allocated.pop(name, None)
         if new is None:
             self._reported.pop(name, None)
             for waiting in self._reported:
@@ -58,20 +58,20 @@ class NodeIpamController(KeyedController):
         if node is None or node["metadata"].get("deletionTimestamp"):
             return None
         if pod_cidrs(node):
-            self._record_event(node, self._clash(node))
+            self._record_event(node, self._overlap_problem(node))
             return None
         # An earlier write may have succeeded without appearing in the cache yet, so a retry must use the same range.
-        cidrs = self._given.get(name) or allocate_all(self._ranges, name)
+        cidrs = self._allocated.get(name) or allocate_all(self._ranges, name)
         if not cidrs:
             self._record_event(node, f"Node {name} status is now: CIDRNotAvailable")
             return None
-        self._given[name] = cidrs
+        self._allocated[name] = cidrs
         spec = {**(node.get("spec") or {}), "podCIDR": cidrs[0], "podCIDRs": cidrs}
         # If the node was deleted, that event frees the range.
         await update_existing(self._client, NODES, {**node, "spec": spec})
         return None
 
-    def _clash(self, node: Obj) -> str:
+    def _overlap_problem(self, node: Obj) -> str:
         """Return which node already uses addresses of a node's preset range, or '' if none does."""
         own, cidrs = node["metadata"]["name"], pod_cidrs(node)
         for name in sorted({name for part in self._ranges for name in part.neighbours(own)}):

@@ -49,8 +49,8 @@ class ClusterRange:
         part, self._next = self._next, (self._next + 1) % self._count
         self._owners[part] = {node}
         self._held.setdefault(node, set()).add(part)
-        make = type(self.network.network_address)
-        return f"{make(int(self.network.network_address) + part * self._size)}/{self._prefix}"
+        address_type = type(self.network.network_address)
+        return f"{address_type(int(self.network.network_address) + part * self._size)}/{self._prefix}"
 
     def _parts(self, cidr: str) -> Sequence[int]:
         found = _network(cidr)

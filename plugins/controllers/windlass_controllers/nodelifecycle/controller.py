@@ -23,8 +23,8 @@ from windlass_controllers.nodelifecycle.plan import (
     grace_period,
     needs_eviction,
     not_ready_pod,
-    plan_silence,
     plan_taints,
+    plan_unknown_conditions,
     ready_status,
 )
 
@@ -58,9 +58,9 @@ class NodeLifecycleController(KeyedController):
         self._limiter = EvictionLimiter()
         self._lookups.append(self._pods)
         self.loop.feed(self._nodes, lambda node: [node["metadata"]["name"]])
-        self.loop.feed(self._leases, self._note_lease)
+        self.loop.feed(self._leases, self._on_lease)
 
-    def _note_lease(self, lease: Obj) -> list[str]:
+    def _on_lease(self, lease: Obj) -> list[str]:
         name = lease["metadata"]["name"]
         node = self._nodes.get("", name) if lease["metadata"]["namespace"] == LEASE_NAMESPACE else None
         if node is None:
@@ -77,13 +77,13 @@ class NodeLifecycleController(KeyedController):
             self._heartbeats.pop(name, None)
             self._read.pop(name, None)
             return None
-        node = await self._mark_silence(node)
+        node = await self._check_heartbeat(node)
         if ready_status(node) != "True":
             await self._mark_pods(name)
         await self._set_taints(node)
         return CHECK_SECONDS
 
-    def _silent_seconds(self, node: Obj) -> float:
+    def _heartbeat_age_seconds(self, node: Obj) -> float:
         """Return the seconds since the Lease last changed, or the node's status if it has no Lease."""
         name, now = node["metadata"]["name"], self._clock.monotonic()
         lease = self._leases.get(LEASE_NAMESPACE, name)
@@ -111,9 +111,11 @@ class NodeLifecycleController(KeyedController):
             self._read[name] = (renewed, now)
         return now - self._read.get(name, ("", -math.inf))[1] <= grace_period(lease)
 
-    async def _mark_silence(self, node: Obj) -> Obj:
+    async def _check_heartbeat(self, node: Obj) -> Obj:
         grace_seconds = grace_period(self._leases.get(LEASE_NAMESPACE, node["metadata"]["name"]))
-        conditions = plan_silence(node, self._silent_seconds(node), rfc3339(self._clock.now()), grace_seconds)
+        conditions = plan_unknown_conditions(
+            node, self._heartbeat_age_seconds(node), rfc3339(self._clock.now()), grace_seconds
+        )
         if conditions is None or await self._is_renewed(node["metadata"]["name"]):
             return node
         was_ready = ready_status(node) == "True"
@@ -138,8 +140,8 @@ class NodeLifecycleController(KeyedController):
         may_evict, ready = False, self._nodes.count(READY_INDEX, "True")
         if needs_eviction(node):
             may_evict = self._limiter.may_evict(eviction_rate(len(self._nodes.keys), ready), self._clock.monotonic())
-        all_are_lost = ready_status(node) != "True" and not ready
-        taints = plan_taints(node, rfc3339(self._clock.now()), may_evict=may_evict, all_are_lost=all_are_lost)
+        all_nodes_down = ready_status(node) != "True" and not ready
+        taints = plan_taints(node, rfc3339(self._clock.now()), may_evict=may_evict, all_nodes_down=all_nodes_down)
         if taints is None:
             return
         spec = {**(node.get("spec") or {}), "taints": taints}

@@ -28,7 +28,7 @@ def grace_period(lease: Mapping[str, Any] | None) -> float:
     return float(((lease or {}).get("spec") or {}).get("leaseDurationSeconds") or GRACE_SECONDS)
 
 
-def plan_silence(
+def plan_unknown_conditions(
     node: Mapping[str, Any], silent_seconds: float, now: str, grace_seconds: float = GRACE_SECONDS
 ) -> list[Obj] | None:
     """Return the node's new conditions if its heartbeat has timed out, or None if nothing changes."""
@@ -40,12 +40,12 @@ def plan_silence(
         found = find_condition(before, kind)
         if found is not None and found.get("status") == "Unknown":
             continue
-        told = (
+        condition = (
             {"reason": "NodeStatusNeverUpdated", "message": "Kubelet never posted node status."}
             if found is None
             else {"reason": "NodeStatusUnknown", "message": "Kubelet stopped posting node status."}
         )
-        conditions = set_condition(conditions, {"type": kind, "status": "Unknown", **told}, now)
+        conditions = set_condition(conditions, {"type": kind, "status": "Unknown", **condition}, now)
     return conditions if conditions != before else None
 
 
@@ -55,16 +55,18 @@ def ready_status(node: Mapping[str, Any]) -> str:
     return str(condition["status"]) if condition is not None else "Unknown"
 
 
-def plan_taints(node: Mapping[str, Any], now: str, *, may_evict: bool, all_are_lost: bool = False) -> list[Obj] | None:
+def plan_taints(
+    node: Mapping[str, Any], now: str, *, may_evict: bool, all_nodes_down: bool = False
+) -> list[Obj] | None:
     """Return the node's new taints, or None if they are unchanged.
 
     This controller's taints follow the conditions and the cordon; others are kept. Without `may_evict`, no NoExecute
-    taint is added. `all_are_lost` means that no node is ready, which removes that taint from nodes that already have
+    taint is added. `all_nodes_down` means that no node is ready, which removes that taint from nodes that already have
     it.
     """
     spec = node.get("spec") or {}
     before = spec.get("taints") or []
-    wanted = _wanted(node, evicts=not all_are_lost and (may_evict or _has_evicting(node)))
+    wanted = _wanted(node, evicts=not all_nodes_down and (may_evict or _has_evicting(node)))
     kept = [taint for taint in before if not _is_ours(taint) or _id(taint) in wanted]
     present = {_id(taint) for taint in kept}
     added = [
@@ -155,5 +157,10 @@ def not_ready_pod(pod: Mapping[str, Any], now: str) -> list[Obj] | None:
     found = find_condition(before, "Ready")
     if found is None or found.get("status") != "True":
         return None
-    told = {"type": "Ready", "status": "False", "reason": "NodeNotReady", "message": "The node of the pod is not ready"}
-    return set_condition(before, told, now)
+    condition = {
+        "type": "Ready",
+        "status": "False",
+        "reason": "NodeNotReady",
+        "message": "The node of the pod is not ready",
+    }
+    return set_condition(before, condition, now)

@@ -32,13 +32,13 @@ from windlass_controllers.expectations import Expectations
 from windlass_controllers.keyed import KeyedController, update_existing
 from windlass_controllers.persistentvolume.placement import source_of_content
 from windlass_controllers.persistentvolume.plan import View, plan_claim, plan_volume
-from windlass_controllers.persistentvolume.steps import Step, Telling, class_key, phase_of
+from windlass_controllers.persistentvolume.steps import Step, StepEvent, class_key, phase_of
 
 CLAIM, VOLUME, WAITING = "claim:", "volume:", "waiting:"
 CLAIM_INDEX, WAITING_INDEX, COPY_INDEX, PROVISIONER_INDEX = "claim", "waiting", "copy", "maker"
 NO_CLASS_KEY = "no class"
 REPORT_AGAIN_SECONDS = 900.0
-REMEMBERED = 4096
+MAX_REPORTED = 4096
 ENQUEUE_COST, CANDIDATE_COST = 5, 10
 T = TypeVar("T")
 Args = TypeVarTuple("Args")
@@ -104,14 +104,14 @@ class PersistentVolumeBinder(KeyedController):
             PERSISTENTVOLUMECLAIMS: Expectations(self._claims, context.clock),
             PERSISTENTVOLUMES: Expectations(self._volumes, context.clock),
         }
-        self._reported: OrderedDict[str, tuple[Telling, float]] = OrderedDict()
+        self._reported: OrderedDict[str, tuple[StepEvent, float]] = OrderedDict()
         self._view = View(
             volume=_metered(lambda name: self._volumes.get("", name)),
             candidates=_metered(self._candidates),
             classes=_metered(self._classes.list),
             storage_class=_metered(lambda name: self._classes.get("", name)),
             node=_metered(lambda name: self._nodes.get("", name)),
-            makers=_metered(lambda provisioner: self._nodes.by_index(PROVISIONER_INDEX, provisioner)),
+            provisioner_nodes=_metered(lambda provisioner: self._nodes.by_index(PROVISIONER_INDEX, provisioner)),
             origin=_metered(self._origin),
             snapshot_content=_metered(self._snapshot_content),
         )
@@ -159,12 +159,12 @@ class PersistentVolumeBinder(KeyedController):
         if snapshot is None:
             return None
         uids = (None, "", snapshot["metadata"]["uid"])  # a manually created content may have no UID
-        its = (
+        contents = (
             one
             for one in self._contents.by_index(COPY_INDEX, key)
             if one["spec"]["volumeSnapshotRef"].get("uid") in uids
         )
-        return content_to_restore(its, (snapshot.get("status") or {}).get("boundVolumeSnapshotContentName", ""))
+        return content_to_restore(contents, (snapshot.get("status") or {}).get("boundVolumeSnapshotContentName", ""))
 
     def _origin(self, claim: Mapping[str, Any]) -> str | None:
         """Return the node that has a claim's data source. See `View`."""
@@ -229,23 +229,23 @@ class PersistentVolumeBinder(KeyedController):
             self._written[step.resource].wrote(key, written)
         if step.other:
             self.loop.queue.add(f"{CLAIM}{step.other}")
-        if step.telling is None:
+        if step.event is None:
             self._reported.pop(key, None)
             return None
-        self._record_event(key, obj, step.telling)
+        self._record_event(key, obj, step.event)
         return REPORT_AGAIN_SECONDS
 
-    def _record_event(self, key: str, obj: Obj, telling: Telling) -> None:
+    def _record_event(self, key: str, obj: Obj, event: StepEvent) -> None:
         """Record why an object waits, when the reason changes and periodically afterwards."""
         now = self._clock.monotonic()
         before = self._reported.get(key)
-        if before is not None and before[0] == telling and now - before[1] < REPORT_AGAIN_SECONDS:
+        if before is not None and before[0] == event and now - before[1] < REPORT_AGAIN_SECONDS:
             return
-        self._reported[key] = (telling, now)
+        self._reported[key] = (event, now)
         self._reported.move_to_end(key)
-        while len(self._reported) > REMEMBERED:
+        while len(self._reported) > MAX_REPORTED:
             self._reported.popitem(last=False)
-        self._recorder.event(obj, telling.type, telling.reason, telling.message)
+        self._recorder.event(obj, event.type, event.reason, event.message)
 
     def _forget(self, key: str) -> None:
         self._reported.pop(key, None)

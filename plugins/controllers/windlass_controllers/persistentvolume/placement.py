@@ -22,10 +22,10 @@ def choose_node(claim: ObjView, storage_class: ObjView, nodes: Iterable[ObjView]
     Ready nodes are preferred. A hash of the claim's UID breaks ties, which spreads claims and keeps each choice stable.
     """
     terms = storage_class.get("allowedTopologies") or ()
-    there = [node for node in nodes if _is_allowed(node["metadata"].get("labels") or {}, terms)]
+    candidates = [node for node in nodes if _is_allowed(node["metadata"].get("labels") or {}, terms)]
     uid = claim["metadata"]["uid"]
     chosen = min(
-        there, key=lambda node: (not _is_schedulable(node), _place(uid, node["metadata"]["name"])), default=None
+        candidates, key=lambda node: (not _is_schedulable(node), _place(uid, node["metadata"]["name"])), default=None
     )
     return "" if chosen is None else str(chosen["metadata"]["name"])
 

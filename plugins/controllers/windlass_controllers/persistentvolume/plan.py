@@ -36,7 +36,7 @@ from windlass_controllers.persistentvolume.placement import choose_node
 from windlass_controllers.persistentvolume.steps import (
     NOTHING,
     Step,
-    Telling,
+    StepEvent,
     bind,
     claim_phase,
     phase_of,
@@ -45,9 +45,9 @@ from windlass_controllers.persistentvolume.steps import (
 )
 
 BETA_PROVISIONER = "volume.beta.kubernetes.io/storage-provisioner"
-NO_CLASS = Telling("FailedBinding", "no persistent volumes available for this claim and no storage class is set")
-WAITS = Telling("WaitForFirstConsumer", "waiting for first consumer to be created before binding")
-NO_CONTENT = Telling(
+NO_CLASS = StepEvent("FailedBinding", "no persistent volumes available for this claim and no storage class is set")
+WAITS = StepEvent("WaitForFirstConsumer", "waiting for first consumer to be created before binding")
+NO_CONTENT = StepEvent(
     "ProvisioningFailed", "the claim or snapshot in dataSource is missing, not bound or not ready", "Warning"
 )
 NO_PLUGIN = f"no volume plugin matched name: {NO_PROVISIONER}"
@@ -57,7 +57,7 @@ NO_PLUGIN = f"no volume plugin matched name: {NO_PROVISIONER}"
 class View:
     """The lookups for planning a claim. `candidates` are the volumes of its class and those that name it.
 
-    `makers` are the nodes on which a provisioner creates volumes. An external provisioner has none. `origin` is the
+    `provisioner_nodes` are the nodes on which a provisioner creates volumes. An external provisioner has none. `origin` is the
     only node that has the claim's data source: '' for any node, None while the source is unavailable.
     `snapshot_content` is that source if it is a snapshot.
     """
@@ -67,7 +67,7 @@ class View:
     classes: Callable[[], Iterable[Obj]]
     storage_class: Callable[[str], Obj | None]
     node: Callable[[str], Obj | None]
-    makers: Callable[[str], Iterable[Obj]] = lambda _provisioner: ()
+    provisioner_nodes: Callable[[str], Iterable[Obj]] = lambda _provisioner: ()
     origin: Callable[[Mapping[str, Any]], str | None] = lambda _claim: ""
     snapshot_content: Callable[[Mapping[str, Any]], Obj | None] = lambda _claim: None
 
@@ -96,23 +96,23 @@ def _keep_bound(claim: Obj, view: View, now: str) -> Step:
 
 
 def _lost(claim: Obj, text: str, reason: str = "ClaimLost") -> Step:
-    return claim_phase(claim, "Lost", Telling(reason, text, "Warning"))
+    return claim_phase(claim, "Lost", StepEvent(reason, text, "Warning"))
 
 
 def _bind_named(claim: Obj, name: str, view: View, now: str) -> Step:
     """Bind a claim to the volume that it names, once that exists and has no other claim."""
     volume = view.volume(name)
     if volume is None:
-        return claim_phase(claim, "Pending", Telling("FailedBinding", f'volume "{name}" not found.'))
+        return claim_phase(claim, "Pending", StepEvent("FailedBinding", f'volume "{name}" not found.'))
     if claim_ref(volume):
         if is_claimed_by(volume, claim):
             return bind(claim, volume, now)
-        taken = Telling("FailedBinding", f'volume "{name}" already bound to a different claim.', "Warning")
+        taken = StepEvent("FailedBinding", f'volume "{name}" already bound to a different claim.', "Warning")
         return claim_phase(claim, "Pending", taken)
     why = mismatch(claim, volume) or ("volume is being deleted" if is_being_deleted(volume) else "")
     if why:
         text = f'Cannot bind to requested volume "{name}": {why}'
-        return claim_phase(claim, "Pending", Telling("VolumeMismatch", text, "Warning"))
+        return claim_phase(claim, "Pending", StepEvent("VolumeMismatch", text, "Warning"))
     return bind(claim, volume, now)
 
 
@@ -140,32 +140,32 @@ def _find(claim: Obj, view: View, now: str) -> Step:
 def _request_provisioning(claim: Obj, name: str, storage_class: Obj | None, view: View) -> Step:
     if storage_class is None:
         text = f'storageclass.storage.k8s.io "{name}" not found'
-        return claim_phase(claim, "Pending", Telling("ProvisioningFailed", text, "Warning"))
+        return claim_phase(claim, "Pending", StepEvent("ProvisioningFailed", text, "Warning"))
     provisioner = storage_class["provisioner"]
     if provisioner == NO_PROVISIONER:
-        return claim_phase(claim, "Pending", Telling("ProvisioningFailed", NO_PLUGIN, "Warning"))
+        return claim_phase(claim, "Pending", StepEvent("ProvisioningFailed", NO_PLUGIN, "Warning"))
     origin = view.origin(claim)
     if origin is None:
         if RESTORED_CONTENT in annotations(claim):  # or the node would restore an earlier snapshot of that name
-            return Step(PERSISTENTVOLUMECLAIMS, with_annotations(claim, {RESTORED_CONTENT: None}), telling=NO_CONTENT)
+            return Step(PERSISTENTVOLUMECLAIMS, with_annotations(claim, {RESTORED_CONTENT: None}), event=NO_CONTENT)
         return claim_phase(claim, "Pending", NO_CONTENT)
     selected = annotations(claim).get(SELECTED_NODE)
     if origin or not selected:
-        node = origin or choose_node(claim, storage_class, view.makers(provisioner))
+        node = origin or choose_node(claim, storage_class, view.provisioner_nodes(provisioner))
         if node and node != selected:
             return Step(PERSISTENTVOLUMECLAIMS, with_annotations(claim, {SELECTED_NODE: node}))
-    telling = Telling(
+    event = StepEvent(
         "ExternalProvisioning",
         f"Waiting for a volume to be created either by the external provisioner '{provisioner}' or manually by the "
         "system administrator. If volume creation is delayed, please verify that the provisioner is running and "
         "correctly registered.",
     )
-    asked = {STORAGE_PROVISIONER: provisioner, BETA_PROVISIONER: provisioner}
+    requested = {STORAGE_PROVISIONER: provisioner, BETA_PROVISIONER: provisioner}
     if content := view.snapshot_content(claim):
-        asked[RESTORED_CONTENT] = content["metadata"]["name"]
-    if any(annotations(claim).get(key) != value for key, value in asked.items()):
-        return Step(PERSISTENTVOLUMECLAIMS, with_annotations(claim, asked), telling=telling)
-    return claim_phase(claim, "Pending", telling)
+        requested[RESTORED_CONTENT] = content["metadata"]["name"]
+    if any(annotations(claim).get(key) != value for key, value in requested.items()):
+        return Step(PERSISTENTVOLUMECLAIMS, with_annotations(claim, requested), event=event)
+    return claim_phase(claim, "Pending", event)
 
 
 def plan_volume(volume: Obj, claim: Mapping[str, Any] | None, now: str) -> Step:
@@ -189,8 +189,8 @@ def _phase(volume: Obj, phase: str, now: str) -> Step:
 
 def _unbind(volume: Obj, now: str) -> Step:
     """Unbind a volume whose claim is bound to another volume."""
-    made_for_it = PROVISIONED_BY in annotations(volume)
-    if made_for_it and volume["spec"].get("persistentVolumeReclaimPolicy") == "Delete":
+    is_provisioned = PROVISIONED_BY in annotations(volume)
+    if is_provisioned and volume["spec"].get("persistentVolumeReclaimPolicy") == "Delete":
         return _release(volume, now)
     if BOUND_BY_CONTROLLER in annotations(volume):
         spec = {key: value for key, value in volume["spec"].items() if key != "claimRef"}
@@ -207,10 +207,10 @@ def _release(volume: Obj, now: str) -> Step:
     if phase == "Failed" or policy == "Retain" or is_being_deleted(volume):
         return NOTHING
     if policy == "Recycle":
-        failure = Telling("VolumeFailedRecycle", "No recycler plugin found for the volume!", "Warning")
+        failure = StepEvent("VolumeFailedRecycle", "No recycler plugin found for the volume!", "Warning")
         return volume_phase(volume, "Failed", now, failure)
     if PROVISIONED_BY in annotations(volume) or volume["spec"].get("csi"):
         return NOTHING  # the driver deletes the data, and then the object
     name = volume["metadata"]["name"]
     text = f'error getting deleter volume plugin for volume "{name}": no deletable volume plugin matched'
-    return volume_phase(volume, "Failed", now, Telling("VolumeFailedDelete", text, "Warning"))
+    return volume_phase(volume, "Failed", now, StepEvent("VolumeFailedDelete", text, "Warning"))

@@ -22,7 +22,7 @@ from windlass.objects.volumes import (
 
 
 @dataclass(frozen=True, slots=True)
-class Telling:
+class StepEvent:
     """An Event to record for the step's object."""
 
     reason: str
@@ -32,12 +32,12 @@ class Telling:
 
 @dataclass(frozen=True, slots=True)
 class Step:
-    """One step: write `obj` unless it is None, record the event `telling`, and enqueue the claim `other`."""
+    """One step: write `obj` unless it is None, record the event `event`, and enqueue the claim `other`."""
 
     resource: Resource = PERSISTENTVOLUMECLAIMS
     obj: Obj | None = None
     subresource: str = ""
-    telling: Telling | None = None
+    event: StepEvent | None = None
     other: str = ""
 
 
@@ -77,13 +77,13 @@ def _bind_claim(claim: Obj, volume: Obj) -> Step:
     return NOTHING if wanted == status else Step(PERSISTENTVOLUMECLAIMS, {**claim, "status": wanted}, "status")
 
 
-def claim_phase(claim: Obj, phase: str, telling: Telling | None = None) -> Step:
+def claim_phase(claim: Obj, phase: str, event: StepEvent | None = None) -> Step:
     """Set the phase of a claim that has no volume."""
     status = claim.get("status") or {}
-    gone = ("accessModes", "capacity", "phase")
-    wanted = {"phase": phase, **{key: value for key, value in status.items() if key not in gone}}
+    dropped = ("accessModes", "capacity", "phase")
+    wanted = {"phase": phase, **{key: value for key, value in status.items() if key not in dropped}}
     written = None if wanted == status else {**claim, "status": wanted}
-    return Step(PERSISTENTVOLUMECLAIMS, written, "status", telling)
+    return Step(PERSISTENTVOLUMECLAIMS, written, "status", event)
 
 
 def phase_of(obj: Mapping[str, Any]) -> str:
@@ -91,7 +91,7 @@ def phase_of(obj: Mapping[str, Any]) -> str:
     return str((obj.get("status") or {}).get("phase") or "")
 
 
-def volume_phase(volume: Obj, phase: str, now: str, failure: Telling | None = None) -> Step:
+def volume_phase(volume: Obj, phase: str, now: str, failure: StepEvent | None = None) -> Step:
     """Set a volume's phase, with the failure that caused it, if any."""
     status: Obj = {"phase": phase, "lastPhaseTransitionTime": now}
     if failure is not None:

@@ -50,7 +50,7 @@ class PodGcController(KeyedController):
         self._max_ended = int(context.config.get("max_terminated_pods") or DEFAULT_MAX_TERMINATED_PODS)
         self._missing: dict[str, float] = {}
         self.loop.feed(self._nodes, self._pods_of)
-        self.loop.feed(self._pods, self._note_pod)
+        self.loop.feed(self._pods, self._on_pod)
 
     async def run(self) -> None:
         """Collect pods until cancelled."""
@@ -59,20 +59,20 @@ class PodGcController(KeyedController):
 
     def _pods_of(self, node: Obj) -> list[str]:
         name = node["metadata"]["name"]
-        there = self._nodes.get("", name)
-        if there is not None:
+        existing = self._nodes.get("", name)
+        if existing is not None:
             self._missing.pop(name, None)
-            if not is_out_of_service(there):
+            if not is_out_of_service(existing):
                 return []
         return [key for pod in self._pods.by_index(NODE_INDEX, name) for key in own_key(pod)]
 
-    def _note_pod(self, pod: Obj) -> list[str]:
+    def _on_pod(self, pod: Obj) -> list[str]:
         """Enqueue the rare pod that is terminating or whose node is missing. Forget a node with its last pod."""
         name = pod["spec"].get("nodeName")
         if name in self._missing and not self._pods.count(NODE_INDEX, name):
             del self._missing[name]
-        is_homeless = bool(name) and self._nodes.get("", name) is None
-        return own_key(pod) if is_homeless or is_being_deleted(pod) or is_half_collected(pod) else []
+        is_node_missing = bool(name) and self._nodes.get("", name) is None
+        return own_key(pod) if is_node_missing or is_being_deleted(pod) or is_half_collected(pod) else []
 
     async def reconcile(self, key: str) -> float | None:
         """Delete one abandoned pod, or the oldest terminated pods."""

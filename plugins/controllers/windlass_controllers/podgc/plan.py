@@ -25,8 +25,8 @@ def is_stuck_unscheduled(pod: Mapping[str, Any]) -> bool:
 
 def is_half_collected(pod: Mapping[str, Any]) -> bool:
     """Return whether this controller marked the pod as collected, but exited or failed before deleting it."""
-    told = find_condition((pod.get("status") or {}).get("conditions"), "DisruptionTarget") or {}
-    return told.get("reason") == COLLECTED and not pod["metadata"].get("deletionTimestamp")
+    condition = find_condition((pod.get("status") or {}).get("conditions"), "DisruptionTarget") or {}
+    return condition.get("reason") == COLLECTED and not pod["metadata"].get("deletionTimestamp")
 
 
 def failed_status(pod: Mapping[str, Any], now: str, why: str = "node no longer exists") -> Obj:
@@ -34,8 +34,8 @@ def failed_status(pod: Mapping[str, Any], now: str, why: str = "node no longer e
     status = pod.get("status") or {}
     if status.get("phase") in {"Succeeded", "Failed"}:
         return dict(status)
-    told = {"type": "DisruptionTarget", "status": "True", "reason": COLLECTED, "message": f"PodGC: {why}"}
-    return {**status, "phase": "Failed", "conditions": set_condition(status.get("conditions"), told, now)}
+    condition = {"type": "DisruptionTarget", "status": "True", "reason": COLLECTED, "message": f"PodGC: {why}"}
+    return {**status, "phase": "Failed", "conditions": set_condition(status.get("conditions"), condition, now)}
 
 
 def beyond(ended: Sequence[Obj], limit: int) -> list[Obj]:

@@ -116,12 +116,12 @@ def plan_status(
     }
     conditions = remove_condition(before.get("conditions"), "ReplicaFailure")
     if failure is not None:
-        told = {"type": "ReplicaFailure", "status": "True", "reason": failure[0], "message": failure[1]}
+        condition = {"type": "ReplicaFailure", "status": "True", "reason": failure[0], "message": failure[1]}
         known = find_condition(before.get("conditions"), "ReplicaFailure")
         if known is not None and known.get("reason") == failure[0]:
             # Keep the first message. Each error names another pod, and writing it would trigger another attempt.
-            told["message"] = known.get("message") or ""
-        conditions = set_condition(before.get("conditions"), told, rfc3339(now))
+            condition["message"] = known.get("message") or ""
+        conditions = set_condition(before.get("conditions"), condition, rfc3339(now))
     if conditions:
         status["conditions"] = conditions
     return status, min((wait for wait in waits if wait), default=None)

@@ -16,7 +16,7 @@ from windlass.plugin.interfaces.controller import ControllerContext
 from windlass_controllers.batches import MANY_OBJECTS
 from windlass_controllers.keyed import KeyedController, update_existing
 from windlass_controllers.ownership import gather_seconds
-from windlass_controllers.resourcequota.monitors import GONE, Monitors
+from windlass_controllers.resourcequota.monitors import DECREASED, Monitors
 
 SOON_SECONDS = 1.0
 """How long charges are batched before they are checked. Each one updates the quota."""
@@ -44,11 +44,11 @@ class ResourceQuotaController(KeyedController):
             self.loop.queue.add_after(key, SOON_SECONDS)
         return []
 
-    def _use_changed(self, namespace: str, what: str) -> None:
+    def _use_changed(self, namespace: str, change: str) -> None:
         for quota in self._quotas.list(namespace):
             for key in own_key(quota):
                 self.loop.queue.add_after(
-                    key, gather_seconds(self._sizes.get(key, 0)) if what == GONE else SOON_SECONDS
+                    key, gather_seconds(self._sizes.get(key, 0)) if change == DECREASED else SOON_SECONDS
                 )
 
     async def reconcile(self, key: str) -> float | None:
@@ -71,8 +71,13 @@ class ResourceQuotaController(KeyedController):
 
     async def _recount(self, key: str, quota: Obj, informers: Mapping[Sort, Informer]) -> Obj:
         # Charges and usage are checked against one snapshot: a charge may be dropped only if its object is counted.
-        listed = {sort: informer.list(quota["metadata"]["namespace"]) for sort, informer in informers.items()}
+        listed = {
+            resource_key: informer.list(quota["metadata"]["namespace"]) for resource_key, informer in informers.items()
+        }
         settled = await self._monitors.settled(pending_charges(quota), listed)
         size = self._sizes[key] = sum(map(len, listed.values()))
-        usages = {sort: await self._monitors.usages(quota, sort, objects) for sort, objects in listed.items()}
+        usages = {
+            resource_key: await self._monitors.usages(quota, resource_key, objects)
+            for resource_key, objects in listed.items()
+        }
         return await offload(recount, quota, usages, lambda one: one.key in settled, when=size > MANY_OBJECTS)

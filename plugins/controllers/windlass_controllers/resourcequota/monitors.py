@@ -9,13 +9,13 @@ from windlass.client import Client, Informer, InformerFactory, ServedResources
 from windlass.objects.quota import DETAILED, Pending, Sort, concerned, counts, usage_of
 
 Notify = Callable[[str, str], None]
-REMEMBERED = 10_000
+MAX_DELETED_UIDS = 10_000
 USAGE_COST, LOOKUP_COST = 10, 2
-GONE, CAME = "gone", "came"
+DECREASED, INCREASED = "gone", "came"
 
 
 class Monitors:
-    """Calls `notify(namespace, what)` when a namespace's usage may have fallen (`GONE`) or risen (`CAME`)."""
+    """Calls `notify(namespace, change)` when a namespace's usage may have fallen (`DECREASED`) or risen (`INCREASED`)."""
 
     def __init__(self, client: Client, informers: InformerFactory, clock: Clock, notify: Notify) -> None:
         self._informers, self._clock, self._notify = informers, clock, notify
@@ -23,7 +23,7 @@ class Monitors:
         self._stops: dict[Sort, Callable[[], None]] = {}
         self._kinds = ServedResources(client, informers, clock)
         self._usages: dict[str, tuple[str, dict[str, str]]] = {}
-        self._gone: OrderedDict[str, None] = OrderedDict()
+        self._deleted: OrderedDict[str, None] = OrderedDict()
 
     async def follow(self, names: Iterable[str]) -> dict[Sort, Informer]:
         """Return the informers of all served resources that these quota names count."""
@@ -31,9 +31,9 @@ class Monitors:
         served = await self._served()
         self._release_unserved(served)
         for resource in served:
-            sort = (resource.group, resource.plural)
-            if concerned(names, sort):
-                found[sort] = self._watched.get(sort) or self._watch(sort, resource)
+            resource_key = (resource.group, resource.plural)
+            if concerned(names, resource_key):
+                found[resource_key] = self._watched.get(resource_key) or self._watch(resource_key, resource)
         return found
 
     async def _served(self) -> list[Resource]:
@@ -42,61 +42,63 @@ class Monitors:
 
     def _release_unserved(self, served: Sequence[Resource]) -> None:
         """Stop the informers of removed resources, once they have reported the deletion of all their objects."""
-        for sort in self._watched.keys() - {(resource.group, resource.plural) for resource in served}:
-            if not self._watched[sort].keys:
-                self._stops.pop(sort)()
-                self._informers.release(self._watched.pop(sort))
+        for resource_key in self._watched.keys() - {(resource.group, resource.plural) for resource in served}:
+            if not self._watched[resource_key].keys:
+                self._stops.pop(resource_key)()
+                self._informers.release(self._watched.pop(resource_key))
 
-    def _watch(self, sort: Sort, resource: Resource) -> Informer:
-        informer = self._informers.informer(resource, metadata_only=sort not in DETAILED)
-        self._watched[sort] = informer
+    def _watch(self, resource_key: Sort, resource: Resource) -> Informer:
+        informer = self._informers.informer(resource, metadata_only=resource_key not in DETAILED)
+        self._watched[resource_key] = informer
 
         def note(_type: str, old: Obj | None, new: Obj | None) -> None:
-            self._note(sort, old, new)
+            self._note(resource_key, old, new)
 
-        self._stops[sort] = informer.on_event(note)
+        self._stops[resource_key] = informer.on_event(note)
         return informer
 
-    def _note(self, sort: Sort, old: Obj | None, new: Obj | None) -> None:
+    def _note(self, resource_key: Sort, old: Obj | None, new: Obj | None) -> None:
         changed = new or old or {}
         metadata = changed["metadata"]
         if new is None:
             self._usages.pop(metadata["uid"], None)
-            self._gone[metadata["uid"]] = None
-            while len(self._gone) > REMEMBERED:
-                self._gone.popitem(last=False)
-            self._notify(metadata["namespace"], GONE)
+            self._deleted[metadata["uid"]] = None
+            while len(self._deleted) > MAX_DELETED_UIDS:
+                self._deleted.popitem(last=False)
+            self._notify(metadata["namespace"], DECREASED)
         elif old is None:
-            self._notify(metadata["namespace"], CAME)
-        elif sort in DETAILED and self._usage(sort, old) != self._usage(sort, new):
-            self._notify(metadata["namespace"], GONE)
+            self._notify(metadata["namespace"], INCREASED)
+        elif resource_key in DETAILED and self._usage(resource_key, old) != self._usage(resource_key, new):
+            self._notify(metadata["namespace"], DECREASED)
 
-    async def usages(self, quota: Obj, sort: Sort, objects: Sequence[Obj]) -> list[dict[str, str]]:
+    async def usages(self, quota: Obj, resource_key: Sort, objects: Sequence[Obj]) -> list[dict[str, str]]:
         """Return the usage of each object that the quota counts."""
         spec = quota.get("spec") or {}
         parts = slices(objects, USAGE_COST)
-        return [self._usage(sort, obj) async for part in parts for obj in part if counts(spec, sort, obj)]
+        return [
+            self._usage(resource_key, obj) async for part in parts for obj in part if counts(spec, resource_key, obj)
+        ]
 
-    def _usage(self, sort: Sort, obj: Obj) -> dict[str, str]:
+    def _usage(self, resource_key: Sort, obj: Obj) -> dict[str, str]:
         metadata = obj["metadata"]
         uid, version = metadata["uid"], metadata["resourceVersion"]
         known = self._usages.get(uid)
         if known is not None and known[0] == version:
             return known[1]
-        usage = usage_of(sort, obj, self._clock.now())
-        if not metadata.get("deletionTimestamp") and uid not in self._gone:  # a terminating pod's usage expires
+        usage = usage_of(resource_key, obj, self._clock.now())
+        if not metadata.get("deletionTimestamp") and uid not in self._deleted:  # a terminating pod's usage expires
             self._usages[uid] = (version, usage)
         return usage
 
     async def settled(self, charges: Sequence[Pending], listed: Mapping[Sort, Sequence[Obj]]) -> set[str]:
         """Return the keys of the charges whose write is in `listed`, or whose object was deleted, or that have expired."""
         uids, revisions, now = {one.uid for one in charges}, {}, self._clock.now()
-        for sort in {one.sort for one in charges}:
-            async for obj in each(listed.get(sort, ()), LOOKUP_COST):
+        for resource_key in {one.sort for one in charges}:
+            async for obj in each(listed.get(resource_key, ()), LOOKUP_COST):
                 if (uid := obj["metadata"]["uid"]) in uids:
                     revisions[uid] = int(obj["metadata"]["resourceVersion"])
         return {
             one.key
             for one in charges
-            if revisions.get(one.uid, -1) > one.after or one.uid in self._gone or one.is_over(now)
+            if revisions.get(one.uid, -1) > one.after or one.uid in self._deleted or one.is_over(now)
         }

@@ -10,7 +10,7 @@ from windlass.plugin.interfaces.controller import ControllerContext
 from windlass_controllers.batches import POD_COST
 from windlass_controllers.keyed import update_existing
 from windlass_controllers.pods import phase_of
-from windlass_controllers.statefulset.claims import goes_with_a_former_pod, wanted_claims, wanted_owners
+from windlass_controllers.statefulset.claims import is_owned_by_former_pod, wanted_claims, wanted_owners
 from windlass_controllers.statefulset.identity import claim_templates, ordinal_of, pod_name
 
 
@@ -25,11 +25,11 @@ class ClaimWriter:
         """Create the missing claims of an existing or planned pod. On failure, records an event and raises ApiError."""
         for claim in wanted_claims(stateful_set, ordinal):
             metadata = claim["metadata"]
-            there = self.informer.get(metadata["namespace"], metadata["name"])
-            if there is None:
+            existing = self.informer.get(metadata["namespace"], metadata["name"])
+            if existing is None:
                 await self._create(stateful_set, claim, ordinal)
-            elif is_being_deleted(there) or (
-                pod is None and goes_with_a_former_pod(there, pod_name(stateful_set, ordinal))
+            elif is_being_deleted(existing) or (
+                pod is None and is_owned_by_former_pod(existing, pod_name(stateful_set, ordinal))
             ):
                 # A pod that used this claim now would lose it at its next restart.
                 error = ConflictError(f"pvc {metadata['name']} is being deleted")

@@ -41,7 +41,7 @@ def _policy(stateful_set: Mapping[str, Any], moment: str) -> str:
     return str(policy.get(moment) or "Retain")
 
 
-def goes_with_a_former_pod(claim: Mapping[str, Any], name: str) -> bool:
+def is_owned_by_former_pod(claim: Mapping[str, Any], name: str) -> bool:
     """Return whether a claim is owned by a deleted pod of that name, and so is about to be garbage collected."""
     owners = claim["metadata"].get("ownerReferences") or ()
     return any(owner.get("kind") == "Pod" and owner.get("name") == name for owner in owners)

@@ -81,11 +81,11 @@ class StatefulSetController(WorkloadController):
         async def create(step: tuple[int, Obj]) -> None:
             created.append(await self._create(key, stateful_set, *step))
 
-        refused = await slow_start(
+        delete_error = await slow_start(
             plan.delete, lambda pod: self._writer.delete(key, stateful_set, pod), first=max(1, len(plan.delete))
         )
-        made = await slow_start(plan.create, create)
-        return made or refused
+        create_error = await slow_start(plan.create, create)
+        return create_error or delete_error
 
     async def _relabel(self, key: str, stateful_set: Obj, pods: list[Obj], deleted: list[Obj]) -> None:
         """Give pods that an older release labelled with a hash their revision's name. They keep running."""

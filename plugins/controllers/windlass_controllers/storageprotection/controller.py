@@ -48,12 +48,12 @@ class ClaimProtection(KeyedController):
         finalizers = wanted_finalizers(claim, CLAIM_FINALIZER, used=used)
         if finalizers is None:
             return None
-        if CLAIM_FINALIZER not in finalizers and await self._is_used_after_all(claim):
+        if CLAIM_FINALIZER not in finalizers and await self._is_used_live(claim):
             return 1.0
         await _write(self._client, PERSISTENTVOLUMECLAIMS, claim, finalizers)
         return None
 
-    async def _is_used_after_all(self, claim: Obj) -> bool:
+    async def _is_used_live(self, claim: Obj) -> bool:
         """Query the API server, because the cache may not show a newly bound pod yet."""
         async for page in list_pages(self._client, PODS, claim["metadata"]["namespace"]):
             if is_used(claim, page["items"]):

@@ -27,10 +27,10 @@ class TaintEvictionController(KeyedController):
         self._pods.add_index(NODE_INDEX, node_index)
         self._seen: dict[str, dict[tuple[str, str], datetime]] = {}
         self._waiting: set[str] = set()
-        self.loop.feed(self._nodes, self._note_node)
-        self.loop.feed(self._pods, self._note_pod)
+        self.loop.feed(self._nodes, self._on_node)
+        self.loop.feed(self._pods, self._on_pod)
 
-    def _note_node(self, node: Obj) -> list[str]:
+    def _on_node(self, node: Obj) -> list[str]:
         """Record when the node's taints appeared, and enqueue its pods if it has or had any."""
         name = node["metadata"]["name"]
         current = self._nodes.get("", name)
@@ -44,7 +44,7 @@ class TaintEvictionController(KeyedController):
             del self._seen[name]
         return [key for pod in self._pods.by_index(NODE_INDEX, name) for key in own_key(pod)]
 
-    def _note_pod(self, pod: Obj) -> list[str]:
+    def _on_pod(self, pod: Obj) -> list[str]:
         """Enqueue a pod whose node has such taints, or whose eviction was scheduled."""
         if pod["spec"].get("nodeName") in self._seen:
             return own_key(pod)

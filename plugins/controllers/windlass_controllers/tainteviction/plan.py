@@ -27,10 +27,10 @@ def plan_eviction(
 def disruption_status(pod: Mapping[str, Any], now: datetime) -> Obj:
     """Return the pod's status with a condition that explains its deletion."""
     status = pod.get("status") or {}
-    told = {
+    condition = {
         "type": "DisruptionTarget",
         "status": "True",
         "reason": "DeletionByTaintManager",
         "message": "Taint manager: deleting due to NoExecute taint",
     }
-    return {**status, "conditions": set_condition(status.get("conditions"), told, rfc3339(now))}
+    return {**status, "conditions": set_condition(status.get("conditions"), condition, rfc3339(now))}

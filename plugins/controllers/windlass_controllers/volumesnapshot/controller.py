@@ -18,9 +18,9 @@ from windlass_controllers.keyed import KeyedController
 from windlass_controllers.volumesnapshot.plan import (
     NoSnapshotError,
     content_name,
-    is_left_over,
+    is_orphaned_content,
+    mirrored_status,
     new_content,
-    shown_status,
 )
 
 CONTENT = "content:"
@@ -75,7 +75,7 @@ class VolumeSnapshotController(KeyedController):
         if snapshot is None or snapshot["metadata"].get("deletionTimestamp"):
             return None
         try:
-            await self._show(snapshot, await self._status(snapshot))
+            await self._write_status(snapshot, await self._status(snapshot))
         except NoSnapshotError as error:
             await self._report_failure(snapshot, f"Failed to create snapshot content with error {error}")
             return AGAIN_SECONDS
@@ -84,10 +84,10 @@ class VolumeSnapshotController(KeyedController):
     async def _status(self, snapshot: Obj) -> Obj:
         content = self._contents.get("", content_name(snapshot))
         if content is None:
-            content = await self._make_content(snapshot)
-        return shown_status(snapshot, content)
+            content = await self._create_content(snapshot)
+        return mirrored_status(snapshot, content)
 
-    async def _make_content(self, snapshot: Obj) -> Obj:
+    async def _create_content(self, snapshot: Obj) -> Obj:
         source = snapshot["spec"]["source"]
         if source.get("volumeSnapshotContentName"):
             raise NoSnapshotError(f"VolumeSnapshotContent {source['volumeSnapshotContentName']} not found")
@@ -95,15 +95,15 @@ class VolumeSnapshotController(KeyedController):
         volume = self._volumes.get("", claim["spec"].get("volumeName") or "") if claim else None
         wanted = new_content(snapshot, claim, volume, self._classes.list())
         try:
-            made: Obj = await self._client.create(VOLUMESNAPSHOTCONTENTS, wanted)
+            stored: Obj = await self._client.create(VOLUMESNAPSHOTCONTENTS, wanted)
         except AlreadyExistsError:
             return await self._client.get(VOLUMESNAPSHOTCONTENTS, wanted["metadata"]["name"])
         metadata = snapshot["metadata"]
         text = f"Waiting for a snapshot {metadata['namespace']}/{metadata['name']} to be created by the CSI driver."
         self._recorder.event(snapshot, "Normal", "CreatingSnapshot", text)
-        return made
+        return stored
 
-    async def _show(self, snapshot: Obj, status: Obj) -> None:
+    async def _write_status(self, snapshot: Obj, status: Obj) -> None:
         before = snapshot.get("status") or {}
         if status == before:
             return
@@ -129,7 +129,7 @@ class VolumeSnapshotController(KeyedController):
             return
         reference, metadata = content["spec"]["volumeSnapshotRef"], content["metadata"]
         snapshot = self._snapshots.get(reference["namespace"], reference["name"])
-        if is_left_over(content, snapshot) and await self._is_gone(reference):
+        if is_orphaned_content(content, snapshot) and await self._is_deleted(reference):
             await self._client.delete(VOLUMESNAPSHOTCONTENTS, name, uid=metadata["uid"])
         elif metadata.get("deletionTimestamp") and not annotations(content).get(MADE_BY_NODE):
             # A third-party driver stores the copy, and has its own finalizers.
@@ -139,7 +139,7 @@ class VolumeSnapshotController(KeyedController):
                     VOLUMESNAPSHOTCONTENTS, {**content, "metadata": {**metadata, "finalizers": kept}}
                 )
 
-    async def _is_gone(self, reference: Obj) -> bool:
+    async def _is_deleted(self, reference: Obj) -> bool:
         """Query the API server, because the cache may be older than the snapshot."""
         try:
             found = await self._client.get(VOLUMESNAPSHOTS, reference["name"], reference["namespace"])

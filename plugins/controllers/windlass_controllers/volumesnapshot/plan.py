@@ -28,18 +28,18 @@ def content_name(snapshot: Mapping[str, Any]) -> str:
 def choose_class(snapshot: Mapping[str, Any], driver: str, classes: Iterable[Obj]) -> Obj:
     """Return the snapshot's class, by name or as the driver's default. Raises NoSnapshotError."""
     name = snapshot["spec"].get("volumeSnapshotClassName")
-    there = [one for one in classes if (one["metadata"]["name"] == name if name else _is_default(one, driver))]
-    if not there:
+    candidates = [one for one in classes if (one["metadata"]["name"] == name if name else _is_default(one, driver))]
+    if not candidates:
         raise NoSnapshotError(
             f'volumesnapshotclass.snapshot.storage.k8s.io "{name}" not found'
             if name
             else f"cannot find default snapshot class for driver {driver}"
         )
-    if len(there) > 1:
-        raise NoSnapshotError(f"{len(there)} default snapshot classes were found for driver {driver}")
-    if there[0]["driver"] != driver:
-        raise NoSnapshotError(f"the volume uses driver {driver}, but the snapshot class uses {there[0]['driver']}")
-    return there[0]
+    if len(candidates) > 1:
+        raise NoSnapshotError(f"{len(candidates)} default snapshot classes were found for driver {driver}")
+    if candidates[0]["driver"] != driver:
+        raise NoSnapshotError(f"the volume uses driver {driver}, but the snapshot class uses {candidates[0]['driver']}")
+    return candidates[0]
 
 
 def _is_default(snapshot_class: Mapping[str, Any], driver: str) -> bool:
@@ -88,27 +88,27 @@ def new_content(snapshot: Obj, claim: Obj | None, volume: Obj | None, classes: I
     }
 
 
-def shown_status(snapshot: Mapping[str, Any], content: Mapping[str, Any]) -> Obj:
+def mirrored_status(snapshot: Mapping[str, Any], content: Mapping[str, Any]) -> Obj:
     """Derive a snapshot's status from its content. Raises NoSnapshotError if that is bound to another snapshot."""
     reference, metadata = content["spec"]["volumeSnapshotRef"], snapshot["metadata"]
     same = (reference.get("namespace"), reference.get("name")) == (metadata["namespace"], metadata["name"])
     if not same or reference.get("uid") not in (None, "", metadata["uid"]):
         raise NoSnapshotError(f"VolumeSnapshotContent {content['metadata']['name']} is bound to another VolumeSnapshot")
-    told = content.get("status") or {}
+    content_status = content.get("status") or {}
     status: Obj = {
         "boundVolumeSnapshotContentName": content["metadata"]["name"],
-        "readyToUse": bool(told.get("readyToUse")),
+        "readyToUse": bool(content_status.get("readyToUse")),
     }
-    if told.get("restoreSize") is not None:
-        status["restoreSize"] = from_bytes(told["restoreSize"])
-    if told.get("creationTime") is not None:
-        status["creationTime"] = rfc3339(datetime.fromtimestamp(told["creationTime"] / 1e9, UTC))
-    if told.get("error"):
-        status["error"] = told["error"]
+    if content_status.get("restoreSize") is not None:
+        status["restoreSize"] = from_bytes(content_status["restoreSize"])
+    if content_status.get("creationTime") is not None:
+        status["creationTime"] = rfc3339(datetime.fromtimestamp(content_status["creationTime"] / 1e9, UTC))
+    if content_status.get("error"):
+        status["error"] = content_status["error"]
     return status
 
 
-def is_left_over(content: Mapping[str, Any], snapshot: Mapping[str, Any] | None) -> bool:
+def is_orphaned_content(content: Mapping[str, Any], snapshot: Mapping[str, Any] | None) -> bool:
     """Return whether a content has lost its snapshot and should be deleted. `snapshot` is the one it names, if any."""
     uid = content["spec"]["volumeSnapshotRef"].get("uid")
     lost = bool(uid) and (snapshot is None or snapshot["metadata"]["uid"] != uid)

@@ -3,8 +3,8 @@
 from datetime import UTC, datetime
 
 from windlass.apimachinery.meta import find_condition
-from windlass_controllers.horizontalpodautoscaler.pace import History
-from windlass_controllers.horizontalpodautoscaler.plan import Failure, Proposal, judge, judge_bounds, status_of
+from windlass_controllers.horizontalpodautoscaler.behavior import History
+from windlass_controllers.horizontalpodautoscaler.plan import Failure, Proposal, decide, decide_by_limits, status_of
 
 NOW = datetime(2026, 1, 1, 12, tzinfo=UTC)
 SPEC = {"minReplicas": 2, "maxReplicas": 10}
@@ -15,36 +15,36 @@ def wants(replicas, name="cpu"):
     return Proposal(replicas, name, {"type": "Resource"})
 
 
-def conditions(verdict):
-    return {kind: (status, reason) for kind, status, reason, _ in verdict.conditions}
+def conditions(decision):
+    return {kind: (status, reason) for kind, status, reason, _ in decision.conditions}
 
 
 def test_the_figure_that_asks_for_most_decides():
-    verdict = judge(SPEC, 3, [wants(2), wants(5, "queue"), wants(4)], History(), NOW)
-    assert (verdict.replicas, verdict.why) == (5, "queue above target")
-    assert conditions(verdict)["ScalingActive"] == ("True", "ValidMetricFound")
+    decision = decide(SPEC, 3, [wants(2), wants(5, "queue"), wants(4)], History(), NOW)
+    assert (decision.replicas, decision.why) == (5, "queue above target")
+    assert conditions(decision)["ScalingActive"] == ("True", "ValidMetricFound")
 
 
 def test_with_an_unknown_figure_it_goes_up_but_never_down():
-    assert judge(SPEC, 3, [LOST, wants(5)], History(), NOW).replicas == 5
-    verdict = judge(SPEC, 3, [wants(2), LOST], History(), NOW)
-    assert verdict.replicas is None
-    assert conditions(verdict)["ScalingActive"] == ("False", "FailedGetPodsMetric")
-    assert judge(SPEC, 3, [LOST], History(), NOW).replicas is None
+    assert decide(SPEC, 3, [LOST, wants(5)], History(), NOW).replicas == 5
+    decision = decide(SPEC, 3, [wants(2), LOST], History(), NOW)
+    assert decision.replicas is None
+    assert conditions(decision)["ScalingActive"] == ("False", "FailedGetPodsMetric")
+    assert decide(SPEC, 3, [LOST], History(), NOW).replicas is None
 
 
 def test_bounds_hold_without_any_figure():
-    assert judge_bounds(SPEC, 3) is None
-    assert judge_bounds(SPEC, 1).replicas == 2
-    assert judge_bounds(SPEC, 11).replicas == 10
-    off = judge_bounds(SPEC, 0)
+    assert decide_by_limits(SPEC, 3) is None
+    assert decide_by_limits(SPEC, 1).replicas == 2
+    assert decide_by_limits(SPEC, 11).replicas == 10
+    off = decide_by_limits(SPEC, 0)
     assert (off.replicas, conditions(off)["ScalingActive"]) == (0, ("False", "ScalingDisabled"))
 
 
 def test_an_unchanged_world_gives_an_unchanged_status():
-    verdict = judge(SPEC, 3, [wants(3)], History(), NOW)
-    first = status_of({}, 3, verdict, has_scaled=False, now=NOW)
+    decision = decide(SPEC, 3, [wants(3)], History(), NOW)
+    first = status_of({}, 3, decision, has_scaled=False, now=NOW)
     later = datetime(2026, 1, 2, tzinfo=UTC)
-    assert status_of(first, 3, verdict, has_scaled=False, now=later) == first
+    assert status_of(first, 3, decision, has_scaled=False, now=later) == first
     assert "lastScaleTime" not in first
     assert find_condition(first["conditions"], "ScalingLimited")["status"] == "False"

@@ -13,7 +13,7 @@ from windlass_controllers.horizontalpodautoscaler.published import (
     CONCURRENT_PODS,
     FORGET_SECONDS,
     PublishedMetrics,
-    parse_figure,
+    parse_metric,
 )
 
 TEXT = """
@@ -89,7 +89,7 @@ async def test_a_service_has_the_sum_of_its_pods():
     ("name", "expected"), [("queue_length", (7, False)), ("requests_total", (5, True)), ("no", (None, False))]
 )
 def test_what_a_text_says(name, expected):
-    assert parse_figure(TEXT % 5, query(name)) == expected
+    assert parse_metric(TEXT % 5, query(name)) == expected
 
 
 async def test_many_pods_are_scraped_by_few_tasks(monkeypatch):

@@ -36,7 +36,7 @@ class World:
 
 
 def event(step):
-    return (step.telling.type, step.telling.reason, step.telling.message) if step.telling else None
+    return (step.event.type, step.event.reason, step.event.message) if step.event else None
 
 
 def found(claim, *volumes, **options):

@@ -5,7 +5,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from windlass.apis.snapshot.v1 import IS_DEFAULT, KINDS
-from windlass_controllers.volumesnapshot.plan import NoSnapshotError, is_left_over, new_content, shown_status
+from windlass_controllers.volumesnapshot.plan import NoSnapshotError, is_orphaned_content, mirrored_status, new_content
 
 API = "snapshot.storage.k8s.io/v1"
 MADE_BY, PROVISIONED_BY = "volume.windlass.dev/node", "pv.kubernetes.io/provisioned-by"
@@ -37,13 +37,16 @@ def test_the_content_says_what_where_and_for_whom(bound):
     assert CONTENT_KIND.strategy.validate(content) == []
     assert CONTENT_KIND.strategy.selectable_fields(content) == {MADE_BY: "n1"}
     assert (content["metadata"]["name"], content["spec"]["source"]) == ("snapcontent-u", {"volumeHandle": "v"})
-    assert shown_status(snapshot(), content) == {"boundVolumeSnapshotContentName": "snapcontent-u", "readyToUse": False}
+    assert mirrored_status(snapshot(), content) == {
+        "boundVolumeSnapshotContentName": "snapcontent-u",
+        "readyToUse": False,
+    }
     content["status"] = {"readyToUse": True, "restoreSize": 1 << 30, "creationTime": 1_700_000_000 * 10**9}
-    shown = shown_status(snapshot(), content)
+    shown = mirrored_status(snapshot(), content)
     assert (shown["restoreSize"], shown["creationTime"]) == ("1Gi", "2023-11-14T22:13:20Z")
     content["spec"]["volumeSnapshotRef"]["uid"] = "another"
     with pytest.raises(NoSnapshotError, match="bound to another VolumeSnapshot"):
-        shown_status(snapshot(), content)
+        mirrored_status(snapshot(), content)
 
 
 def test_why_there_is_none(bound, make):
@@ -73,4 +76,4 @@ def test_a_content_goes_with_its_snapshot_unless_it_is_kept(policy, there, going
     meta = {"name": "c", **({"deletionTimestamp": "now"} if going else {})}
     content = {"metadata": meta, "spec": {"deletionPolicy": policy, "volumeSnapshotRef": reference}}
     found = {"metadata": {"uid": there}} if there else None
-    assert is_left_over(content, found) == (policy == "Delete" and there != "u" and not going)
+    assert is_orphaned_content(content, found) == (policy == "Delete" and there != "u" and not going)

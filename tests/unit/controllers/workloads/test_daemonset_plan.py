@@ -9,7 +9,7 @@ from hypothesis import strategies as st
 from tests.support.pods import build_pod
 from tests.support.sizes import examples
 from windlass.clock import rfc3339
-from windlass_controllers.daemonset.nodes import daemon_tolerations, new_pod, node_of, node_verdict
+from windlass_controllers.daemonset.nodes import daemon_tolerations, new_pod, node_eligibility, node_of
 from windlass_controllers.daemonset.plan import bounds, plan_daemons, plan_status, view_nodes
 
 NOW = datetime(2026, 1, 1, tzinfo=UTC)
@@ -68,7 +68,7 @@ def plan(made, nodes, pods):
     ],
 )
 def test_node_verdict(template, made, expected):
-    assert node_verdict(daemon_set(**template)["spec"]["template"]["spec"], made) == expected
+    assert node_eligibility(daemon_set(**template)["spec"]["template"]["spec"], made) == expected
 
 
 def test_a_pod_is_tied_to_its_node_and_keeps_the_rest_of_its_affinity():

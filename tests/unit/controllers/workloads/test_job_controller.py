@@ -13,9 +13,9 @@ async def end(cluster, phase, *, code=0):
     """End every pod that runs."""
     for pod in await cluster.items(PODS):
         if pod["status"]["phase"] == "Running":
-            ending = {"terminated": {"exitCode": code, "finishedAt": "2020-01-01T00:00:00Z"}}
+            outcome = {"terminated": {"exitCode": code, "finishedAt": "2020-01-01T00:00:00Z"}}
             status = {"phase": phase, "containerStatuses": [
-                {"name": "c", "state": ending, "ready": False, "restartCount": 0, "image": "i", "imageID": ""},
+                {"name": "c", "state": outcome, "ready": False, "restartCount": 0, "image": "i", "imageID": ""},
             ]}  # fmt: skip
             await cluster.client.patch(
                 PODS, pod["metadata"]["name"], {"status": status}, "default", subresource="status"

@@ -13,7 +13,7 @@ from tests.support.pods import build_pod
 from tests.support.sizes import examples
 from windlass.apis.batch.v1.status_validation import validate_job_status, validate_job_status_update
 from windlass.clock import rfc3339
-from windlass_controllers.job.failures import verdict
+from windlass_controllers.job.failures import match_failure_policy
 from windlass_controllers.job.indexes import ANNOTATION, format_indexes, parse_indexes
 from windlass_controllers.job.plan import PodWanted, backoff_seconds, is_finished, plan_job
 from windlass_controllers.job.tally import FINALIZER, MAX_UNCOUNTED, is_open
@@ -41,8 +41,8 @@ def pod(name, phase="Running", *, index=None, code=1, tracked=True, ended=NOW, d
         metadata["deletionTimestamp"] = rfc3339(ended)
     status = {"phase": phase}
     if phase in {"Succeeded", "Failed"}:
-        ending = {"terminated": {"exitCode": 0 if phase == "Succeeded" else code, "finishedAt": rfc3339(ended)}}
-        status["containerStatuses"] = [{"name": "c", "state": ending}]
+        outcome = {"terminated": {"exitCode": 0 if phase == "Succeeded" else code, "finishedAt": rfc3339(ended)}}
+        status["containerStatuses"] = [{"name": "c", "state": outcome}]
     return build_pod(name, namespace="default", uid=name, annotations=notes, metadata=metadata, spec={}, status=status)
 
 
@@ -181,13 +181,13 @@ def test_a_failure_policy_ends_or_forgives():
     ignored = plan_job(strict, [forgiven], NOW)
     assert ignored.status["uncountedTerminatedPods"] == {}
     assert [p["metadata"]["name"] for p in ignored.release] == ["b"]
-    assert verdict(strict, pod("c", "Failed", code=7)).action == "Count"
+    assert match_failure_policy(strict, pod("c", "Failed", code=7)).action == "Count"
 
 
 def test_a_pod_that_is_ending_counts_as_failed_unless_only_failures_are_replaced():
-    ending = pod("a", deleted=True)
-    assert plan_job(job(), [ending], NOW).status["uncountedTerminatedPods"] == {"failed": ["a"]}
-    patient = plan_job(job(podReplacementPolicy="Failed"), [ending], NOW)
+    outcome = pod("a", deleted=True)
+    assert plan_job(job(), [outcome], NOW).status["uncountedTerminatedPods"] == {"failed": ["a"]}
+    patient = plan_job(job(podReplacementPolicy="Failed"), [outcome], NOW)
     assert patient.status["uncountedTerminatedPods"] == {}
     assert patient.create == []
 

@@ -26,7 +26,7 @@ INITIAL_READINESS = timedelta(seconds=30)
 """A pod that became unready this soon after its start is treated as never having been ready."""
 
 
-class UncountableError(Exception):
+class MetricError(Exception):
     """The replica count for a metric cannot be computed."""
 
 
@@ -39,39 +39,39 @@ class Sample:
     window: timedelta = timedelta(0)
 
 
-class Yardstick(Protocol):
+class MetricTarget(Protocol):
     """The target of a per-pod metric."""
 
     def compare(self, values: Mapping[str, int]) -> tuple[float, Obj]:
         """Return the ratio of the current value to the target, and the current value for the status."""
         ...
 
-    def full(self, pod: str) -> int:
+    def fallback_usage(self, pod: str) -> int:
         """Return the usage to assume for a pod without metrics when scaling down."""
         ...
 
 
 @dataclass(frozen=True, slots=True)
-class Amount:
+class AverageValue:
     """A target average value per pod."""
 
-    wanted: int
+    target: int
 
     def compare(self, values: Mapping[str, int]) -> tuple[float, Obj]:
         """Compare the average with the target."""
         average = sum(values.values()) // len(values)
-        return average / self.wanted, {"averageValue": quantity(average)}
+        return average / self.target, {"averageValue": quantity(average)}
 
-    def full(self, pod: str) -> int:  # noqa: ARG002
+    def fallback_usage(self, pod: str) -> int:  # noqa: ARG002
         """Return the target value."""
-        return self.wanted
+        return self.target
 
 
 @dataclass(frozen=True, slots=True)
 class Utilization:
     """A target percentage of the pods' total requests."""
 
-    wanted: int
+    target: int
     requests: Mapping[str, int]
 
     def compare(self, values: Mapping[str, int]) -> tuple[float, Obj]:
@@ -79,14 +79,14 @@ class Utilization:
         known = {pod: value for pod, value in values.items() if pod in self.requests}
         requested = sum(self.requests[pod] for pod in known)
         if not requested:
-            raise UncountableError("no metrics returned matched known pods")
+            raise MetricError("no metrics returned matched known pods")
         used = sum(known.values())
         percent = used * 100 // requested
-        return percent / self.wanted, {"averageUtilization": percent, "averageValue": quantity(used // len(known))}
+        return percent / self.target, {"averageUtilization": percent, "averageValue": quantity(used // len(known))}
 
-    def full(self, pod: str) -> int:
+    def fallback_usage(self, pod: str) -> int:
         """Return the whole request, or the target if that is above 100%."""
-        return self.requests[pod] * max(100, self.wanted) // 100
+        return self.requests[pod] * max(100, self.target) // 100
 
 
 def quantity(value: int) -> str:
@@ -106,7 +106,7 @@ def requests_of(pods: Iterable[Pod], resource: str, container: str = "") -> dict
                 continue
             request = ((one.get("resources") or {}).get("requests") or {}).get(resource)
             if request is None:
-                raise UncountableError(f"missing request for {resource} in container {one['name']} of Pod {name}")
+                raise MetricError(f"missing request for {resource} in container {one['name']} of Pod {name}")
             found[name] += thousandths(request)
     return found
 
@@ -155,7 +155,7 @@ def _is_starting(pod: Pod, sample: Sample, now: datetime) -> bool:
 def replicas_by_pods(
     pods: Sequence[Pod],
     samples: Mapping[str, Sample],
-    yardstick: Yardstick,
+    metric_target: MetricTarget,
     replicas: int,
     now: datetime,
     *,
@@ -163,42 +163,42 @@ def replicas_by_pods(
 ) -> tuple[int, Obj]:
     """Return the replica count that the pods' metrics propose, and their current value. Raises MetricError."""
     if not pods:
-        raise UncountableError("No pods returned by selector while calculating replica count")
+        raise MetricError("No pods returned by selector while calculating replica count")
     groups = group_pods(pods, samples, now, is_cpu=is_cpu)
     values = {name: samples[name].value for name in groups.ready}
     if not values:
-        raise UncountableError("did not receive metrics for targeted pods (pods might be unready)")
-    ratio, current = yardstick.compare(values)
-    wants_more = ratio > 1
-    if not groups.missing and not (groups.unready and wants_more):
-        return (replicas if is_near(ratio) else math.ceil(ratio * len(values))), current
+        raise MetricError("did not receive metrics for targeted pods (pods might be unready)")
+    ratio, current = metric_target.compare(values)
+    scales_up = ratio > 1
+    if not groups.missing and not (groups.unready and scales_up):
+        return (replicas if is_within_tolerance(ratio) else math.ceil(ratio * len(values))), current
     if ratio != 1:
-        values |= {name: 0 if wants_more else yardstick.full(name) for name in groups.missing}
-    if wants_more:
+        values |= {name: 0 if scales_up else metric_target.fallback_usage(name) for name in groups.missing}
+    if scales_up:
         values |= dict.fromkeys(groups.unready, 0)
     # Recompute with the conservative values, and do not scale if that reverses the direction.
-    careful, _ = yardstick.compare(values)
-    proposed = math.ceil(careful * len(values))
-    turns = (careful > 1) != wants_more or (proposed < replicas if wants_more else proposed > replicas)
-    return (replicas if is_near(careful) or turns else proposed), current
+    adjusted_ratio, _ = metric_target.compare(values)
+    proposed = math.ceil(adjusted_ratio * len(values))
+    reverses = (adjusted_ratio > 1) != scales_up or (proposed < replicas if scales_up else proposed > replicas)
+    return (replicas if is_within_tolerance(adjusted_ratio) or reverses else proposed), current
 
 
-def replicas_by_total(pods: Sequence[Pod], value: int, wanted: int, replicas: int) -> int:
-    """Return the replica count that an aggregate metric proposes for the target value `wanted`."""
-    ratio = value / wanted
+def replicas_by_total(pods: Sequence[Pod], value: int, target: int, replicas: int) -> int:
+    """Return the replica count that an aggregate metric proposes for the target value `target`."""
+    ratio = value / target
     if not replicas:
         return math.ceil(ratio)
-    if is_near(ratio):
+    if is_within_tolerance(ratio):
         return replicas
     return math.ceil(ratio * sum(phase_of(pod) == "Running" and is_ready(pod) for pod in pods))
 
 
-def replicas_by_share(value: int, wanted: int, replicas: int) -> tuple[int, int]:
-    """Return the replica count for a per-replica target of `wanted`, and the current value per replica."""
-    near = replicas and is_near(value / (wanted * replicas))
-    return (replicas if near else math.ceil(value / wanted)), math.ceil(value / max(1, replicas))
+def replicas_by_share(value: int, target: int, replicas: int) -> tuple[int, int]:
+    """Return the replica count for a per-replica target of `target`, and the current value per replica."""
+    near = replicas and is_within_tolerance(value / (target * replicas))
+    return (replicas if near else math.ceil(value / target)), math.ceil(value / max(1, replicas))
 
 
-def is_near(ratio: float) -> bool:
+def is_within_tolerance(ratio: float) -> bool:
     """Return whether a ratio is within the tolerance that prevents scaling."""
     return abs(1 - ratio) <= TOLERANCE

@@ -8,10 +8,10 @@ from hypothesis import strategies as st
 
 from tests.support.pods import build_pod, ready_condition
 from windlass.clock import rfc3339
-from windlass_controllers.horizontalpodautoscaler.figures import (
-    Amount,
+from windlass_controllers.horizontalpodautoscaler.replica_calculator import (
+    AverageValue,
+    MetricError,
     Sample,
-    UncountableError,
     Utilization,
     replicas_by_pods,
     replicas_by_share,
@@ -39,9 +39,9 @@ def ask(pods, used, wanted, replicas=None):
         one["metadata"]["name"]: Sample(value, NOW, timedelta(seconds=10))
         for one, value in zip(pods, used, strict=True) if value is not None
     }  # fmt: skip
-    yardstick = Utilization(wanted, requests_of(pods, "cpu"))
+    metric_target = Utilization(wanted, requests_of(pods, "cpu"))
     count = len(pods) if replicas is None else replicas
-    return replicas_by_pods(pods, samples, yardstick, count, NOW, is_cpu=True)
+    return replicas_by_pods(pods, samples, metric_target, count, NOW, is_cpu=True)
 
 
 def pods(count, **options):
@@ -82,11 +82,11 @@ def test_what_ends_does_not_count():
 
 
 def test_what_it_cannot_tell():
-    with pytest.raises(UncountableError, match="missing request for cpu in container c of Pod p0"):
+    with pytest.raises(MetricError, match="missing request for cpu in container c of Pod p0"):
         requests_of([{"metadata": {"name": "p0"}, "spec": {"containers": [{"name": "c"}]}}], "cpu")
-    with pytest.raises(UncountableError, match="pods might be unready"):
+    with pytest.raises(MetricError, match="pods might be unready"):
         ask(pods(2, phase="Pending"), [None, None], 50)
-    with pytest.raises(UncountableError, match="No pods returned by selector"):
+    with pytest.raises(MetricError, match="No pods returned by selector"):
         ask([], [], 50)
 
 
@@ -134,5 +134,5 @@ def test_what_is_unknown_never_turns_the_direction(used, wanted, pending):
 def test_an_amount_is_met_by_what_it_asks_for(value, wanted):
     """With that many pods each has at most what is wanted, up to the tolerance."""
     one = pods(1)
-    replicas, _ = replicas_by_pods(one, {"p0": Sample(value)}, Amount(wanted), 1, NOW)
+    replicas, _ = replicas_by_pods(one, {"p0": Sample(value)}, AverageValue(wanted), 1, NOW)
     assert value / replicas <= wanted * 1.1

@@ -16,10 +16,11 @@ from windlass.objects import format_label_selector, parse_duration
 from windlass.objects.workloads import METRIC_SOURCE_FIELDS
 from windlass.plugin.interfaces.metrics import MetricQuery, MetricsSource
 from windlass_controllers.batches import POD_COST, compute
-from windlass_controllers.horizontalpodautoscaler.figures import (
-    Amount,
+from windlass_controllers.horizontalpodautoscaler.plan import Failure, Proposal
+from windlass_controllers.horizontalpodautoscaler.replica_calculator import (
+    AverageValue,
+    MetricError,
     Sample,
-    UncountableError,
     Utilization,
     quantity,
     replicas_by_pods,
@@ -27,7 +28,6 @@ from windlass_controllers.horizontalpodautoscaler.figures import (
     replicas_by_total,
     requests_of,
 )
-from windlass_controllers.horizontalpodautoscaler.plan import Failure, Proposal
 
 Part = Mapping[str, Any]
 T = TypeVar("T")
@@ -47,7 +47,7 @@ class Target:
     observed: int
 
 
-class FigureReader:
+class MetricReader:
     """Reads container usage from the resource metrics API, and all other metrics from the metrics sources."""
 
     def __init__(self, client: Client, clock: Clock, sources: Mapping[str, MetricsSource]) -> None:
@@ -57,9 +57,9 @@ class FigureReader:
         """Return the proposal of one metric in a spec, or why it is unavailable. Raises only on cancellation."""
         kind, source = metric["type"], metric[METRIC_SOURCE_FIELDS[metric["type"]]]
         try:
-            replicas, name, current = await self._ways[kind](self, source, target)
-        except (ApiError, UncountableError) as error:
-            message = f"failed to get {_called(kind, source)}: {error}"
+            replicas, name, current = await self._readers[kind](self, source, target)
+        except (ApiError, MetricError) as error:
+            message = f"failed to get {_describe(kind, source)}: {error}"
             return Failure(f"FailedGet{kind}Metric", str(error), message, {"type": kind})
         identity = {key: source[key] for key in ("container", "name", "metric", "describedObject") if key in source}
         return Proposal(replicas, name, {"type": kind, METRIC_SOURCE_FIELDS[kind]: {**identity, "current": current}})
@@ -69,8 +69,8 @@ class FigureReader:
         is_amount = wanted.get("averageValue") is not None
         try:
             samples = await self._usage(target, resource, container)
-            yardstick = (
-                Amount(thousandths(wanted["averageValue"]))
+            metric_target = (
+                AverageValue(thousandths(wanted["averageValue"]))
                 if is_amount
                 else Utilization(
                     wanted["averageUtilization"], await compute(requests_of, target.pods, resource, container)
@@ -78,12 +78,10 @@ class FigureReader:
             )
             propose = partial(replicas_by_pods, is_cpu=resource == "cpu")
             replicas, current = await compute(
-                propose, target.pods, samples, yardstick, target.replicas, self._clock.now()
+                propose, target.pods, samples, metric_target, target.replicas, self._clock.now()
             )
-        except (ApiError, UncountableError) as error:
-            raise UncountableError(
-                f"failed to get {resource} {'usage' if is_amount else 'utilization'}: {error}"
-            ) from error
+        except (ApiError, MetricError) as error:
+            raise MetricError(f"failed to get {resource} {'usage' if is_amount else 'utilization'}: {error}") from error
         of = f"{resource} container resource" if container else f"{resource} resource"
         return replicas, of if is_amount else f"{of} utilization (percentage of request)", current
 
@@ -92,10 +90,10 @@ class FigureReader:
         try:
             listed = await self._client.list(POD_METRICS, target.namespace, label_selector=target.selector)
         except ApiError as error:
-            raise UncountableError(f"unable to get metrics for resource {resource}: {error}") from error
+            raise MetricError(f"unable to get metrics for resource {resource}: {error}") from error
         if not listed["items"]:
             text = "no metrics returned from resource metrics API"
-            raise UncountableError(f"unable to get metrics for resource {resource}: {text}")
+            raise MetricError(f"unable to get metrics for resource {resource}: {text}")
         found = {}
         async for item in each(listed["items"], POD_COST):
             used = [one["usage"].get(resource) for one in item["containers"] if container in ("", one["name"])]
@@ -109,9 +107,9 @@ class FigureReader:
         query = _query(source, target)
         found = await self._query_sources(query, lambda one: one.pods_metric(query, target.pods))
         samples = {name: Sample(round(value * 1000)) async for name, value in each(list(found.items()), SAMPLE_COST)}
-        yardstick = Amount(thousandths(source["target"]["averageValue"]))
+        metric_target = AverageValue(thousandths(source["target"]["averageValue"]))
         replicas, current = await compute(
-            replicas_by_pods, target.pods, samples, yardstick, target.replicas, self._clock.now()
+            replicas_by_pods, target.pods, samples, metric_target, target.replicas, self._clock.now()
         )
         return replicas, f"pods metric {query.name}", current
 
@@ -139,13 +137,13 @@ class FigureReader:
                     if isinstance(error, TimeoutError)
                     else str(error) or repr(error)
                 )
-                raise UncountableError(f"unable to get metric {query.name}: metrics source {name}: {text}") from error
+                raise MetricError(f"unable to get metric {query.name}: metrics source {name}: {text}") from error
             if found is not None:
                 return found
         queried = ", ".join(self._sources) or "none is installed"
-        raise UncountableError(f"unable to get metric {query.name}: no metrics source provides it (queried: {queried})")
+        raise MetricError(f"unable to get metric {query.name}: no metrics source provides it (queried: {queried})")
 
-    _ways: Mapping[str, Callable[["FigureReader", Part, Target], Awaitable[tuple[int, str, Obj]]]] = {
+    _readers: Mapping[str, Callable[["MetricReader", Part, Target], Awaitable[tuple[int, str, Obj]]]] = {
         "ContainerResource": _resource, "Resource": _resource, "Pods": _pods, "Object": _object, "External": _external,
     }  # fmt: skip
 
@@ -163,13 +161,13 @@ async def _by_value(wanted: Part, value: int, target: Target) -> tuple[int, Obj]
     return replicas, {"averageValue": quantity(share)}
 
 
-def _called(kind: str, source: Part) -> str:
+def _describe(kind: str, source: Part) -> str:
     """Return a metric's description for error messages."""
-    words = {
+    descriptions = {
         "Resource": f"{source.get('name')} resource metric value",
         "ContainerResource": f"{source.get('container')} container metric value",
         "Pods": "pods metric value",
         "Object": "object metric value",
         "External": f"{(source.get('metric') or {}).get('name')} external metric value",
     }
-    return words[kind]
+    return descriptions[kind]

@@ -6,7 +6,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from windlass_controllers.horizontalpodautoscaler.pace import History, pace
+from windlass_controllers.horizontalpodautoscaler.behavior import History, apply_behavior
 
 NOW = datetime(2026, 1, 1, 12, tzinfo=UTC)
 BOUNDS = {"minReplicas": 1, "maxReplicas": 100}
@@ -34,24 +34,24 @@ def rules(*policies, select="Max", window=0):
     ],
 )
 def test_without_a_behaviour(replicas, recommended, expected, reason):
-    paced = pace(BOUNDS, replicas, recommended, History(), NOW)
-    assert (paced.replicas, paced.limited[0]) == (expected, reason)
-    assert paced.is_limited == (reason != "DesiredWithinRange")
+    limited = apply_behavior(BOUNDS, replicas, recommended, History(), NOW)
+    assert (limited.replicas, limited.limited[0]) == (expected, reason)
+    assert limited.is_limited == (reason != "DesiredWithinRange")
 
 
 def test_it_goes_down_only_when_nobody_asked_for_more_in_five_minutes():
     history = History(recommendations=ago((400, 20), (200, 8), (10, 4)))
-    paced = pace(BOUNDS, 10, 3, history, NOW)
-    assert (paced.replicas, paced.able[0]) == (8, "ScaleDownStabilized")
-    assert pace(BOUNDS, 10, 3, history, NOW + timedelta(seconds=299)).replicas == 3
+    limited = apply_behavior(BOUNDS, 10, 3, history, NOW)
+    assert (limited.replicas, limited.able[0]) == (8, "ScaleDownStabilized")
+    assert apply_behavior(BOUNDS, 10, 3, history, NOW + timedelta(seconds=299)).replicas == 3
 
 
 def test_a_window_for_going_up():
     spec = {**BOUNDS, "behavior": {"scaleUp": rules(("Percent", 900, 15), window=60)}}
     history = History(recommendations=ago((50, 4)))
-    paced = pace(spec, 2, 9, history, NOW)
-    assert (paced.replicas, paced.able[0]) == (4, "ScaleUpStabilized")
-    assert pace(spec, 2, 9, History(), NOW).replicas == 9
+    limited = apply_behavior(spec, 2, 9, history, NOW)
+    assert (limited.replicas, limited.able[0]) == (4, "ScaleUpStabilized")
+    assert apply_behavior(spec, 2, 9, History(), NOW).replicas == 9
 
 
 @pytest.mark.parametrize(("select", "up", "down"), [("Max", 15, 5), ("Min", 13, 7), ("Disabled", 10, 10)])
@@ -59,11 +59,11 @@ def test_policies(select, up, down):
     """Of 10: 50% is five, and three pods are three. What changed in the period counts."""
     both = rules(("Percent", 50, 60), ("Pods", 3, 60), select=select)
     spec = {**BOUNDS, "behavior": {"scaleUp": both, "scaleDown": both}}
-    assert pace(spec, 10, 90, History(), NOW).replicas == up
-    assert pace(spec, 10, 1, History(), NOW).replicas == down
+    assert apply_behavior(spec, 10, 90, History(), NOW).replicas == up
+    assert apply_behavior(spec, 10, 1, History(), NOW).replicas == down
     if select == "Min":
-        assert pace(spec, 13, 90, History(changes=ago((30, 3))), NOW).replicas == 13
-        assert pace(spec, 13, 90, History(changes=ago((61, 3))), NOW).replicas == 16
+        assert apply_behavior(spec, 13, 90, History(changes=ago((30, 3))), NOW).replicas == 13
+        assert apply_behavior(spec, 13, 90, History(changes=ago((61, 3))), NOW).replicas == 16
 
 
 changes = st.lists(st.tuples(st.integers(0, 4000), st.integers(-20, 20)), max_size=5)
@@ -82,7 +82,9 @@ directions = st.builds(
 @given(st.integers(1, 100), st.integers(0, 300), changes, changes, directions, directions)
 def test_it_never_leaves_the_bounds_nor_turns_round(replicas, recommended, recommendations, done, up, down):
     history = History(ago(*((seconds, abs(count)) for seconds, count in recommendations)), ago(*done))
-    paced = pace({**BOUNDS, "behavior": {"scaleUp": up, "scaleDown": down}}, replicas, recommended, history, NOW)
-    assert 1 <= paced.replicas <= 100
-    assert min(replicas, recommended) <= max(1, paced.replicas)
-    assert paced.replicas <= max(replicas, recommended)
+    limited = apply_behavior(
+        {**BOUNDS, "behavior": {"scaleUp": up, "scaleDown": down}}, replicas, recommended, history, NOW
+    )
+    assert 1 <= limited.replicas <= 100
+    assert min(replicas, recommended) <= max(1, limited.replicas)
+    assert limited.replicas <= max(replicas, recommended)

@@ -9,7 +9,7 @@ from windlass import ObjView
 from windlass.objects.workloads import DEFAULT_SCALING_BEHAVIOR
 
 DOWN_WINDOW_SECONDS = 300
-LONGEST = timedelta(seconds=3600)
+MAX_HISTORY = timedelta(seconds=3600)
 """The longest allowed window or period. Older history is dropped."""
 WITHIN = ("DesiredWithinRange", "the desired count is within the acceptable range")
 TOO_MANY = ("TooManyReplicas", "the desired replica count is more than the maximum replica count")
@@ -17,11 +17,11 @@ TOO_FEW = ("TooFewReplicas", "the desired replica count is less than the minimum
 TOO_FAST_UP = ("ScaleUpLimit", "the desired replica count is increasing faster than the maximum scale rate")
 TOO_FAST_DOWN = ("ScaleDownLimit", "the desired replica count is decreasing faster than the maximum scale rate")
 MATCHES = ("ReadyForNewScale", "recommended size matches current size")
-HELD_UP = (
+STABILIZED_UP = (
     "ScaleUpStabilized",
     "recent recommendations were lower than current one, applying the lowest recent recommendation",
 )
-HELD_DOWN = (
+STABILIZED_DOWN = (
     "ScaleDownStabilized",
     "recent recommendations were higher than current one, applying the highest recent recommendation",
 )
@@ -36,8 +36,8 @@ class History:
 
     def forget(self, now: datetime) -> None:
         """Drop the entries that are older than any window."""
-        self.recommendations = [one for one in self.recommendations if one[0] > now - LONGEST]
-        self.changes = [one for one in self.changes if one[0] > now - LONGEST]
+        self.recommendations = [one for one in self.recommendations if one[0] > now - MAX_HISTORY]
+        self.changes = [one for one in self.changes if one[0] > now - MAX_HISTORY]
 
     def change_within(self, seconds: int, now: datetime) -> int:
         """Return the net change of replicas in the last `seconds`."""
@@ -45,7 +45,7 @@ class History:
         return sum(change for moment, change in self.changes if moment > since)
 
 
-class Paced(NamedTuple):
+class LimitedReplicas(NamedTuple):
     """The desired replica count, with the reason and message of two conditions."""
 
     replicas: int
@@ -54,41 +54,41 @@ class Paced(NamedTuple):
     limited: tuple[str, str]
 
 
-def pace(spec: ObjView, replicas: int, recommended: int, history: History, now: datetime) -> Paced:
+def apply_behavior(spec: ObjView, replicas: int, recommended: int, history: History, now: datetime) -> LimitedReplicas:
     """Apply the stabilization windows, the scaling policies and the replica limits to a recommendation."""
     behavior = {
         direction: (spec.get("behavior") or {}).get(direction) or DEFAULT_SCALING_BEHAVIOR[direction]
         for direction in DEFAULT_SCALING_BEHAVIOR
     }
-    steady = stabilize(behavior, replicas, recommended, history, now)
-    held = HELD_UP if recommended >= replicas else HELD_DOWN
-    allowed, reason = _allow(spec, behavior, replicas, steady, history, now)
-    return Paced(allowed, MATCHES if steady == recommended else held, allowed != steady, reason)
+    stabilized = stabilize(behavior, replicas, recommended, history, now)
+    held = STABILIZED_UP if recommended >= replicas else STABILIZED_DOWN
+    allowed, reason = _allow(spec, behavior, replicas, stabilized, history, now)
+    return LimitedReplicas(allowed, MATCHES if stabilized == recommended else held, allowed != stabilized, reason)
 
 
 def stabilize(behavior: ObjView, replicas: int, recommended: int, history: History, now: datetime) -> int:
     """Scale up at most to the lowest recent recommendation, and down at most to the highest."""
 
-    def recent(direction: str, otherwise: int) -> list[int]:
+    def recent(direction: str, default_seconds: int) -> list[int]:
         seconds = behavior[direction].get("stabilizationWindowSeconds")
-        since = now - timedelta(seconds=otherwise if seconds is None else seconds)
+        since = now - timedelta(seconds=default_seconds if seconds is None else seconds)
         return [recommended, *(wanted for moment, wanted in history.recommendations if moment > since)]
 
-    least, most = min(recent("scaleUp", 0)), max(recent("scaleDown", DOWN_WINDOW_SECONDS))
-    return min(max(replicas, least), most)
+    lowest, highest = min(recent("scaleUp", 0)), max(recent("scaleDown", DOWN_WINDOW_SECONDS))
+    return min(max(replicas, lowest), highest)
 
 
 def _allow(
     spec: ObjView, behavior: ObjView, replicas: int, wanted: int, history: History, now: datetime
 ) -> tuple[int, tuple[str, str]]:
     if wanted > replicas:
-        limit, most = max(replicas, up_limit(behavior["scaleUp"], replicas, history, now)), spec["maxReplicas"]
-        if wanted > min(limit, most):
-            return (limit, TOO_FAST_UP) if most > limit else (most, TOO_MANY)
+        limit, highest = max(replicas, up_limit(behavior["scaleUp"], replicas, history, now)), spec["maxReplicas"]
+        if wanted > min(limit, highest):
+            return (limit, TOO_FAST_UP) if highest > limit else (highest, TOO_MANY)
     if wanted < replicas:
-        limit, least = min(replicas, down_limit(behavior["scaleDown"], replicas, history, now)), spec["minReplicas"]
-        if wanted < max(limit, least):
-            return (limit, TOO_FAST_DOWN) if least < limit else (least, TOO_FEW)
+        limit, lowest = min(replicas, down_limit(behavior["scaleDown"], replicas, history, now)), spec["minReplicas"]
+        if wanted < max(limit, lowest):
+            return (limit, TOO_FAST_DOWN) if lowest < limit else (lowest, TOO_FEW)
     return wanted, WITHIN
 
 

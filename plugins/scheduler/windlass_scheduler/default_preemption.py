@@ -10,7 +10,10 @@ from windlass.plugin.interfaces.cluster_view import PodInfo, PodRequirements
 from windlass.plugin.interfaces.scheduler import PostFilterResult, Preview
 
 MAX_CANDIDATES = 32
-"""How many nodes are tried at a time, until half as many are found: enough for a good choice, bounded in big clusters."""
+"""How many nodes are evaluated at a time.
+
+The search stops at half as many matches, which limits it in large clusters.
+"""
 MAX_NODES_PER_CALL = 128
 UNFINISHED = PostFilterResult(message="preemption: the search continues.")
 """Requests that the scheduler yield to the event loop and then retry the same pod."""
@@ -83,7 +86,7 @@ def choose_victims(pod: PodInfo, node_names: Sequence[str], cluster: Preview, bu
     victims, broken, order = {}, {}, {}
     for (name, others), fits in zip(trials, cluster.fits_each(trials), strict=True):
         if fits:
-            # Reprieve those whose budget would be broken first; then the most important, and of equals the oldest.
+            # Reprieve the pods whose budget would be violated first, then by priority, then the oldest.
             others.sort(key=lambda other: (-other.priority, other.created, other.uid))
             broken[name] = found = budgets.violating(others)
             order[name] = sorted(others, key=lambda other: other.uid not in found) if found else others
@@ -141,7 +144,7 @@ class DefaultPreemption:
         return PostFilterResult(message=self._why_not(cluster.total(), len(cluster.candidates())))
 
     def _offered(self, pod: PodInfo, cluster: Preview) -> tuple[str, Victims] | None:
-        """Return a node that the last search found for an equal pod, if it is as it was."""
+        """Return a node that the last search found for an equal pod, if the node has not changed since."""
         if self._asked_for != (pod.requirements, pod.priority) or cluster.disruption_budgets():
             self._offers = {}
         while self._offers:
@@ -152,7 +155,7 @@ class DefaultPreemption:
         return None
 
     def _search(self, pod: PodInfo, cluster: Preview) -> tuple[str, Victims] | None:
-        """Return the best of some nodes, '' when none of all helps, or None while there are more nodes to try."""
+        """Return the best node of a sample, '' if no node helps, or None if there are more nodes to try."""
         tried = self._tried if self._searching_for == pod.uid else set()
         self._searching_for = ""
         if not getattr(cluster, "has_lower_priority", lambda: True)():

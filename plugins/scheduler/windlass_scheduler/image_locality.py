@@ -13,9 +13,10 @@ MOST_BYTES_EACH = 1000 * MEBIBYTE
 
 
 class ImageLocality:
-    """Score: by the bytes that need not be pulled, from 23 MiB up to 1000 MiB per container.
+    """Score: the bytes that need not be pulled, from 23 MiB to 1000 MiB per container, as in kube-scheduler.
 
-    An image counts for less the fewer nodes have it, so that not all pods go to the one that had it first.
+    An image is weighted by the share of nodes that have it, so that pods do not all go to the first node that pulled
+    it.
     """
 
     sharing = Sharing.PER_POD

@@ -21,7 +21,7 @@ AFFINITY_REASON = "node(s) didn't match pod affinity rules"
 ANTI_AFFINITY_REASON = "node(s) didn't match pod anti-affinity rules"
 EXISTING_REASON = "node(s) didn't satisfy existing pods anti-affinity rules"
 HARD_AFFINITY_WEIGHT = 1
-"""How much it counts in scores that a pod there requires to be near this one."""
+"""The score weight of an existing pod's required affinity to this pod: kube-scheduler's `hardPodAffinityWeight`."""
 
 Terms = Sequence[Mapping[str, Any]]
 
@@ -31,7 +31,7 @@ def _terms(affinity: Mapping[str, Any], key: str) -> Terms:
 
 
 def _weighted(neighbour: Neighbour, topology_key: str) -> list[tuple[int, Mapping[str, Any]]]:
-    """Return a pod's preferred terms on a topology with their weights, those of anti-affinity negative."""
+    """Return a pod's preferred terms for a topology key with their weights, negated for anti-affinity."""
     return [
         (sign * entry["weight"], entry["podAffinityTerm"])
         for affinity, sign in ((neighbour.pod_affinity, 1), (neighbour.pod_anti_affinity, -1))
@@ -40,7 +40,7 @@ def _weighted(neighbour: Neighbour, topology_key: str) -> list[tuple[int, Mappin
     ]
 
 
-# -- sorts of pods
+# -- weight functions
 
 
 def _selected_by_all(pod: Neighbour, terms: Terms, nodes: NodeColumns) -> Weigh:
@@ -49,7 +49,7 @@ def _selected_by_all(pod: Neighbour, terms: Terms, nodes: NodeColumns) -> Weigh:
 
 
 def _repelling(pod: Neighbour, topology_key: str, nodes: NodeColumns) -> Weigh:
-    """Count pods whose required anti-affinity on a topology keeps the pod away."""
+    """Count the pods whose required anti-affinity for a topology key matches this pod."""
 
     def weigh(other: Neighbour) -> int:
         terms = _terms(other.pod_anti_affinity, REQUIRED)
@@ -122,7 +122,7 @@ class InterPodAffinity:
             return None
         tally = nodes.tally(("affinity", pod), partial(_selected_by_all, pod, terms, nodes))
         lacks: Mask = np.zeros(nodes.size, dtype=np.bool_)
-        # The first pod of a group that wants to be near its own kind may go anywhere that has the topology.
+        # The first pod of a group with affinity to itself may use any node with the topology key, or none could start.
         first = not tally.total and bool(_selected_by_all(pod, terms, nodes)(pod))
         for term in terms:
             key = term["topologyKey"]
@@ -148,7 +148,7 @@ class InterPodAffinity:
         return meets
 
     def score(self, pod: PodInfo, nodes: NodeColumns) -> Scores | None:
-        """See `ScorePlugin`: the weights of pods in each node's domains, spread over 0..100."""
+        """See `ScorePlugin`. Sums the weights of the pods in each node's domains, normalized to 0..100."""
         neighbour = pod.requirements.neighbour
         total: Counts | None = None
         own = [

@@ -76,7 +76,7 @@ def matches_required(pod: PodInfo, nodes: NodeColumns) -> Mask | None:
 
 
 def named_nodes(pod: PodInfo) -> frozenset[str] | None:
-    """Return the nodes that the pod's required terms name, as a DaemonSet's pods do; None when one names none."""
+    """Return the nodes that the required terms list by name, as for DaemonSet pods. None if any term lists none."""
     required = pod.requirements.node_affinity.get("requiredDuringSchedulingIgnoredDuringExecution")
     names: set[str] = set()
     for term in (required or {}).get("nodeSelectorTerms") or ():

@@ -1,4 +1,4 @@
-"""Keeps pods apart that claim the same port of a node."""
+"""Prevents host port conflicts between pods."""
 
 from collections.abc import Sequence
 
@@ -10,7 +10,7 @@ REASON = "node(s) didn't have free ports for the requested pod ports"
 
 
 class NodePorts:
-    """Filter: host ports, by protocol, number and address, 0.0.0.0 standing for every address."""
+    """Filter: host ports, by protocol, number and address. 0.0.0.0 conflicts with every address."""
 
     sharing = Sharing.PER_SHAPE
 

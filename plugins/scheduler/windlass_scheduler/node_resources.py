@@ -1,4 +1,4 @@
-"""Requests against what nodes can give: what fits, and where it fits best."""
+"""Filters and scores nodes by resource requests and allocatable resources."""
 
 import itertools
 from collections.abc import Mapping, Sequence
@@ -21,10 +21,10 @@ MAX_SHAPE_SCORE = 10.0
 class NodeResourcesFit:
     """Filter: every requested resource and the number of pods. Score: the resulting utilization of the node.
 
-    Options: `scoring_strategy` is `LeastAllocated` (default: spread), `MostAllocated` (fill nodes up) or
-    `RequestedToCapacityRatio` with a `shape`, a list of {utilization: 0-100, score: 0-10} between which scores rise or
-    fall evenly. `resources` has the weight of each resource in that; cpu and memory count alike without it.
-    `ignored_resources`: extended resources that another component manages.
+    Options: `scoring_strategy` is `LeastAllocated` (the default, which spreads pods), `MostAllocated` (bin packing) or
+    `RequestedToCapacityRatio`. The last needs a `shape`, a list of {utilization: 0-100, score: 0-10} points that are
+    interpolated linearly. `resources` has each resource's weight; by default, CPU and memory weigh the same.
+    `ignored_resources` lists extended resources that another component manages.
     """
 
     sharing = Sharing.PER_SHAPE
@@ -41,7 +41,7 @@ class NodeResourcesFit:
             raise ValueError(f"unknown options: {', '.join(sorted(given))}")
 
     def filter(self, pod: PodInfo, nodes: NodeColumns) -> Sequence[Rejection]:
-        """See `FilterPlugin`. What is more than a node has at all is unresolvable there."""
+        """See `FilterPlugin`. A request above a node's allocatable amount is unresolvable on that node."""
         rejections = [Rejection("Too many pods", nodes.pod_counts() >= nodes.allowed_pods())]
         for resource, amount in pod.requirements.requests.items():
             if amount > 0 and resource not in self._ignored:
@@ -53,7 +53,7 @@ class NodeResourcesFit:
         return rejections
 
     def score(self, pod: PodInfo, nodes: NodeColumns) -> Scores:
-        """See `ScorePlugin`. The pod itself is counted in; a resource that a node lacks does not count there."""
+        """See `ScorePlugin`. The pod's own requests are included, and resources that a node lacks are ignored."""
         total, weights = np.zeros(nodes.size), np.zeros(nodes.size)
         for resource, weight in self._weights.items():
             if resource not in NATIVE and not pod.requirements.requests.get(resource):
@@ -62,7 +62,7 @@ class NodeResourcesFit:
             counts = self._of_used(_used_share(pod, nodes, resource))
             counted = allocatable > 0
             if self._strategy == "RequestedToCapacityRatio":
-                counted = counted & (counts > 0)  # as upstream has it
+                counted = counted & (counts > 0)  # as in kube-scheduler
             total += counts * weight * counted
             weights += weight * counted
         scores: Scores = total / np.maximum(weights, 1)
@@ -85,7 +85,7 @@ def _read_weights(given: Mapping[str, Any]) -> dict[str, float]:
 
 
 def _read_shape(strategy: str, given: Sequence[Mapping[str, Any]]) -> tuple[list[float], list[float]]:
-    """Return the shape as used shares 0..1 and scores 0..100."""
+    """Return the shape as utilizations in 0..1 and scores in 0..100."""
     if (strategy == "RequestedToCapacityRatio") != bool(given):
         raise ValueError(
             "shape is required with scoring_strategy RequestedToCapacityRatio, and not allowed with other strategies"
@@ -100,7 +100,7 @@ def _read_shape(strategy: str, given: Sequence[Mapping[str, Any]]) -> tuple[list
 
 
 def _used_share(pod: PodInfo, nodes: NodeColumns, resource: str) -> Scores:
-    """Return how much of a resource would be in use; containers that request no cpu or memory count as usual."""
+    """Return a resource's utilization with the pod. Missing CPU and memory requests count with their defaults."""
     if resource in EVENLY:
         used = nodes.nonzero_requested(resource) + pod.requirements.nonzero_requests.get(resource, 0)
     else:
@@ -110,7 +110,10 @@ def _used_share(pod: PodInfo, nodes: NodeColumns, resource: str) -> Scores:
 
 
 class NodeResourcesBalancedAllocation:
-    """Score: how equally resources would be used with the pod. Option `resources`: a list, cpu and memory by default."""
+    """Score: how balanced resource usage would be with the pod.
+
+    Option `resources`: a list, cpu and memory by default.
+    """
 
     sharing = Sharing.PER_SHAPE
 
@@ -121,7 +124,7 @@ class NodeResourcesBalancedAllocation:
             raise ValueError(f"unknown options: {', '.join(sorted(given))}")
 
     def score(self, pod: PodInfo, nodes: NodeColumns) -> Scores | None:
-        """See `ScorePlugin`: 100 less the deviation between the used shares."""
+        """See `ScorePlugin`. The score falls from 100 with the standard deviation of the utilizations."""
         asked = [name for name in self._resources if name in NATIVE or pod.requirements.requests.get(name)]
         shares = [self._share(pod, nodes, resource) for resource in asked]
         if len(shares) < 2:

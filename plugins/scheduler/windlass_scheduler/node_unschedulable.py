@@ -11,7 +11,7 @@ REASON = "node(s) were unschedulable"
 
 
 class NodeUnschedulable:
-    """Filter: `spec.unschedulable`, unless the pod tolerates the taint that stands for it."""
+    """Filter: `spec.unschedulable`, unless the pod tolerates the corresponding taint."""
 
     sharing = Sharing.PER_SHAPE
 

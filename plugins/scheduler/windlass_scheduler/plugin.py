@@ -1,4 +1,4 @@
-"""Registers the built-in scheduler plugins, in the order in which filters run and name reasons."""
+"""Registers the built-in scheduler plugins, in the order in which their filters run."""
 
 from collections.abc import Sequence
 
@@ -11,7 +11,7 @@ windlass_hookspec_versions = (1,)
 @hookimpl
 def register_scheduler_plugins() -> Sequence[SchedulerPluginRegistration]:
     """Register the default kube-scheduler plugins that Windlass implements, with their default weights."""
-    # NumPy comes with these modules, so they are imported only in the process that schedules.
+    # These modules import NumPy, so only the process that schedules loads them.
     from windlass_scheduler import registrations  # noqa: PLC0415
 
     return registrations.REGISTRATIONS

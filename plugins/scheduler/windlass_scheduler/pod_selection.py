@@ -1,4 +1,4 @@
-"""Which pods a pod's terms select."""
+"""Matches pods against affinity terms and spread constraints."""
 
 from collections.abc import Mapping, Sequence
 from contextlib import suppress

@@ -20,7 +20,7 @@ from windlass_scheduler.volumes.limits import NodeVolumeLimits
 from windlass_scheduler.volumes.restrictions import VolumeRestrictions
 
 OptionType = tuple[Callable[[Any], bool], str]
-"""The test of an option's value, and the description of a valid one."""
+"""A predicate for an option's value, and the description of a valid value."""
 
 
 def _is_number(value: Any) -> bool:

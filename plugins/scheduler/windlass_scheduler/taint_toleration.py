@@ -43,7 +43,7 @@ class TaintToleration:
 
     def score(self, pod: PodInfo, nodes: NodeColumns) -> Scores | None:
         """See `ScorePlugin`."""
-        # Upstream ignores tolerations of other effects here; `tolerates` looks at the effect itself.
+        # Upstream ignores tolerations of other effects here; `tolerates` checks the effect itself.
         tolerations = pod.requirements.tolerations
         counts = [
             sum(taint.effect == "PreferNoSchedule" and not _tolerated(taint, tolerations) for taint in taints)

@@ -1,4 +1,4 @@
-"""`topologySpreadConstraints`: how unequal the counts of pods in a topology's domains may become."""
+"""`topologySpreadConstraints`: limits the skew of pod counts between topology domains."""
 
 from collections.abc import Mapping, Sequence
 from functools import partial
@@ -21,7 +21,7 @@ Constraint = Mapping[str, Any]
 
 
 def _constraints(pod: PodInfo, what: str) -> list[tuple[int, Constraint]]:
-    """Return the constraints of a sort with their place among all, which names their tallies."""
+    """Return the constraints with this `whenUnsatisfiable`, each with its index, which identifies its tally."""
     wanted = enumerate(pod.requirements.topology_spread_constraints)
     return [(index, constraint) for index, constraint in wanted if constraint["whenUnsatisfiable"] == what]
 
@@ -45,7 +45,7 @@ def _selected(constraint: Constraint, pod: Neighbour, nodes: NodeColumns) -> Wei
 
 
 def _sums(nodes: NodeColumns, tally: Tally, topology_key: str, counted: Mask | None) -> tuple[Counts, Mask]:
-    """Return each domain's count by label code, and which domains there are: the running sums less the nodes left out."""
+    """Return each domain's pod count by label code, and which domains exist. Only `counted` nodes are included."""
     sums, sizes = tally.by_domain(topology_key), nodes.domain_sizes(topology_key)
     if counted is not None:
         (left_out,) = (~counted).nonzero()
@@ -53,7 +53,7 @@ def _sums(nodes: NodeColumns, tally: Tally, topology_key: str, counted: Mask | N
         sums, sizes = sums.copy(), sizes.copy()
         np.subtract.at(sums, domains, tally.by_node()[left_out])
         np.subtract.at(sizes, domains, 1)
-        sums[-1] = 0  # of nodes without the label
+        sums[-1] = 0  # the entry for nodes without the label
     return sums, sizes > 0
 
 
@@ -102,9 +102,9 @@ class PodTopologySpread:
         ]
 
     def score(self, pod: PodInfo, nodes: NodeColumns) -> Scores | None:
-        """See `ScorePlugin`: fewer selected pods in the node's domains are better; a node without the label gets 0.
+        """See `ScorePlugin`. Fewer selected pods in the node's domains score higher; a node without the label gets 0.
 
-        As upstream has it, a topology counts for more the more domains it has.
+        As in kube-scheduler, a topology with more domains has more weight.
         """
         soft = _constraints(pod, "ScheduleAnyway")
         if not soft:

@@ -1,15 +1,15 @@
 """Places pods of one class in sequence, without calling every plugin for every node each time.
 
-For each class the planner keeps one vector: the weighted score of every feasible row, minus infinity elsewhere. The
-best row is its argmax. After a placement only that row has changed, and what it is worth then is looked up in a second
-vector, evaluated for all rows at once as they would be with one more pod of the class ("level" 1), then 2, and so on.
-Changes from outside (other classes, nodes, deleted pods) are found by the table's row versions and evaluated for those
-rows alone. So the usual decision costs one argmax and a few scalar updates, and equals a full evaluation exactly.
+For each class the planner keeps one vector: the weighted score of every feasible row, and minus infinity elsewhere. The
+best row is its argmax. A placement changes only that row. Its new score comes from a look-ahead vector, which is
+evaluated for all rows at once as if each had one more pod of the class ("level" 1), then two, and so on. Other changes
+(other classes, nodes, deleted pods) are detected through the table's row versions, and only those rows are evaluated
+again. A typical decision thus costs one argmax and a few scalar updates, and equals a full evaluation.
 
 Small classes share the vector of their shape (`windlass_scheduler.shapes`), and add the remaining scores for each pod.
 
-Rejected: a heap of rows, faster for very many nodes, but each rebuild costs a Python object per node; evaluating the
-changed row at once, which costs some 60 microseconds of NumPy calls per decision.
+Two alternatives were rejected. A heap of rows is faster for very many nodes, but each rebuild costs a Python object per
+node. Evaluating the changed row immediately costs about 60 microseconds of NumPy calls per decision.
 """
 
 from collections import OrderedDict
@@ -28,11 +28,11 @@ from windlass_scheduler.shapes import shape_of
 
 MAX_CLASSES = 64
 LARGE_BATCH = 16
-"""From this many pods on, a class gets a vector of its own."""
+"""A class with at least this many pods gets its own vector."""
 LOOKAHEAD_ROWS = 2048
 """How many rows one look-ahead evaluates. That costs little more than a single row."""
 TIE_SPAN = 1e-6
-"""Scores that differ by less are equal: the seeded order of rows decides."""
+"""Scores that differ by less are treated as equal, and the seeded row order breaks the tie."""
 
 
 class _ClassState:
@@ -81,9 +81,10 @@ class BatchPlanner:
         self._last: tuple[PodRequirements, _ClassState] | None = None
 
     def place(self, pod: PodInfo, more: int = 0) -> int | Diagnosis:
-        """Assume the pod on the best row and return it, or why there is none.
+        """Assume the pod on the best row and return that row, or a diagnosis if no row fits.
 
-        `more` is how many pods of the same class will follow: worth looking ahead for. Raises PluginFailureError.
+        `more` is the number of pods of the same class that follow, which determines the look-ahead. Raises
+        PluginFailureError.
         """
         state = self._state(pod.requirements.row_class, more)
         self._refresh(state, pod)
@@ -98,7 +99,10 @@ class BatchPlanner:
         return self.explain(pod)
 
     def place_on(self, pod: PodInfo, row: int) -> PreFiltered:
-        """Assume the pod on a row whose filters it is known to pass, unless `pre_filter` rejects it: return its result."""
+        """Assume the pod on a row that is known to pass the filters, unless `pre_filter` rejects it.
+
+        Return that result.
+        """
         found = self._framework.pre_filter(pod, TableView(self._table, pod.requirements))
         if not found.rejected_by:
             self._table.assume(pod, row)
@@ -137,7 +141,7 @@ class BatchPlanner:
             state.outdated.add(plugin)
 
     def skipped(self, pod: PodInfo) -> frozenset[str]:
-        """Return the plugins that a pod which was just placed is none of the business of."""
+        """Return the plugins that skipped the pod that was just placed."""
         assert self._last is not None
         assert self._last[0] is pod.requirements.row_class
         return self._last[1].skipped
@@ -229,7 +233,7 @@ class BatchPlanner:
         same_plugins = self._set_active_plugins(state, found)
         if state.named is not None or (is_current and same_plugins):
             return
-        # A failing plugin must leave nothing half brought up to date behind.
+        # Invalidate first, so that a plugin failure cannot leave a partly updated cache marked as current.
         version, state.version = state.version, -1
         if (
             same_plugins
@@ -268,7 +272,7 @@ class BatchPlanner:
         return np.array(sorted(row for row in rows if row is not None), dtype=np.int64)
 
     def _update(self, state: _ClassState, pod: PodInfo, version: int) -> None:
-        """Evaluate the rows that changed since a version again."""
+        """Re-evaluate the rows that changed since `version`."""
         dirty = np.flatnonzero(self._table.row_versions[: self._table.size] > version)
         if len(dirty) * 4 >= self._table.size:
             state.final = self._evaluate(state, pod, None, None)
@@ -279,7 +283,7 @@ class BatchPlanner:
         view = TableView(self._table, pod.requirements, rows, ahead)
         mask = self._framework.feasible(pod, view, state.only_local)
         if ahead is None and rows is not None and len(rows) == 1 and (not mask[0] or state.named is not None):
-            return np.where(mask, 0.0, -np.inf)  # there is nothing to compare with
+            return np.where(mask, 0.0, -np.inf)  # a single candidate needs no score
         scores = self._framework.total_score(pod, view, state.only_local)
         indexes = np.arange(self._table.size) if rows is None else rows
         scores += self._ties.take(indexes + state.shift % max(1, len(self._ties)), mode="wrap")
@@ -287,7 +291,7 @@ class BatchPlanner:
         return scores
 
     def _look_ahead(self, state: _ClassState, pod: PodInfo, more: int) -> None:
-        """Evaluate all rows as they would be with one more pod each; in small clusters, with two, three, ... at once."""
+        """Evaluate all rows as if each had one more pod. In small clusters, evaluate several levels at once."""
         size = self._table.size
         levels = len(state.levels) + 1 + np.arange(min(more, max(1, LOOKAHEAD_ROWS // size)))
         ahead = (levels[:, np.newaxis] - state.level).ravel()
@@ -301,7 +305,7 @@ class BatchPlanner:
         level = int(state.level[row]) + 1
         if level > len(state.levels):
             if state.disturbed or more < 4 + self._table.size // 1000:
-                return  # too few follow: the next refresh evaluates this one row
+                return  # too few pods follow; the next refresh evaluates just this row
             state.level[row] = level
             version, state.version = state.version, -1
             self._look_ahead(state, pod, more)

@@ -22,12 +22,12 @@ logger = get_logger(__name__)
 
 PERMIT_TIMEOUT_SECONDS = 60.0
 MAX_CONCURRENT_BINDS = 64
-"""How many pods are in the hands of `bind` plugins at a time."""
+"""The maximum number of concurrent calls of `bind` plugins."""
 SETTLE_ATTEMPTS = 5
 
 
 class Binder:
-    """Takes an assumed pod to its node. Never raises for what plugins, the network or the API server do."""
+    """Binds assumed pods. Failures of plugins, the network or the API server are returned, never raised."""
 
     def __init__(
         self, framework: Framework, table: NodeTable, client: "Client", writer: BindingWriter, clock: Clock
@@ -40,7 +40,7 @@ class Binder:
         self._writes = asyncio.Semaphore(MAX_CONCURRENT_BINDS)
 
     async def bind(self, pod: PodInfo, node_name: str, skipped: frozenset[str]) -> PluginStatus:
-        """Run the cycle; anything but SUCCESS means that the pod is not known to be bound."""
+        """Run the binding cycle. Any status but SUCCESS means that the pod is not known to be bound."""
         if self._framework.has("permit", skipped):
             status = await self._permit(pod, node_name, skipped)
             if status.code is not Code.SUCCESS:
@@ -57,7 +57,10 @@ class Binder:
         return SUCCESS if error is None else await self.settle(pod, node_name, error)
 
     async def post(self, pods: Sequence[Assumed]) -> list[Exception | None]:
-        """Post Bindings, the whole cycle of pods that are `is_plain`. Return each pod's error for `settle`, or None."""
+        """Post Bindings, which is the whole cycle for `is_plain` pods.
+
+        Return each pod's error for `settle`, or None.
+        """
         gone = {node_name for _, node_name in pods if not self._table.has_node(node_name)}
         errors = iter(await self._writer.bind_all([assumed for assumed in pods if assumed.node_name not in gone]))
         return [NotFoundError(f'node "{name}" not found') if name in gone else next(errors) for _, name in pods]
@@ -78,7 +81,7 @@ class Binder:
             return PluginStatus(Code.ERROR, f"permit took longer than {PERMIT_TIMEOUT_SECONDS:.0f} s")
 
     async def settle(self, pod: PodInfo, node_name: str, error: Exception) -> PluginStatus:
-        """Return what became of a pod whose Binding met an error, as `bind` does. May take half a minute."""
+        """Return the final status of a pod whose Binding request failed. May take half a minute."""
         if isinstance(error, NotFoundError | ConflictError | InvalidError | ForbiddenError):
             logger.info("pod was not bound", pod=pod.key, node=node_name, problem=str(error))
             return PluginStatus(Code.ERROR, str(error))

@@ -13,13 +13,13 @@ if TYPE_CHECKING:
     from windlass.client import Client
 
 MAX_BATCH_SIZE = 256
-"""The most bindings in one request. More would delay the API server's other requests."""
+"""The maximum number of bindings in one request. More would delay the API server's other requests."""
 MAX_SINGLE_REQUESTS = 64
-"""How many are posted at a time where each needs a request of its own."""
+"""The maximum number of concurrent requests when bindings cannot be batched."""
 
 
 class Assumed(NamedTuple):
-    """A pod that has its node in the table, and is still to get it in the API."""
+    """A pod that is assigned to a node in the table, but not yet in the API."""
 
     pod: PodInfo
     node_name: str
@@ -31,7 +31,7 @@ class _Request(NamedTuple):
 
 
 class BindingWriter:
-    """Posts bindings while `run` runs, which may run several times at once."""
+    """Posts bindings from `run`, which may run in several tasks at once."""
 
     def __init__(self, client: "Client") -> None:
         self._client = client
@@ -54,7 +54,7 @@ class BindingWriter:
             self.waiting -= len(pods)
 
     async def run(self) -> None:
-        """Post what is wanted until cancelled."""
+        """Post pending bindings until cancelled."""
         while True:
             taken = await self._take()
             outcomes = iter(await self._post([assumed for wanted in taken for assumed in wanted.pods]))
@@ -75,12 +75,13 @@ class BindingWriter:
         return taken
 
     async def _post(self, pods: Sequence[Assumed]) -> Sequence[Exception | None]:
-        """Post bindings, by one request if possible; return what went wrong with each."""
+        """Post bindings, in one request if possible. Return each one's error, or None."""
         bindings = [(pod.namespace, pod.name, node_name, pod.uid) for pod, node_name in pods]
         if self._batching and len(pods) > 1:
             try:
                 return await self._client.bind_all(bindings)
             except (NotFoundError, ForbiddenError):
+                # The server has no batch endpoint, or denies access to it: use one request per pod from now on.
                 self._batching = False
             except Exception as error:  # noqa: BLE001 - forwarded to the callers
                 return [error] * len(pods)

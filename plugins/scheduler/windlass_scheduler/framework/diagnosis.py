@@ -1,4 +1,4 @@
-"""Why a pod found no node, in kube-scheduler's words."""
+"""The reasons why a pod is unschedulable, worded as in kube-scheduler."""
 
 from collections import Counter
 from dataclasses import dataclass, field
@@ -10,8 +10,8 @@ NO_NODES = "no nodes available to schedule pods"
 class Diagnosis:
     """The filters' results. A node counts for the first filter that rejects it, once for each of its reasons.
 
-    `candidates` are nodes rejected for reasons that removing pods could resolve; `rejecters` the plugins that rejected.
-    `no_victims_priority` is the highest for which `post_filter` is known not to help.
+    `candidates` are the nodes whose rejection could be resolved by removing pods. `rejecters` are the plugins that
+    rejected a node. `no_victims_priority` is the highest priority for which `post_filter` is known not to help.
     """
 
     total: int
@@ -24,7 +24,7 @@ class Diagnosis:
 
     @property
     def message(self) -> str:
-        """The sentence for the condition and the event."""
+        """The message for the pod's condition and event."""
         if not self.total:
             return NO_NODES
         text = f"0/{self.total} nodes are available"

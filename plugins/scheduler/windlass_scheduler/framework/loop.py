@@ -55,16 +55,16 @@ FLUSH_SECONDS = 1.0
 WAITING_REPORT_SECONDS = 3.0
 """How long a binding may wait before the reason is written to the pod."""
 TURN_SECONDS = 0.004
-"""How long the scheduler decides before other tasks get the event loop. The pod in hand is always finished."""
+"""How long scheduling may run before it yields to the event loop. The current pod is always finished."""
 BATCHES_PER_TURN = 16
 POD_COST = 25
 """The cost of ending one pod's binding cycle, for `slices`."""
 WAKE_STEPS_PER_TURN = 32
-"""How many steps of `SchedulingQueue.wake` run before other tasks do."""
+"""How many steps of `SchedulingQueue.wake` run before yielding to the event loop."""
 
 
 class CachedDiagnosis(NamedTuple):
-    """Why equal pods found no node, at a version of the table."""
+    """The diagnosis for a class of unschedulable pods, valid for one version of the table."""
 
     version: int
     requirements: PodRequirements
@@ -72,7 +72,7 @@ class CachedDiagnosis(NamedTuple):
 
 
 class _Reserved(NamedTuple):
-    """A pod at the start of its binding cycle, and the plugins that have no part in that."""
+    """A pod at the start of its binding cycle, and the plugins that skip it."""
 
     queued: QueuedPod
     node_name: str
@@ -82,9 +82,9 @@ class _Reserved(NamedTuple):
 class Scheduler:
     """Chooses a node for every pending pod and binds it.
 
-    `config`: `seed`, `batch_size`, `bind_concurrency`; `plugins`, a section per plugin name with `enabled`, `weight` and
-    the plugin's own options; `profiles`, by name, each with what differs in its `plugins`. Raises PluginError when plugins
-    do not fit together.
+    `config` has `seed`, `batch_size`, `bind_concurrency`, `plugins` (a section per plugin with `enabled`, `weight` and
+    the plugin's own options) and `profiles` (overrides of `plugins`, by profile name). Raises PluginError if the
+    plugins conflict.
     """
 
     def __init__(
@@ -105,7 +105,7 @@ class Scheduler:
         self._few_jobs = asyncio.Event()
         self._reporter = Reporter(client, recorder, clock, submit=self._jobs.put_nowait)
         self._plain: list[_Reserved] = []
-        """The pods of this batch that need nothing but a Binding."""
+        """The pods of this batch whose binding cycle involves no plugin."""
         self._turn_is_over = False
         self._waking: Iterator[int] | None = None
         """The rest of a pass over the unschedulable pods. New events accumulate until it ends."""
@@ -134,7 +134,7 @@ class Scheduler:
         )
 
     async def run(self) -> None:
-        """Schedule until cancelled. Not to be run twice: build another one."""
+        """Schedule until cancelled. An instance can run only once."""
         async with self.following():
             self._resume_nominations()
             logger.info("scheduler runs", nodes=self.table.node_count, profiles=self.profiles.names())
@@ -146,7 +146,7 @@ class Scheduler:
 
     @asynccontextmanager
     async def following(self) -> AsyncIterator[None]:
-        """Know the cluster: plugins are started, table and queue are filled and kept up to date, nothing is decided."""
+        """Start the plugins and keep the table and the queue up to date, without scheduling any pod."""
         handlers = (
             (NAMESPACES, self._tracker.on_namespace),
             (NODES, self._tracker.on_node),
@@ -179,7 +179,7 @@ class Scheduler:
                 self._nominations.nominate(queued.pod, node_name)
 
     def statistics(self) -> dict[str, int]:
-        """Return how much waits where, and how many nodes are known."""
+        """Return the length of each queue and the number of nodes."""
         waiting = {**self.queue.statistics(), "unserved": self._tracker.unserved()}
         return {**waiting, "nodes": self.table.node_count, "jobs": self._jobs.qsize()}
 
@@ -195,7 +195,9 @@ class Scheduler:
                 is_due = self._turn_is_over or self._clock.monotonic() > deadline
                 if is_due or taken >= self._batch_size // BATCHES_PER_TURN or not self.queue.has_active:
                     break
-            await asyncio.sleep(0)  # let informers and workers have their turn
+            await asyncio.sleep(0)  # let informers and workers run
+            # Backpressure: pause while the API server is behind. The wake-up threshold in `_run_job` is lower, so that
+            # the loop does not resume after every single write.
             while self._in_flight() > 4 * self._batch_size:
                 self._few_jobs.clear()
                 await self._few_jobs.wait()
@@ -258,7 +260,7 @@ class Scheduler:
         try:
             return [pod for pod, _ in self._nominations.fitting(nominated, self.profiles)]
         except PluginFailureError:
-            return nominated  # as below
+            return nominated  # the scheduling cycle will hit the same failure and report it
 
     def _should_requeue(self, queued: QueuedPod, events: ClusterEvents) -> bool:
         pod, profile = queued.pod, self.profiles.of(queued.pod)
@@ -276,15 +278,15 @@ class Scheduler:
                 return planner.fits_any(pod, None)
             return planner.fits_any(pod, events.row_array(self.table.size), neighbours=events.pods_placed)
         except PluginFailureError:
-            return True  # the scheduling cycle will meet the failure and report it
+            return True  # the scheduling cycle will hit the same failure and report it
 
     # -- the scheduling cycle
 
     def schedule_batch(self) -> int:
-        """Decide on the next batch of equal pods; return how many were taken off the queue."""
+        """Schedule the next batch of equal pods. Return how many were taken off the queue."""
         self._prune_nominations()
         if self._waking is None:
-            self._wake_pods()  # first, so that a more important pod that waited is not overtaken by a newer one
+            self._wake_pods()  # first, so that a newer pod does not overtake a waiting one of higher priority
         batch = self.queue.pop_batch(self._batch_size)
         self._turn_is_over, deadline = False, self._clock.monotonic() + TURN_SECONDS
         known: CachedDiagnosis | None = None
@@ -346,7 +348,7 @@ class Scheduler:
             return
         metrics.SCHEDULE_ATTEMPTS.labels("unschedulable").inc()
         self.queue.park(queued, status.plugin)
-        freed = self._nominations.release(queued.pod.uid)  # or it would try that node alone for ever
+        freed = self._nominations.release(queued.pod.uid)  # otherwise it would retry only that node forever
         self._tracker.note_row(freed)
         self._reporter.pending(queued, UNSCHEDULABLE, status.message, None if freed is None else "")
 

@@ -1,4 +1,4 @@
-"""What the scheduler counts, under kube-scheduler's names where it has them."""
+"""Scheduler metrics, with kube-scheduler's names where they exist."""
 
 from prometheus_client import Counter, Gauge, Histogram
 

@@ -51,7 +51,7 @@ class Nominations:
         self.reserve(pod.uid)
 
     def reserve(self, uid: str) -> int | None:
-        """Put the placeholder of a pod that is on no node into the table; return its row, None if nothing is reserved."""
+        """Add an unplaced pod's placeholder to the table. Return its row, or None if nothing is reserved."""
         nomination, table = self._nominated.get(uid), self._table
         if nomination is None or not table.has_node(nomination.node_name) or table.placements.row_of(uid) is not None:
             return None
@@ -75,7 +75,7 @@ class Nominations:
         return [row for row in map(self.release, over) if row is not None]
 
     def reconsider(self, pod: PodInfo) -> int | None:
-        """`release` a pod that found no node although none of its victims is still terminating."""
+        """Release the nomination of a pod that is still unschedulable, unless a victim is still terminating."""
         nomination = self._nominated.get(pod.uid)
         row = self._table.rows.get(nomination.node_name) if nomination else None
         going = [] if row is None else self._table.placements.pods(row)
@@ -101,7 +101,7 @@ class Nominations:
         for pod in pods if self._nominated else ():
             nomination = self._nominated.get(pod.uid)
             if nomination is not None and nomination.pod.requirements is not pod.requirements:
-                self.nominate(pod, nomination.node_name)  # its placeholder must hold what it will take
+                self.nominate(pod, nomination.node_name)  # the placeholder must reserve the pod's current requirements
             if (row := self._table.placements.row_of(PREFIX + pod.uid)) is not None:
                 classes[pod.requirements][pod] = row
         for rows in classes.values():

@@ -16,7 +16,7 @@ windlass_hookspec_versions = (1,)
 
 
 def _build(config: Mapping[str, Any]) -> Any:
-    # NumPy comes with this module, so only a process that schedules imports it.
+    # This module imports NumPy, so only the process that schedules loads it.
     from windlass_scheduler.framework.loop import scheduler_factory  # noqa: PLC0415
 
     factory = scheduler_factory(config["scheduler_plugins"], config)

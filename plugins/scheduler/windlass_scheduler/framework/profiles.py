@@ -1,4 +1,4 @@
-"""Profiles: by `spec.schedulerName` a pod chooses the plugins, weights and options that place it.
+"""Profiles: a pod's `spec.schedulerName` selects the plugins, weights and options that schedule it.
 
 All profiles share the node table and the queue. `default-scheduler` is always one of them.
 """
@@ -21,9 +21,9 @@ Sections = Mapping[str, Mapping[str, Any]]
 def load_frameworks(
     registrations: Sequence[SchedulerPluginRegistration], config: Mapping[str, Any]
 ) -> dict[str, Framework]:
-    """Build each profile's plugins: from `plugins`, overridden by `profiles.NAME.plugins`.
+    """Build each profile's plugins from `plugins`, overridden by `profiles.NAME.plugins`.
 
-    Raises PluginError that names the profile: for what `load_plugins` rejects, and for unequal orders of the one queue.
+    Raises PluginError if `load_plugins` rejects a profile, or if the profiles use different QueueSort plugins.
     """
     wanted: dict[str, Sections] = {DEFAULT_SCHEDULER_NAME: {}}
     wanted |= {name: profile.get("plugins") or {} for name, profile in (config.get("profiles") or {}).items()}
@@ -46,7 +46,7 @@ def _merged(general: Sections, special: Sections) -> Sections:
 
 @dataclass(frozen=True, slots=True)
 class Profile:
-    """What places and binds the pods of one `schedulerName`."""
+    """The components that schedule and bind the pods of one `schedulerName`."""
 
     framework: Framework
     planner: BatchPlanner
@@ -60,11 +60,11 @@ class Profiles:
         self._profiles = profiles
 
     def names(self) -> list[str]:
-        """Return whose pods are placed here."""
+        """Return the profiles' names."""
         return list(self._profiles)
 
     def all(self) -> Iterable[Profile]:
-        """Return all of them."""
+        """Return all profiles."""
         return self._profiles.values()
 
     def of(self, pod: PodInfo) -> Profile:
@@ -72,7 +72,7 @@ class Profiles:
         return self._profiles[pod.requirements.scheduler_name]
 
     def queue_sort(self, pod: PodInfo) -> Any:
-        """Return the pod's place in the queue."""
+        """Return the pod's sort key in the queue."""
         return self.of(pod).framework.queue_sort(pod)
 
     def pre_enqueue(self, pod: PodInfo) -> PluginStatus:

@@ -1,10 +1,10 @@
-"""Pods that wait for a node: active, backing off, unschedulable, gated, or in flight.
+"""The scheduling queue. A pending pod is active, backing off, unschedulable, gated or in flight.
 
-A pod that found no node waits in the unschedulable set until something changes that may help, or for five minutes. A
-pod whose attempt failed for another reason backs off. Back-off is 1, 2, 4, 8, 10, 10, ... seconds after each attempt.
+An unschedulable pod waits for a cluster event that may help it, or for five minutes. A pod whose attempt failed for
+another reason backs off for 1, 2, 4, 8, 10, 10, ... seconds. Both are kube-scheduler's defaults.
 
-A node change that does not help may still make a pod's reported reason stale. It cuts the five minutes to ten
-seconds, not to nothing: many changes then cost one attempt.
+A node change that does not help a pod may still make its reported reason stale. It shortens the five minutes to ten
+seconds rather than zero, so that many changes cause only one attempt.
 """
 
 import asyncio
@@ -29,7 +29,7 @@ MOVES_PER_STEP = 8
 
 
 class Place(StrEnum):
-    """Where a pod waits."""
+    """The sub-queue that a pod is in."""
 
     ACTIVE = "active"
     BACKOFF = "backoff"
@@ -40,10 +40,10 @@ class Place(StrEnum):
 
 @dataclass(slots=True, eq=False)
 class QueuedPod:
-    """A pod in the queue. `entry` numbers its newest heap entry: older ones are dead.
+    """A pod in the queue. `entry` identifies its newest heap entry; older entries are stale.
 
-    `rejected_by` is the plugin that rejected it although its filters let it pass. `missed_events`: something that may help
-    happened while it was on its way to a node. `node_changes`: how many the queue had counted when it was parked.
+    `rejected_by` is the plugin that rejected it after it passed the filters. `missed_events` means that a potentially
+    helpful event occurred during its binding cycle. `node_changes` is the queue's counter when the pod was parked.
     """
 
     pod: PodInfo
@@ -70,7 +70,7 @@ def _same_batch(pod: PodInfo, other: PodInfo) -> bool:
 
 
 class SchedulingQueue:
-    """Single-threaded; everything but `wait` and `flush` is immediate."""
+    """The scheduling queue. It is not thread-safe, and only `wait` and `flush` suspend."""
 
     def __init__(
         self,
@@ -85,7 +85,7 @@ class SchedulingQueue:
         self._active: list[tuple[Any, int, int, QueuedPod]] = []
         self._unschedulable: dict[tuple[PodRequirements, str], dict[str, QueuedPod]] = {}
         self._interdependent: dict[tuple[PodRequirements, str], dict[str, QueuedPod]] = {}
-        """Those of the unschedulable groups that a pod on another node may help."""
+        """The unschedulable groups that placing a pod on another node may help."""
         self._held: set[QueuedPod] = set()
         self._entries = 0
         self._sequence = 0
@@ -112,7 +112,7 @@ class SchedulingQueue:
         return queued
 
     def delete(self, uid: str) -> None:
-        """Drop a pod wherever it waits; it need not be here."""
+        """Remove a pod from the queue, if it is there."""
         queued = self._pods.pop(uid, None)
         if queued is not None:
             if queued.place is Place.UNSCHEDULABLE:
@@ -132,7 +132,7 @@ class SchedulingQueue:
         """Return a live view of all waiting pods."""
         return self._pods.values()
 
-    # -- what the scheduler does
+    # -- the scheduling cycle
 
     def pop_batch(self, limit: int) -> list[QueuedPod]:
         """Take pods off the head of the active queue as long as they are of one class and one priority."""
@@ -165,12 +165,12 @@ class SchedulingQueue:
         self._held.add(queued)
 
     def held(self, seconds: float) -> list[QueuedPod]:
-        """Return the pods that have been on their way for so long."""
+        """Return the pods that have been in their binding cycle for at least `seconds`."""
         began = self._clock.monotonic() - seconds
         return [queued for queued in self._held if queued.since <= began]
 
     def put_back(self, queued: QueuedPod) -> None:
-        """Put a pod back that was taken off the queue, and whose turn is not over."""
+        """Return a popped pod to the active queue without counting an attempt."""
         if self._pods.get(queued.pod.uid) is queued:
             queued.attempts -= 1
             self._enter(queued)
@@ -183,9 +183,9 @@ class SchedulingQueue:
             queued.place, queued.entry = Place.BACKOFF, 0
 
     def park(self, queued: QueuedPod, rejected_by: str = "", *, alone: bool = False) -> None:
-        """Put a pod among the unschedulable ones, unless it was deleted meanwhile. `rejected_by`: see `QueuedPod`.
+        """Move a pod to the unschedulable set, unless it was deleted meanwhile. For `rejected_by`, see `QueuedPod`.
 
-        `alone`: each node was rejected for its own state, so placing other pods cannot help.
+        `alone` means that each node was rejected for its own state, so placing other pods cannot help.
         """
         if queued in self._held and queued.missed_events:
             self.retry(queued)
@@ -202,7 +202,7 @@ class SchedulingQueue:
                 self._interdependent[_group(queued)] = self._unschedulable[_group(queued)]
 
     def activate(self, uid: str) -> QueuedPod | None:
-        """Try a pod again now, wherever it waits, and return it; None when it does not wait."""
+        """Move a waiting pod to the active queue and return it. Return None if it is unknown, active or in flight."""
         queued = self._pods.get(uid)
         if queued is None or queued.place in {Place.ACTIVE, Place.IN_FLIGHT}:
             return None
@@ -235,9 +235,9 @@ class SchedulingQueue:
         return bool(self._unschedulable or self._held)
 
     async def flush(self) -> dict[str, int]:
-        """Activate pods whose back-off has ended, and those that nothing has woken for long. Call once a second.
+        """Activate pods whose back-off or unschedulable timeout has expired. Call once a second.
 
-        Return what `statistics` does, without a second pass over all pods.
+        Return the same counts as `statistics`, without a second pass over all pods.
         """
         counts = dict.fromkeys((str(place) for place in Place), 0)
         now = self._clock.monotonic()
@@ -257,11 +257,11 @@ class SchedulingQueue:
         return self._has_active.is_set()
 
     async def wait(self) -> None:
-        """Return when there is an active pod."""
+        """Wait until there is an active pod."""
         await self._has_active.wait()
 
     def statistics(self) -> dict[str, int]:
-        """Return how many pods wait where."""
+        """Return the number of pods in each sub-queue."""
         counts = dict.fromkeys((str(place) for place in Place), 0)
         for queued in self._pods.values():
             counts[queued.place] += 1
@@ -288,6 +288,7 @@ class SchedulingQueue:
             self._enter(queued)
 
     def _set_backoff(self, queued: QueuedPod) -> None:
+        # The exponent is capped because a float power overflows after about 1,000 attempts.
         seconds = INITIAL_BACKOFF_SECONDS * 2.0 ** min(queued.attempts - 1, 16)
         queued.backoff_until = self._clock.monotonic() + min(seconds, MAX_BACKOFF_SECONDS)
 

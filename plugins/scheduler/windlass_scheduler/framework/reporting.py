@@ -113,6 +113,7 @@ class Reporter:
         await self._write(pod, status, reason)
 
     async def _write(self, pod: PodInfo, status: dict[str, Any], reason: str) -> None:
+        # The uid keeps the patch from applying to a new pod of the same name.
         patch = {"metadata": {"uid": pod.uid}, "status": status}
         try:
             await self._client.patch(

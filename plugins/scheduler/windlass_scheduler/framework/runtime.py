@@ -40,7 +40,7 @@ _CACHEABLE = ("pre_filter", "filter", "score")
 
 
 class PluginFailureError(PluginError):
-    """A plugin raised or broke its contract while answering for a pod."""
+    """A plugin raised an exception or returned an invalid result."""
 
     def __init__(self, plugin: str, extension_point: str, problem: str) -> None:
         super().__init__(f"scheduler plugin {plugin!r} failed in {extension_point}: {problem}")
@@ -49,7 +49,7 @@ class PluginFailureError(PluginError):
 
 @dataclass(frozen=True, slots=True)
 class LoadedPlugin:
-    """A built plugin under its name."""
+    """A plugin instance with its name and weight."""
 
     name: str
     weight: float
@@ -79,7 +79,7 @@ def _has_state(plugin: Any) -> bool:
 def load_plugins(
     registrations: Sequence[SchedulerPluginRegistration], config: Mapping[str, Mapping[str, Any]]
 ) -> list[LoadedPlugin]:
-    """Build the enabled plugins in order. Raises PluginError for doubled names and sections that name no plugin."""
+    """Build the enabled plugins in order. Raises PluginError for duplicate names and sections of unknown plugins."""
     names = [registration.name for registration in registrations]
     doubled = sorted({name for name in names if names.count(name) > 1})
     if doubled:
@@ -102,7 +102,7 @@ def _default_queue_sort(pod: PodInfo) -> tuple[int, str]:
 
 
 class PreFiltered(NamedTuple):
-    """Plugins that have nothing to do with a pod; the nodes to which they all keep it, None for any; or the rejection."""
+    """The PreFilter result: the plugins that skip the pod, any rejection, and the allowed nodes (None for all)."""
 
     skipped: frozenset[str]
     status: PluginStatus = SUCCESS
@@ -176,7 +176,7 @@ class Framework:
             problem=repr(problem),
             exc_info=cause,
         )
-        reported = isinstance(problem, str | WindlassError)  # a plugin of other people's is named by its guard already
+        reported = isinstance(problem, str | WindlassError)  # the guard of a third-party plugin already names it
         return PluginFailureError(plugin, extension_point, str(problem) if reported else repr(problem))
 
     def _status(self, loaded: LoadedPlugin, extension_point: str, *arguments: Any) -> PluginStatus:
@@ -207,7 +207,7 @@ class Framework:
                 self._call(loaded, "stop")
 
     def events(self) -> list[tuple[str, ClusterEvent]]:
-        """Return what each plugin's results depend on besides the columns."""
+        """Return the cluster events that each plugin's results depend on, besides the node table."""
         return [
             (loaded.name, event)
             for loaded in self._with("events_to_register")
@@ -234,7 +234,7 @@ class Framework:
     # -- the queue
 
     def queue_sort(self, pod: PodInfo) -> Any:
-        """Return the pod's place in the active queue: behind all others when the plugin fails, so that none is lost."""
+        """Return the pod's sort key. If the plugin fails, the pod sorts last, so that it is not lost."""
         if self._sorter is None:
             return _default_queue_sort(pod)
         try:
@@ -318,7 +318,7 @@ class Framework:
         return total
 
     def explain(self, pod: PodInfo, nodes: TableView) -> Diagnosis:
-        """Return why no row fits: the filters once more, this time counting. `nodes` are all rows."""
+        """Run the filters again and count the reasons why no row fits. `nodes` must cover all rows."""
         alive = nodes.valid().copy()
         diagnosis = Diagnosis(total=int(alive.sum()))
         found = self.pre_filter(pod, nodes)
@@ -367,7 +367,7 @@ class Framework:
         return found
 
     def reserve(self, pod: PodInfo, node_name: str, skipped: frozenset[str]) -> PluginStatus:
-        """Run all `reserve`; the first rejection takes everything back."""
+        """Run the Reserve plugins. The first rejection unreserves all of them."""
         for loaded in self._active_plugins("reserve", skipped):
             try:
                 status = self._status(loaded, "reserve", pod, node_name)
@@ -379,9 +379,9 @@ class Framework:
         return SUCCESS
 
     def unreserve(self, pod: PodInfo, node_name: str, skipped: frozenset[str]) -> None:
-        """Run all `unreserve`, last first, whatever happens."""
+        """Run every `unreserve` in reverse order, even if some fail."""
         for loaded in reversed(self._active_plugins("unreserve", skipped)):
-            with suppress(PluginFailureError):  # logged and counted; the others must still give back
+            with suppress(PluginFailureError):  # logged and counted; the other plugins must still unreserve
                 self._call(loaded, "unreserve", pod, node_name)
 
     # -- the binding cycle
@@ -389,7 +389,7 @@ class Framework:
     async def run_async(
         self, extension_point: str, pod: PodInfo, node_name: str, skipped: frozenset[str] = frozenset()
     ) -> PluginStatus:
-        """Run `permit` or `pre_bind` of all plugins, up to the first rejection; `bind`, up to the first not to SKIP."""
+        """Run `permit` or `pre_bind` until a plugin rejects the pod, or `bind` until a plugin does not skip it."""
         last = PluginStatus(Code.SKIP)
         for loaded in self._active_plugins(extension_point, skipped):
             try:
@@ -422,5 +422,5 @@ class Framework:
     def post_bind(self, pod: PodInfo, node_name: str) -> None:
         """Run the PostBind plugins."""
         for loaded in self._with("post_bind"):
-            with suppress(PluginFailureError):  # logged and counted; the pod is bound all the same
+            with suppress(PluginFailureError):  # logged and counted; the pod is already bound
                 self._call(loaded, "post_bind", pod, node_name)

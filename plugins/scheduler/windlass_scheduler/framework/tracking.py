@@ -1,4 +1,4 @@
-"""Follows the informers: pods and nodes go into the node table and the queue, and cluster events wake waiting pods."""
+"""Applies informer events to the node table and the queue, and collects the events that wake waiting pods."""
 
 import asyncio
 from collections.abc import Callable, Collection, Iterable, Mapping
@@ -27,7 +27,7 @@ class Change(NamedTuple):
     new: Mapping[str, Any] | None
 
     def concerns(self, pod: PodInfo) -> bool:
-        """Return whether the hint names a waiting pod; one that fails names them all."""
+        """Return whether the queueing hint selects this pod. A hint that raises selects every pod."""
         if self.hint is None:
             return False
         try:
@@ -61,7 +61,7 @@ def _uid(obj: Mapping[str, Any]) -> str:
 
 
 class ClusterTracker:
-    """Informer handlers. Every one may be called again with the same object without harm."""
+    """The informer event handlers. All of them are idempotent."""
 
     def __init__(
         self,
@@ -88,7 +88,7 @@ class ClusterTracker:
         await self._has_events.wait()
 
     def take_events(self) -> ClusterEvents | None:
-        """Return what happened since the last call; None for nothing."""
+        """Return the events since the last call, or None if there are none."""
         if not self._has_events.is_set():
             return None
         self._has_events.clear()
@@ -113,7 +113,7 @@ class ClusterTracker:
         self._has_events.set()
 
     def unserved(self) -> int:
-        """Return how many pods wait for a scheduler of a name that none of the profiles here has."""
+        """Return the number of pending pods whose `schedulerName` matches no profile."""
         return len(self._unserved)
 
     # -- nodes

@@ -55,7 +55,7 @@ from windlass_scheduler.volumes.refusals import Refusals
 from windlass_scheduler.volumes.topology import in_topologies, nobody, reach, with_room
 from windlass_scheduler.volumes.waiting import ClaimWaits
 
-BIND_TIMEOUT_SECONDS = 600.0
+BIND_TIMEOUT_SECONDS = 600.0  # kube-scheduler's default
 WRITES = 32
 NODE_CONFLICT = "node(s) had volume node affinity conflict"
 NO_VOLUME = "node(s) didn't find available persistent volumes to bind"
@@ -97,7 +97,7 @@ class VolumeBinding:
         for stop in self._stops:
             stop()
 
-    # -- where
+    # -- filter
 
     def pre_filter(self, pod: PodInfo, _nodes: NodeColumns) -> PluginStatus:
         """See `PreFilterPlugin`."""
@@ -181,7 +181,7 @@ class VolumeBinding:
         capacities = self._facts.capacities.by_index(CAPACITY_INDEX, storage_class_of(claim))
         return makeable, not_refused & with_room(nodes, capacities, requested(claim))
 
-    # -- which
+    # -- reserve
 
     def reserve(self, pod: PodInfo, node_name: str) -> PluginStatus:
         """See `ReservePlugin`."""
@@ -203,10 +203,10 @@ class VolumeBinding:
         self._decisions.give_back(pod.uid)
 
     def post_bind(self, pod: PodInfo, _node_name: str) -> None:
-        """See `PostBindPlugin`: the claims are bound, and the API shows it."""
+        """See `PostBindPlugin`. The API shows the claims as bound, so the decisions can be dropped."""
         self._decisions.give_back(pod.uid)
 
-    # -- until they are bound
+    # -- pre-bind
 
     async def pre_bind(self, pod: PodInfo, _node_name: str) -> PluginStatus:
         """See `PreBindPlugin`."""
@@ -274,6 +274,7 @@ class VolumeBinding:
                     f"pv {volume['metadata']['name']!r} node affinity doesn't match node {decision.node_name!r}",
                 )
             return True, ""
+        # A missing annotation means failure only once the cache has caught up with the write that set it.
         seen = not version or self._facts.claims.has_seen(version)
         if seen and not decision.volume_name and annotations(claim).get(SELECTED_NODE) != decision.node_name:
             self._refusals.note(claim["metadata"]["uid"], decision.node_name)
@@ -296,7 +297,7 @@ class VolumeBinding:
             f"{decision.node_name}: see the claim's events for progress"
         )
 
-    # -- what helps
+    # -- queueing hints
 
     def events_to_register(self) -> Sequence[ClusterEvent]:
         """See `EventsPlugin`."""

@@ -13,13 +13,13 @@ from windlass.plugin.interfaces.cluster_view import NodeColumns
 from windlass_scheduler.volumes.topology import nobody, reach, reach_any
 
 Candidates = Callable[[ObjView], Sequence[ObjView]]
-"""Returns the volumes that a claim may take, the best first."""
+"""Returns the volumes that a claim can bind to, best match first."""
 
 
 def find_everywhere(
     nodes: NodeColumns, claims: Sequence[ObjView], candidates: Candidates
 ) -> list[tuple[ObjView, Mask]]:
-    """Return for each claim on which nodes there is a volume for it."""
+    """Return, for each claim, the nodes that have a matching volume."""
     if len(claims) == 1:
         return [(claims[0], reach_any(nodes, candidates(claims[0])))]
     taken: dict[str, Mask] = {}

@@ -1,4 +1,4 @@
-"""What pods on their way to a node rely on, and the API does not show yet."""
+"""Volume choices for pods in their binding cycle, which the API does not show yet."""
 
 from collections.abc import Sequence
 from typing import NamedTuple
@@ -13,7 +13,7 @@ class Decision(NamedTuple):
 
 
 class Decisions:
-    """By pod, from `reserve` until its claims are bound or it is taken back. Several pods may rely on one decision."""
+    """Decisions by pod, kept from `reserve` until `post_bind` or `unreserve`. Several pods may share a decision."""
 
     def __init__(self) -> None:
         self._by_pod: dict[str, Sequence[Decision]] = {}
@@ -21,7 +21,7 @@ class Decisions:
         self._by_volume: dict[str, dict[str, Decision]] = {}
 
     def take(self, uid: str, decisions: Sequence[Decision]) -> None:
-        """Remember what a pod relies on."""
+        """Record a pod's decisions."""
         self.give_back(uid)
         self._by_pod[uid] = decisions
         for decision in decisions:
@@ -39,11 +39,11 @@ class Decisions:
                     index.pop(key, None)
 
     def of_pod(self, uid: str) -> Sequence[Decision]:
-        """Return what a pod relies on."""
+        """Return a pod's decisions."""
         return self._by_pod.get(uid, ())
 
     def of_claim(self, claim: str) -> Decision | None:
-        """Return what was decided on a claim, if anything."""
+        """Return the decision for a claim, or None."""
         return next(iter(self._by_claim.get(claim, {}).values()), None)
 
     def is_taken(self, volume_name: str) -> bool:

@@ -1,4 +1,4 @@
-"""What the cluster knows of volumes, and what a pod's claims are in for."""
+"""Cached storage objects, and the binding state of a pod's claims."""
 
 from collections.abc import Sequence
 from dataclasses import dataclass
@@ -30,7 +30,7 @@ UNBOUND_IMMEDIATE = "pod has unbound immediate PersistentVolumeClaims"
 
 
 class VolumeRefusedError(Exception):
-    """The pod cannot be placed as its claims are now: why, in Kubernetes' words."""
+    """The state of its claims makes the pod unschedulable. The message is worded as in Kubernetes."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -61,12 +61,12 @@ class VolumeFacts:
         self.capacities.add_index(CAPACITY_INDEX, lambda capacity: [capacity.get("storageClassName") or ""])
 
     async def wait_synced(self) -> None:
-        """Wait until all is known."""
+        """Wait until all caches have synced."""
         for informer in (self.claims, self.volumes, self.classes, self.drivers, self.capacities, self.nodes):
             await informer.wait_synced()
 
     def claims_of(self, pod: PodInfo) -> PodClaims:
-        """Sort a pod's claims. Raises VolumeRefusedError."""
+        """Split a pod's claims into bound and delayed ones. Raises UnusableClaimError."""
         bound, delayed = [], []
         for name, ephemeral in claims_of(pod.obj):
             claim = self._claim(pod, name, ephemeral=ephemeral)

@@ -13,9 +13,9 @@ TOO_MANY = "node(s) exceed max volume count"
 
 
 class NodeVolumeLimits:
-    """Filter: nodes that would have more volumes of a driver than they bear.
+    """Filter: nodes that would exceed their volume limit for a CSI driver.
 
-    Volumes are counted by claim, since each has one, and by the driver that the claim had when its pod was placed.
+    Each claim counts as one volume, for the driver that it had when its pod was placed.
     """
 
     row_local = False
@@ -56,7 +56,7 @@ class NodeVolumeLimits:
                 self._set_limit(driver["name"], node_name, int(count))
 
     def _set_limit(self, driver: str, node_name: str, limit: int | None) -> None:
-        """Note how many volumes of a driver a node bears; None: any number."""
+        """Record a node's volume limit for a driver. None means unlimited."""
         limits, nodes = self._limits.setdefault(driver, {}), self._nodes_by_capacity.setdefault(driver, {})
         volumes = self._volumes[driver, node_name]
         if node_name in limits:
@@ -66,7 +66,7 @@ class NodeVolumeLimits:
             nodes.setdefault(limit - volumes, set()).add(node_name)
 
     def _count(self, driver: str, node_name: str, change: int) -> None:
-        """Note that a node has one volume of a driver more, or less."""
+        """Adjust a node's volume count for a driver."""
         limit = self._limits.get(driver, {}).get(node_name)
         volumes = self._volumes[driver, node_name]
         self._volumes[driver, node_name] = volumes + change
@@ -105,14 +105,14 @@ class NodeVolumeLimits:
                 del self._users[use]
                 self._count(self._drivers.pop(use), node_name, -1)
 
-    # -- deciding
+    # -- filtering
 
     def pre_filter(self, pod: PodInfo, _nodes: NodeColumns) -> PluginStatus:
         """See `PreFilterPlugin`."""
         return SUCCESS if any(True for _ in self._limited(pod)) else SKIP
 
     def _limited(self, pod: PodInfo) -> Iterator[tuple[str, str]]:
-        """Yield (driver, claim) for the pod's volumes of which some node bears only so many."""
+        """Yield (driver, claim) for the pod's volumes whose driver has a limit on some node."""
         for name in pod.requirements.claims:
             driver = self._driver_of(pod.namespace, name)
             if self._limits.get(driver):

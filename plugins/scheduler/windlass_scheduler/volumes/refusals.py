@@ -14,7 +14,7 @@ class Refusals:
         self._until: dict[str, dict[str, float]] = {}
 
     def note(self, claim_uid: str, node_name: str) -> None:
-        """Remember that a node gave a claim back."""
+        """Record that provisioning failed for a claim on a node."""
         for uid in [uid for uid in self._until if not self.nodes(uid)]:
             del self._until[uid]
         self._until.setdefault(claim_uid, {})[node_name] = self._clock.monotonic() + REMEMBERED_SECONDS

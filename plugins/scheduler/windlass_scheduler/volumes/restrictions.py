@@ -1,4 +1,4 @@
-"""ReadWriteOncePod: one pod at a time."""
+"""Enforces the ReadWriteOncePod access mode."""
 
 from collections import Counter
 from collections.abc import Sequence

@@ -12,7 +12,7 @@ from windlass_scheduler.node_affinity import matches_term
 
 
 def nobody(nodes: NodeColumns) -> Mask:
-    """Return a mask without any node."""
+    """Return a mask that selects no node."""
     return np.zeros(nodes.size, dtype=np.bool_)
 
 
@@ -50,7 +50,7 @@ def reach_any(nodes: NodeColumns, volumes: Iterable[ObjView]) -> Mask:
 
 
 def in_topologies(nodes: NodeColumns, terms: Sequence[ObjView]) -> Mask:
-    """Return which nodes lie in one of a class's allowed topologies; all do when it names none."""
+    """Return the nodes in a StorageClass's allowed topologies, or all nodes if it lists none."""
     mask = nobody(nodes)
     for term in terms:
         here = ~nobody(nodes)

@@ -1,4 +1,4 @@
-"""Waits for claims to change, by the informer's events."""
+"""Waits for informer events about claims."""
 
 import asyncio
 from collections.abc import Sequence
@@ -21,7 +21,7 @@ class ClaimWaits:
                 future.set_result(None)
 
     async def wait(self, claims: Sequence[str], until: float) -> bool:
-        """Return True when one of the claims has changed; False when it is later than `until` on the clock."""
+        """Return True when one of the claims changes, or False when the monotonic time `until` has passed."""
         news: asyncio.Future[None] = asyncio.get_running_loop().create_future()
         for claim in claims:
             self._waiting.setdefault(claim, set()).add(news)

@@ -1,7 +1,7 @@
-"""The node table: one column per fact about nodes, kept up to date by the informers, never rescanned.
+"""The node table: one column per node attribute, updated incrementally from informer events.
 
-A node keeps its row for as long as it, or a pod that names it, exists; freed rows are used again. Each change gives
-its row a new version, so that what was computed from the table can be brought up to date row by row.
+A node keeps its row as long as it, or a pod assigned to it, exists. Freed rows are reused. Each change gives the row a
+new version, so that cached results can be updated row by row.
 """
 
 from collections import defaultdict
@@ -21,7 +21,7 @@ from windlass_scheduler.framework.cache.podinfo import MEMORY
 
 PODS_RESOURCE = "pods"
 POD_COUNT, NONZERO, REQUESTED = 0, {CPU: 1, MEMORY: 2}, 3
-"""The lines of `NodeTable.held`: pods; cpu and memory as scores count them; from here on each resource's requests."""
+"""The layout of `NodeTable.held`: the pod count, CPU and memory as used for scoring, then each resource's requests."""
 
 
 def _read_taints(spec: Mapping[str, Any]) -> tuple[Taint, ...]:
@@ -48,10 +48,10 @@ class PodFollower(Protocol):
     """Is notified of each pod that is added to or removed from a row."""
 
     def add_pod(self, pod: PodInfo, node_name: str) -> None:
-        """Count it."""
+        """Handle a pod that was added to a node."""
 
     def remove_pod(self, pod: PodInfo, node_name: str) -> None:
-        """Count it no more."""
+        """Handle a pod that was removed from a node."""
 
 
 class NodeTable:
@@ -94,17 +94,17 @@ class NodeTable:
         transient(self)
 
     def cache_clear(self) -> None:
-        """Forget the vectors, which keep the requirements of deleted pods in memory."""
+        """Drop the cached vectors, which keep the requirements of deleted pods in memory."""
         self._vectors.clear()
 
     @property
     def requested(self) -> Counts:
-        """What pods request, in the shape of `allocatable`."""
+        """The pods' requests, in the same layout as `allocatable`."""
         return self.held[REQUESTED:]
 
     @property
     def pod_counts(self) -> Counts:
-        """How many pods each row has."""
+        """The number of pods on each row."""
         counts: Counts = self.held[POD_COUNT]
         return counts
 
@@ -218,7 +218,7 @@ class NodeTable:
     # -- resources
 
     def resource_row(self, name: str) -> int:
-        """Return the row of a resource in `allocatable` and `requested`; a new one gets the next."""
+        """Return a resource's index in `allocatable` and `requested`, allocating one for a new resource."""
         index = self.resources.get(name)
         if index is None:
             index = self.resources[name] = len(self.resources)
@@ -286,7 +286,7 @@ class NodeTable:
         self._place(pod, self._new_row(node_name) if row is None else row)
 
     def remove_pod(self, uid: str) -> int | None:
-        """Take a pod away and return the row that it leaves; None when it was on none."""
+        """Remove a pod and return its row, or None if it was not placed."""
         self._assumed.discard(uid)
         if self.placements.row_of(uid) is None:
             return None
@@ -310,7 +310,7 @@ class NodeTable:
         self._touch(row)
 
     def is_assumed(self, uid: str) -> bool:
-        """Return whether a pod is on its row by assumption only."""
+        """Return whether a pod is assumed and not yet confirmed by the API."""
         return uid in self._assumed
 
     # -- rows as plain Python

@@ -13,12 +13,12 @@ CACHE_SIZE = 64
 
 
 def normalized(image: str) -> str:
-    """Return a container's image as nodes name it: with a tag."""
+    """Return an image name as nodes report it, with a tag."""
     return image if ":" in image.rpartition("/")[2] or "@" in image else f"{image}:latest"
 
 
 def _sizes(images: Sequence[Mapping[str, Any]]) -> dict[str, int]:
-    """Return the bytes of a node's images by name. The first entry with a name counts."""
+    """Return the sizes of a node's images in bytes, by name. The first entry with a name wins."""
     sizes = {name: int(image.get("sizeBytes") or 0) for image in reversed(images) for name in image.get("names") or ()}
     return {name: size for name, size in sizes.items() if size > 0}
 
@@ -53,7 +53,7 @@ class ImageColumns:
         return len(self._by_name.get(normalized(image), ()))
 
     def column(self, image: str, size: int) -> Counts:
-        """Return an image's bytes in at least so many rows, 0 where it is absent."""
+        """Return an image's size in bytes for at least `size` rows, 0 where it is absent."""
         name = normalized(image)
         column = self._columns.get(name)
         if column is None or len(column) < size:

@@ -16,9 +16,9 @@ def _number(text: str) -> float:
 
 
 class _KeyColumn:
-    """One label key: a code per row, -1 where absent; what each code stands for, and how many rows have it.
+    """One label key: a code for each row (-1 if absent), the value of each code, and the number of rows with it.
 
-    `version` grows whenever a row's code changes. The last entry of `sizes` is that of -1, always 0.
+    `version` increases whenever a row's code changes. The last entry of `sizes` belongs to code -1 and is always 0.
     """
 
     def __init__(self, values: Sequence[str | None]) -> None:
@@ -86,11 +86,11 @@ class LabelColumns:
         return self._column(key).codes
 
     def version(self, key: str) -> int:
-        """Return a number that grows whenever a row gets another code."""
+        """Return a number that increases whenever a row's code changes."""
         return self._column(key).version
 
     def sizes(self, key: str) -> Counts:
-        """Return how many rows have each code; longer than there are codes, and the last is 0."""
+        """Return the number of rows with each code. The array has extra entries, and the last one is 0."""
         return self._column(key).sizes
 
     def is_in(self, key: str, values: Iterable[str], codes: Counts) -> Mask:
@@ -103,7 +103,7 @@ class LabelColumns:
         return mask
 
     def numbers(self, key: str, codes: Counts) -> Scores:
-        """Read the values behind codes as integers, NaN where absent or not one."""
+        """Return the values of these codes as integers, NaN where the label is absent or not an integer."""
         column = self._column(key)
         column.numbers += map(_number, islice(column.values, len(column.numbers), None))
         table = np.array([*column.numbers, np.nan])

@@ -28,14 +28,14 @@ class SparseCounts:
         self._dense: OrderedDict[Hashable, Counts] = OrderedDict()
 
     def change(self, key: Hashable, row: int, delta: int) -> None:
-        """Add to one count; at zero it is forgotten."""
+        """Add to one count. A count of zero is removed."""
         count_at(self._sparse, key, row, delta)
         column = self._dense.get(key)
         if column is not None and row < len(column):
             column[row] += delta
 
     def column(self, key: Hashable, size: int) -> Counts:
-        """Return the counts of rows 0..size-1. Do not change it."""
+        """Return the counts of rows 0..size-1. The caller must not modify the result."""
         column = self._dense.get(key)
         if column is None or len(column) < size:
             column = np.zeros(size, dtype=np.int64)
@@ -55,7 +55,7 @@ class HostPortTable:
         self._holders: dict[tuple[str, int], dict[int, dict[str, int]]] = {}
 
     def change(self, ports: Sequence[HostPort], row: int, delta: int) -> None:
-        """Take (1) or give back (-1) ports on a row."""
+        """Allocate (1) or release (-1) ports on a row."""
         for ip, protocol, port in ports:
             rows = self._holders.setdefault((protocol, port), {})
             addresses = rows.setdefault(row, {})
@@ -68,7 +68,7 @@ class HostPortTable:
                 del self._holders[protocol, port]
 
     def conflicts(self, ports: Sequence[HostPort], size: int) -> Mask:
-        """Return the rows on which one of the ports is in use: same number and protocol, same address or either is any."""
+        """Return the rows where a port conflicts: same number and protocol, and the same or a wildcard address."""
         mask = np.zeros(size, dtype=np.bool_)
         for ip, protocol, port in ports:
             for row, addresses in self._holders.get((protocol, port), {}).items():
@@ -78,7 +78,7 @@ class HostPortTable:
 
 
 def topology_keys(neighbour: Neighbour) -> set[str]:
-    """Return the topology keys of a pod's (anti)affinity terms, preferred ones among them."""
+    """Return the topology keys of a pod's (anti)affinity terms, including preferred ones."""
     return {term["topologyKey"] for term in affinity_terms(neighbour)}
 
 
@@ -110,14 +110,14 @@ class Placements:
         return list(self._rows.get(row, {}).values())
 
     def add(self, pod: PodInfo, row: int) -> None:
-        """Put a pod on a row; it must be on none."""
+        """Add a pod to a row. It must not be placed yet."""
         self._rows.setdefault(row, {})[pod.uid] = pod
         self._row_of[pod.uid] = row
         self.priorities[pod.priority] += 1
         self._count(pod.requirements, row, 1)
 
     def remove(self, uid: str) -> tuple[PodInfo, int]:
-        """Take a pod away and return it with its row. Raises KeyError when it is on none."""
+        """Remove a pod and return it with its row. Raises KeyError if it is not placed."""
         row = self._row_of.pop(uid)
         pod = self._rows[row].pop(uid)
         if not self._rows[row]:
@@ -149,7 +149,7 @@ class Placements:
                 del self.topologies[topology_key]
 
     def still_conflicts(self, ports: Sequence[HostPort], row: int, without: Sequence[PodInfo]) -> bool:
-        """Return whether one of the ports is taken on a row by another pod than some."""
+        """Return whether one of the ports is in use on a row by a pod that is not in `without`."""
         left = HostPortTable()
         gone = {pod.uid for pod in without}
         for uid, pod in self._rows.get(row, {}).items():
@@ -163,7 +163,7 @@ class Placements:
 
 
 def grown(array: "npt.NDArray[np.generic]", capacity: int) -> "npt.NDArray[np.generic]":
-    """Copy an array, its last axis filled up with zeros to the capacity."""
+    """Return a copy of an array whose last axis is padded with zeros to `capacity`."""
     bigger = np.zeros((*array.shape[:-1], capacity), dtype=array.dtype)
     bigger[..., : array.shape[-1]] = array
     return bigger

@@ -1,4 +1,4 @@
-"""Reads from a pod what the scheduler needs, once per equivalence class."""
+"""Extracts a pod's scheduling requirements, once per equivalence class."""
 
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import replace
@@ -13,7 +13,7 @@ from windlass.plugin.interfaces.cluster_view import HostPort, Neighbour, PodInfo
 
 MEMORY = "memory"
 DEFAULT_NONZERO = {CPU: 100, MEMORY: 200 * 1024 * 1024}
-"""What a container without a request counts for in scores, so that such pods spread too."""
+"""kube-scheduler's scoring defaults for containers without requests, so that such pods spread too."""
 
 DEFAULT_SCHEDULER_NAME = "default-scheduler"
 FINISHED_PHASES = frozenset({"Succeeded", "Failed"})
@@ -78,9 +78,9 @@ def _key(value: Any) -> str:
 
 
 class PodParser:
-    """Turns API objects into `PodInfo`, sharing one `PodRequirements` between pods that are equal in it.
+    """Converts API objects to `PodInfo`. Pods with equal requirements share one `PodRequirements`.
 
-    `equivalence_keys` returns what else must be equal.
+    `equivalence_keys` returns additional values that must be equal.
     """
 
     def __init__(self, equivalence_keys: Callable[[Mapping[str, Any]], Sequence[str]] = lambda _pod: ()) -> None:
@@ -135,7 +135,7 @@ class PodParser:
         return self._with_claims(requirements, key, claims) if claims else requirements
 
     def _with_claims(self, shared: PodRequirements, key: str, claims: tuple[str, ...]) -> PodRequirements:
-        """Return the class of pods with these claims: all else is read once for those that differ in nothing else."""
+        """Return the class of pods with these claims. Pods that differ only in their claims are parsed once."""
         key += _key(claims)
         requirements = self._classes.get(key)
         if requirements is None:

@@ -1,9 +1,10 @@
-"""Sums over the pods on nodes and in topologies' domains, kept up to date pod by pod.
+"""Incrementally maintained sums over the pods on each node and in each topology domain.
 
-Affinity, anti-affinity and spread all count the pods of some kind in each node's domain. A kind is a weight per
-*neighbour*: what a pod is to others, shared by all pods that are equal in it. Neighbours are indexed by their labels and by
-what their terms select, so a new tally weighs only those that it may count (see `IndexedWeigh`; a plain function weighs
-all). From then on it costs an addition per pod that was added or removed, or a new count if that is cheaper.
+Affinity, anti-affinity and topology spread all count certain pods in each node's domain. A tally assigns a weight to
+each *neighbour*: the attributes of a pod that matter to other pods, shared by all pods in which they are equal.
+Neighbours are indexed by their labels and by what their terms select, so a new tally weighs only those that can match
+(see `IndexedWeigh`; a plain function weighs all). After that it costs one addition per added or removed pod, or a
+recount if that is cheaper.
 """
 
 from collections import OrderedDict
@@ -23,7 +24,7 @@ Key = TypeVar("Key", bound=Hashable)
 CACHE_SIZE = 512
 """How many tallies are cached. An evicted one is recomputed on its next use."""
 DENSE_SIZE = 64
-"""How many of them keep their arrays, which are as long as the cluster has nodes."""
+"""How many tallies keep their arrays, which have one entry per node."""
 CHANGE_LOG_SIZE = 8192
 """How many pod additions and removals are logged. A tally that missed more is recomputed."""
 RECOUNT_STEPS = 8
@@ -31,7 +32,7 @@ RECOUNT_STEPS = 8
 
 
 def count_at(counts: dict[Key, dict[int, int]], key: Key, row: int, delta: int) -> None:
-    """Add to a key's count on a row; at zero it is forgotten."""
+    """Add to a key's count on a row. A count of zero is removed."""
     rows = counts.setdefault(key, {})
     count = rows.get(row, 0) + delta
     if count:
@@ -43,7 +44,7 @@ def count_at(counts: dict[Key, dict[int, int]], key: Key, row: int, delta: int) 
 
 
 class _Domains:
-    """Sums by label code, right for a version of the label's column. The last one is always 0."""
+    """Sums by label code, valid for one version of the label's column. The last sum is always 0."""
 
     __slots__ = ("sums", "version")
 
@@ -73,7 +74,7 @@ class RunningTally:
         self._domains.clear()
 
     def weight(self, neighbour: Neighbour) -> int:
-        """Return how much a pod counts."""
+        """Return a pod's weight."""
         weight = self._weights.get(neighbour)
         if weight is None:
             if len(self._weights) >= CHANGE_LOG_SIZE:
@@ -92,7 +93,7 @@ class RunningTally:
                 self.add(row, weight, count)
 
     def add(self, row: int, weight: int, pods: int) -> None:
-        """Add so many pods of a weight to one row."""
+        """Add `pods` pods of the same weight to one row."""
         amount = weight * pods
         self.counted += pods
         self.total += amount
@@ -144,7 +145,7 @@ class Tallies:
         transient(self)
 
     def cache_clear(self) -> None:
-        """Forget the log, which keeps deleted pods in memory. A tally that is behind is counted again."""
+        """Drop the log, which keeps deleted pods in memory. A tally that is behind is recounted."""
         self._log.clear()
 
     def change(self, neighbour: Neighbour, row: int, delta: int) -> None:
@@ -162,7 +163,7 @@ class Tallies:
             del self._log[: CHANGE_LOG_SIZE // 2]
 
     def get(self, key: Hashable, weighing: Callable[[], Weigh]) -> RunningTally:
-        """Return the tally of that key as it is now; a new one is counted."""
+        """Return the up-to-date tally for a key, creating it if necessary."""
         tally = self._tallies.get(key)
         if tally is None:
             tally = self._tallies[key] = RunningTally(weighing(), self._labels)

@@ -1,4 +1,4 @@
-"""What plugins see of the node table: all rows or some, as they are or with more pods of one class on them."""
+"""The plugins' view of the node table: all rows or a subset, optionally with simulated changes."""
 
 from collections.abc import Callable, Collection, Hashable, Iterable, Mapping, Sequence
 from dataclasses import replace
@@ -56,7 +56,7 @@ class TableView:
         return self._pick_mask(self._table.valid)
 
     def names(self, chosen: Mask) -> list[str]:
-        """Return the nodes of some of the rows. For the framework."""
+        """Return the node names of the chosen rows. Only the framework calls this."""
         rows = np.flatnonzero(chosen) if self._rows is None else self._rows[chosen]
         return [self._table.names[row] for row in rows.tolist()]
 

@@ -1,1 +1,1 @@
-"""`windlass explain`: why a pod is on its node, or on none."""
+"""`windlass explain`: shows the reasons for scheduling decisions."""

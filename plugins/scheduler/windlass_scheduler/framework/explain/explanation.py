@@ -1,4 +1,4 @@
-"""Why a pod is, or would be, on which node: every filter's rejections and every plugin's scores, node by node."""
+"""Explains a pod's placement with each node's filter rejections and plugin scores."""
 
 import asyncio
 from collections.abc import Mapping, Sequence
@@ -41,14 +41,14 @@ class NodeResult:
 
 @dataclass(frozen=True, slots=True)
 class Explanation:
-    """`summary` in a sentence; `node_name` where the pod is; `nodes` from the best down, those that reject it last."""
+    """A one-sentence `summary`, the pod's current node, and all `nodes` by descending score, rejected ones last."""
 
     summary: str
     node_name: str = ""
     nodes: Sequence[NodeResult] = ()
 
     def as_dict(self) -> dict[str, Any]:
-        """Return it for JSON."""
+        """Return a JSON-serializable representation."""
         nodes = [
             {
                 "name": node.name,
@@ -70,9 +70,9 @@ async def explain_pod(
     config: Mapping[str, Any],
     clock: Clock,
 ) -> Explanation:
-    """Explain the pod `key`, (namespace, name), by a scheduler that reads the cluster and changes nothing.
+    """Explain the pod `key`, (namespace, name), using a read-only scheduler.
 
-    Raises NotFoundError, and UnavailableError when the cluster cannot be read in a minute.
+    Raises NotFoundError, and UnavailableError if the cluster state cannot be loaded within a minute.
     """
     obj = await client.get(PODS, key[1], key[0])
     informers = InformerFactory(client, clock)
@@ -92,7 +92,7 @@ async def explain_pod(
 
 
 def explain(scheduler: Scheduler, obj: Mapping[str, Any]) -> Explanation:
-    """Explain a pod as the scheduler's table shows the cluster now. One that has a node is taken off it for that."""
+    """Explain a pod from the scheduler's current table. A bound pod is first removed from the table."""
     if is_finished(obj):
         return Explanation("the pod has terminated and is no longer considered for scheduling")
     names = scheduler.profiles.names()

@@ -65,15 +65,15 @@ class Budgets:
         A pod that is terminating, or whose eviction was already granted, has been counted before.
         """
         taken: Counter[tuple[str, str]] = Counter()
-        broken: set[str] = set()
+        violating: set[str] = set()
         for pod in pods:
             for key in () if _is_terminating(pod) else self._index.selecting(pod.namespace, pod.requirements.labels):
                 status = self._known[key].get("status") or {}
                 if pod.name not in (status.get("disruptedPods") or {}):
                     taken[key] += 1
                     if taken[key] > int(status.get("disruptionsAllowed") or 0):
-                        broken.add(pod.uid)
-        return broken
+                        violating.add(pod.uid)
+        return violating
 
 
 def choose_victims(pod: PodInfo, node_names: Sequence[str], cluster: Preview, budgets: Budgets) -> dict[str, Victims]:
@@ -83,12 +83,12 @@ def choose_victims(pod: PodInfo, node_names: Sequence[str], cluster: Preview, bu
     """
     lower = {name: [other for other in cluster.pods(name) if other.priority < pod.priority] for name in node_names}
     trials = [(name, others) for name, others in lower.items() if others]
-    victims, broken, order = {}, {}, {}
+    victims, violating, order = {}, {}, {}
     for (name, others), fits in zip(trials, cluster.fits_each(trials), strict=True):
         if fits:
             # Reprieve the pods whose budget would be violated first, then by priority, then the oldest.
             others.sort(key=lambda other: (-other.priority, other.created, other.uid))
-            broken[name] = found = budgets.violating(others)
+            violating[name] = found = budgets.violating(others)
             order[name] = sorted(others, key=lambda other: other.uid not in found) if found else others
             victims[name] = list(others)
     for turn in range(max(map(len, order.values()), default=0)):
@@ -101,7 +101,7 @@ def choose_victims(pod: PodInfo, node_names: Sequence[str], cluster: Preview, bu
             if fits:
                 victims[name] = without
     return {
-        name: Victims(pods, sum(victim.uid in broken[name] for victim in pods))
+        name: Victims(pods, sum(victim.uid in violating[name] for victim in pods))
         for name, pods in victims.items()
         if pods
     }
@@ -120,8 +120,8 @@ class DefaultPreemption:
     """
 
     def __init__(self) -> None:
-        self._asked_for: tuple[PodRequirements, int] | None = None
-        self._offers: dict[str, tuple[int, Victims]] = {}
+        self._cached_for: tuple[PodRequirements, int] | None = None
+        self._cached_victims: dict[str, tuple[int, Victims]] = {}
         self._start = 0
         self._budgets = Budgets()
         self._searching_for = ""
@@ -134,22 +134,22 @@ class DefaultPreemption:
             return PostFilterResult(message="preemption: not eligible due to preemptionPolicy=Never.")
         if _waits_for_victims(pod, cluster):
             return PostFilterResult(message="preemption: not eligible due to terminating pod on the nominated node.")
-        found = self._offered(pod, cluster) or self._search(pod, cluster)
+        found = self._cached_choice(pod, cluster) or self._search(pod, cluster)
         if found is None:
             return UNFINISHED
         node_name, victims = found
         if node_name:
-            going = [victim for victim in victims.pods if not _is_terminating(victim)]
-            return PostFilterResult(node_name=node_name, victims=going)
-        return PostFilterResult(message=self._why_not(cluster.total(), len(cluster.candidates())))
+            to_delete = [victim for victim in victims.pods if not _is_terminating(victim)]
+            return PostFilterResult(node_name=node_name, victims=to_delete)
+        return PostFilterResult(message=self._failure_message(cluster.total(), len(cluster.candidates())))
 
-    def _offered(self, pod: PodInfo, cluster: Preview) -> tuple[str, Victims] | None:
+    def _cached_choice(self, pod: PodInfo, cluster: Preview) -> tuple[str, Victims] | None:
         """Return a node that the last search found for an equal pod, if the node has not changed since."""
-        if self._asked_for != (pod.requirements, pod.priority) or cluster.disruption_budgets():
-            self._offers = {}
-        while self._offers:
-            node_name = next(iter(self._offers))
-            version, victims = self._offers.pop(node_name)
+        if self._cached_for != (pod.requirements, pod.priority) or cluster.disruption_budgets():
+            self._cached_victims = {}
+        while self._cached_victims:
+            node_name = next(iter(self._cached_victims))
+            version, victims = self._cached_victims.pop(node_name)
             if cluster.version(node_name) == version:
                 return node_name, victims
         return None
@@ -179,11 +179,11 @@ class DefaultPreemption:
         ranks = {name: _rank(victims) for name, victims in found.items()}
         best = min(ranks.values())
         chosen, *equal = sorted(name for name, rank in ranks.items() if rank == best)
-        self._asked_for = pod.requirements, pod.priority
-        self._offers = {name: (cluster.version(name), found[name]) for name in equal}
+        self._cached_for = pod.requirements, pod.priority
+        self._cached_victims = {name: (cluster.version(name), found[name]) for name in equal}
         return chosen, found[chosen]
 
-    def _why_not(self, total: int, candidates: int) -> str:
+    def _failure_message(self, total: int, candidates: int) -> str:
         reasons = []
         if candidates:
             reasons.append(f"{candidates} No preemption victims found for incoming pod")

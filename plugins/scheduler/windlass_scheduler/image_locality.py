@@ -8,8 +8,8 @@ from windlass.plugin.interfaces.scheduler import MAX_SCORE
 from windlass_scheduler.shapes import Sharing
 
 MEBIBYTE = 1 << 20
-LEAST_BYTES = 23 * MEBIBYTE
-MOST_BYTES_EACH = 1000 * MEBIBYTE
+MIN_BYTES = 23 * MEBIBYTE
+MAX_BYTES_PER_CONTAINER = 1000 * MEBIBYTE
 
 
 class ImageLocality:
@@ -26,11 +26,13 @@ class ImageLocality:
         shares = [(image, share) for image in pod.requirements.images if (share := nodes.image_share(image))]
         if not shares:
             return None
-        there = np.zeros(nodes.size, dtype=np.float64)
+        present_bytes = np.zeros(nodes.size, dtype=np.float64)
         for image, share in shares:
-            there += nodes.image_sizes(image) * share
-        if not there.any():
+            present_bytes += nodes.image_sizes(image) * share
+        if not present_bytes.any():
             return None
-        most = MOST_BYTES_EACH * len(pod.requirements.images)
-        scores: Scores = (np.clip(there, LEAST_BYTES, most) - LEAST_BYTES) * (MAX_SCORE / (most - LEAST_BYTES))
+        max_bytes = MAX_BYTES_PER_CONTAINER * len(pod.requirements.images)
+        scores: Scores = (np.clip(present_bytes, MIN_BYTES, max_bytes) - MIN_BYTES) * (
+            MAX_SCORE / (max_bytes - MIN_BYTES)
+        )
         return scores

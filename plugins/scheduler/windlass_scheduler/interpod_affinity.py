@@ -102,8 +102,8 @@ class InterPodAffinity:
         """See `FilterPlugin`."""
         neighbour = pod.requirements.neighbour
         lacks = self._lacks_affinity(neighbour, nodes)
-        own = self._meets_own_anti(neighbour, nodes)
-        existing = self._meets_existing_anti(neighbour, nodes)
+        own = self._violates_own_anti_affinity(neighbour, nodes)
+        existing = self._violates_existing_anti_affinity(neighbour, nodes)
         rejections = []
         if lacks is not None:
             rejections.append(Rejection(AFFINITY_REASON, lacks, unresolvable=True))
@@ -129,23 +129,23 @@ class InterPodAffinity:
             lacks |= (nodes.label_codes(key) < 0) if first else (_near(nodes, tally, key) == 0)
         return lacks
 
-    def _meets_own_anti(self, pod: Neighbour, nodes: NodeColumns) -> Mask | None:
-        meets: Mask | None = None
+    def _violates_own_anti_affinity(self, pod: Neighbour, nodes: NodeColumns) -> Mask | None:
+        violates: Mask | None = None
         for index, term in enumerate(_terms(pod.pod_anti_affinity, REQUIRED)):
             tally = nodes.tally(("anti-affinity", pod, index), partial(_selected_by_all, pod, (term,), nodes))
             if tally.total:
                 here = _near(nodes, tally, term["topologyKey"]) > 0
-                meets = here if meets is None else meets | here
-        return meets
+                violates = here if violates is None else violates | here
+        return violates
 
-    def _meets_existing_anti(self, pod: Neighbour, nodes: NodeColumns) -> Mask | None:
-        meets: Mask | None = None
+    def _violates_existing_anti_affinity(self, pod: Neighbour, nodes: NodeColumns) -> Mask | None:
+        violates: Mask | None = None
         for topology_key in nodes.affinity_topologies():
             tally = _tally(nodes, _repelling, pod, topology_key)
             if tally.total:
                 here = _near(nodes, tally, topology_key) > 0
-                meets = here if meets is None else meets | here
-        return meets
+                violates = here if violates is None else violates | here
+        return violates
 
     def score(self, pod: PodInfo, nodes: NodeColumns) -> Scores | None:
         """See `ScorePlugin`. Sums the weights of the pods in each node's domains, normalized to 0..100."""
@@ -167,5 +167,5 @@ class InterPodAffinity:
         return None if low == high else (total - low) * (MAX_SCORE / (high - low))
 
 
-def _tally(nodes: NodeColumns, sort: Any, pod: Neighbour, topology_key: str) -> Tally:
-    return nodes.tally((sort, pod, topology_key), partial(sort, pod, topology_key, nodes))
+def _tally(nodes: NodeColumns, weighing: Any, pod: Neighbour, topology_key: str) -> Tally:
+    return nodes.tally((weighing, pod, topology_key), partial(weighing, pod, topology_key, nodes))

@@ -13,7 +13,7 @@ from windlass_scheduler.shapes import Sharing
 
 CPU, MEMORY = "cpu", "memory"
 NATIVE = frozenset({CPU, MEMORY, "ephemeral-storage"})
-EVENLY = {CPU: 1, MEMORY: 1}
+DEFAULT_WEIGHTS = {CPU: 1, MEMORY: 1}
 STRATEGIES = ("LeastAllocated", "MostAllocated", "RequestedToCapacityRatio")
 MAX_SHAPE_SCORE = 10.0
 
@@ -34,7 +34,7 @@ class NodeResourcesFit:
         self._strategy = given.pop("scoring_strategy", "LeastAllocated")
         if self._strategy not in STRATEGIES:
             raise ValueError(f"scoring_strategy must be one of {', '.join(STRATEGIES)}, not {self._strategy!r}")
-        self._weights = _read_weights(given.pop("resources", EVENLY))
+        self._weights = _read_weights(given.pop("resources", DEFAULT_WEIGHTS))
         self._ignored = frozenset(given.pop("ignored_resources", ()))
         self._utilizations, self._scores = _read_shape(self._strategy, given.pop("shape", ()))
         if given:
@@ -59,7 +59,7 @@ class NodeResourcesFit:
             if resource not in NATIVE and not pod.requirements.requests.get(resource):
                 continue
             allocatable = nodes.allocatable(resource)
-            counts = self._of_used(_used_share(pod, nodes, resource))
+            counts = self._score_utilization(_utilization(pod, nodes, resource))
             counted = allocatable > 0
             if self._strategy == "RequestedToCapacityRatio":
                 counted = counted & (counts > 0)  # as in kube-scheduler
@@ -68,7 +68,7 @@ class NodeResourcesFit:
         scores: Scores = total / np.maximum(weights, 1)
         return scores
 
-    def _of_used(self, share: Scores) -> Scores:
+    def _score_utilization(self, share: Scores) -> Scores:
         if self._strategy == "LeastAllocated":
             return (1.0 - share) * MAX_SCORE
         if self._strategy == "MostAllocated":
@@ -99,9 +99,9 @@ def _read_shape(strategy: str, given: Sequence[Mapping[str, Any]]) -> tuple[list
     return [value / 100 for value in used], [value * MAX_SCORE / MAX_SHAPE_SCORE for value in scores]
 
 
-def _used_share(pod: PodInfo, nodes: NodeColumns, resource: str) -> Scores:
+def _utilization(pod: PodInfo, nodes: NodeColumns, resource: str) -> Scores:
     """Return a resource's utilization with the pod. Missing CPU and memory requests count with their defaults."""
-    if resource in EVENLY:
+    if resource in DEFAULT_WEIGHTS:
         used = nodes.nonzero_requested(resource) + pod.requirements.nonzero_requests.get(resource, 0)
     else:
         used = nodes.requested(resource) + pod.requirements.requests.get(resource, 0)
@@ -119,14 +119,14 @@ class NodeResourcesBalancedAllocation:
 
     def __init__(self, options: Mapping[str, Any] | None = None) -> None:
         given = dict(options or {})
-        self._resources = tuple(given.pop("resources", EVENLY))
+        self._resources = tuple(given.pop("resources", DEFAULT_WEIGHTS))
         if given:
             raise ValueError(f"unknown options: {', '.join(sorted(given))}")
 
     def score(self, pod: PodInfo, nodes: NodeColumns) -> Scores | None:
         """See `ScorePlugin`. The score falls from 100 with the standard deviation of the utilizations."""
-        asked = [name for name in self._resources if name in NATIVE or pod.requirements.requests.get(name)]
-        shares = [self._share(pod, nodes, resource) for resource in asked]
+        resources = [name for name in self._resources if name in NATIVE or pod.requirements.requests.get(name)]
+        shares = [self._share(pod, nodes, resource) for resource in resources]
         if len(shares) < 2:
             return None
         if len(shares) == 2:

@@ -20,10 +20,12 @@ LABEL_REASON = "node(s) didn't match pod topology spread constraints (missing re
 Constraint = Mapping[str, Any]
 
 
-def _constraints(pod: PodInfo, what: str) -> list[tuple[int, Constraint]]:
+def _constraints(pod: PodInfo, when_unsatisfiable: str) -> list[tuple[int, Constraint]]:
     """Return the constraints with this `whenUnsatisfiable`, each with its index, which identifies its tally."""
     wanted = enumerate(pod.requirements.topology_spread_constraints)
-    return [(index, constraint) for index, constraint in wanted if constraint["whenUnsatisfiable"] == what]
+    return [
+        (index, constraint) for index, constraint in wanted if constraint["whenUnsatisfiable"] == when_unsatisfiable
+    ]
 
 
 def _counted_nodes(pod: PodInfo, nodes: NodeColumns, constraint: Constraint) -> Mask | None:
@@ -57,9 +59,9 @@ def _sums(nodes: NodeColumns, tally: Tally, topology_key: str, counted: Mask | N
     return sums, sizes > 0
 
 
-def _global_minimum(constraint: Constraint, sums: Counts, there: Mask) -> int:
+def _global_minimum(constraint: Constraint, sums: Counts, exists: Mask) -> int:
     """Return the count of the domain with the fewest pods; 0 when there are fewer domains than `minDomains`."""
-    counts = sums[there]
+    counts = sums[exists]
     return int(counts.min()) if len(counts) >= (constraint.get("minDomains") or 1) else 0
 
 
@@ -91,9 +93,9 @@ class PodTopologySpread:
             if len(hard) > 1 and lacks_label.any():
                 counted = ~lacks_label if counted is None else counted & ~lacks_label
             key, tally = constraint["topologyKey"], self._tally(pod, nodes, index, constraint)
-            sums, there = _sums(nodes, tally, key, counted)
-            most = _global_minimum(constraint, sums, there) + constraint["maxSkew"]
-            full = sums > most - tally.weight(pod.requirements.neighbour)
+            sums, exists = _sums(nodes, tally, key, counted)
+            limit = _global_minimum(constraint, sums, exists) + constraint["maxSkew"]
+            full = sums > limit - tally.weight(pod.requirements.neighbour)
             if np.count_nonzero(full):
                 too_skewed |= full[nodes.label_codes(key)]
         return [
@@ -115,13 +117,13 @@ class PodTopologySpread:
             codes = nodes.label_codes(constraint["topologyKey"])
             lacks_label |= codes < 0
             counted = _counted_nodes(pod, nodes, constraint)
-            sums, there = _sums(nodes, self._tally(pod, nodes, index, constraint), constraint["topologyKey"], counted)
-            by_domain = sums * log(np.count_nonzero(there) + 2) + (constraint["maxSkew"] - 1)
+            sums, exists = _sums(nodes, self._tally(pod, nodes, index, constraint), constraint["topologyKey"], counted)
+            by_domain = sums * log(np.count_nonzero(exists) + 2) + (constraint["maxSkew"] - 1)
             total += by_domain[codes]
         labelled = total[~lacks_label]
-        most = float(labelled.max(initial=0.0))
-        if not most:
+        highest = float(labelled.max(initial=0.0))
+        if not highest:
             return np.where(lacks_label, 0.0, MAX_SCORE)
-        scores: Scores = MAX_SCORE * (most + float(labelled.min()) - total) / most
+        scores: Scores = MAX_SCORE * (highest + float(labelled.min()) - total) / highest
         scores[lacks_label] = 0.0
         return scores

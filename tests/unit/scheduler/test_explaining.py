@@ -16,7 +16,7 @@ def of(cluster, scheduler, name):
     return explain(scheduler, cluster.pods.get("default", name))
 
 
-async def test_a_pending_pod_is_told_every_reason_of_every_node(cluster):
+async def test_a_pending_pod_lists_every_reason_of_every_node(cluster):
     cluster.node("n0", cpu="1", taints=[("gpu", "yes", "NoSchedule")])
     cluster.node("n1", labels={"disk": "ssd"}, cpu="1")
     async with running(cluster) as scheduler:
@@ -58,7 +58,7 @@ async def test_a_placed_pod_is_explained_as_if_it_had_no_node_yet(cluster):
         )  # fmt: skip
 
 
-async def test_what_concerns_all_nodes_names_the_plugin(cluster):
+async def test_a_prefilter_rejection_names_the_plugin(cluster):
     cluster.node("n0")
     async with running(cluster) as scheduler:
         cluster.pod("p", volumes=[{"name": "v", "persistentVolumeClaim": {"claimName": "c"}}])
@@ -68,7 +68,7 @@ async def test_what_concerns_all_nodes_names_the_plugin(cluster):
         ]
 
 
-async def test_pods_that_the_scheduler_leaves_alone_say_why(cluster):
+async def test_ignored_pods_get_an_explanation(cluster):
     cluster.node("n0")
     async with running(cluster, profiles=PACKING) as scheduler:
         cluster.pod("gated", schedulingGates=[{"name": "wait"}])
@@ -85,7 +85,7 @@ async def test_pods_that_the_scheduler_leaves_alone_say_why(cluster):
         )
 
 
-async def test_a_pod_that_is_not_placed_yet_waits_for_its_turn_or_for_what_its_condition_says(cluster):
+async def test_an_unplaced_pod_is_queued_or_shows_its_condition(cluster):
     """The command's own scheduler knows the cluster, and not what the manager's is about to do."""
     cluster.node("n0")
     cluster.pod("new")

@@ -11,7 +11,7 @@ from windlass.plugin.interfaces.scheduler import PluginStatus, PostFilterResult,
 from windlass_scheduler.registrations import REGISTRATIONS
 
 
-async def test_pods_are_bound_and_said_to_be(cluster):
+async def test_pods_are_bound_and_get_an_event(cluster):
     cluster.node("n0")
     cluster.pod("before")
     async with running(cluster) as scheduler:
@@ -22,7 +22,7 @@ async def test_pods_are_bound_and_said_to_be(cluster):
         assert scheduler.statistics()["active"] == scheduler.statistics()["in_flight"] == 0
 
 
-async def test_a_pending_pod_says_why_once_and_is_bound_when_room_comes(cluster):
+async def test_a_pending_pod_is_reported_once_and_bound_when_capacity_is_freed(cluster):
     """C310: condition and event; a deleted pod's room wakes the pod that fits there."""
     cluster.node("n0", cpu="1")
     cluster.pod("big", requests={"cpu": "800m"})
@@ -83,7 +83,7 @@ async def test_a_namespace_that_gets_a_label_wakes_pods_that_select_it(cluster):
 
 
 @pytest.mark.parametrize("error", [ConflictError("changed"), UnavailableError("later"), OSError("broken pipe")])
-async def test_a_failed_bind_gives_the_room_back_and_is_tried_again(cluster, error):
+async def test_a_failed_bind_frees_capacity_and_is_retried(cluster, error):
     cluster.node("n0", cpu="1")
     cluster.refuse["p"] = [error]
     async with running(cluster) as scheduler:
@@ -95,7 +95,7 @@ async def test_a_failed_bind_gives_the_room_back_and_is_tried_again(cluster, err
         assert cluster.where("p") == "n0"
 
 
-async def test_a_bind_whose_answer_was_lost_is_settled_by_looking(cluster):
+async def test_a_lost_bind_response_is_resolved_by_reading_the_pod(cluster):
     """The node's room is not given away while the pod may be on it, and the pod is not bound a second time."""
 
     async def bind(namespace, pod_name, node_name, uid=""):
@@ -125,7 +125,7 @@ async def test_pods_that_are_placed_together_are_bound_by_one_request(cluster):
 
 
 @pytest.mark.parametrize(("batch_size", "requests"), [(1000, [256, 256, 88]), (100, [100, 100, 200])])
-async def test_big_batches_are_split_and_waiting_ones_go_together(cluster, batch_size, requests):
+async def test_large_batches_are_split_and_pending_ones_are_merged(cluster, batch_size, requests):
     cluster.node("n0", pods="1000")
     cluster.hold = asyncio.Event()
     cluster.refuse["p450"] = [ConflictError("changed")]
@@ -140,7 +140,7 @@ async def test_big_batches_are_split_and_waiting_ones_go_together(cluster, batch
 
 
 @pytest.mark.parametrize("refusal", [NotFoundError("no such resource"), ForbiddenError("not together")])
-async def test_an_api_server_that_binds_single_pods_only_is_asked_once_for_more(cluster, refusal):
+async def test_an_unsupported_batch_bind_is_tried_only_once(cluster, refusal):
     async def bind_all(bindings):
         cluster.requests.append(len(bindings))
         raise refusal
@@ -157,7 +157,7 @@ async def test_an_api_server_that_binds_single_pods_only_is_asked_once_for_more(
     assert cluster.requests == [2]
 
 
-async def test_pods_whose_common_request_broke_are_looked_at(cluster):
+async def test_pods_of_a_failed_batch_request_are_read_back(cluster):
     async def bind_all(bindings):
         await cluster.bind(*bindings[0])
         raise OSError("connection lost in the middle")
@@ -172,7 +172,7 @@ async def test_pods_whose_common_request_broke_are_looked_at(cluster):
         assert len(cluster.bound) == 2
 
 
-async def test_a_pod_whose_fate_is_unknown_holds_up_no_other_of_its_batch(cluster):
+async def test_an_unknown_bind_outcome_does_not_block_the_batch(cluster):
     async def get(*_):
         raise OSError("away")
 
@@ -186,7 +186,7 @@ async def test_a_pod_whose_fate_is_unknown_holds_up_no_other_of_its_batch(cluste
         assert {name for name, _, reason, _ in cluster.events if reason == "Scheduled"} == {"bound", "refused"}
 
 
-async def test_nobody_of_a_batch_is_bound_to_a_node_that_has_just_gone(cluster):
+async def test_no_pod_of_a_batch_is_bound_to_a_just_deleted_node(cluster):
     def reserve(_pod, node_name):
         if node_name == "n0":
             asyncio.get_running_loop().call_soon(cluster.nodes.remove, "n0")
@@ -215,7 +215,7 @@ async def test_a_deleted_pod_is_dropped_even_while_it_is_being_bound(cluster):
         assert sum(scheduler.queue.statistics().values()) == 0
 
 
-async def test_a_node_that_vanishes_before_the_bind_sends_the_pod_elsewhere(cluster):
+async def test_a_pod_is_rescheduled_if_its_node_is_deleted_before_the_bind(cluster):
     """Vanished between score and bind."""
 
     class Slow:
@@ -240,7 +240,7 @@ async def test_a_node_that_vanishes_before_the_bind_sends_the_pod_elsewhere(clus
         assert list(scheduler.table.rows) == ["n1"]
 
 
-async def test_many_pods_few_vanishing_nodes(cluster):
+async def test_many_pods_with_a_few_deleted_nodes(cluster):
     """1,000 pods, 10 nodes of which 5 go: none above allocatable, none bound twice, all pending ones say why."""
     for index in range(10):
         cluster.node(f"n{index}", pods="110", cpu="8")
@@ -282,7 +282,7 @@ async def test_gates_other_schedulers_and_finished_pods(cluster):
         assert cluster.where("gated") == "n0"
 
 
-async def test_preemption_deletes_the_least_important_and_takes_its_place(cluster):
+async def test_preemption_replaces_the_lowest_priority_pod(cluster):
     """C316, C314: one lower-priority victim goes, the others stay, its replacement does not take the room back."""
     cluster.node("n0", cpu="2")
     cluster.deleted = []
@@ -305,7 +305,7 @@ async def test_preemption_deletes_the_least_important_and_takes_its_place(cluste
         assert (why, cluster.patches[-1][0]) == ("PreemptionByScheduler", "replacement")
 
 
-async def test_room_promised_to_a_pod_is_kept_until_all_its_victims_have_gone(cluster):
+async def test_nominated_capacity_is_reserved_until_all_victims_are_deleted(cluster):
     """C314: two victims go one after the other; a lesser pod does not slip in between, a greater one may."""
     cluster.node("n0", cpu="2")
     cluster.deleted = []
@@ -331,7 +331,7 @@ async def test_room_promised_to_a_pod_is_kept_until_all_its_victims_have_gone(cl
         assert scheduler.table.requested[0, 0] == 2000
 
 
-async def test_a_promise_ends_with_the_pod(cluster):
+async def test_a_nomination_is_released_when_its_pod_is_deleted(cluster):
     cluster.node("n0", cpu="2")
 
     async def delete(resource, name, namespace="", *, uid=""):
@@ -350,7 +350,7 @@ async def test_a_promise_ends_with_the_pod(cluster):
         assert cluster.bound == {("default", "lesser"): "n0"}
 
 
-async def test_a_promise_that_cannot_be_kept_is_taken_back(cluster):
+async def test_an_infeasible_nomination_is_released(cluster):
     """The node is tainted while the victim goes: whoever tolerates that may have the room."""
     cluster.node("n0", cpu="2")
 
@@ -377,7 +377,7 @@ async def test_a_promise_that_cannot_be_kept_is_taken_back(cluster):
         assert cluster.bound == {("default", "lesser"): "n0"}
 
 
-async def test_slow_help_holds_up_nobody(cluster):
+async def test_slow_post_filters_do_not_block_the_event_loop(cluster):
     """Each pod is asked about once, and at once; between two that take long, others have their turn."""
     asked = []
 
@@ -415,7 +415,7 @@ async def test_a_pod_is_reported_however_long_its_filters_take(cluster):
         assert len(asked) < 10
 
 
-async def test_who_may_not_preempt_says_so(cluster):
+async def test_an_ineligible_preemptor_reports_the_reason(cluster):
     cluster.node("n0", cpu="1")
     cluster.pods.put(cluster.build.pod("low", requests={"cpu": "1"}, priority=1, node_name="n0"))
     async with running(cluster) as scheduler:

@@ -83,7 +83,7 @@ async def test_functions_of_one_node_as_plugins(cluster):
         )
 
 
-def test_plugins_that_do_not_fit_together_are_errors(cluster):
+def test_conflicting_plugins_are_errors(cluster):
     """Doubled names and configuration for nobody are refused at start, both named."""
     for registrations, config, names in (
         ((*REGISTRATIONS, SchedulerPluginRegistration("NodePorts", lambda _: None)), {}, "NodePorts"),

@@ -10,7 +10,7 @@ def test_reasons_are_counted_and_sorted(build):
     assert message == "0/3 nodes are available: 1 node(s) had untolerated taint {key: value}, 2 Insufficient cpu."
 
 
-def test_one_node_counts_for_every_resource_that_lacks(build):
+def test_a_node_counts_for_every_insufficient_resource(build):
     core = build.core([build.node("n0", pods="0"), build.node("n1")])
     message = core.place(build.pod("p", requests={"cpu": "5", "memory": "9Gi", "example.com/gpu": "1"}))
     assert message == (
@@ -19,7 +19,7 @@ def test_one_node_counts_for_every_resource_that_lacks(build):
     )
 
 
-def test_amounts_beyond_all_measure(build):
+def test_huge_amounts_do_not_overflow(build):
     """They neither break the count nor turn it into room."""
     core = build.core([build.node("n0", cpu="9E"), build.node("n1")])
     for name in "abc":
@@ -98,7 +98,7 @@ def test_one_owners_pods_spread(build):
     assert sorted(places) == [f"n{index}" for index in range(5)]
 
 
-def test_soft_taints_are_avoided_not_refused(build):
+def test_soft_taints_lower_the_score_without_rejecting(build):
     core = build.core([build.node("soft", taints=[("t", "", "PreferNoSchedule")]), build.node("clean", cpu="1")])
     assert core.place(build.pod("p", requests={"cpu": "500m"})) == "clean"
     assert core.place(build.pod("q", requests={"cpu": "3"})) == "soft"

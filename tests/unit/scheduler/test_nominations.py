@@ -17,7 +17,7 @@ def nominated(cluster, name, node_name, **facts):
 
 
 @pytest.mark.parametrize("priority", [1, 9])
-async def test_room_is_kept_across_a_restart(cluster, priority):
+async def test_nominations_survive_a_restart(cluster, priority):
     """C314: one victim has gone and one is going; who has waited for longer does not get the half that is free."""
     cluster.node("n0", cpu="2")
 
@@ -40,7 +40,7 @@ async def test_room_is_kept_across_a_restart(cluster, priority):
         assert cluster.bound == {("default", "high"): "n0"}
 
 
-async def test_a_promise_that_cannot_be_kept_holds_nobody_up_and_is_struck_out(cluster):
+async def test_an_infeasible_nomination_blocks_no_pod_and_is_cleared(cluster):
     cluster.node("n0", cpu="2")
     nominated(cluster, "high", "n0", requests={"cpu": "3"}, priority=9, created="2026-01-02T00:00:00Z")
     cluster.pod("other", requests={"cpu": "1"}, priority=9, created="2026-01-01T00:00:00Z")
@@ -50,7 +50,7 @@ async def test_a_promise_that_cannot_be_kept_holds_nobody_up_and_is_struck_out(c
         assert not cluster.pods.get("default", "high")["status"]["nominatedNodeName"]
 
 
-async def test_no_room_is_kept_for_who_does_not_wait_for_it(cluster):
+async def test_no_capacity_is_reserved_for_pods_that_are_not_pending(cluster):
     cluster.node("n0", cpu="2")
     nominated(cluster, "foreign", "n0", requests={"cpu": "2"}, priority=9, schedulerName="other")
     nominated(cluster, "gated", "n0", requests={"cpu": "2"}, priority=9, schedulingGates=[{"name": "a"}])
@@ -66,7 +66,7 @@ APART = {"podAntiAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": [
 
 
 @pytest.mark.parametrize("affinity", [{}, APART], ids=["asked at once", "asked one by one"])
-async def test_pods_go_where_they_were_promised_although_another_node_is_better(cluster, affinity):
+async def test_the_nominated_node_wins_over_a_better_one(cluster, affinity):
     cluster.node("empty", cpu="64")
     for name in ("n0", "n1"):
         cluster.node(name, cpu="2")
@@ -77,7 +77,7 @@ async def test_pods_go_where_they_were_promised_although_another_node_is_better(
         assert (cluster.where("for-n0"), cluster.where("for-n1")) == ("n0", "n1")
 
 
-async def test_who_does_not_fit_where_it_was_promised_takes_any_node(cluster):
+async def test_a_pod_that_no_longer_fits_its_nominated_node_takes_any_node(cluster):
     cluster.node("n0", cpu="2")
     cluster.node("n1", cpu="2")
     cluster.pod("going", requests={"cpu": "1"}, priority=1, node_name="n0", metadata=GOING)
@@ -86,7 +86,7 @@ async def test_who_does_not_fit_where_it_was_promised_takes_any_node(cluster):
         assert cluster.where("high") == "n1"
 
 
-async def test_two_promises_of_one_room_do_not_overfill_the_node(cluster):
+async def test_two_nominations_do_not_overcommit_a_node(cluster):
     cluster.node("n0", cpu="3")
     for name in ("a", "b"):
         nominated(cluster, name, "n0", requests={"cpu": "2"}, priority=9)
@@ -96,7 +96,7 @@ async def test_two_promises_of_one_room_do_not_overfill_the_node(cluster):
 
 
 @pytest.mark.parametrize("promised", [True, False])
-async def test_a_promise_gives_way_to_an_equal_pod_that_is_more_important(cluster, promised):
+async def test_a_nomination_yields_to_an_equal_pod_of_higher_priority(cluster, promised):
     cluster.node("n0", cpu="2")
     nominated(cluster, "high", "n0", requests={"cpu": "2"}, priority=9)
     nominated(cluster, "higher", "n0" if promised else "", requests={"cpu": "2"}, priority=10)
@@ -124,7 +124,7 @@ def promised(cluster):
     return cluster
 
 
-async def test_room_is_kept_while_a_failed_bind_backs_off(promised):
+async def test_capacity_stays_reserved_while_a_failed_bind_backs_off(promised):
     promised.refuse["high"] = [ConflictError("changed"), ConflictError("changed")]
     async with running(promised) as scheduler:
         promised.pods.remove("victim", "default")
@@ -134,7 +134,7 @@ async def test_room_is_kept_while_a_failed_bind_backs_off(promised):
         assert promised.bound == {("default", "high"): "n0"}
 
 
-async def test_room_that_was_kept_for_a_deleted_pod_goes_to_who_waits(promised):
+async def test_capacity_reserved_for_a_deleted_pod_goes_to_a_waiting_one(promised):
     async with running(promised) as scheduler:
         promised.pods.remove("high", "default")
         promised.pods.remove("victim", "default")
@@ -143,7 +143,7 @@ async def test_room_that_was_kept_for_a_deleted_pod_goes_to_who_waits(promised):
 
 
 @pytest.mark.parametrize("point", ["reserve", "permit"])
-async def test_a_pod_that_is_refused_where_it_was_promised_goes_elsewhere(cluster, point):
+async def test_a_pod_rejected_on_its_nominated_node_goes_elsewhere(cluster, point):
     def reserve(_pod, node_name):
         return PluginStatus(Code.UNSCHEDULABLE, "not there") if node_name == "n0" else SUCCESS
 
@@ -160,7 +160,7 @@ async def test_a_pod_that_is_refused_where_it_was_promised_goes_elsewhere(cluste
         assert not cluster.pods.get("default", "high")["status"]["nominatedNodeName"]
 
 
-async def test_pods_that_grow_while_they_wait_do_not_overfill_the_node(cluster):
+async def test_pods_that_grow_while_they_wait_do_not_overcommit_the_node(cluster):
     cluster.node("n0", cpu="3")
     cluster.pod("victim", requests={"cpu": "3"}, node_name="n0", metadata=GOING)
     for name in ("a", "b"):

@@ -46,7 +46,7 @@ def test_existing_pods_anti_affinity_keeps_others_away(build):
     assert {f"n{index}" for index in range(0, 30, 3)} <= set(places)
 
 
-def test_anti_affinity_is_of_its_namespace(build):
+def test_anti_affinity_is_limited_to_its_namespace(build):
     core = build.core(zoned(build, count=1))
     core.add(build.pod("shy", namespace="other", affinity=affinity("podAntiAffinity")), "n0")
     assert core.place(build.pod("p", labels={"app": "web"})) == "n0"
@@ -55,13 +55,13 @@ def test_anti_affinity_is_of_its_namespace(build):
     assert message == "0/1 nodes are available: 1 node(s) didn't satisfy existing pods anti-affinity rules."
 
 
-def test_affinity_goes_where_the_first_one_went(build):
+def test_affinity_follows_the_first_pod(build):
     core = build.core(zoned(build))
     pods = [build.pod(f"p{i}", labels={"app": "web"}, affinity=affinity("podAffinity", ZONE)) for i in range(8)]
     assert len(zones([core.place(pod, 7 - index) for index, pod in enumerate(pods)])) == 1
 
 
-def test_affinity_to_nobody_waits(build):
+def test_affinity_without_a_matching_pod_stays_pending(build):
     core = build.core(zoned(build))
     message = core.place(build.pod("p", affinity=affinity("podAffinity", ZONE)))
     assert message == "0/6 nodes are available: 6 node(s) didn't match pod affinity rules."
@@ -124,7 +124,7 @@ def test_spread_keeps_the_skew(build, skew):
         assert max(counts.values()) - min(counts[zone] for zone in range(3)) <= skew
 
 
-def test_spread_refuses_when_the_emptiest_zone_is_full(build):
+def test_spread_rejects_when_the_emptiest_zone_is_full(build):
     core = build.core([build.node(f"n{i}", labels={ZONE: f"z{i}"}, pods="1" if i == 0 else "9") for i in range(3)])
     core.table.set_node(build.node("bare"))
     pods = [build.pod(f"p{i}", labels={"app": "web"}, topologySpreadConstraints=spread()) for i in range(7)]

@@ -63,7 +63,7 @@ def parsed(build, name, app, priority=1, **facts):
     return build.core().parser.parse(build.pod(name, labels={"app": app}, priority=priority, **facts))
 
 
-def test_the_pod_without_a_budget_goes_first(build):
+def test_the_pod_without_a_budget_is_preempted_first(build):
     """Though it is the more important one."""
     kept, free = parsed(build, "kept", "db", 1), parsed(build, "free", "web", 5)
     high = parsed(build, "high", "x", 9)
@@ -73,7 +73,7 @@ def test_the_pod_without_a_budget_goes_first(build):
     assert names(without.pods) == ["kept"]
 
 
-def test_the_node_where_no_budget_breaks_is_taken(build):
+def test_the_node_without_a_budget_violation_is_chosen(build):
     """Though its victim is more important; a broken budget is no veto where there is no other way."""
     high = parsed(build, "high", "x", 9)
     nodes = {"a": [parsed(build, "kept", "db", 1)], "b": [parsed(build, "free", "web", 5)]}
@@ -83,7 +83,7 @@ def test_the_node_where_no_budget_breaks_is_taken(build):
     assert names(DefaultPreemption().post_filter(high, only).victims) == ["kept"]
 
 
-def test_one_search_serves_a_crowd(build):
+def test_one_search_serves_many_equal_pods(build):
     """Equal pods get the nodes that were as good as the best, as long as these are as they were."""
     nodes = {name: [parsed(build, f"on-{name}", "web", 1 if name in "abc" else 5)] for name in "zcbay"}
     room, plugin = Room(nodes, places=1), DefaultPreemption()

@@ -35,7 +35,7 @@ async def test_each_profile_places_its_own_pods(cluster):
         assert len(places) == 3
 
 
-async def test_a_profile_can_do_without_a_filter(cluster):
+async def test_a_profile_can_disable_a_filter(cluster):
     cluster.node("n0", unschedulable=True)
     profiles = {"anywhere": {"plugins": {"NodeUnschedulable": {"enabled": False}}}}
     async with running(cluster, profiles=profiles) as scheduler:

@@ -69,7 +69,7 @@ async def test_backoff_doubles_from_one_to_ten_seconds(fixture, attempts, second
     assert queued.place is Place.ACTIVE
 
 
-async def test_unschedulable_pods_wait_for_what_may_help_them(fixture):
+async def test_unschedulable_pods_wait_for_a_relevant_event(fixture):
     one, other = fixture.add("one", labels={"a": "1"}), fixture.add("other", labels={"a": "2"})
     for _ in range(2):
         [queued] = fixture.queue.pop_batch(1)
@@ -103,7 +103,7 @@ async def test_stale_unschedulable_pods_are_tried_again_after_five_minutes(fixtu
     assert queued.place is Place.ACTIVE
 
 
-async def test_a_changed_spec_ends_the_waiting_a_changed_status_does_not(fixture):
+async def test_a_spec_change_requeues_a_pod_and_a_status_change_does_not(fixture):
     queued = fixture.add("p", requests={"cpu": "64"})
     fixture.pop()
     fixture.queue.park(queued)
@@ -125,7 +125,7 @@ async def test_gated_pods_enter_when_the_gate_opens(fixture):
 
 
 @pytest.mark.parametrize("fate", ["active", "parked", "backoff", "in flight"])
-async def test_deleted_pods_are_gone_wherever_they_waited(fixture, fate):
+async def test_deleted_pods_are_removed_from_every_queue(fixture, fate):
     queued = fixture.add("p")
     if fate != "active":
         fixture.pop()

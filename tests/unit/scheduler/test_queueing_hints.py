@@ -14,7 +14,7 @@ def attempts(scheduler, name="p"):
     return scheduler.queue.get(f"default-{name}").attempts
 
 
-async def test_only_news_that_lets_it_pass_wakes_a_pod(cluster):
+async def test_only_events_that_make_a_pod_schedulable_wake_it(cluster):
     cluster.node("n0", cpu="2")
     cluster.node("n1", cpu="1")
     cluster.pod("big", requests={"cpu": "2"})
@@ -36,7 +36,7 @@ async def test_only_news_that_lets_it_pass_wakes_a_pod(cluster):
         assert cluster.where("p") == "n0"
 
 
-async def test_pods_elsewhere_wake_only_whom_they_let_in(cluster):
+async def test_placed_pods_wake_only_pods_with_matching_affinity(cluster):
     """Affinity hangs on other nodes: a pod that comes is news, and mostly not for this one."""
     term = {"labelSelector": {"matchLabels": {"app": "db"}}, "topologyKey": ZONE}
     near = {"podAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": [term]}}
@@ -74,7 +74,7 @@ def with_plugin(plugin):
     return (*REGISTRATIONS, SchedulerPluginRegistration("Permits", lambda _: plugin))
 
 
-async def test_a_pod_refused_after_its_filters_waits_for_what_the_plugin_named(cluster):
+async def test_a_pod_rejected_after_its_filters_waits_for_the_plugins_events(cluster):
     plugin = HintedPermits()
     cluster.node("n0")
     async with running(cluster, with_plugin(plugin)) as scheduler:
@@ -91,7 +91,7 @@ async def test_a_pod_refused_after_its_filters_waits_for_what_the_plugin_named(c
         assert cluster.where("p")
 
 
-async def test_a_plugin_that_names_nothing_is_asked_after_any_change(cluster):
+async def test_a_plugin_without_registered_events_is_retried_after_any_change(cluster):
     plugin = Permits()
     cluster.node("n0")
     async with running(cluster, with_plugin(plugin)) as scheduler:
@@ -103,7 +103,7 @@ async def test_a_plugin_that_names_nothing_is_asked_after_any_change(cluster):
         assert cluster.where("p")
 
 
-async def test_what_happens_while_a_pod_is_on_its_way_is_not_missed(cluster):
+async def test_events_during_the_binding_cycle_are_not_missed(cluster):
     plugin = HintedPermits()
     plugin.hold = asyncio.Event()
     cluster.node("n0")
@@ -119,7 +119,7 @@ async def test_what_happens_while_a_pod_is_on_its_way_is_not_missed(cluster):
         assert cluster.where("p")
 
 
-async def test_a_plugin_may_let_in_what_it_held_back(cluster):
+async def test_a_plugin_can_activate_pods_that_it_rejected(cluster):
     class Gate:
         def __init__(self):
             self.open = False
@@ -142,7 +142,7 @@ async def test_a_plugin_may_let_in_what_it_held_back(cluster):
         assert cluster.where("p") == "n0"
 
 
-async def test_a_hint_that_fails_lets_its_pods_be_tried(cluster):
+async def test_a_failing_hint_requeues_its_pods(cluster):
     class Broken(HintedPermits):
         def events_to_register(self):
             return [ClusterEvent(STORAGECLASSES, lambda _pod, _old, _new: 1 // 0)]

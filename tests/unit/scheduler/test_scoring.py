@@ -30,7 +30,7 @@ def shape(*points):
         ({"scoring_strategy": "RequestedToCapacityRatio", "shape": shape((0, 0), (50, 10), (100, 0))}, "half"),
     ],
 )
-def test_nodes_are_filled_as_one_wants_them(build, options, chosen):
+def test_scoring_strategies_determine_how_nodes_are_filled(build, options, chosen):
     core = build.core([build.node(name) for name in ("empty", "half", "full")], config=fit(**options))
     used(build, core, "half", cpu="1800m", memory="3Gi")
     used(build, core, "full", cpu="3500m", memory="7Gi")
@@ -114,7 +114,7 @@ def test_nodes_that_have_the_image_are_preferred_by_its_size(build):
     assert [int(score) for score in scores] == [int(100 * (max(size, 23) - 23) / 977) for size in (40 * 2 / 3, 200, 0)]
 
 
-def test_an_image_that_comes_later_is_seen(build):
+def test_an_image_that_is_pulled_later_is_scored(build):
     """Also by pods of a class whose scores were computed before."""
     core = build.core([build.node("n0"), build.node("n1")], config={"SelectorSpread": {"enabled": False}})
     first = core.place(build.pod("p0"))
@@ -127,7 +127,7 @@ def test_an_image_that_comes_later_is_seen(build):
     assert core.place(build.pod("p2")) == first
 
 
-def test_the_next_pods_of_a_class_cost_no_question(build):
+def test_further_pods_of_a_class_need_no_plugin_call(build):
     """What a score plugin said of all nodes with one more pod each serves later batches, too."""
     asked = []
 

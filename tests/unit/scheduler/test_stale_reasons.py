@@ -11,7 +11,7 @@ def change_node(cluster, part, **fields):
     cluster.nodes.put(node)
 
 
-async def test_the_reason_follows_a_node_that_changes_and_goes(cluster):
+async def test_the_reason_is_updated_when_a_node_changes_or_is_deleted(cluster):
     cluster.node("n0")
     change_node(cluster, "spec", unschedulable=True)
     cluster.pod("p")

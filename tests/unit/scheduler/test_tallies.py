@@ -47,7 +47,7 @@ def check(core, pods, zones, app):
 
 
 @given(steps=steps, log=st.sampled_from([4, 8192]), dense=st.sampled_from([1, 64]))
-def test_tallies_are_what_counting_gives(build, steps, log, dense):
+def test_tallies_equal_a_full_count(build, steps, log, dense):
     """Whatever comes, goes and moves between two questions, and however much of it was missed."""
     core, pods, zones = build.core(), {}, {}
     core.build, before = build, (tallies.CHANGE_LOG_SIZE, tallies.DENSE_SIZE)

@@ -118,7 +118,7 @@ async def test_a_pod_goes_where_its_bound_volume_is(storage):
         )
 
 
-async def test_pods_that_differ_in_their_claims_alone_are_told_apart(storage):
+async def test_pods_that_differ_only_in_their_claims_are_distinguished(storage):
     """They are placed as one batch, for which nodes are looked at once."""
     for index in range(3):
         put(storage, PERSISTENTVOLUMES, volume(f"v{index}", where=[f"n{index}"]))
@@ -146,7 +146,7 @@ async def test_pods_that_differ_in_their_claims_alone_are_told_apart(storage):
         ),
     ],
 )
-async def test_a_pod_says_what_its_claims_lack_and_goes_on_when_they_have_it(storage, claims, reason):
+async def test_a_pod_reports_its_claim_problems_and_proceeds_once_they_are_fixed(storage, claims, reason):
     put(storage, PERSISTENTVOLUMECLAIMS, *claims)
     async with running(storage) as scheduler:
         storage.pod("p", volumes=uses("c"))
@@ -204,7 +204,7 @@ async def test_two_claims_of_one_pod_need_two_volumes_on_one_node(storage):
         assert {name: ref["name"] for name, ref in refs.items()} == {"v1": "b", "v2": "a"}
 
 
-async def test_one_volume_is_promised_once(storage):
+async def test_a_volume_is_reserved_only_once(storage):
     """Two pods at once, one volume: the second waits, although the API does not show the first one's choice yet."""
     put(storage, PERSISTENTVOLUMES, volume("v", where=["n1"]))
     put(storage, PERSISTENTVOLUMECLAIMS, claim("a"), claim("b"))
@@ -231,7 +231,7 @@ async def test_pods_that_share_a_claim_go_where_the_first_one_chose(storage):
         assert len(set(storage.bound.values())) == 1
 
 
-async def test_a_lost_race_for_a_volume_sends_the_pod_back(storage):
+async def test_a_lost_race_for_a_volume_requeues_the_pod(storage):
     put(storage, PERSISTENTVOLUMES, volume("v", where=["n1"]))
     put(storage, PERSISTENTVOLUMECLAIMS, claim("c"))
     storage.refuse["v"] = [ConflictError("changed")]
@@ -244,7 +244,7 @@ async def test_a_lost_race_for_a_volume_sends_the_pod_back(storage):
         assert storage.where("p") == "n1"
 
 
-async def test_a_volume_that_somebody_got_meanwhile_stays_theirs(storage):
+async def test_a_volume_bound_meanwhile_is_not_taken_over(storage):
     put(storage, PERSISTENTVOLUMES, volume("v0", where=["n1"]), volume("v1", where=["n1"], size="2Gi"))
     put(storage, PERSISTENTVOLUMECLAIMS, claim("a"), claim("b", size="2Gi"))
     update, theirs = storage.update, {"namespace": "default", "name": "other", "uid": "other"}
@@ -264,7 +264,7 @@ async def test_a_volume_that_somebody_got_meanwhile_stays_theirs(storage):
 # -- volumes that are made
 
 
-async def test_the_provisioner_is_told_the_node_and_waited_for(storage):
+async def test_the_node_is_selected_and_the_provisioner_is_awaited(storage):
     put(storage, STORAGECLASSES, a_class(provisioner="example.com/disk"))
     put(storage, PERSISTENTVOLUMECLAIMS, claim("c"))
     async with running(storage) as scheduler:
@@ -280,7 +280,7 @@ async def test_the_provisioner_is_told_the_node_and_waited_for(storage):
         assert storage.where("p") == "n2"
 
 
-async def test_a_pod_whose_volumes_take_their_time_says_what_it_waits_for(storage):
+async def test_a_pod_with_slow_volumes_reports_what_it_waits_for(storage):
     """Kubernetes leaves such a pod without a word. Quick volumes cause no writes."""
     put(storage, STORAGECLASSES, a_class("made", provisioner="example.com/disk"))
     put(storage, PERSISTENTVOLUMES, volume("v", where=["n1"]))
@@ -308,7 +308,7 @@ async def test_a_pod_whose_volumes_take_their_time_says_what_it_waits_for(storag
         assert storage.where("p") == "n1"
 
 
-async def test_a_hundred_pods_that_wait_for_volumes_hold_up_nobody(storage):
+async def test_a_hundred_pods_that_wait_for_volumes_block_no_other_pod(storage):
     put(storage, STORAGECLASSES, a_class(provisioner="example.com/disk"))
     put(storage, PERSISTENTVOLUMECLAIMS, *(claim(f"c{index}") for index in range(100)))
     async with running(storage) as scheduler:
@@ -319,7 +319,7 @@ async def test_a_hundred_pods_that_wait_for_volumes_hold_up_nobody(storage):
         assert set(storage.bound) == {("default", "other")}
 
 
-async def test_a_volume_that_is_never_made_ends_in_an_error_and_another_try(storage):
+async def test_a_volume_that_is_never_provisioned_times_out_and_is_retried(storage):
     put(storage, STORAGECLASSES, a_class(provisioner="example.com/disk"))
     put(storage, PERSISTENTVOLUMECLAIMS, claim("c"))
     async with running(storage, plugins={"VolumeBinding": {"bind_timeout_seconds": 60}}) as scheduler:
@@ -329,7 +329,7 @@ async def test_a_volume_that_is_never_made_ends_in_an_error_and_another_try(stor
         assert scheduler.queue.statistics()["backoff"] == 1
 
 
-async def test_a_provisioner_that_gives_up_on_a_node_gets_another(storage):
+async def test_failed_provisioning_selects_another_node(storage):
     """It takes the annotation away, as external provisioners do when a node has no room after all."""
     put(storage, STORAGECLASSES, a_class(provisioner="example.com/disk"))
     put(storage, PERSISTENTVOLUMECLAIMS, claim("c"))
@@ -341,14 +341,14 @@ async def test_a_provisioner_that_gives_up_on_a_node_gets_another(storage):
         assert why(storage).endswith('binding volumes: provisioning failed for PVC "c"')
 
 
-async def test_a_claim_that_no_node_has_room_for_rests_until_there_is_room(storage):
+async def test_a_claim_that_fits_no_node_waits_for_capacity(storage):
     """Each node is asked once, the pod then waits with the reason, and nothing is written any more."""
     put(storage, STORAGECLASSES, a_class(provisioner="example.com/disk"))
     put(storage, PERSISTENTVOLUMES, volume("old", where=["n1"], claimRef={"namespace": "x", "name": "y", "uid": "z"}))
     put(storage, PERSISTENTVOLUMECLAIMS, claim("c"))
     plain_patch, asked = storage.patch, []
 
-    async def give_back(resource, name, patch, namespace="", **options):
+    async def release(resource, name, patch, namespace="", **options):
         """A provisioner without room: it takes the annotation away."""
         written = await plain_patch(resource, name, patch, namespace, **options)
         if resource is PERSISTENTVOLUMECLAIMS:
@@ -356,7 +356,7 @@ async def test_a_claim_that_no_node_has_room_for_rests_until_there_is_room(stora
             put(storage, PERSISTENTVOLUMECLAIMS, claim("c"))
         return written
 
-    storage.patch = give_back
+    storage.patch = release
     async with running(storage) as scheduler:
         storage.pod("p", volumes=uses("c"))
         for _ in range(100):
@@ -369,7 +369,7 @@ async def test_a_claim_that_no_node_has_room_for_rests_until_there_is_room(stora
         assert SELECTED in storage.informers[PERSISTENTVOLUMECLAIMS].get("default", "c")["metadata"]["annotations"]
 
 
-async def test_volumes_are_made_only_where_class_provisioner_and_capacity_allow(storage):
+async def test_volumes_are_provisioned_only_where_class_provisioner_and_capacity_allow(storage):
     topology = [{"matchLabelExpressions": [{"key": "zone", "values": ["z-n1", "z-n2"]}]}]
     put(storage, STORAGECLASSES, a_class(provisioner="example.com/disk", allowedTopologies=topology))
     put(storage, CSIDRIVERS, {"metadata": {"name": "example.com/disk"}, "spec": {"storageCapacity": True}})
@@ -387,7 +387,7 @@ async def test_volumes_are_made_only_where_class_provisioner_and_capacity_allow(
         assert asked["metadata"]["annotations"][SELECTED] == "n2"
 
 
-async def test_a_provisioner_on_some_nodes_makes_volumes_for_those(storage):
+async def test_a_provisioner_on_some_nodes_provisions_only_there(storage):
     put(storage, STORAGECLASSES, a_class(provisioner="windlass.dev/hostpath"))
     put(storage, PERSISTENTVOLUMECLAIMS, claim("c"))
     storage.node("n1", labels={"windlass.dev/hostpath": "provisioner"})
@@ -415,7 +415,7 @@ async def test_read_write_once_pod_means_one_pod(storage):
         assert storage.where("q")
 
 
-async def test_a_more_important_pod_takes_the_claim_that_one_pod_may_use(storage):
+async def test_a_higher_priority_pod_preempts_the_user_of_an_exclusive_claim(storage):
     put(storage, PERSISTENTVOLUMES, volume("v"))
     put(storage, PERSISTENTVOLUMECLAIMS, claim("c", bound_to="v", modes=["ReadWriteOncePod"]))
 
@@ -432,7 +432,7 @@ async def test_a_more_important_pod_takes_the_claim_that_one_pod_may_use(storage
         assert ("default", "low") not in storage.pods.objects
 
 
-async def test_a_node_bears_so_many_volumes_of_a_driver(storage):
+async def test_volume_limits_apply_per_node_and_driver(storage):
     def csi_node(name, count):
         return {"metadata": {"name": name}, "spec": {"drivers": [{"name": "d", "allocatable": {"count": count}}]}}
 

@@ -135,7 +135,7 @@ class BatchPlanner:
         np.putmask(total, ~self._framework.feasible(pod, view, only_others), -np.inf)
         return total
 
-    def facts_changed(self, plugin: str) -> None:
+    def invalidate(self, plugin: str) -> None:
         """Invalidate a plugin's results for the pods that it handles, because one of its inputs has changed."""
         for state in self._states.values():
             state.outdated.add(plugin)
@@ -191,7 +191,9 @@ class BatchPlanner:
             return None
         if found.rejected_by:
             return [False] * len(rows)
-        view = TableView(self._table, pod.requirements, np.array(rows, dtype=np.int64), gone=self._table.gone(without))
+        view = TableView(
+            self._table, pod.requirements, np.array(rows, dtype=np.int64), removed=self._table.removed(without)
+        )
         fits: list[bool] = framework.feasible(pod, view, found.skipped).tolist()
         return fits
 

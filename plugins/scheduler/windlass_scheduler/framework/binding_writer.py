@@ -35,8 +35,8 @@ class BindingWriter:
 
     def __init__(self, client: "Client") -> None:
         self._client = client
-        self._wanted: deque[_Request] = deque()
-        self._has_wanted = asyncio.Event()
+        self._pending: deque[_Request] = deque()
+        self._has_pending = asyncio.Event()
         self._batching = True
         self._single = asyncio.Semaphore(MAX_SINGLE_REQUESTS)
         self.waiting = 0
@@ -44,12 +44,12 @@ class BindingWriter:
 
     async def bind_all(self, pods: Sequence[Assumed]) -> Sequence[Exception | None]:
         """Bind at most MAX_BATCH_SIZE pods. Return for each None, its own error, or the error of the request."""
-        wanted = _Request(pods, asyncio.get_running_loop().create_future())
-        self._wanted.append(wanted)
-        self._has_wanted.set()
+        request = _Request(pods, asyncio.get_running_loop().create_future())
+        self._pending.append(request)
+        self._has_pending.set()
         self.waiting += len(pods)
         try:
-            return await wanted.outcomes
+            return await request.outcomes
         finally:
             self.waiting -= len(pods)
 
@@ -57,21 +57,21 @@ class BindingWriter:
         """Post pending bindings until cancelled."""
         while True:
             taken = await self._take()
-            outcomes = iter(await self._post([assumed for wanted in taken for assumed in wanted.pods]))
-            for wanted in taken:
-                own = list(islice(outcomes, len(wanted.pods)))
-                if not wanted.outcomes.done():  # otherwise the caller was cancelled
-                    wanted.outcomes.set_result(own)
+            outcomes = iter(await self._post([assumed for request in taken for assumed in request.pods]))
+            for request in taken:
+                own = list(islice(outcomes, len(request.pods)))
+                if not request.outcomes.done():  # otherwise the caller was cancelled
+                    request.outcomes.set_result(own)
 
     async def _take(self) -> list[_Request]:
         """Wait for pending bindings, and return as many as fit in one request."""
-        while not self._wanted:
-            self._has_wanted.clear()
-            await self._has_wanted.wait()
-        taken = [self._wanted.popleft()]
+        while not self._pending:
+            self._has_pending.clear()
+            await self._has_pending.wait()
+        taken = [self._pending.popleft()]
         capacity = MAX_BATCH_SIZE - len(taken[0].pods)
-        while self._wanted and (capacity := capacity - len(self._wanted[0].pods)) >= 0:
-            taken.append(self._wanted.popleft())
+        while self._pending and (capacity := capacity - len(self._pending[0].pods)) >= 0:
+            taken.append(self._pending.popleft())
         return taken
 
     async def _post(self, pods: Sequence[Assumed]) -> Sequence[Exception | None]:

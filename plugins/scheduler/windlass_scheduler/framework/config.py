@@ -42,7 +42,7 @@ class SchedulerSchema(Schema):
     )
 
 
-def option_mistakes(registrations: Sequence[SchedulerPluginRegistration], config: Mapping[str, Any]) -> Iterator[str]:
+def option_errors(registrations: Sequence[SchedulerPluginRegistration], config: Mapping[str, Any]) -> Iterator[str]:
     """Yield a message for each unknown or mistyped option in any profile, including those of disabled plugins."""
     profiles = {"": config} | {f".profiles.{name}": one for name, one in (config.get("profiles") or {}).items()}
     general = config.get("plugins") or {}
@@ -50,14 +50,14 @@ def option_mistakes(registrations: Sequence[SchedulerPluginRegistration], config
         reported: set[str] = set()
         for path, profile in profiles.items():
             if own := (profile.get("plugins") or {}).get(registration.name):
-                found = _mistakes(registration, {**general.get(registration.name, {}), **own})
+                found = _table_errors(registration, {**general.get(registration.name, {}), **own})
                 table = f"[plugins.config.{SECTION}{path}.plugins.{registration.name}]"
-                yield from (f"{table} {mistake}" for mistake in found if mistake not in reported)
+                yield from (f"{table} {error}" for error in found if error not in reported)
                 if not path:  # the profiles inherit these
                     reported.update(found)
 
 
-def _mistakes(registration: SchedulerPluginRegistration, table: Mapping[str, Any]) -> list[str]:
+def _table_errors(registration: SchedulerPluginRegistration, table: Mapping[str, Any]) -> list[str]:
     options, found = dict(table), []
     if not isinstance(enabled := options.pop("enabled", True), bool):
         found.append(f"enabled must be true or false, not {enabled!r}")

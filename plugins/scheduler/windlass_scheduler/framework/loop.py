@@ -106,7 +106,7 @@ class Scheduler:
         self._reporter = Reporter(client, recorder, clock, submit=self._jobs.put_nowait)
         self._plain: list[_Reserved] = []
         """The pods of this batch whose binding cycle involves no plugin."""
-        self._turn_is_over = False
+        self._must_yield = False
         self._waking: Iterator[int] | None = None
         """The rest of a pass over the unschedulable pods. New events accumulate until it ends."""
         self.table = NodeTable()
@@ -192,7 +192,7 @@ class Scheduler:
             for _ in range(BATCHES_PER_TURN):
                 with metrics.BATCH_SECONDS.time():
                     taken = self.schedule_batch()
-                is_due = self._turn_is_over or self._clock.monotonic() > deadline
+                is_due = self._must_yield or self._clock.monotonic() > deadline
                 if is_due or taken >= self._batch_size // BATCHES_PER_TURN or not self.queue.has_active:
                     break
             await asyncio.sleep(0)  # let informers and workers run
@@ -230,7 +230,7 @@ class Scheduler:
 
     def _prune_nominations(self) -> None:
         for row in self._nominations.prune():
-            self._tracker.note_row(row)
+            self._tracker.record_row_change(row)
 
     async def _wake(self) -> None:
         while True:
@@ -288,11 +288,11 @@ class Scheduler:
         if self._waking is None:
             self._wake_pods()  # first, so that a newer pod does not overtake a waiting one of higher priority
         batch = self.queue.pop_batch(self._batch_size)
-        self._turn_is_over, deadline = False, self._clock.monotonic() + TURN_SECONDS
+        self._must_yield, deadline = False, self._clock.monotonic() + TURN_SECONDS
         known: CachedDiagnosis | None = None
         others = self._place_nominated(batch)
         for index, queued in enumerate(others):
-            if self._turn_is_over or (index and self._clock.monotonic() > deadline):
+            if self._must_yield or (index and self._clock.monotonic() > deadline):
                 self.queue.put_back(queued)
                 continue
             try:
@@ -349,7 +349,7 @@ class Scheduler:
         metrics.SCHEDULE_ATTEMPTS.labels("unschedulable").inc()
         self.queue.park(queued, status.plugin)
         freed = self._nominations.release(queued.pod.uid)  # otherwise it would retry only that node forever
-        self._tracker.note_row(freed)
+        self._tracker.record_row_change(freed)
         self._reporter.pending(queued, UNSCHEDULABLE, status.message, None if freed is None else "")
 
     def _failed(self, queued: QueuedPod, message: str) -> None:
@@ -360,23 +360,23 @@ class Scheduler:
     def _unschedulable(self, queued: QueuedPod, diagnosis: Diagnosis) -> None:
         alone = self.profiles.of(queued.pod).planner.is_alone(queued.pod)
         may_preempt = self._may_preempt(queued.pod, diagnosis)
-        post_filter_ran = self._post_filter(queued.pod, diagnosis) if may_preempt else PostFilterResult()
-        if post_filter_ran is UNFINISHED:
+        post_filter_result = self._post_filter(queued.pod, diagnosis) if may_preempt else PostFilterResult()
+        if post_filter_result is UNFINISHED:
             self.queue.put_back(queued)
-            self._turn_is_over = True
+            self._must_yield = True
             return
         metrics.SCHEDULE_ATTEMPTS.labels("unschedulable").inc()
         self.queue.park(queued, alone=alone)
-        nominated = post_filter_ran.node_name or None
+        nominated = post_filter_result.node_name or None
         if nominated:
             self._nominations.nominate(queued.pod, nominated)
             queued.backoff_until = 0.0  # it must be scheduled before its victims' replacements
-        elif post_filter_ran.message or not diagnosis.candidates:
+        elif post_filter_result.message or not diagnosis.candidates:
             freed = self._nominations.reconsider(queued.pod)
-            self._tracker.note_row(freed)
+            self._tracker.record_row_change(freed)
             nominated = None if freed is None else ""  # or the next leader would restore the nomination
         self._reporter.pending(queued, UNSCHEDULABLE, diagnosis.message, nominated)
-        for victim in post_filter_ran.victims:
+        for victim in post_filter_result.victims:
             self._jobs.put_nowait(partial(self._evict, victim, queued.pod))
 
     def _may_preempt(self, pod: PodInfo, diagnosis: Diagnosis) -> bool:
@@ -387,14 +387,14 @@ class Scheduler:
         """Run the PostFilter plugins, which may preempt other pods."""
         profile = self.profiles.of(pod)
         preview = TablePreview(profile.planner, self.table, pod, diagnosis, budgets=self._budgets)
-        offered = profile.framework.post_filter(pod, preview)
-        if offered is UNFINISHED:
-            return offered
+        result = profile.framework.post_filter(pod, preview)
+        if result is UNFINISHED:
+            return result
         metrics.PREEMPTION_ATTEMPTS.inc()
-        diagnosis.post_filter_message = offered.message
-        if not offered.node_name:
+        diagnosis.post_filter_message = result.message
+        if not result.node_name:
             diagnosis.no_victims_priority = pod.priority
-        return offered
+        return result
 
     # -- writes to the API server
 
@@ -434,7 +434,7 @@ class Scheduler:
             row = self.table.placements.row_of(pod.uid)
             self.table.forget(pod.uid)
             if self._nominations.reserve(pod.uid) != row:
-                self._tracker.note_row(row)
+                self._tracker.record_row_change(row)
         framework.unreserve(pod, node_name, skipped)
         if self.queue.get(pod.uid) is queued:
             self._reject(queued, status)

@@ -40,13 +40,13 @@ class Nominations:
         self._table = table
         self._waits = waits
         self._nominated: dict[str, _Nomination] = {}
-        self._least_priority = 0
+        self._min_priority = 0
         """A lower bound of the nominated pods' priorities."""
 
     def nominate(self, pod: PodInfo, node_name: str) -> None:
         """Reserve capacity for a pod on a node until the pod is bound or deleted."""
         self.release(pod.uid)
-        self._least_priority = min(pod.priority, self._least_priority) if self._nominated else pod.priority
+        self._min_priority = min(pod.priority, self._min_priority) if self._nominated else pod.priority
         self._nominated[pod.uid] = _Nomination(pod, replace(pod, uid=PREFIX + pod.uid), node_name)
         self.reserve(pod.uid)
 
@@ -69,17 +69,19 @@ class Nominations:
 
     def prune(self) -> list[int]:
         """Remove the nominations of bound or deleted pods and of deleted nodes; return their rows."""
-        over = [
-            uid for uid, it in self._nominated.items() if not (self._waits(uid) and self._table.has_node(it.node_name))
+        obsolete = [
+            uid
+            for uid, nomination in self._nominated.items()
+            if not (self._waits(uid) and self._table.has_node(nomination.node_name))
         ]
-        return [row for row in map(self.release, over) if row is not None]
+        return [row for row in map(self.release, obsolete) if row is not None]
 
     def reconsider(self, pod: PodInfo) -> int | None:
         """Release the nomination of a pod that is still unschedulable, unless a victim is still terminating."""
         nomination = self._nominated.get(pod.uid)
         row = self._table.rows.get(nomination.node_name) if nomination else None
-        going = [] if row is None else self._table.placements.pods(row)
-        if any(other.obj["metadata"].get("deletionTimestamp") and other.priority < pod.priority for other in going):
+        on_node = [] if row is None else self._table.placements.pods(row)
+        if any(other.obj["metadata"].get("deletionTimestamp") and other.priority < pod.priority for other in on_node):
             return None
         return self.release(pod.uid)
 
@@ -121,7 +123,7 @@ class Nominations:
 
     def released_for(self, pod: PodInfo) -> AbstractContextManager[None]:
         """While this pod is placed, free the capacity reserved for it and for pods of lower priority."""
-        if self._nominated and pod.priority > self._least_priority:
+        if self._nominated and pod.priority > self._min_priority:
             return self._suspended([uid for uid, nomination in self._nominated.items() if nomination.yields_to(pod)])
         return self._suspended([pod.uid]) if pod.uid in self._nominated else _UNCHANGED
 

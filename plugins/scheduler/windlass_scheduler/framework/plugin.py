@@ -10,7 +10,7 @@ import click
 
 from windlass import DriverRegistration, hookimpl
 from windlass.logs import get_logger
-from windlass_scheduler.framework.config import SECTION, SchedulerSchema, option_mistakes
+from windlass_scheduler.framework.config import SECTION, SchedulerSchema, option_errors
 
 windlass_hookspec_versions = (1,)
 
@@ -21,7 +21,7 @@ def _build(config: Mapping[str, Any]) -> Any:
 
     factory = scheduler_factory(config["scheduler_plugins"], config)
     report = config.get("report") or (lambda mistake: get_logger(__name__).warning("plugin_mistake", detail=mistake))
-    for mistake in option_mistakes(config["scheduler_plugins"], config):
+    for mistake in option_errors(config["scheduler_plugins"], config):
         report(mistake)
     return factory
 

@@ -19,8 +19,8 @@ def follow_events(profile: Profile, tracker: ClusterTracker, informers: "Informe
 
     def handler(plugin: str, event: ClusterEvent) -> Callable[..., None]:
         def on_event(_event_type: str, old: Mapping[str, Any] | None, new: Mapping[str, Any] | None) -> None:
-            profile.planner.facts_changed(plugin)
-            tracker.note_change(Change(plugin, event.queueing_hint, old, new))
+            profile.planner.invalidate(plugin)
+            tracker.record_change(Change(plugin, event.queueing_hint, old, new))
 
         return on_event
 

@@ -120,7 +120,7 @@ class SchedulingQueue:
             self._held.discard(queued)
             queued.entry = -1
 
-    def note_node_change(self) -> None:
+    def record_node_change(self) -> None:
         """Record that a node was added, removed, or changed in a way that affects scheduling."""
         self._node_changes += 1
 
@@ -218,7 +218,8 @@ class SchedulingQueue:
         pods that were parked as `alone` are left out.
         """
         for queued in self._held:
-            queued.missed_events = queued.missed_events or may_fit(queued)
+            if not queued.missed_events:
+                queued.missed_events = may_fit(queued)
         groups = (self._interdependent if only_placements else self._unschedulable).values()
         for pods in sorted(groups, key=lambda pods: -next(iter(pods.values())).pod.priority):
             moved = list(pods.values()) if pods and may_fit(next(iter(pods.values()))) else []

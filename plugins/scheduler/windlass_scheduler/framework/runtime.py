@@ -62,8 +62,8 @@ def _load(registration: SchedulerPluginRegistration, config: Mapping[str, Any]) 
     try:
         plugin = registration.build(options)
     except (Exception, SystemExit) as error:
-        why = ", ".join([repr(error), *getattr(error, "__notes__", ())])  # a note names the plugin's distribution
-        raise PluginError(f"scheduler plugin {registration.name!r} cannot be built: {why}") from error
+        detail = ", ".join([repr(error), *getattr(error, "__notes__", ())])  # a note names the plugin's distribution
+        raise PluginError(f"scheduler plugin {registration.name!r} cannot be built: {detail}") from error
     weight = config.get("weight", registration.weight)
     if not isinstance(weight, int | float) or not math.isfinite(weight):
         raise PluginError(f"scheduler plugin {registration.name!r}: weight must be a number, not {weight!r}")
@@ -81,9 +81,9 @@ def load_plugins(
 ) -> list[LoadedPlugin]:
     """Build the enabled plugins in order. Raises PluginError for duplicate names and sections of unknown plugins."""
     names = [registration.name for registration in registrations]
-    doubled = sorted({name for name in names if names.count(name) > 1})
-    if doubled:
-        raise PluginError(f"scheduler plugins registered more than once: {', '.join(doubled)}")
+    duplicates = sorted({name for name in names if names.count(name) > 1})
+    if duplicates:
+        raise PluginError(f"scheduler plugins registered more than once: {', '.join(duplicates)}")
     unknown = sorted(set(config) - set(names))
     if unknown:
         raise PluginError(

@@ -95,13 +95,13 @@ class ClusterTracker:
         events, self._events = self._events, ClusterEvents()
         return events
 
-    def note_row(self, row: int | None) -> None:
+    def record_row_change(self, row: int | None) -> None:
         """Record that a row has more free capacity or has otherwise changed."""
         if row is not None:
             self._events.rows.add(row)
             self._has_events.set()
 
-    def note_change(self, change: Change) -> None:
+    def record_change(self, change: Change) -> None:
         """Record a change of an object that a plugin depends on."""
         if self._queue.awaits_events():
             self._events.changes.append(change)
@@ -123,7 +123,7 @@ class ClusterTracker:
         if new is None:
             if old is not None:
                 self._table.remove_node(old["metadata"]["name"])
-                self._queue.note_node_change()
+                self._queue.record_node_change()
             return
         try:
             changed = self._table.set_node(new)
@@ -132,8 +132,8 @@ class ClusterTracker:
             self._table.remove_node(new["metadata"]["name"])
             return
         if changed:
-            self._queue.note_node_change()
-            self.note_row(self._table.rows[new["metadata"]["name"]])
+            self._queue.record_node_change()
+            self.record_row_change(self._table.rows[new["metadata"]["name"]])
 
     # -- namespaces
 
@@ -157,7 +157,7 @@ class ClusterTracker:
         uid = _uid(obj)
         self._unserved.discard(uid)
         self._queue.delete(uid)
-        self.note_row(self._table.remove_pod(uid))
+        self.record_row_change(self._table.remove_pod(uid))
 
     def _take(self, obj: Mapping[str, Any]) -> None:
         spec = obj.get("spec") or {}
@@ -168,7 +168,7 @@ class ClusterTracker:
             self._unserved.add(_uid(obj))
             return
         if is_finished(obj) or not (node_name or waits):
-            self._drop_waiting(obj, gone=is_finished(obj))
+            self._drop_waiting(obj, finished=is_finished(obj))
             return
         try:
             pod = self._parser.parse(obj)
@@ -180,12 +180,12 @@ class ClusterTracker:
         else:
             self._enqueue(pod)
 
-    def _drop_waiting(self, obj: Mapping[str, Any], *, gone: bool) -> None:
+    def _drop_waiting(self, obj: Mapping[str, Any], *, finished: bool) -> None:
         """Stop scheduling a terminated or terminating pod. A bind in flight may still place a terminating one."""
         uid = _uid(obj)
         self._queue.delete(uid)
-        if gone:
-            self.note_row(self._table.remove_pod(uid))
+        if finished:
+            self.record_row_change(self._table.remove_pod(uid))
 
     def _place(self, pod: PodInfo, node_name: str) -> None:
         self._queue.delete(pod.uid)
@@ -194,7 +194,7 @@ class ClusterTracker:
         was_assumed = self._table.is_assumed(pod.uid)
         self._table.set_pod(pod, node_name)
         if self._table.version != before:
-            self.note_row(left)
+            self.record_row_change(left)
         if was_assumed or self._table.version != before:
             self._events.pods_placed = True
             self._has_events.set()

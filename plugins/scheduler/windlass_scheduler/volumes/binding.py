@@ -41,22 +41,22 @@ from windlass.plugin.interfaces.scheduler import (
     Rejection,
     SchedulerHandle,
 )
-from windlass_scheduler.volumes.choosing import choose_on_node, find_everywhere
-from windlass_scheduler.volumes.decisions import Decision, Decisions
-from windlass_scheduler.volumes.facts import (
+from windlass_scheduler.volumes.cache import (
     CAPACITY_INDEX,
     CLASS_INDEX,
     PodClaims,
-    VolumeFacts,
-    VolumeRefusedError,
-    is_bound_for_good,
+    UnusableClaimError,
+    VolumeCache,
+    is_fully_bound,
 )
-from windlass_scheduler.volumes.refusals import Refusals
-from windlass_scheduler.volumes.topology import in_topologies, nobody, reach, with_room
+from windlass_scheduler.volumes.decisions import Decision, Decisions
+from windlass_scheduler.volumes.failures import ProvisioningFailures
+from windlass_scheduler.volumes.matching import choose_on_node, match_on_all_nodes
+from windlass_scheduler.volumes.topology import in_topologies, no_nodes, nodes_for_volume, with_capacity
 from windlass_scheduler.volumes.waiting import ClaimWaits
 
 BIND_TIMEOUT_SECONDS = 600.0  # kube-scheduler's default
-WRITES = 32
+MAX_CONCURRENT_WRITES = 32
 NODE_CONFLICT = "node(s) had volume node affinity conflict"
 NO_VOLUME = "node(s) didn't find available persistent volumes to bind"
 NO_SPACE = "node(s) did not have enough free storage"
@@ -78,18 +78,18 @@ class VolumeBinding:
         if given:
             raise ValueError(f"unknown options: {', '.join(sorted(given))}")
         self._decisions = Decisions()
-        self._writes = asyncio.Semaphore(WRITES)
+        self._writes = asyncio.Semaphore(MAX_CONCURRENT_WRITES)
 
     async def start(self, handle: SchedulerHandle) -> None:
         """See `StartPlugin`."""
         self._client, self._clock = handle.client, handle.clock
-        self._facts = VolumeFacts(handle)
+        self._cache = VolumeCache(handle)
         self._waits = ClaimWaits(handle.clock)
-        self._refusals = Refusals(handle.clock)
-        await self._facts.wait_synced()
+        self._failures = ProvisioningFailures(handle.clock)
+        await self._cache.wait_synced()
         self._stops = (
-            self._facts.claims.on_event(lambda _type, old, new: self._waits.note(key_of(new or old or {}))),
-            self._facts.volumes.on_event(lambda _type, _old, new: None if new else self._refusals.forget_all()),
+            self._cache.claims.on_event(lambda _type, old, new: self._waits.notify(key_of(new or old or {}))),
+            self._cache.volumes.on_event(lambda _type, _old, new: None if new else self._failures.clear()),
         )
 
     def stop(self) -> None:
@@ -104,35 +104,35 @@ class VolumeBinding:
         if not pod.requirements.claims:
             return SKIP
         try:
-            self._facts.claims_of(pod)
-        except VolumeRefusedError as refusal:
-            return PluginStatus(Code.UNSCHEDULABLE_AND_UNRESOLVABLE, str(refusal))
+            self._cache.claims_of(pod)
+        except UnusableClaimError as error:
+            return PluginStatus(Code.UNSCHEDULABLE_AND_UNRESOLVABLE, str(error))
         return SUCCESS
 
     def filter(self, pod: PodInfo, nodes: NodeColumns) -> Sequence[Rejection]:
         """See `FilterPlugin`."""
-        claims = self._facts.claims_of(pod)
-        return [*self._away_from_bound(claims, nodes), *self._without_volume(claims.delayed, nodes)]
+        claims = self._cache.claims_of(pod)
+        return [*self._affinity_conflicts(claims, nodes), *self._without_volume(claims.delayed, nodes)]
 
-    def _away_from_bound(self, claims: PodClaims, nodes: NodeColumns) -> Sequence[Rejection]:
-        away = nobody(nodes)
+    def _affinity_conflicts(self, claims: PodClaims, nodes: NodeColumns) -> Sequence[Rejection]:
+        conflicts = no_nodes(nodes)
         for claim in claims.bound:
-            volume = self._facts.volumes.get("", claim["spec"]["volumeName"])
+            volume = self._cache.volumes.get("", claim["spec"]["volumeName"])
             if volume is None:
-                return [Rejection(VOLUME_GONE, ~away, unresolvable=True)]
-            reached = reach(nodes, volume)
-            if reached is not None:
-                away |= ~reached
-        return [Rejection(NODE_CONFLICT, away, unresolvable=True)]
+                return [Rejection(VOLUME_GONE, ~conflicts, unresolvable=True)]
+            accessible = nodes_for_volume(nodes, volume)
+            if accessible is not None:
+                conflicts |= ~accessible
+        return [Rejection(NODE_CONFLICT, conflicts, unresolvable=True)]
 
     def _without_volume(self, claims: Sequence[ObjView], nodes: NodeColumns) -> Sequence[Rejection]:
         if not claims:
             return ()
-        no_volume, no_space = nobody(nodes), nobody(nodes)
-        for claim, found in find_everywhere(nodes, claims, self._candidates):
-            makeable, room = self._provisioning(claim, nodes)
-            no_volume |= ~found & ~makeable
-            no_space |= ~found & makeable & ~room
+        no_volume, no_space = no_nodes(nodes), no_nodes(nodes)
+        for claim, found in match_on_all_nodes(nodes, claims, self._candidates):
+            provisionable, has_capacity = self._provisioning(claim, nodes)
+            no_volume |= ~found & ~provisionable
+            no_space |= ~found & provisionable & ~has_capacity
         return [
             Rejection(NO_VOLUME, no_volume, unresolvable=True),
             Rejection(NO_SPACE, no_space & ~no_volume, unresolvable=True),
@@ -142,14 +142,14 @@ class VolumeBinding:
         """Return the volumes that a claim may bind to. There are none once provisioning was requested."""
         decided = self._decisions.of_claim(key_of(claim))
         if decided is not None and decided.volume_name:
-            volume = self._facts.volumes.get("", decided.volume_name)
+            volume = self._cache.volumes.get("", decided.volume_name)
             return [volume] if volume is not None else []
         if decided is not None or self._selected_node(claim):
             return []
-        volumes = self._facts.volumes.by_index(CLASS_INDEX, storage_class_of(claim))
-        kept = [volume for volume in volumes if claim_ref(volume) and is_claimed_by(volume, claim)]
+        volumes = self._cache.volumes.by_index(CLASS_INDEX, storage_class_of(claim))
+        prebound = [volume for volume in volumes if claim_ref(volume) and is_claimed_by(volume, claim)]
         free = (volume for volume in volumes if not self._decisions.is_taken(volume["metadata"]["name"]))
-        return kept or free_volumes(claim, free)
+        return prebound or free_volumes(claim, free)
 
     def _selected_node(self, claim: ObjView) -> str:
         """Return the node selected for provisioning, or '' if there is none or it was deleted."""
@@ -157,39 +157,39 @@ class VolumeBinding:
             return ""
         decided = self._decisions.of_claim(key_of(claim))
         name = decided.node_name if decided is not None else annotations(claim).get(SELECTED_NODE, "")
-        return name if name and self._facts.nodes.get("", name) is not None else ""
+        return name if name and self._cache.nodes.get("", name) is not None else ""
 
     def _provisioner(self, claim: ObjView) -> str:
-        return str(self._facts.storage_class(claim).get("provisioner") or NO_PROVISIONER)
+        return str(self._cache.storage_class(claim).get("provisioner") or NO_PROVISIONER)
 
     def _provisioning(self, claim: ObjView, nodes: NodeColumns) -> tuple[Mask, Mask]:
         """Return the nodes for which a volume can be provisioned, and those of them with enough capacity."""
-        provisioner, nowhere = self._provisioner(claim), nobody(nodes)
+        provisioner, nowhere = self._provisioner(claim), no_nodes(nodes)
         if provisioner == NO_PROVISIONER:
             return nowhere, nowhere
-        makeable = in_topologies(nodes, self._facts.storage_class(claim).get("allowedTopologies") or ())
-        makers = nodes.label_in(provisioner, (PROVISIONER_NODE,))
-        if makers.any():  # an external provisioner serves any node
-            makeable &= makers
+        provisionable = in_topologies(nodes, self._cache.storage_class(claim).get("allowedTopologies") or ())
+        provisioner_nodes = nodes.label_in(provisioner, (PROVISIONER_NODE,))
+        if provisioner_nodes.any():  # an external provisioner serves any node
+            provisionable &= provisioner_nodes
         selected = self._selected_node(claim)
         if selected:
-            makeable &= nodes.name_in((selected,))
-        not_refused = ~nodes.name_in(self._refusals.nodes(claim["metadata"]["uid"]))
-        driver = self._facts.drivers.get("", provisioner)
+            provisionable &= nodes.name_in((selected,))
+        not_failed = ~nodes.name_in(self._failures.nodes(claim["metadata"]["uid"]))
+        driver = self._cache.drivers.get("", provisioner)
         if driver is None or not driver["spec"].get("storageCapacity"):
-            return makeable, not_refused
-        capacities = self._facts.capacities.by_index(CAPACITY_INDEX, storage_class_of(claim))
-        return makeable, not_refused & with_room(nodes, capacities, requested(claim))
+            return provisionable, not_failed
+        capacities = self._cache.capacities.by_index(CAPACITY_INDEX, storage_class_of(claim))
+        return provisionable, not_failed & with_capacity(nodes, capacities, requested(claim))
 
     # -- reserve
 
     def reserve(self, pod: PodInfo, node_name: str) -> PluginStatus:
         """See `ReservePlugin`."""
-        node = self._facts.nodes.get("", node_name)
+        node = self._cache.nodes.get("", node_name)
         if node is None:
             return PluginStatus(Code.ERROR, f'node "{node_name}" not found')
-        chosen = choose_on_node(node, self._facts.claims_of(pod).delayed, self._candidates)
-        self._decisions.take(
+        chosen = choose_on_node(node, self._cache.claims_of(pod).delayed, self._candidates)
+        self._decisions.record(
             pod.uid,
             [
                 Decision(key_of(claim), node_name, volume["metadata"]["name"] if volume else "")
@@ -200,11 +200,11 @@ class VolumeBinding:
 
     def unreserve(self, pod: PodInfo, _node_name: str) -> None:
         """See `ReservePlugin`."""
-        self._decisions.give_back(pod.uid)
+        self._decisions.release(pod.uid)
 
     def post_bind(self, pod: PodInfo, _node_name: str) -> None:
         """See `PostBindPlugin`. The API shows the claims as bound, so the decisions can be dropped."""
-        self._decisions.give_back(pod.uid)
+        self._decisions.release(pod.uid)
 
     # -- pre-bind
 
@@ -219,8 +219,8 @@ class VolumeBinding:
         while True:
             waiting, problem = [], ""
             for decision in decisions:
-                is_bound, why_not = self._check_claim(decision, versions[decision.claim])
-                problem = problem or why_not
+                is_bound, failure = self._check_claim(decision, versions[decision.claim])
+                problem = problem or failure
                 if not is_bound:
                     waiting.append(decision.claim)
             if problem:
@@ -233,15 +233,15 @@ class VolumeBinding:
     async def _write(self, decision: Decision) -> str:
         """Reserve the volume for the claim, or set its selected node. Return the claim's resulting version."""
         namespace, name = decision.claim.split("/")
-        claim = self._facts.claims.get(namespace, name)
+        claim = self._cache.claims.get(namespace, name)
         if claim is None:
             raise VolumeGoneError(f'persistentvolumeclaim "{name}" not found')
-        if is_bound_for_good(claim):
+        if is_fully_bound(claim):
             return ""
         async with self._writes:
             if not decision.volume_name:
                 return await self._select_node(claim, decision.node_name)
-            volume = self._facts.volumes.get("", decision.volume_name)
+            volume = self._cache.volumes.get("", decision.volume_name)
             if volume is None:
                 raise VolumeGoneError(f'persistentvolume "{decision.volume_name}" not found')
             if claim_ref(volume) and not is_claimed_by(volume, claim):
@@ -261,13 +261,13 @@ class VolumeBinding:
     def _check_claim(self, decision: Decision, version: str) -> tuple[bool, str]:
         """Return whether a claim is bound, or why it cannot be bound as planned."""
         namespace, name = decision.claim.split("/")
-        claim, node = self._facts.claims.get(namespace, name), self._facts.nodes.get("", decision.node_name)
+        claim, node = self._cache.claims.get(namespace, name), self._cache.nodes.get("", decision.node_name)
         if claim is None:
             return False, f'persistentvolumeclaim "{name}" not found'
         if node is None:
             return False, f'node "{decision.node_name}" not found'
-        if is_bound_for_good(claim):
-            volume = self._facts.volumes.get("", claim["spec"]["volumeName"])
+        if is_fully_bound(claim):
+            volume = self._cache.volumes.get("", claim["spec"]["volumeName"])
             if volume is not None and not fits_node(volume, node):
                 return (
                     False,
@@ -275,16 +275,16 @@ class VolumeBinding:
                 )
             return True, ""
         # A missing annotation means failure only once the cache has caught up with the write that set it.
-        seen = not version or self._facts.claims.has_seen(version)
+        seen = not version or self._cache.claims.has_seen(version)
         if seen and not decision.volume_name and annotations(claim).get(SELECTED_NODE) != decision.node_name:
-            self._refusals.note(claim["metadata"]["uid"], decision.node_name)
+            self._failures.record(claim["metadata"]["uid"], decision.node_name)
             return False, f'provisioning failed for PVC "{name}"'
         return False, ""
 
     def waits_for(self, pod: PodInfo) -> str:
         """See `WaitingPlugin`."""
-        found = ((self._facts.claims.get(*one.claim.split("/")), one) for one in self._decisions.of_pod(pod.uid))
-        return "; ".join(self._missing(claim, one) for claim, one in found if claim and not is_bound_for_good(claim))
+        found = ((self._cache.claims.get(*one.claim.split("/")), one) for one in self._decisions.of_pod(pod.uid))
+        return "; ".join(self._missing(claim, one) for claim, one in found if claim and not is_fully_bound(claim))
 
     def _missing(self, claim: ObjView, decision: Decision) -> str:
         name = claim["metadata"]["name"]
@@ -310,7 +310,7 @@ class VolumeBinding:
         )
 
     def _classes(self, pod: PodInfo) -> set[str]:
-        claims = (self._facts.claims.get(pod.namespace, name) for name in pod.requirements.claims)
+        claims = (self._cache.claims.get(pod.namespace, name) for name in pod.requirements.claims)
         return {storage_class_of(claim) for claim in claims if claim is not None}
 
     def _uses_class_of(self, pod: PodInfo, _old: ObjView | None, new: ObjView | None) -> bool:
@@ -327,8 +327,8 @@ class VolumeGoneError(WindlassError):
     """A chosen claim or volume was deleted, or is bound to another object."""
 
 
-def _failed(why: str) -> PluginStatus:
-    return PluginStatus(Code.ERROR, f'running PreBind plugin "VolumeBinding": binding volumes: {why}')
+def _failed(reason: str) -> PluginStatus:
+    return PluginStatus(Code.ERROR, f'running PreBind plugin "VolumeBinding": binding volumes: {reason}')
 
 
 def _uses_claims(pod: PodInfo, _old: ObjView | None, _new: ObjView | None) -> bool:

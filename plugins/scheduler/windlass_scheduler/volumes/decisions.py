@@ -20,16 +20,16 @@ class Decisions:
         self._by_claim: dict[str, dict[str, Decision]] = {}
         self._by_volume: dict[str, dict[str, Decision]] = {}
 
-    def take(self, uid: str, decisions: Sequence[Decision]) -> None:
+    def record(self, uid: str, decisions: Sequence[Decision]) -> None:
         """Record a pod's decisions."""
-        self.give_back(uid)
+        self.release(uid)
         self._by_pod[uid] = decisions
         for decision in decisions:
             self._by_claim.setdefault(decision.claim, {})[uid] = decision
             if decision.volume_name:
                 self._by_volume.setdefault(decision.volume_name, {})[uid] = decision
 
-    def give_back(self, uid: str) -> None:
+    def release(self, uid: str) -> None:
         """Remove a pod's decisions, if it has any."""
         for decision in self._by_pod.pop(uid, ()):
             for index, key in ((self._by_claim, decision.claim), (self._by_volume, decision.volume_name)):

@@ -125,9 +125,9 @@ class NodeVolumeLimits:
         for driver, name in self._limited(pod):
             wanted.setdefault(driver, []).append(name)
         for driver, names in wanted.items():
-            for room, node_names in self._nodes_by_capacity[driver].items():
-                for node_name in node_names if room < len(names) else ():
+            for free_slots, node_names in self._nodes_by_capacity[driver].items():
+                for node_name in node_names if free_slots < len(names) else ():
                     new = sum((node_name, pod.namespace, name) not in self._users for name in names)
-                    if new > max(room, 0):
+                    if new > max(free_slots, 0):
                         full.add(node_name)
         return [Rejection(TOO_MANY, nodes.name_in(full))] if full else ()

@@ -7,7 +7,7 @@ from windlass.apis.resources import PERSISTENTVOLUMECLAIMS
 from windlass.objects.volumes import READ_WRITE_ONCE_POD
 from windlass.plugin.interfaces.cluster_view import NodeColumns, PodInfo
 from windlass.plugin.interfaces.scheduler import SKIP, SUCCESS, PluginStatus, Rejection, SchedulerHandle
-from windlass_scheduler.volumes.topology import nobody
+from windlass_scheduler.volumes.topology import no_nodes
 
 IN_USE = "node has pod using PersistentVolumeClaim with the same name and ReadWriteOncePod access mode"
 
@@ -50,4 +50,4 @@ class VolumeRestrictions:
         """See `FilterPlugin`."""
         names = pod.requirements.claims
         taken = any(self._users[pod.namespace, name] and self._is_exclusive(pod.namespace, name) for name in names)
-        return [Rejection(IN_USE, ~nobody(nodes))] if taken else ()
+        return [Rejection(IN_USE, ~no_nodes(nodes))] if taken else ()

@@ -14,7 +14,7 @@ class ClaimWaits:
         self._clock = clock
         self._waiting: dict[str, set[asyncio.Future[None]]] = {}
 
-    def note(self, claim: str) -> None:
+    def notify(self, claim: str) -> None:
         """Wake the tasks that wait for a claim."""
         for future in self._waiting.pop(claim, ()):
             if not future.done():
@@ -22,17 +22,17 @@ class ClaimWaits:
 
     async def wait(self, claims: Sequence[str], until: float) -> bool:
         """Return True when one of the claims changes, or False when the monotonic time `until` has passed."""
-        news: asyncio.Future[None] = asyncio.get_running_loop().create_future()
+        changed: asyncio.Future[None] = asyncio.get_running_loop().create_future()
         for claim in claims:
-            self._waiting.setdefault(claim, set()).add(news)
+            self._waiting.setdefault(claim, set()).add(changed)
         try:
-            await within(self._clock, until - self._clock.monotonic(), news)
+            await within(self._clock, until - self._clock.monotonic(), changed)
         except TimeoutError:
             return False
         else:
             return True
         finally:
             for claim in claims:
-                self._waiting.get(claim, set()).discard(news)
+                self._waiting.get(claim, set()).discard(changed)
                 if not self._waiting.get(claim, True):
                     del self._waiting[claim]

@@ -131,7 +131,7 @@ class NodeTable:
         if self.images.set_row(row, (obj.get("status") or {}).get("images") or ()):
             self.version += 1
             self.whole_version = self.version
-        if self.valid[row] and self._same_facts(row, obj):
+        if self.valid[row] and self._same_scheduling_fields(row, obj):
             self._objects[row] = obj
             return False
         spec, metadata = obj.get("spec") or {}, obj["metadata"]
@@ -163,7 +163,7 @@ class NodeTable:
         self._touch(row)
         self._release(row)
 
-    def _same_facts(self, row: int, obj: Mapping[str, Any]) -> bool:
+    def _same_scheduling_fields(self, row: int, obj: Mapping[str, Any]) -> bool:
         old = self._objects[row]
         old_status, status = old.get("status") or {}, obj.get("status") or {}
         return bool(
@@ -244,7 +244,7 @@ class NodeTable:
                 vector[line] = amount
         return vector
 
-    def gone(self, pods: Sequence[Sequence[PodInfo]]) -> RemovedPods:
+    def removed(self, pods: Sequence[Sequence[PodInfo]]) -> RemovedPods:
         """Return the sum of the pods' resources for each row."""
         by_class: defaultdict[PodRequirements, list[int]] = defaultdict(list)
         for index, some in enumerate(pods):

@@ -14,7 +14,7 @@ from windlass_scheduler.framework.cache.tallies import RunningTally
 class TableView:
     """Implements `NodeColumns` over `rows`, or over all rows for None.
 
-    It can simulate `ahead` more pods of the class on each row, or the removal of the pods in `gone`.
+    It can simulate `ahead` more pods of the class on each row, or the removal of the pods in `removed`.
     """
 
     def __init__(
@@ -24,9 +24,9 @@ class TableView:
         rows: Counts | None = None,
         ahead: Counts | None = None,
         *,
-        gone: RemovedPods | None = None,
+        removed: RemovedPods | None = None,
     ) -> None:
-        self._gone = gone
+        self._removed = removed
         self._table = table
         self._requirements = requirements
         self._rows = rows
@@ -49,7 +49,7 @@ class TableView:
 
     def _held(self, line: int, each: int) -> Counts:
         held = self._plus(self._table.held[line], each)
-        return held if self._gone is None else held - self._gone.held[line]
+        return held if self._removed is None else held - self._removed.held[line]
 
     def valid(self) -> Mask:
         """Return which rows have a node. Only the framework calls this."""
@@ -132,10 +132,10 @@ class TableView:
     def host_port_conflicts(self, ports: Sequence[HostPort]) -> Mask:
         """See `NodeColumns`."""
         mask = self._pick_mask(self._table.placements.ports.conflicts(ports, self._table.size))
-        if self._gone is not None and self._rows is not None:
+        if self._removed is not None and self._rows is not None:
             return np.array([
                 clashes and self._table.placements.still_conflicts(ports, int(row), some)
-                for clashes, row, some in zip(mask, self._rows, self._gone.pods, strict=True)
+                for clashes, row, some in zip(mask, self._rows, self._removed.pods, strict=True)
             ], dtype=np.bool_)  # fmt: skip
         if self._ahead is not None and ports:
             # The simulated pods are of the same class, so they use the same ports.
@@ -146,9 +146,9 @@ class TableView:
         """See `NodeColumns`."""
         column = self._table.placements.owner_column(owner_uid, self._table.size)
         owned = self._plus(column, 1 if owner_uid == self._requirements.owner_uid else 0)
-        if self._gone is None:
+        if self._removed is None:
             return owned
-        return owned - self._gone.summed(lambda pod: pod.requirements.owner_uid == owner_uid)
+        return owned - self._removed.summed(lambda pod: pod.requirements.owner_uid == owner_uid)
 
     def tally(self, key: Hashable, weighing: Callable[[], Weigh]) -> Tally:
         """See `NodeColumns`."""
@@ -157,8 +157,8 @@ class TableView:
     def tallied(self, tally: RunningTally) -> Counts:
         """Return a tally's sum for each of the view's rows, including simulated pods."""
         picked = self._pick(tally.rows(self._table.size))
-        if self._gone is not None:
-            return picked - self._gone.summed(lambda pod: tally.weight(pod.requirements.neighbour))
+        if self._removed is not None:
+            return picked - self._removed.summed(lambda pod: tally.weight(pod.requirements.neighbour))
         return picked if self._ahead is None else picked + self._ahead * tally.weight(self._requirements.neighbour)
 
     def affinity_topologies(self) -> Collection[str]:
@@ -177,13 +177,13 @@ class TableView:
         """See `NodeColumns`. Rows without a node have an entry here, and are dropped from results later."""
         rows = range(self._table.size) if self._rows is None else self._rows.tolist()
         infos = [self._table.node_info(row) for row in rows]
-        if self._gone is not None:
-            return self._with_gone(infos)
+        if self._removed is not None:
+            return self._with_removed(infos)
         if self._ahead is None:
             return infos
         return [self._with_ahead(info, int(count)) for info, count in zip(infos, self._ahead, strict=True)]
 
-    def _with_gone(self, infos: Sequence[NodeInfo]) -> list[NodeInfo]:
+    def _with_removed(self, infos: Sequence[NodeInfo]) -> list[NodeInfo]:
         requested = {name: self.requested(name).tolist() for name in self._table.resources}
         return [
             replace(info, requested={name: amounts[index] for name, amounts in requested.items()}, pod_count=count)

@@ -29,7 +29,7 @@ CLASS_INDEX, CAPACITY_INDEX = "storage class", "capacity class"
 UNBOUND_IMMEDIATE = "pod has unbound immediate PersistentVolumeClaims"
 
 
-class VolumeRefusedError(Exception):
+class UnusableClaimError(Exception):
     """The state of its claims makes the pod unschedulable. The message is worded as in Kubernetes."""
 
 
@@ -41,12 +41,12 @@ class PodClaims:
     delayed: Sequence[ObjView]
 
 
-def is_bound_for_good(claim: ObjView) -> bool:
+def is_fully_bound(claim: ObjView) -> bool:
     """Return whether the claim has the binder's completion annotation, which is written before the phase."""
     return bool(claim["spec"].get("volumeName")) and BIND_COMPLETED in annotations(claim)
 
 
-class VolumeFacts:
+class VolumeCache:
     """The informer caches that the volume plugins read."""
 
     def __init__(self, handle: SchedulerHandle) -> None:
@@ -70,10 +70,10 @@ class VolumeFacts:
         bound, delayed = [], []
         for name, ephemeral in claims_of(pod.obj):
             claim = self._claim(pod, name, ephemeral=ephemeral)
-            if is_bound_for_good(claim):
+            if is_fully_bound(claim):
                 bound.append(claim)
             elif claim["spec"].get("volumeName") or not self._waits_for_pod(claim):
-                raise VolumeRefusedError(UNBOUND_IMMEDIATE)
+                raise UnusableClaimError(UNBOUND_IMMEDIATE)
             else:
                 delayed.append(claim)
         return PodClaims(bound, delayed)
@@ -81,17 +81,17 @@ class VolumeFacts:
     def _claim(self, pod: PodInfo, name: str, *, ephemeral: bool) -> ObjView:
         claim = self.claims.get(pod.namespace, name)
         if claim is None:
-            made_later = f'waiting for ephemeral volume controller to create the persistentvolumeclaim "{name}"'
-            raise VolumeRefusedError(made_later if ephemeral else f'persistentvolumeclaim "{name}" not found')
+            not_created_yet = f'waiting for ephemeral volume controller to create the persistentvolumeclaim "{name}"'
+            raise UnusableClaimError(not_created_yet if ephemeral else f'persistentvolumeclaim "{name}" not found')
         if (claim.get("status") or {}).get("phase") == "Lost":
             volume = claim["spec"].get("volumeName", "")
-            raise VolumeRefusedError(
+            raise UnusableClaimError(
                 f'persistentvolumeclaim "{name}" bound to non-existent persistentvolume "{volume}"'
             )
         if is_being_deleted(claim):
-            raise VolumeRefusedError(f'persistentvolumeclaim "{name}" is being deleted')
+            raise UnusableClaimError(f'persistentvolumeclaim "{name}" is being deleted')
         if ephemeral and not is_owned(claim, pod.obj):
-            raise VolumeRefusedError(f"PVC {key_of(claim)} was not created for pod {pod.key} (pod is not owner)")
+            raise UnusableClaimError(f"PVC {key_of(claim)} was not created for pod {pod.key} (pod is not owner)")
         return claim
 
     def storage_class(self, claim: ObjView) -> ObjView:

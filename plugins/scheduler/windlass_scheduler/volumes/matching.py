@@ -10,25 +10,25 @@ from windlass import ObjView
 from windlass.objects.volumes import fits_node, requested
 from windlass.plugin.interfaces.arrays import Mask
 from windlass.plugin.interfaces.cluster_view import NodeColumns
-from windlass_scheduler.volumes.topology import nobody, reach, reach_any
+from windlass_scheduler.volumes.topology import no_nodes, nodes_for_any_volume, nodes_for_volume
 
 Candidates = Callable[[ObjView], Sequence[ObjView]]
 """Returns the volumes that a claim can bind to, best match first."""
 
 
-def find_everywhere(
+def match_on_all_nodes(
     nodes: NodeColumns, claims: Sequence[ObjView], candidates: Candidates
 ) -> list[tuple[ObjView, Mask]]:
     """Return, for each claim, the nodes that have a matching volume."""
     if len(claims) == 1:
-        return [(claims[0], reach_any(nodes, candidates(claims[0])))]
+        return [(claims[0], nodes_for_any_volume(nodes, candidates(claims[0])))]
     taken: dict[str, Mask] = {}
     found = []
     for claim in sorted(claims, key=requested):
-        has_one = nobody(nodes)
+        has_one = no_nodes(nodes)
         for volume in candidates(claim):
-            name, reached = volume["metadata"]["name"], reach(nodes, volume)
-            here = ~has_one if reached is None else reached & ~has_one
+            name, accessible = volume["metadata"]["name"], nodes_for_volume(nodes, volume)
+            here = ~has_one if accessible is None else accessible & ~has_one
             if name in taken:
                 here &= ~taken[name]
             taken[name] = taken[name] | here if name in taken else here

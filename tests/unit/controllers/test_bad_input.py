@@ -91,7 +91,7 @@ def told(windlass_cluster):
         (cron_job("0 0 32 2 *"), "the day of month must be a number"),
     ],
 )
-def test_what_can_never_work_is_refused(windlass_cluster, wanted, words):
+def test_invalid_workloads_are_rejected(windlass_cluster, wanted, words):
     with pytest.raises(InvalidError, match=words):
         windlass_cluster.apply(wanted)
 
@@ -154,7 +154,7 @@ def test_claims_that_nothing_can_satisfy(windlass_cluster, at_rest, told):
         windlass_cluster.wait_for("persistentvolumeclaims", name, lambda it: it["status"].get("phase") == "Bound")
 
 
-def test_a_claim_that_no_node_has_room_for(windlass_cluster, at_rest, told):
+def test_a_claim_that_exceeds_the_capacity_of_every_node(windlass_cluster, at_rest, told):
     """Each node is asked once; the pod says what it waits for."""
     volume = {"name": "data", "persistentVolumeClaim": {"claimName": "greedy"}}
     pod = {

@@ -4,7 +4,7 @@ from windlass.errors import ForbiddenError
 from windlass_controllers.batches import MAX_CONCURRENT_WRITES, slow_start
 
 
-async def test_a_refusal_ends_it_after_its_batch():
+async def test_an_error_stops_after_its_batch():
     tried = []
 
     async def refuse(item):
@@ -16,7 +16,7 @@ async def test_a_refusal_ends_it_after_its_batch():
     assert tried == [0, 1, 2]
 
 
-async def test_a_bounded_number_is_under_way_at_a_time():
+async def test_concurrency_is_limited():
     """A thousand at once would be a thousand connections."""
     now, most, done = 0, 0, []
 

@@ -12,7 +12,7 @@ def rule(resource):
     return {"apiGroups": [""], "resources": [resource], "verbs": ["get"]}
 
 
-async def test_a_whole_has_the_rules_of_its_parts_and_of_their_parts(cluster):
+async def test_aggregation_is_transitive(cluster):
     whole = {"aggregationRule": {"clusterRoleSelectors": [{"matchLabels": {"a": "true"}}]}}
     larger = {"aggregationRule": {"clusterRoleSelectors": [{"matchExpressions": [{"key": "b", "operator": "Exists"}]}]}}
     create = lambda made: cluster.client.create(CLUSTERROLES, made)

@@ -54,7 +54,7 @@ def ready(cluster, resource, name, count):
     return claim
 
 
-async def test_a_replica_set_makes_replaces_and_removes_pods(cluster):
+async def test_a_replica_set_creates_replaces_and_deletes_pods(cluster):
     cluster.run_controllers(ReplicaSetController)
     await cluster.client.create(REPLICASETS, workload("ReplicaSet", replicas=5))
     await cluster.eventually(ready(cluster, REPLICASETS, "web", 5))
@@ -71,7 +71,7 @@ async def has_events(cluster, *reasons):
     return set(reasons) <= {event["reason"] for event in await cluster.items(EVENTS)}
 
 
-async def test_orphans_are_adopted_and_strangers_released(cluster):
+async def test_orphans_are_adopted_and_non_matching_pods_released(cluster):
     cluster.run_controllers(ReplicaSetController)
     pod = {
         "apiVersion": "v1",
@@ -156,7 +156,7 @@ async def test_an_existing_replica_set_is_adopted_by_a_deployment(cluster):
     assert old["metadata"]["ownerReferences"][0]["kind"] == "Deployment"
 
 
-async def test_background_deletion_takes_everything_below(cluster):
+async def test_background_deletion_cascades(cluster):
     """C056."""
     cluster.run_controllers(DeploymentController, ReplicaSetController, GarbageCollector)
     await cluster.client.create(DEPLOYMENTS, workload("Deployment"))
@@ -198,7 +198,7 @@ async def test_foreground_deletion_waits_for_dependents(cluster):
     await cluster.eventually(lambda: cluster.is_gone(CONFIGMAPS, "owner"))
 
 
-async def test_a_circle_of_owners_is_deleted(cluster):
+async def test_an_ownership_cycle_is_deleted(cluster):
     """C059."""
     cluster.run_controllers(GarbageCollector)
     one = await cluster.client.create(CONFIGMAPS, config_map("one"))
@@ -211,7 +211,7 @@ async def test_a_circle_of_owners_is_deleted(cluster):
         await cluster.eventually(lambda name=name: cluster.is_gone(CONFIGMAPS, name))
 
 
-async def test_a_kind_whose_server_is_away_keeps_no_other_from_being_collected(cluster, monkeypatch):
+async def test_an_unavailable_kind_does_not_block_the_collection_of_others(cluster, monkeypatch):
     plain = cluster.client.list
 
     async def listed(resource, *arguments, **options):
@@ -246,7 +246,7 @@ async def test_absent_owners_are_verified_by_uid(cluster):
     assert not await cluster.is_gone(CONFIGMAPS, "kept")
 
 
-async def test_a_namespace_is_emptied_then_goes(cluster):
+async def test_a_namespace_is_emptied_then_deleted(cluster):
     """C067: also when the controller is stopped in the middle."""
     await cluster.client.create(NAMESPACES, {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": "big"}})
     for number in range(1200):
@@ -264,7 +264,7 @@ async def test_a_namespace_is_emptied_then_goes(cluster):
     assert not await cluster.items(CONFIGMAPS, "big")
 
 
-async def test_a_namespace_says_what_it_waits_for(cluster):
+async def test_a_namespace_reports_what_it_waits_for(cluster):
     await cluster.client.create(NAMESPACES, {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": "held"}})
     await cluster.client.create(CONFIGMAPS, config_map("c", namespace="held", finalizers=["example.com/hold"]))
     cluster.run_controllers(NamespaceController)
@@ -280,7 +280,7 @@ async def test_a_namespace_says_what_it_waits_for(cluster):
     await cluster.eventually(lambda: cluster.is_gone(NAMESPACES, "held", ""))
 
 
-async def test_a_cordon_becomes_a_taint_and_goes_with_it(cluster):
+async def test_a_cordon_adds_a_taint_and_an_uncordon_removes_it(cluster):
     cluster.run_controllers(NodeLifecycleController)
 
     def cordoned(expected):
@@ -296,7 +296,7 @@ async def test_a_cordon_becomes_a_taint_and_goes_with_it(cluster):
         await cluster.eventually(cordoned(value))
 
 
-async def test_a_no_execute_taint_drives_out_pods_and_can_be_called_off(cluster):
+async def test_a_no_execute_taint_evicts_pods_and_can_be_cancelled(cluster):
     """C256."""
     cluster.run_controllers(TaintEvictionController)
     for name, tolerations in (

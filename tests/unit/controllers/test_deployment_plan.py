@@ -141,7 +141,7 @@ numbers_or_percent = st.integers(0, 5) | st.integers(0, 100).map(lambda n: f"{n}
     st.lists(st.booleans(), min_size=1, max_size=4),
     st.data(),
 )
-def test_a_rolling_update_keeps_its_bounds_and_ends(replicas, surge, unavailable, slow, data):
+def test_a_rolling_update_keeps_its_limits_and_completes(replicas, surge, unavailable, slow, data):
     """C109, C112: in every state between, maxSurge and maxUnavailable hold, also when templates change midway."""
     rolling = {"maxSurge": surge, "maxUnavailable": unavailable}
     world = World(replicas, {"type": "RollingUpdate", "rollingUpdate": rolling})
@@ -168,7 +168,7 @@ def test_a_rolling_update_keeps_its_bounds_and_ends(replicas, surge, unavailable
     assert world.condition("Progressing") == ("True", "NewReplicaSetAvailable")
 
 
-def test_recreate_waits_until_the_old_pods_are_gone():
+def test_recreate_waits_until_the_old_pods_have_terminated():
     world = World(3, {"type": "Recreate"})
     world.run()
     world.set_image("v2")
@@ -211,7 +211,7 @@ def test_rollback_brings_the_old_set_back_in_a_new_revision():
 
 
 @pytest.mark.parametrize("limit", [0, 1, 2])
-def test_old_sets_beyond_the_limit_go(limit):
+def test_old_sets_beyond_the_limit_are_deleted(limit):
     """C110."""
     world = World(revisionHistoryLimit=limit)
     for image in ("v1", "v2", "v3", "v4"):
@@ -220,7 +220,7 @@ def test_old_sets_beyond_the_limit_go(limit):
     assert [image for image in world.sizes() if image != "v4"] == ["v1", "v2", "v3"][3 - limit :]
 
 
-def test_a_rollout_that_hangs_times_out_and_can_still_end():
+def test_a_stuck_rollout_times_out_and_can_still_complete():
     world = World()
     world.run()
     world.bad_images = {"v2"}
@@ -257,7 +257,7 @@ def test_a_resize_in_the_middle_of_a_rollout_is_proportional_and_exact(replicas,
     assert sum(world.sizes().values()) == wanted
 
 
-def test_a_settled_deployment_asks_for_nothing():
+def test_a_complete_deployment_needs_no_writes():
     world = World()
     world.run()
     plan = world.step()
@@ -272,7 +272,7 @@ def test_a_collision_gives_another_name(first, second):
     assert (template_hash(template, first) == template_hash(template, second)) == (first == second)
 
 
-def test_a_set_that_fails_is_told():
+def test_a_replica_failure_is_reported():
     world = World()
     world.step()
     (uid,) = world.sets

@@ -49,7 +49,7 @@ def test_its_own_finalizers_choose_the_policy():
         assert plan_dependent(node("x", *absent, finalizers=finalizers), absent, Graph()).policy == policy
 
 
-def test_a_circle_is_unblocked():
+def test_a_cycle_is_unblocked():
     """C059: pod3 owns pod1, pod1 owns pod2, pod2 owns pod3."""
     graph = Graph()
     graph.put(node("pod1", owner("pod3"), deleting=True, finalizers=[FOREGROUND]))
@@ -72,7 +72,7 @@ def test_only_blocking_dependents_hold_up_their_owner():
     assert not is_blocked(owning, graph)
 
 
-def test_events_name_whom_to_look_at():
+def test_events_enqueue_the_affected_objects():
     graph = Graph()
     graph.put(node("a"))
     child = node("b", owner("a"))
@@ -84,7 +84,7 @@ def test_events_name_whom_to_look_at():
 
 
 @given(st.lists(st.tuples(st.integers(0, 4), st.sets(st.integers(0, 4)), st.booleans()), max_size=25))
-def test_dependents_are_what_the_objects_say(changes):
+def test_dependents_match_the_owner_references(changes):
     graph, truth = Graph(), {}
     for uid, owners, removed in changes:
         if removed:

@@ -100,7 +100,7 @@ async def test_an_external_name_is_resolved(cluster, nginx):
     await cluster.eventually(lambda: nginx.plan and nginx.plan.upstreams == {"default.web.80": ["192.0.2.7:80"]})
 
 
-async def test_the_class_that_we_make_is_the_default_unless_there_is_one(cluster, nginx):
+async def test_our_class_is_the_default_unless_there_is_one(cluster, nginx):
     """An Ingress that names no class is served, by one controller."""
     await create(cluster, "plain", "a.example", ingressClassName=None)
 
@@ -123,7 +123,7 @@ async def test_the_class_that_we_make_is_the_default_unless_there_is_one(cluster
     assert await made() == {"nginx": {"ingressclass.kubernetes.io/is-default-class": "true"}, "second": None}
 
 
-async def test_what_nginx_refuses_leaves_out_that_ingress_alone(cluster, nginx):
+async def test_an_ingress_that_nginx_rejects_is_skipped_alone(cluster, nginx):
     await create(cluster, "bad", "refused.example")
     assert await cluster.eventually(lambda: told(cluster, "bad", "Refused")) == [
         "nginx rejects the configuration, so the Ingress is not served: [emerg] refused.example"
@@ -142,7 +142,7 @@ async def test_what_nginx_refuses_leaves_out_that_ingress_alone(cluster, nginx):
     await cluster.eventually(lambda: "refused.example" in nginx.used)
 
 
-async def test_where_nginx_takes_nothing_the_former_configuration_stays(cluster, nginx):
+async def test_the_previous_configuration_stays_if_nginx_rejects_everything(cluster, nginx):
     await create(cluster, "good", "a.example")
 
     async def served():
@@ -159,7 +159,7 @@ async def test_where_nginx_takes_nothing_the_former_configuration_stays(cluster,
     await cluster.eventually(lambda: '"b.example"' in nginx.used)
 
 
-async def test_a_certificate_that_does_not_fit_its_key_is_told(cluster, nginx):
+async def test_a_certificate_that_does_not_match_its_key_is_reported(cluster, nginx):
     secret = objects.make_secret("tls", "a.example", other_key=True)
     await cluster.client.create(SECRETS, {**secret, "metadata": {"name": "tls"}}, "default")
     await create(cluster, "good", "a.example", tls=[{"hosts": ["a.example"], "secretName": "tls"}])

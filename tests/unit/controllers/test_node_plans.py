@@ -45,7 +45,7 @@ def ids(taints):
     return {(taint["key"], taint["effect"]) for taint in taints}
 
 
-def test_a_silent_node_becomes_unknown_once():
+def test_a_node_without_heartbeats_becomes_unknown_once():
     assert plan_unknown_conditions(node(), 40, STAMP) is None
     conditions = plan_unknown_conditions(node(), 41, STAMP)
     quiet = {"metadata": {}, "status": {"conditions": conditions}}
@@ -105,7 +105,7 @@ def test_taints_settle_and_leave_others_alone(ready, unschedulable, may_evict, b
     assert needs_eviction(again) <= (ready != "True")
 
 
-def test_when_all_or_most_nodes_vanish_nobody_is_evicted():
+def test_no_pod_is_evicted_when_all_or_most_nodes_are_down():
     """A slow store must not empty the cluster."""
     assert eviction_rate(3, ready=0) == 0
     assert eviction_rate(2, ready=1) > 0
@@ -150,7 +150,7 @@ def tolerates(key, seconds=None, operator="Exists"):
         ([{"operator": "Exists"}], [taint("a"), taint("b")], None),
     ],
 )
-def test_when_a_pod_leaves(tolerations, taints, expected):
+def test_eviction_time(tolerations, taints, expected):
     """C256: without the taint there is no deadline at all."""
     assert plan_eviction(pod(*tolerations), node(taints=taints), {}, NOW) == expected
 
@@ -161,7 +161,7 @@ def test_a_taint_without_a_time_counts_from_when_it_was_seen():
     assert plan_eviction(pod(tolerates("a", 60)), node(taints=[bare]), seen, NOW) == 50
 
 
-def test_a_pod_on_its_way_out_is_left_alone():
+def test_a_terminating_pod_is_not_evicted():
     assert plan_eviction(pod(deletionTimestamp=STAMP), node(taints=[taint("a")]), {}, NOW) is None
 
 
@@ -179,7 +179,7 @@ def test_toleration(toleration, expected):
     assert is_tolerated({"key": "a", "value": "v", "effect": "NoExecute"}, toleration) is expected
 
 
-def test_pods_of_a_silent_node_are_not_ready():
+def test_pods_of_an_unreachable_node_are_not_ready():
     ready = {"status": {"conditions": [{"type": "Ready", "status": "True", "lastTransitionTime": STAMP}]}}
     conditions = not_ready_pod(ready, STAMP)
     assert conditions[0]["status"] == "False"
@@ -187,14 +187,14 @@ def test_pods_of_a_silent_node_are_not_ready():
 
 
 @pytest.mark.parametrize(("ready", "tainted"), [("True", True), ("Unknown", False), ("Unknown", True)])
-def test_a_node_is_out_of_service_when_it_is_silent_and_somebody_vouches_for_it(ready, tainted):
+def test_a_node_is_out_of_service_when_it_is_not_ready_and_tainted(ready, tainted):
     """Else its pods might still write to their volumes."""
     taints = [{"key": "node.kubernetes.io/out-of-service", "effect": "NoExecute"}] if tainted else []
     node = {"spec": {"taints": taints}, "status": {"conditions": [{"type": "Ready", "status": ready}]}}
     assert is_out_of_service(node) == (ready != "True" and tainted)
 
 
-def test_of_ended_pods_beyond_the_limit_the_evicted_and_the_oldest_go():
+def test_evicted_and_oldest_pods_beyond_the_limit_are_deleted():
     def ended(name, minute, reason=None):
         return {
             "metadata": {"name": name, "creationTimestamp": f"2026-01-01T00:0{minute}:00Z"},
@@ -220,7 +220,7 @@ def test_orphaned_and_stuck_pods():
     assert failed_status({**bound, "status": {"phase": "Succeeded"}}, STAMP) == {"phase": "Succeeded"}
 
 
-def test_a_namespace_says_what_holds_it_and_then_goes():
+def test_a_namespace_reports_what_blocks_it_and_is_then_finalized():
     namespace = {"metadata": {"name": "x", "deletionTimestamp": STAMP}, "spec": {"finalizers": ["kubernetes", "mine"]}}
     assert needs_emptying(namespace)
     found = DeletionPass()

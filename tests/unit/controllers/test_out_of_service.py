@@ -6,7 +6,7 @@ from windlass_controllers.podgc.controller import PodGcController
 TAINT = {"key": "node.kubernetes.io/out-of-service", "value": "nodeshutdown", "effect": "NoExecute"}
 
 
-async def test_only_the_taint_frees_pods_of_a_silent_node(cluster):
+async def test_only_the_taint_frees_pods_of_an_unreachable_node(cluster):
     cluster.tasks.pop().cancel()  # no kubelet ends them
     for name in ("silent", "off"):
         await cluster.client.create(NODES, {"apiVersion": "v1", "kind": "Node", "metadata": {"name": name}})

@@ -81,12 +81,12 @@ def test_ranking_is_a_permutation_and_puts_unassigned_pods_first(owned):
         (pod("x", age=1), pod("y", age=50)),
     ],
 )
-def test_the_more_dispensable_goes_first(first, second):
+def test_deletion_order(first, second):
     for owned in ([first, second], [second, first]):
         assert rank_for_deletion(owned, NOW)[0] is first
 
 
-def test_a_doubled_up_node_loses_first():
+def test_pods_that_share_a_node_are_deleted_first():
     owned = [pod("a", node="n2"), pod("b"), pod("c")]
     assert rank_for_deletion(owned, NOW)[-1]["metadata"]["name"] == "a"
 
@@ -95,7 +95,7 @@ def test_at_most_500_at_a_time():
     assert plan_replicas(replica_set(2000), [], NOW).create == 500
 
 
-def test_status_counts_availability_by_min_ready_seconds_and_says_when_to_look_again():
+def test_status_counts_availability_by_min_ready_seconds_and_requeues():
     owned = [pod("a", ready=100), pod("b", ready=10), pod("c", ready=None), pod("d", phase="Failed")]
     status, again = plan_status(replica_set(3, minReadySeconds=30), owned, NOW, None)
     assert status == {
@@ -108,7 +108,7 @@ def test_status_counts_availability_by_min_ready_seconds_and_says_when_to_look_a
     assert again == 20
 
 
-def test_a_refusal_is_a_condition_until_it_is_over():
+def test_a_failure_is_a_condition_until_it_is_resolved():
     status, _ = plan_status(replica_set(1), [], NOW, ("FailedCreate", "no room"))
     (condition,) = status["conditions"]
     assert (condition["type"], condition["status"], condition["message"]) == ("ReplicaFailure", "True", "no room")

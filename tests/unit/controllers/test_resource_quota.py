@@ -59,7 +59,7 @@ async def make_pod(cluster, name, requests=None, **spec):
     return await make(cluster, PODS, name, spec={"containers": [container], **spec})
 
 
-async def test_a_quota_is_filled_and_changed_and_goes(running):
+async def test_a_quota_is_filled_changed_and_deleted(running):
     """C070, C077: the quota itself counts as well."""
     quota = await bound(running, cpu="1", memory="500Mi", resourcequotas="1")
     assert quota["status"]["used"] == {"cpu": "0", "memory": "0", "resourcequotas": "1"}
@@ -72,7 +72,7 @@ async def test_a_quota_is_filled_and_changed_and_goes(running):
         await running.client.get(RESOURCEQUOTAS, "q", "default")
 
 
-async def test_objects_are_counted_as_they_come_and_go(running):
+async def test_objects_are_counted_as_they_are_created_and_deleted(running):
     """C071: also those that were there before the quota."""
     await make(running, CONFIGMAPS, "old")
     await bound(running, configmaps="3")
@@ -98,7 +98,7 @@ async def test_any_resource_is_counted_by_its_name(running):
     await used(running, **{"count/replicasets.apps": "0"})
 
 
-async def test_services_free_what_they_no_longer_are(running):
+async def test_a_changed_service_type_frees_its_usage(running):
     """C076."""
     await bound(running, services="5", services_nodeports="1", services_loadbalancers="1")
     ports = [{"port": 80}]
@@ -128,7 +128,7 @@ async def test_scopes_divide_pods(running):
     await used(running, "terminating", pods="1")
 
 
-async def test_a_pod_that_ends_frees_its_resources_but_stays_an_object(running):
+async def test_a_terminated_pod_frees_its_resources_but_counts_as_an_object(running):
     await bound(running, **{"requests.cpu": "1", "count/pods": "9"})
     await make_pod(running, "job", {"cpu": "700m"})
     await used(running, requests_cpu="700m", **{"count/pods": "1"})
@@ -146,7 +146,7 @@ async def test_a_pod_that_ends_frees_its_resources_but_stays_an_object(running):
     await used(running, requests_cpu="0", **{"count/pods": "1"})
 
 
-async def test_charges_are_settled_and_drift_is_put_right(running):
+async def test_charges_are_settled_and_drift_is_corrected(running):
     """What somebody wrote over the status is counted anew."""
     await bound(running, pods="40")
     await asyncio.gather(*(make_pod(running, f"p{number}") for number in range(20)))
@@ -161,7 +161,7 @@ async def test_charges_are_settled_and_drift_is_put_right(running):
     await used(running, pods="20")
 
 
-async def test_a_bound_below_the_use_refuses_what_comes_and_harms_nobody(running):
+async def test_a_limit_below_the_usage_rejects_only_new_objects(running):
     """Quiet: the same object after many looks."""
     for name in ("a", "b"):
         await make(running, CONFIGMAPS, name)

@@ -38,7 +38,7 @@ async def _get(cluster, resource, name, namespace):
     )
 
 
-async def test_old_and_new_namespaces_get_an_account_that_comes_back(running):
+async def test_every_namespace_gets_an_account_that_is_recreated(running):
     """C155: the account is there, and again after somebody deleted it."""
     await there(running, SERVICEACCOUNTS, "default", "kube-system")
     await make_namespace(running)
@@ -52,7 +52,7 @@ async def test_old_and_new_namespaces_get_an_account_that_comes_back(running):
     await running.eventually(another)
 
 
-async def test_the_ca_is_published_comes_back_and_is_put_right(running):
+async def test_the_ca_is_published_recreated_and_restored(running):
     """C152."""
     await make_namespace(running)
     found = await there(running, CONFIGMAPS, NAME)
@@ -67,7 +67,7 @@ async def test_the_ca_is_published_comes_back_and_is_put_right(running):
     await running.eventually(right)
 
 
-async def test_a_namespace_on_its_way_out_gets_nothing(running):
+async def test_a_terminating_namespace_gets_nothing(running):
     await make_namespace(running)
     await there(running, SERVICEACCOUNTS, "default")
     await running.client.delete(NAMESPACES, "fresh")

@@ -4,7 +4,7 @@ import pytest
 
 
 @pytest.mark.windlass(virtual_clock=True, config={"windlass-controllers": {"max_terminated_pods": 2}})
-def test_the_oldest_go(windlass_cluster):
+def test_the_oldest_are_deleted(windlass_cluster):
     for name in ("one", "two", "three"):
         metadata = {"name": name, "annotations": {"hollow.windlass.dev/run-seconds": "1"}}
         spec = {"containers": [{"name": "main", "image": "i"}], "restartPolicy": "Never"}

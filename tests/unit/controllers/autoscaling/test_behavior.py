@@ -39,14 +39,14 @@ def test_without_a_behaviour(replicas, recommended, expected, reason):
     assert limited.is_limited == (reason != "DesiredWithinRange")
 
 
-def test_it_goes_down_only_when_nobody_asked_for_more_in_five_minutes():
+def test_scale_down_waits_for_the_stabilization_window():
     history = History(recommendations=ago((400, 20), (200, 8), (10, 4)))
     limited = apply_behavior(BOUNDS, 10, 3, history, NOW)
     assert (limited.replicas, limited.able[0]) == (8, "ScaleDownStabilized")
     assert apply_behavior(BOUNDS, 10, 3, history, NOW + timedelta(seconds=299)).replicas == 3
 
 
-def test_a_window_for_going_up():
+def test_scale_up_stabilization_window():
     spec = {**BOUNDS, "behavior": {"scaleUp": rules(("Percent", 900, 15), window=60)}}
     history = History(recommendations=ago((50, 4)))
     limited = apply_behavior(spec, 2, 9, history, NOW)
@@ -80,7 +80,7 @@ directions = st.builds(
 
 
 @given(st.integers(1, 100), st.integers(0, 300), changes, changes, directions, directions)
-def test_it_never_leaves_the_bounds_nor_turns_round(replicas, recommended, recommendations, done, up, down):
+def test_scaling_stays_within_limits_and_never_reverses(replicas, recommended, recommendations, done, up, down):
     history = History(ago(*((seconds, abs(count)) for seconds, count in recommendations)), ago(*done))
     limited = apply_behavior(
         {**BOUNDS, "behavior": {"scaleUp": up, "scaleDown": down}}, replicas, recommended, history, NOW

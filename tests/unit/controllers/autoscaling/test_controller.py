@@ -34,7 +34,7 @@ def reasons(cluster, name):
     return {event["reason"] for event in cluster.list("events") if event["involvedObject"]["name"] == name}
 
 
-def test_load_makes_replicas_and_quiet_removes_them(windlass_module_cluster):
+def test_load_scales_up_and_idleness_scales_down(windlass_module_cluster):
     """Use above what is wanted makes more, up to the bound; later they go, a minute after the last that needed them."""
     cluster = windlass_module_cluster
     patience = {"scaleDown": {"stabilizationWindowSeconds": 60}}
@@ -52,7 +52,7 @@ def test_load_makes_replicas_and_quiet_removes_them(windlass_module_cluster):
     assert cluster.get(HPAS, "web") == settled, "nothing changes, so nothing is written"
 
 
-def test_a_target_that_comes_later_is_found(windlass_module_cluster):
+def test_a_target_that_is_created_later_is_found(windlass_module_cluster):
     cluster = windlass_module_cluster
     cluster.apply(autoscaler("late", minReplicas=3))
     cluster.wait_for(HPAS, "late", says("AbleToScale", "FailedGetScale"), seconds=60)
@@ -61,7 +61,7 @@ def test_a_target_that_comes_later_is_found(windlass_module_cluster):
     cluster.wait_for(HPAS, "late", says("ScalingActive", "ValidMetricFound"), seconds=600)
 
 
-def test_a_figure_that_nobody_knows(windlass_module_cluster):
+def test_a_metric_that_no_source_provides(windlass_module_cluster):
     cluster = windlass_module_cluster
     metric = {"type": "External", "external": {"metric": {"name": "moon"}, "target": {"type": "Value", "value": "1"}}}
     cluster.apply(deployment("lost", 1), autoscaler("lost", metrics=[metric]))
@@ -83,7 +83,7 @@ def test_two_autoscalers_of_the_same_pods_do_nothing(windlass_module_cluster):
     cluster.wait_for("deployments", "twice", lambda it: it["spec"]["replicas"] == 7, seconds=300)
 
 
-def test_an_autoscaler_whose_target_has_gone_is_nobodys_rival(windlass_module_cluster):
+def test_an_autoscaler_whose_target_is_deleted_is_not_ambiguous(windlass_module_cluster):
     cluster = windlass_module_cluster
     old = deployment("old", 1)
     old["spec"] = {**old["spec"], "selector": deployment("new", 1)["spec"]["selector"],

@@ -19,13 +19,13 @@ def conditions(decision):
     return {kind: (status, reason) for kind, status, reason, _ in decision.conditions}
 
 
-def test_the_figure_that_asks_for_most_decides():
+def test_the_largest_proposal_wins():
     decision = decide(SPEC, 3, [wants(2), wants(5, "queue"), wants(4)], History(), NOW)
-    assert (decision.replicas, decision.why) == (5, "queue above target")
+    assert (decision.replicas, decision.reason) == (5, "queue above target")
     assert conditions(decision)["ScalingActive"] == ("True", "ValidMetricFound")
 
 
-def test_with_an_unknown_figure_it_goes_up_but_never_down():
+def test_a_failed_metric_allows_scaling_up_but_not_down():
     assert decide(SPEC, 3, [LOST, wants(5)], History(), NOW).replicas == 5
     decision = decide(SPEC, 3, [wants(2), LOST], History(), NOW)
     assert decision.replicas is None
@@ -33,7 +33,7 @@ def test_with_an_unknown_figure_it_goes_up_but_never_down():
     assert decide(SPEC, 3, [LOST], History(), NOW).replicas is None
 
 
-def test_bounds_hold_without_any_figure():
+def test_replica_limits_apply_without_metrics():
     assert decide_by_limits(SPEC, 3) is None
     assert decide_by_limits(SPEC, 1).replicas == 2
     assert decide_by_limits(SPEC, 11).replicas == 10
@@ -41,7 +41,7 @@ def test_bounds_hold_without_any_figure():
     assert (off.replicas, conditions(off)["ScalingActive"]) == (0, ("False", "ScalingDisabled"))
 
 
-def test_an_unchanged_world_gives_an_unchanged_status():
+def test_unchanged_input_gives_an_unchanged_status():
     decision = decide(SPEC, 3, [wants(3)], History(), NOW)
     first = status_of({}, 3, decision, has_scaled=False, now=NOW)
     later = datetime(2026, 1, 2, tzinfo=UTC)

@@ -55,7 +55,7 @@ def query(name, **labels):
     return MetricQuery("shop", name, {"matchLabels": labels} if labels else None)
 
 
-async def test_a_gauge_is_its_value_and_a_counter_its_growth():
+async def test_a_gauge_is_read_as_a_value_and_a_counter_as_a_rate():
     clock, pods = FakeClock(), Pods({"a": TEXT % 100, "b": None, "c": "no such text {"})
     source = PublishedMetrics(pods, clock)
     all_three = [pod("a"), pod("b"), pod("c"), pod("d", **{"prometheus.io/scrape": "false"})]
@@ -70,7 +70,7 @@ async def test_a_gauge_is_its_value_and_a_counter_its_growth():
     assert await source.pods_metric(query("requests_total"), all_three) == {"a": 0}
 
 
-async def test_a_counter_that_nobody_asks_for_is_forgotten():
+async def test_an_unread_counter_expires():
     clock = FakeClock()
     source = PublishedMetrics(Pods({"a": TEXT % 100, "b": TEXT % 100}), clock)
     for name, growth in (("a", None), ("a", {"a": 0}), ("b", None), ("a", None)):
@@ -88,7 +88,7 @@ async def test_a_service_has_the_sum_of_its_pods():
 @pytest.mark.parametrize(
     ("name", "expected"), [("queue_length", (7, False)), ("requests_total", (5, True)), ("no", (None, False))]
 )
-def test_what_a_text_says(name, expected):
+def test_parse_metric(name, expected):
     assert parse_metric(TEXT % 5, query(name)) == expected
 
 

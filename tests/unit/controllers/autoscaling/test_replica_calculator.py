@@ -65,7 +65,7 @@ def test_by_utilization(used, wanted, replicas):
     assert ask(pods(len(used)), used, wanted)[0] == replicas
 
 
-def test_pods_that_only_start_do_not_scale_up():
+def test_starting_pods_do_not_cause_a_scale_up():
     """Their use of processors is that of starting: as if idle when there would be more, ignored when fewer."""
     starting = pod("new", ready=False, started=20, changed=20)
     assert ask([*pods(2), starting], [1000, 1000, 1000], 50)[0] == 4
@@ -76,12 +76,12 @@ def test_pods_that_only_start_do_not_scale_up():
     assert ask([*pods(2), broken], [1000, 1000, 1000], 50)[0] == 6
 
 
-def test_what_ends_does_not_count():
+def test_terminating_pods_are_ignored():
     gone = [pod("going", going=True), pod("failed", phase="Failed")]
     assert ask([*pods(2), *gone], [500, 500, 9000, 9000], 50, replicas=2)[0] == 2
 
 
-def test_what_it_cannot_tell():
+def test_missing_data_raises_an_error():
     with pytest.raises(MetricError, match="missing request for cpu in container c of Pod p0"):
         requests_of([{"metadata": {"name": "p0"}, "spec": {"containers": [{"name": "c"}]}}], "cpu")
     with pytest.raises(MetricError, match="pods might be unready"):
@@ -102,7 +102,7 @@ def test_one_container_of_each_pod_and_sidecars():
     assert requests_of([found], "cpu", "d") == {"p": 500}
 
 
-def test_figures_about_everything():
+def test_aggregate_metrics():
     """C-like wholes: value / wanted of the ready pods; of none, what the figure alone asks for."""
     three = pods(3)
     assert replicas_by_total(three, 6000, 3000, 3) == 6
@@ -116,7 +116,7 @@ def test_figures_about_everything():
 @given(
     st.lists(st.one_of(st.none(), st.integers(0, 3000)), min_size=1, max_size=8), st.integers(1, 200), st.integers(0, 3)
 )
-def test_what_is_unknown_never_turns_the_direction(used, wanted, pending):
+def test_missing_metrics_never_reverse_the_direction(used, wanted, pending):
     """Without the unknown pods there is a direction; with them there is the same one, or no change."""
     known = [value for value in used if value is not None]
     if not known:
@@ -131,7 +131,7 @@ def test_what_is_unknown_never_turns_the_direction(used, wanted, pending):
 
 
 @given(st.integers(1, 10**7), st.integers(1, 10**4))
-def test_an_amount_is_met_by_what_it_asks_for(value, wanted):
+def test_the_proposed_replicas_meet_the_average_value(value, wanted):
     """With that many pods each has at most what is wanted, up to the tolerance."""
     one = pods(1)
     replicas, _ = replicas_by_pods(one, {"p0": Sample(value)}, AverageValue(wanted), 1, NOW)

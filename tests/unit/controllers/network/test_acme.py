@@ -204,7 +204,7 @@ async def test_a_certificate_that_cannot_be_stored_is_not_ordered_again(world, m
     assert len(world.orders) == 1
 
 
-async def test_without_configuration_an_event_says_what_to_do(world):
+async def test_missing_configuration_is_reported_in_an_event(world):
     await world.start({})
     await world.client.create(INGRESSES, ingress("web", "a.example"))
     event = await world.reported("AcmeNotConfigured", "[plugins.config.windlass-network-acme]")

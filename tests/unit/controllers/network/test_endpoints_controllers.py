@@ -35,7 +35,7 @@ async def subsets(cluster):
     return sorted(a["ip"] for one in found for s in one.get("subsets") or () for a in s.get("addresses") or ())
 
 
-async def test_pods_come_behind_the_service_and_leave_it(cluster):
+async def test_pods_are_added_to_and_removed_from_endpoints(cluster):
     """C187: slices and Endpoints hold the ready pods that the selector takes."""
     cluster.run_controllers(EndpointSliceController, EndpointsController)
     await cluster.client.create(SERVICES, SERVICE, "default")
@@ -56,7 +56,7 @@ async def test_pods_come_behind_the_service_and_leave_it(cluster):
     await cluster.eventually(one_left)
 
 
-async def test_each_pod_shows_under_its_own_port(cluster):
+async def test_each_pod_is_listed_under_its_own_port(cluster):
     """C218: of a Service with two named ports; what has gone takes its port along."""
     cluster.run_controllers(EndpointSliceController, EndpointsController)
     ports = [{"name": name, "port": port, "targetPort": name} for name, port in (("one", 80), ("two", 81))]
@@ -102,7 +102,7 @@ async def test_each_pod_shows_under_its_own_port(cluster):
         await until(expected)
 
 
-async def test_a_changed_selector_empties_and_fills(cluster):
+async def test_a_changed_selector_updates_the_endpoints(cluster):
     cluster.run_controllers(EndpointSliceController, EndpointsController)
     await cluster.client.create(PODS, pod("a"), "default")
     await give_address(cluster, "a", "10.0.0.1")
@@ -123,7 +123,7 @@ async def test_a_changed_selector_empties_and_fills(cluster):
     await cluster.eventually(there)
 
 
-async def test_a_deleted_slice_comes_back_and_foreign_ones_stay(cluster):
+async def test_a_deleted_slice_is_recreated_and_third_party_slices_are_kept(cluster):
     cluster.run_controllers(EndpointSliceController)
     await cluster.client.create(SERVICES, SERVICE, "default")
     await cluster.client.create(PODS, pod("a"), "default")
@@ -144,7 +144,7 @@ async def test_a_deleted_slice_comes_back_and_foreign_ones_stay(cluster):
     assert not await cluster.is_gone(ENDPOINTSLICES, "mine")
 
 
-async def test_hand_made_endpoints_are_mirrored(cluster):
+async def test_manual_endpoints_are_mirrored(cluster):
     """C191: as long as they are there, and the Service selects nothing itself."""
     cluster.run_controllers(EndpointSliceMirroringController)
     plain = {**SERVICE, "spec": {"ports": [{"port": 80}]}}
@@ -169,7 +169,7 @@ async def test_hand_made_endpoints_are_mirrored(cluster):
     await cluster.eventually(none)
 
 
-async def test_a_service_without_pods_has_empty_ones_and_takes_them_along(cluster):
+async def test_a_service_without_pods_has_empty_endpoints_that_are_deleted_with_it(cluster):
     """C188."""
     cluster.run_controllers(EndpointSliceController, EndpointsController)
     await cluster.client.create(SERVICES, SERVICE, "default")

@@ -138,7 +138,7 @@ def test_one_changed_pod_is_one_write():
     assert (len(again.create), len(again.update), len(again.delete)) == (0, 1, 0)
 
 
-def test_a_new_pod_goes_where_there_is_room():
+def test_a_new_pod_fills_a_slice_with_free_space():
     slices = applied([], plan(many(150), []))
     again = plan(many(151), slices)
     assert (len(again.create), len(again.update)) == (0, 1)
@@ -154,7 +154,7 @@ def test_headless_and_changed_labels():
 
 @settings(max_examples=examples(50), deadline=None)
 @given(st.lists(st.sets(st.integers(0, 260), max_size=260), min_size=1, max_size=4))
-def test_whatever_comes_and_goes_the_slices_end_right_and_full_enough(rounds):
+def test_any_history_ends_with_correct_and_well_filled_slices(rounds):
     slices = []
     for wanted in rounds:
         pods = [p for n, p in enumerate(many(261)) if n in wanted]
@@ -174,7 +174,7 @@ def test_endpoints_by_readiness_and_ports():
     assert subsets[0]["ports"] == [{"name": "http", "protocol": "TCP", "port": 8080}]
 
 
-def test_endpoints_leave_out_what_ends_and_what_is_too_much():
+def test_endpoints_omit_terminating_pods_and_are_truncated():
     assert plan_subsets(service(), [pod("a", ending=True)]) == ([], False)
     subsets, cut = plan_subsets(service(), [pod("a", ready=False), pod("b", "10.0.0.2")], limit=1)
     assert cut

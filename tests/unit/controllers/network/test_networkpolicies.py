@@ -89,14 +89,14 @@ ALL = {"db", "spy", "probe"}
         ([{"ports": [{"protocol": "UDP"}]}], set()),
     ],
 )
-async def test_who_comes_in(node, ingress, names):
+async def test_ingress_peers(node, ingress, names):
     """By the rules of Kubernetes' own documentation."""
     await node.policy(podSelector=WEB["podSelector"], ingress=ingress)
     await node.settles("web", names)
     assert node.who_reaches("db") == {"web", "spy", "probe"}
 
 
-async def test_egress_by_a_port_s_name_leads_to_each_pod_s_number(node):
+async def test_a_named_egress_port_resolves_per_pod(node):
     """Wherever there is a pod with such a port."""
     await node.cluster.client.delete(PODS, "db", "default", grace_period_seconds=0)
     await node.start_pod("db", port=5432)
@@ -119,7 +119,7 @@ async def test_selections_follow_labels_of_pods_and_namespaces(node):
     await node.settles("web", ALL)
 
 
-async def test_a_policy_that_goes_takes_its_slices_along(node):
+async def test_slices_are_deleted_with_their_policy(node):
     await node.policy(podSelector={}, ingress=[{"from": [DB]}])
     await node.settles("web", {"db"})
     assert await node.cluster.items(ENDPOINTSLICES)
@@ -132,7 +132,7 @@ async def test_a_policy_that_goes_takes_its_slices_along(node):
     await node.cluster.eventually(none)
 
 
-async def test_a_new_pod_is_closed_before_it_starts(node):
+async def test_a_new_pod_is_isolated_before_it_starts(node):
     """Its address is known to nobody but its node yet."""
     await node.policy(podSelector={})
     await node.settles("web", set())
@@ -142,7 +142,7 @@ async def test_a_new_pod_is_closed_before_it_starts(node):
     assert not node.driver.allows("10.0.0.1", "10.0.0.9", 80)
 
 
-async def test_a_failure_holds_new_pods_up_and_is_followed_by_a_whole_sync(node):
+async def test_a_failure_delays_new_pods_and_is_followed_by_a_full_sync(node):
     await node.policy(podSelector={})
     await node.settles("web", set())
     syncs = node.driver.calls.count(("sync", 1))
@@ -159,7 +159,7 @@ async def test_a_failure_holds_new_pods_up_and_is_followed_by_a_whole_sync(node)
     assert not node.driver.allows("10.0.0.1", "10.0.0.9", 80)
 
 
-async def test_a_pod_that_comes_while_another_is_being_closed_waits_for_its_turn(node):
+async def test_a_new_pod_waits_while_another_is_being_isolated(node):
     await node.policy(podSelector={})
     await node.settles("web", set())
     may_go_on, apply = asyncio.Event(), node.driver.apply
@@ -178,7 +178,7 @@ async def test_a_pod_that_comes_while_another_is_being_closed_waits_for_its_turn
     assert await asyncio.gather(first, second) == [False, False]
 
 
-async def test_a_pod_whose_sandbox_was_made_anew_is_closed_at_its_new_address(node):
+async def test_a_pod_with_a_recreated_sandbox_is_isolated_at_its_new_address(node):
     """Its status still shows the former one."""
     await node.policy(podSelector=WEB["podSelector"])
     await node.settles("web", set())
@@ -186,7 +186,7 @@ async def test_a_pod_whose_sandbox_was_made_anew_is_closed_at_its_new_address(no
     assert not node.driver.allows("10.0.0.2", "10.0.0.11", 80)
 
 
-async def test_a_failure_is_followed_by_a_whole_sync_whatever_the_driver_finds(node):
+async def test_a_failure_is_followed_by_a_full_sync_whatever_the_driver_finds(node):
     await node.policy(podSelector={})
     await node.settles("web", set())
     syncs = node.driver.calls.count(("sync", 1))
@@ -203,7 +203,7 @@ async def test_a_failure_is_followed_by_a_whole_sync_whatever_the_driver_finds(n
     await node.cluster.eventually(synced)
 
 
-async def test_a_static_pod_is_closed_whatever_the_api_shows_of_it(node):
+async def test_a_static_pod_is_isolated_regardless_of_its_api_object(node):
     """Its mirror is another object: it comes later, has no address at first, and may be deleted while the pod runs."""
     await node.policy(podSelector=WEB["podSelector"])
     await node.settles("web", set())

@@ -38,7 +38,7 @@ async def ranges_of(cluster, count):
     return await cluster.eventually(all_have)
 
 
-async def test_nodes_get_distinct_ranges_beside_those_that_brought_one(cluster):
+async def test_nodes_get_distinct_ranges_beside_preset_ones(cluster):
     await cluster.client.create(NODES, node("own", "10.244.1.0/24"))
     start(cluster)
     await asyncio.gather(*(cluster.client.create(NODES, node(f"more-{i}")) for i in range(12)))
@@ -52,7 +52,7 @@ async def test_both_families(cluster):
     assert await ranges_of(cluster, 1) == {"n1": ["10.9.0.0/24", "fd00:9::/64"]}
 
 
-async def test_another_leader_goes_on_where_the_first_stopped(cluster):
+async def test_a_new_leader_continues_allocating(cluster):
     first = start(cluster)
     before = await ranges_of(cluster, 1)
     first.cancel()
@@ -65,7 +65,7 @@ async def test_another_leader_goes_on_where_the_first_stopped(cluster):
     assert after["n2"] != after["n1"]
 
 
-async def test_a_full_range_is_told_and_served_when_a_node_goes(cluster):
+async def test_an_exhausted_range_is_reported_and_retried_when_a_node_is_deleted(cluster):
     start(cluster, cluster_cidrs=["10.9.0.0/24"])
     await ranges_of(cluster, 1)
     await cluster.client.create(NODES, node("n2"))
@@ -86,7 +86,7 @@ async def test_a_full_range_is_told_and_served_when_a_node_goes(cluster):
     assert await ranges_of(cluster, 1) == {"n2": ["10.9.0.0/24"]}
 
 
-async def test_a_node_that_brings_anothers_range_is_told(cluster):
+async def test_an_overlapping_preset_range_is_reported(cluster):
     start(cluster)
     (taken,) = (await ranges_of(cluster, 1))["n1"]
     await cluster.client.create(NODES, node("half", "10.244.7.0/25"))
@@ -99,7 +99,7 @@ async def test_a_node_that_brings_anothers_range_is_told(cluster):
 
 
 class TestRanges:
-    def test_a_freed_part_rests_longest(self):
+    def test_a_freed_subnet_is_reused_last(self):
         (part,) = cluster_ranges(["10.0.0.0/22"])
         assert [part.allocate(n) for n in "abc"] == ["10.0.0.0/24", "10.0.1.0/24", "10.0.2.0/24"]
         part.release("a")
@@ -107,14 +107,14 @@ class TestRanges:
         assert part.allocate("e") == "10.0.0.0/24"
         assert part.allocate("f") is None
 
-    def test_whatever_overlaps_counts(self):
+    def test_any_overlap_marks_a_subnet_as_used(self):
         (part,) = cluster_ranges(["10.0.0.0/22"])
         part.hold("big", ["10.0.0.0/23"])
         part.hold("small", ["10.0.2.128/25"])
         part.hold("elsewhere", ["10.77.0.0/24", "fd00::/64", "rubbish"])
         assert part.allocate("n") == "10.0.3.0/24"
 
-    def test_a_part_held_twice_is_free_when_both_are_gone(self):
+    def test_a_shared_subnet_is_free_when_both_nodes_are_deleted(self):
         (part,) = cluster_ranges(["10.0.0.0/24"])
         part.hold("a", ["10.0.0.0/24"])
         part.hold("b", ["10.0.0.0/24"])
@@ -137,7 +137,7 @@ class TestRanges:
 
 
 @pytest.mark.parametrize("cidrs", [["10.0.0.0/25"], ["10.0.0.0/16", "10.1.0.0/16"], ["nonsense"], []])
-def test_the_configuration_refuses_them_too(cidrs):
+def test_the_configuration_rejects_bad_ranges(cidrs):
     declared = {"section": "windlass-controllers", "schema": ControllersSchema}
     with pytest.raises(ConfigError, match="cluster_cidrs"):
         validate_section("windlass-controllers", declared, {"windlass-controllers": {"cluster_cidrs": cidrs}})

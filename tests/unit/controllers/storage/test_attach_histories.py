@@ -103,7 +103,7 @@ rounds = st.tuples(
 
 @settings(max_examples=examples(100), deadline=None)
 @given(st.sampled_from(("ReadWriteOnce", "ReadWriteMany")), st.lists(rounds, max_size=8))
-def test_a_volume_is_never_detached_under_a_pod_and_comes_to_the_next(mode, history):
+def test_a_volume_is_never_detached_under_a_pod_and_moves_to_the_next_node(mode, history):
     world = World(mode)
     for deed, times, parts, few, behind in history:
         world.step(*deed)

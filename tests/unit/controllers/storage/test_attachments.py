@@ -99,7 +99,7 @@ async def use(cluster, node, *names):
     await cluster.client.patch(NODES, node, {"status": {"volumesInUse": list(names)}}, subresource="status")
 
 
-async def test_a_volume_of_one_node_comes_to_the_next_when_the_last_has_let_go(cluster, disk, run_on, listed):
+async def test_a_single_node_volume_is_attached_again_only_after_it_is_detached(cluster, disk, run_on, listed):
     await disk()
     await run_on("n1")
     await cluster.eventually(listed("n1"))
@@ -120,7 +120,7 @@ async def test_a_volume_of_one_node_comes_to_the_next_when_the_last_has_let_go(c
     await cluster.eventually(listed("n2"))
 
 
-async def test_a_lost_node_keeps_its_volume_until_somebody_vouches_that_it_does_not_run(cluster, disk, run_on, listed):
+async def test_an_unreachable_node_keeps_its_volume_until_it_is_out_of_service(cluster, disk, run_on, listed):
     await disk()
     await run_on("n1")
     await cluster.eventually(listed("n1"))
@@ -146,7 +146,7 @@ async def test_a_shared_volume_is_attached_to_every_node_that_uses_it(cluster, d
     await cluster.eventually(is_alone)
 
 
-async def test_the_attachments_of_others_are_left_alone(cluster, disk, run_on, listed):
+async def test_third_party_attachments_are_ignored(cluster, disk, run_on, listed):
     for name, volume in (("theirs", "disk"), ("theirs-too", "no-such-volume")):
         spec = {"attacher": DRIVER, "nodeName": "n2", "source": {"persistentVolumeName": volume}}
         await cluster.client.create(VOLUMEATTACHMENTS, {"metadata": {"name": name}, "spec": spec})

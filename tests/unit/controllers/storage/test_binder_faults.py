@@ -31,7 +31,7 @@ class Unreliable(Client):
         return written
 
 
-async def test_claims_and_volumes_pair_off_whatever_gets_lost(cluster, make):
+async def test_claims_and_volumes_are_bound_despite_lost_writes(cluster, make):
     """Two binders at once, a third of their writes failing or unanswered: each claim one volume, none twice."""
     reliable = cluster.client
     flaky = [Unreliable(reliable.transport, seed) for seed in (1, 2)]

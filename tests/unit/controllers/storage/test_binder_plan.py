@@ -53,7 +53,7 @@ def test_the_smallest_that_is_large_enough(make):
     assert found(make.claim(size="20Gi"), *sizes) is None
 
 
-def test_modes_to_spare_are_for_those_who_need_them(make):
+def test_the_volume_with_the_fewest_extra_access_modes_is_preferred(make):
     both = make.volume("both", "1Gi", modes=("ReadWriteOnce", "ReadWriteMany"))
     once = make.volume("once", "5Gi")
     assert found(make.claim(), both, once) == "once"
@@ -75,26 +75,26 @@ def test_modes_to_spare_are_for_those_who_need_them(make):
         {"labels": {"tier": "slow"}},
     ],
 )
-def test_volumes_that_are_not_for_the_claim(make, more):
+def test_volumes_that_do_not_match_the_claim(make, more):
     claim = make.claim(selector={"matchLabels": {"tier": "quick"}})
     assert found(claim, make.volume(**{"labels": {"tier": "quick"}, **more})) is None
     assert found(claim, make.volume(labels={"tier": "quick"})) == "v"
 
 
-def test_one_that_was_kept_for_the_claim_comes_first(make):
+def test_a_prebound_volume_is_preferred(make):
     kept = make.volume("kept", "9Gi", ref=make.ref(), phase="Pending", storage_class="other")
     assert found(make.claim(), make.volume("fits"), kept) == "kept"
     small = make.volume("kept", "1Mi", ref=make.ref())
     assert found(make.claim(), small) is None
 
 
-def test_one_that_is_being_deleted_is_nobodys(make):
+def test_a_terminating_volume_is_not_bound(make):
     going = make.volume()
     going["metadata"]["deletionTimestamp"] = NOW
     assert found(make.claim(), going) is None
 
 
-def test_a_delayed_claim_takes_what_its_node_reaches(make):
+def test_a_delayed_claim_takes_a_volume_that_its_node_can_access(make):
     here, there = (
         make.volume("here", nodeAffinity=make.affinity("n1")),
         make.volume("a", nodeAffinity=make.affinity("n2")),
@@ -152,7 +152,7 @@ def test_a_named_volume_that_does_not_fit(make, more, why):
     )
 
 
-def test_a_named_volume_that_is_another_claims_or_not_there(make):
+def test_a_named_volume_that_is_bound_elsewhere_or_missing(make):
     claim = make.claim(volumeName="v")
     taken = World(make.volume(ref=make.ref("other", "uid-other"), phase="Bound")).step(claim)
     assert event(taken) == ("Warning", "FailedBinding", 'volume "v" already bound to a different claim.')
@@ -165,7 +165,7 @@ def test_a_volume_may_name_its_claim(make):
     assert BOUND_BY not in step.obj["metadata"]["annotations"]  # so that it stays the claim's
 
 
-def test_nothing_there_and_no_class(make):
+def test_no_volume_and_no_class(make):
     step = World().step(make.claim(status=""))
     assert step.obj["status"] == {"phase": "Pending"}
     assert event(step)[1:] == (
@@ -175,7 +175,7 @@ def test_nothing_there_and_no_class(make):
     assert World().step(make.claim()).obj is None
 
 
-def test_a_provisioner_is_asked_once(make):
+def test_provisioning_is_requested_once(make):
     world = World(classes=[make.fast])
     step = world.step(make.claim(storage_class="fast"))
     assert step.obj["metadata"]["annotations"][PROVISIONER] == "p.example.com"
@@ -184,7 +184,7 @@ def test_a_provisioner_is_asked_once(make):
     assert (again.obj, event(again)) == (None, event(step))
 
 
-def test_a_class_that_is_missing_or_makes_nothing(make):
+def test_a_class_that_is_missing_or_has_no_provisioner(make):
     step = World().step(make.claim(storage_class="fast"))
     assert event(step) == ("Warning", "ProvisioningFailed", 'storageclass.storage.k8s.io "fast" not found')
     step = World(classes=[{**make.local, "volumeBindingMode": "Immediate"}]).step(make.claim(storage_class="local"))
@@ -201,7 +201,7 @@ def test_waiting_for_the_first_consumer(make):
     assert world.step(chosen).obj["metadata"]["annotations"][PROVISIONER] == "p.example.com"
 
 
-def test_a_default_class_that_comes_later(make):
+def test_a_default_class_that_is_created_later(make):
     """A claim without a class gets it; one that wants none ('') stays as it is."""
     marked = {**make.fast, "metadata": {"name": "fast", "creationTimestamp": "2026-01-01T00:00:00Z",
                                         "annotations": {"storageclass.kubernetes.io/is-default-class": "true"}}}  # fmt: skip
@@ -211,7 +211,7 @@ def test_a_default_class_that_comes_later(make):
     assert world.step(make.claim()).obj is None
 
 
-def test_a_claim_that_goes_is_not_bound(make):
+def test_a_terminating_claim_is_not_bound(make):
     claim = make.claim()
     claim["metadata"]["deletionTimestamp"] = NOW
     assert World(make.volume()).step(claim) == NOTHING
@@ -233,7 +233,7 @@ def test_a_claim_that_lost_its_volume(make):
     assert nameless.obj["status"]["phase"] == "Lost"
 
 
-def test_a_volume_that_grows_leaves_the_claims_size_to_those_who_grow_its_file_system(make):
+def test_an_expanded_volume_does_not_change_the_claims_capacity(make):
     grown = make.volume(size="5Gi", ref=make.ref(uid="uid-c"), phase="Bound")
     assert World(grown).step(bound(make)) == NOTHING
 
@@ -257,7 +257,7 @@ def test_phases_of_a_volume(make):
     assert phase(plan_volume(mine, later, NOW)) == "Released"
 
 
-def test_what_becomes_of_a_released_volume(make):
+def test_reclaiming_a_released_volume(make):
     def released(**more):
         return plan_volume(make.volume(ref=make.ref(uid="gone"), phase="Released", **more), None, NOW)
 
@@ -271,7 +271,7 @@ def test_what_becomes_of_a_released_volume(make):
     assert plan_volume(recycle.obj, None, NOW) == NOTHING
 
 
-def test_a_volume_whose_claim_took_another(make):
+def test_a_volume_whose_claim_is_bound_to_another(make):
     claim = bound(make, "other")
     ours = make.volume(ref=make.ref(uid="uid-c"), phase="Bound", annotations={BOUND_BY: "yes"})
     step = plan_volume(ours, claim, NOW)

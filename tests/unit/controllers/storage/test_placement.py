@@ -40,7 +40,7 @@ def test_ready_nodes_first_and_only_where_the_class_allows():
     assert choose_node(claim(), {"allowedTopologies": terms}, nodes[:1]) == ""
 
 
-def test_what_a_volume_starts_with():
+def test_data_source_of_a_claim():
     wanted = {**claim(), "spec": {"dataSourceRef": {"kind": "PersistentVolumeClaim", "name": "other"}}}
     assert source_of_content(wanted) == ("PersistentVolumeClaim", "ns/other")
     assert source_of_content(claim()) == ("", "")

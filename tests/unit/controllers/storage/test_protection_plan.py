@@ -28,7 +28,7 @@ def test_an_ephemeral_claim_need_not_outlive_the_containers(make, phase, owner, 
     assert is_used(claim, [pod(phase=phase, ephemeral=True)]) == used
 
 
-def test_the_finalizer_comes_and_goes(make):
+def test_the_finalizer_is_added_and_removed(make):
     claim = make.claim()
     assert wanted_finalizers(claim, CLAIM_FINALIZER, used=False) == [CLAIM_FINALIZER]
     claim["metadata"]["finalizers"] = ["example.com/mine", CLAIM_FINALIZER]

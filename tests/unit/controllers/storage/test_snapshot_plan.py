@@ -32,7 +32,7 @@ def bound(make):
     return claim, make.volume(annotations={MADE_BY: "n1", PROVISIONED_BY: "d.example.com"})
 
 
-def test_the_content_says_what_where_and_for_whom(bound):
+def test_the_content_names_its_source_driver_and_snapshot(bound):
     content = new_content(snapshot(), *bound, [snapshot_class(), snapshot_class("b", default=False)])
     assert CONTENT_KIND.strategy.validate(content) == []
     assert CONTENT_KIND.strategy.selectable_fields(content) == {MADE_BY: "n1"}
@@ -49,7 +49,7 @@ def test_the_content_says_what_where_and_for_whom(bound):
         mirrored_status(snapshot(), content)
 
 
-def test_why_there_is_none(bound, make):
+def test_reasons_why_no_content_is_created(bound, make):
     claim, _ = bound
     for asked, found, classes, words in (
         (snapshot(), (None, None), [], "not found"),
@@ -71,7 +71,7 @@ def test_why_there_is_none(bound, make):
 
 
 @given(st.sampled_from(["Delete", "Retain"]), st.sampled_from([None, "u", "v"]), st.booleans())
-def test_a_content_goes_with_its_snapshot_unless_it_is_kept(policy, there, going):
+def test_a_content_is_deleted_with_its_snapshot_unless_it_is_retained(policy, there, going):
     reference = {"namespace": "default", "name": "s", "uid": "u"}
     meta = {"name": "c", **({"deletionTimestamp": "now"} if going else {})}
     content = {"metadata": meta, "spec": {"deletionPolicy": policy, "volumeSnapshotRef": reference}}

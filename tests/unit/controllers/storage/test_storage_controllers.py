@@ -55,7 +55,7 @@ def told(cluster):
     return wait
 
 
-async def test_a_claim_finds_its_volume_keeps_it_and_lets_it_go(cluster, make, has_phase):
+async def test_a_claim_is_bound_protected_and_released(cluster, make, has_phase):
     """C362: Available, Bound both ways, Released; a volume whose claimRef is taken away may be claimed again."""
     cluster.run_controllers(PersistentVolumeBinder, ClaimProtection, VolumeProtection)
     for name, size in (("large", "5Gi"), ("small", "1Gi")):
@@ -78,7 +78,7 @@ async def test_a_claim_finds_its_volume_keeps_it_and_lets_it_go(cluster, make, h
     assert (await has_phase(PVC, "e", "Bound"))["spec"]["volumeName"] == "small"
 
 
-async def test_what_waits_says_so_once_and_goes_on_by_itself(cluster, make, has_phase, told):
+async def test_a_waiting_claim_is_reported_once_and_proceeds_by_itself(cluster, make, has_phase, told):
     """A claim that nothing can satisfy causes no writes; a class, and what its provisioner made, are picked up."""
     cluster.run_controllers(PersistentVolumeBinder, ClaimProtection)
     await cluster.client.create(PVC, fresh(make.claim(storage_class="fast")))
@@ -174,7 +174,7 @@ def ephemeral_pod(name):
     return {"apiVersion": "v1", "kind": "Pod", "metadata": {"name": name}, "spec": spec}
 
 
-async def test_a_claim_that_comes_and_goes_with_its_pod(cluster):
+async def test_an_ephemeral_claim_is_created_and_deleted_with_its_pod(cluster):
     cluster.run_controllers(EphemeralVolumeController, ClaimProtection, GarbageCollector)
     pod = await cluster.client.create(PODS, ephemeral_pod("p"), "default")
 
@@ -190,7 +190,7 @@ async def test_a_claim_that_comes_and_goes_with_its_pod(cluster):
     await cluster.eventually(lambda: cluster.is_gone(PVC, "p-scratch"))
 
 
-async def test_an_ephemeral_volume_whose_claim_is_somebody_elses(cluster, make, told):
+async def test_an_ephemeral_volume_whose_claim_has_another_owner(cluster, make, told):
     """The claim is left alone, the pod told; once the name is free the claim is made."""
     cluster.run_controllers(EphemeralVolumeController)
     other = await cluster.client.create(PVC, fresh(make.claim("p-scratch")))

@@ -56,7 +56,7 @@ async def test_a_stateful_set_is_written_once_for_each_of_its_pods(cluster, writ
     assert writes["POST controllerrevisions"] == 1
 
 
-async def test_a_deployment_of_one_is_told_twice(cluster, writes):
+async def test_a_single_replica_deployment_takes_two_writes(cluster, writes):
     """That its pod is there, and that it is ready."""
     cluster.run_controllers(DeploymentController, ReplicaSetController)
     await cluster.client.create(DEPLOYMENTS, workload(replicas=1), "default")
@@ -64,7 +64,7 @@ async def test_a_deployment_of_one_is_told_twice(cluster, writes):
     assert writes["PUT replicasets/status"] <= 2
 
 
-async def test_a_look_at_a_job_reads_what_runs_and_not_what_ever_ran(cluster, writes, monkeypatch):
+async def test_a_job_sync_reads_only_open_pods(cluster, writes, monkeypatch):
     """Each pod is created once and released once; a status carries all that has ended since the last."""
     read, plan_job, total, parallel = [], job_controller.plan_job, 60, 4
 
@@ -90,14 +90,14 @@ async def test_a_look_at_a_job_reads_what_runs_and_not_what_ever_ran(cluster, wr
     assert writes["PUT jobs/status"] <= 2 * total
 
 
-def test_large_workloads_are_looked_at_less_often():
+def test_large_workloads_sync_less_often():
     """So many pods read in a second, however large the workload is, but for the smallest, which never wait."""
     assert gather_seconds(50) == 0
     assert gather_seconds(1050) == pytest.approx(0.2)
     assert gather_seconds(100_000) == 1
 
 
-async def test_pods_of_a_job_that_was_replaced_can_go(cluster):
+async def test_pods_of_a_replaced_job_can_be_deleted(cluster):
     """Another Job has its name: nobody else would take the finalizers from what the first one left."""
     cluster.run_controllers(JobController)
     old = {"apiVersion": "batch/v1", "kind": "Job", "name": "x", "uid": "of-the-first", "controller": True}

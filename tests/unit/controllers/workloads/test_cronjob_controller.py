@@ -20,7 +20,7 @@ async def active(cluster):
     return (await cluster.client.get(CRONJOBS, "report", "default"))["status"].get("active") or []
 
 
-async def test_jobs_begin_by_the_clock_and_only_one_at_a_time(cluster):
+async def test_jobs_start_on_schedule_and_only_one_at_a_time(cluster):
     cluster.run_controllers(CronJobController)
     await cluster.client.create(CRONJOBS, cron(concurrencyPolicy="Forbid"), "default")
 
@@ -33,7 +33,7 @@ async def test_jobs_begin_by_the_clock_and_only_one_at_a_time(cluster):
     assert job["metadata"]["name"].startswith("report-")
 
 
-async def test_a_finished_job_goes_when_its_time_is_over(cluster):
+async def test_a_finished_job_is_deleted_after_its_ttl(cluster):
     cluster.run_controllers(TtlAfterFinishedController)
     made = {"apiVersion": "batch/v1", "kind": "Job", "metadata": {"name": "work"},
             "spec": {"template": TEMPLATE, "ttlSecondsAfterFinished": 0}}  # fmt: skip

@@ -40,14 +40,14 @@ def test_time_zones_and_clock_changes():
     "text",
     ["", "* * * *", "* * * * * *", "60 * * * *", "*/0 * * * *", "@sometimes", "@every ", "٣ * * * *", "0 0 30 2 *"],
 )
-def test_no_schedules(text):
+def test_invalid_schedules(text):
     """What is none, and what never comes due."""
     with pytest.raises(ScheduleError):
         Schedule(text)
 
 
 @pytest.mark.parametrize("name", ["Mars/Base", "../etc/passwd", "/etc/localtime", "local", ""])
-def test_no_time_zones(name):
+def test_invalid_time_zones(name):
     with pytest.raises(ScheduleError):
         time_zone(name)
 
@@ -86,7 +86,7 @@ def test_nothing_before_its_time_and_nothing_twice():
     assert plan_cron(cron(status={"lastScheduleTime": "2026-03-01T12:00:00Z"}), [], NOW).create is None
 
 
-def test_what_is_too_late_is_left_out():
+def test_a_run_past_its_starting_deadline_is_skipped():
     assert plan_cron(cron(startingDeadlineSeconds=60), [], NOW).create is None
     assert plan_cron(cron(startingDeadlineSeconds=3600), [], NOW).create is not None
 
@@ -120,7 +120,7 @@ def run_for(minutes, **spec):
     return status, made, deleted
 
 
-def test_a_suspended_one_makes_nothing_for_minutes():
+def test_a_suspended_cron_job_creates_no_jobs():
     """C095."""
     assert run_for(5, suspend=True) == ({"lastScheduleTime": rfc3339(NOW), "active": []}, [], [])
 
@@ -134,7 +134,7 @@ def test_replace_keeps_one_and_allow_keeps_all():
     assert len(status["active"]) == 3  # the fourth joins when it is seen
 
 
-def test_a_job_made_by_hand_is_not_active():
+def test_a_manually_created_job_is_not_active():
     """`kubectl create job --from`: no concurrency policy looks at it, and an event names it, as in Kubernetes."""
     by_hand = job("by-hand")
     by_hand["metadata"]["annotations"] = {"cronjob.kubernetes.io/instantiate": "manual"}
@@ -145,7 +145,7 @@ def test_a_job_made_by_hand_is_not_active():
     assert plan_cron(cron(concurrencyPolicy="Replace"), [by_hand], NOW).delete == []
 
 
-def test_a_job_that_was_begun_before_a_crash_is_active():
+def test_a_job_that_was_created_before_a_crash_is_active():
     """Its name is that of its moment, though the status does not list it yet."""
     due = parse_rfc3339("2026-03-01T12:00:00Z")
     begun = job(job_name(cron(), due))
@@ -155,7 +155,7 @@ def test_a_job_that_was_begun_before_a_crash_is_active():
     assert (plan.create, plan.events) == (None, [])
 
 
-def test_ends_and_losses_of_active_jobs_are_told():
+def test_finished_and_missing_active_jobs_are_reported():
     listed = {"lastScheduleTime": rfc3339(NOW), "active": [{"name": n, "uid": n} for n in ("ended", "lost")]}
     plan = plan_cron(cron(status=listed), [job("ended", "Complete")], NOW)
     assert [(reason, message) for _, reason, message in plan.events] == [
@@ -178,7 +178,7 @@ def test_history_is_kept_to_its_limits():
     assert plan.status["lastSuccessfulTime"] == "2026-03-01T04:00:00Z"
 
 
-def test_a_long_time_away_makes_one_job_and_says_so():
+def test_many_missed_runs_create_one_job_and_a_warning():
     plan = plan_cron(cron(schedule="* * * * *", created=NOW - timedelta(days=30)), [], NOW)
     assert plan.status["lastScheduleTime"] == "2026-03-01T12:30:00Z"
     assert [reason for _, reason, _ in plan.events] == ["TooManyMissedTimes"]
@@ -196,7 +196,7 @@ def test_last_due_counts():
         ({"schedule": "* * * * *", "timeZone": "Mars/Base"}, "spec.timeZone"),
     ],
 )
-def test_what_is_refused(spec, field):
+def test_invalid_cron_jobs_are_rejected(spec, field):
     found = CronJobStrategy().validate({"metadata": {"name": "a"}, "spec": spec})
     assert field in {error.field for error in found}
 

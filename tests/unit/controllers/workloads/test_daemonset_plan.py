@@ -67,11 +67,11 @@ def plan(made, nodes, pods):
         ({"nodeName": "other"}, node("n"), (False, False)),
     ],
 )
-def test_node_verdict(template, made, expected):
+def test_node_eligibility(template, made, expected):
     assert node_eligibility(daemon_set(**template)["spec"]["template"]["spec"], made) == expected
 
 
-def test_a_pod_is_tied_to_its_node_and_keeps_the_rest_of_its_affinity():
+def test_a_pod_is_pinned_to_its_node_and_keeps_the_rest_of_its_affinity():
     made = new_pod(daemon_set(affinity={"podAffinity": {"x": 1}}), "n7", "new", "abcde")
     assert node_of(made) == "n7"
     assert made["spec"]["affinity"]["podAffinity"] == {"x": 1}
@@ -79,17 +79,17 @@ def test_a_pod_is_tied_to_its_node_and_keeps_the_rest_of_its_affinity():
     assert made["metadata"]["labels"] == {"app": "agent", "controller-revision-hash": "new"}
 
 
-def test_every_node_gets_one_and_doubles_go():
+def test_every_node_gets_one_pod_and_duplicates_are_deleted():
     nodes = [node("a"), node("b"), node("c")]
     pods = [pod("a1", "a"), pod("a2", "a"), pod("b1", "b")]
     assert plan(daemon_set(), nodes, pods) == (["c"], ["a2"])
 
 
-def test_a_pod_that_is_ending_is_waited_for():
+def test_a_terminating_pod_is_waited_for():
     assert plan(daemon_set(), [node("a")], [pod("a1", "a", deleted=True)]) == ([], [])
 
 
-def test_a_failed_pod_goes_and_one_where_it_does_not_belong():
+def test_failed_and_misscheduled_pods_are_deleted():
     nodes = [node("a"), node("b", taints=[{"key": "x", "effect": "NoExecute"}])]
     assert plan(daemon_set(), nodes, [pod("a1", "a", phase="Failed"), pod("b1", "b")]) == ([], ["a1", "b1"])
 
@@ -107,7 +107,7 @@ def test_on_delete_touches_nothing_old():
     assert plan(made, [node("a"), node("b")], [pod("a1", "a", revision="old")]) == (["b"], [])
 
 
-def test_a_surge_makes_the_new_pod_first():
+def test_a_surge_creates_the_new_pod_first():
     surge = daemon_set(strategy={"type": "RollingUpdate", "rollingUpdate": {"maxSurge": 1, "maxUnavailable": 0}})
     nodes = [node("a"), node("b")]
     old = [pod(f"{n}1", n, revision="old") for n in "ab"]

@@ -69,7 +69,7 @@ async def test_a_budget_of_a_replication_controller(cluster):
     await cluster.eventually(counted(cluster, expectedPods=4, desiredHealthy=2, disruptionsAllowed=2))
 
 
-async def test_pods_of_what_cannot_be_scaled(cluster):
+async def test_pods_of_a_controller_without_a_scale(cluster):
     """A Job has no scale: a percentage of it is nothing, and says so; a number is."""
     cluster.run_controllers(DisruptionController, JobController)
     template = {**TEMPLATE, "spec": {**TEMPLATE["spec"], "restartPolicy": "Never"}}
@@ -98,7 +98,7 @@ async def test_unmanaged_pods_are_named(cluster):
     await cluster.eventually(counted(cluster, expectedPods=0, disruptionsAllowed=0))
 
 
-async def test_a_granted_eviction_that_did_not_happen_runs_out(cluster):
+async def test_a_granted_eviction_that_did_not_happen_expires(cluster):
     """The pod is still there long after: it counts again, and an event says so."""
     pod = {"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "bare", "namespace": "default", "labels": LABELS},
            "spec": TEMPLATE["spec"]}  # fmt: skip

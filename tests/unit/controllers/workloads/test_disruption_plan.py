@@ -64,7 +64,7 @@ def test_percentages_round_up_and_need_the_scale():
     assert not needs_scale(budget(minAvailable=1))
 
 
-def test_granted_evictions_count_as_gone_for_two_minutes():
+def test_granted_evictions_count_as_disrupted_for_two_minutes():
     earlier, long_ago = (rfc3339(NOW - timedelta(seconds=s)) for s in (30, 121))
     before = {"r0": earlier, "r1": long_ago, "r2": earlier, "lost": earlier}
     found = [pod("r0"), pod("r1"), pod("r2", deleting=True), pod("r3")]
@@ -75,7 +75,7 @@ def test_granted_evictions_count_as_gone_for_two_minutes():
     assert plan.again_seconds == 90
 
 
-def test_a_failed_count_allows_nothing_and_says_why():
+def test_a_failed_count_allows_nothing_and_reports_the_reason():
     before = {**budget(maxUnavailable=1), "status": {"disruptionsAllowed": 2, "currentHealthy": 3}}
     status = failed_status(before, "jobs.batch does not implement the scale subresource", NOW)
     (condition,) = status["conditions"]
@@ -85,7 +85,7 @@ def test_a_failed_count_allows_nothing_and_says_why():
 
 
 @given(st.integers(1, 9), st.integers(0, 9), st.lists(st.sampled_from(["evict", "count", "see"]), max_size=40))
-def test_however_late_the_controller_sees_it_never_too_few_are_left(count, least, steps):
+def test_a_lagging_controller_never_allows_too_many_evictions(count, least, steps):
     """Evictions and counts in any order, the count from an old view of the pods: `minAvailable` pods stay."""
     current = budget(minAvailable=least)
     real, seen = pods(count), pods(count)

@@ -93,7 +93,7 @@ async def test_suspended_then_resumed(cluster):
     await cluster.eventually(done)
 
 
-async def test_a_deleted_job_lets_its_pods_go(cluster):
+async def test_a_deleted_job_releases_its_pods(cluster):
     cluster.run_controllers(JobController)
     await cluster.client.create(JOBS, job(completions=3, parallelism=3), "default")
 

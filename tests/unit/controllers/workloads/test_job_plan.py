@@ -50,7 +50,7 @@ def conditions(plan):
     return {c["type"]: c.get("reason") for c in plan.status["conditions"] if c["status"] == "True"}
 
 
-def test_the_first_round_starts_and_creates():
+def test_the_first_sync_starts_the_job_and_creates_pods():
     plan = plan_job(job(parallelism=3, completions=2), [], NOW)
     assert plan.create == [PodWanted()] * 2
     assert plan.status["startTime"] == rfc3339(NOW)
@@ -96,7 +96,7 @@ def test_a_status_lists_a_bounded_number_of_pods():
     assert plan_job(one, pods, NOW).status["succeeded"] == count
 
 
-def test_a_failure_is_waited_out_and_replaced():
+def test_a_failed_pod_is_replaced_after_a_backoff():
     failed = pod("a", "Failed", ended=NOW - timedelta(seconds=3))
     plan = plan_job(job(), [failed], NOW)
     assert (plan.create, plan.again_seconds) == ([], 7.0)
@@ -108,7 +108,7 @@ def test_backoff_doubles_to_ten_minutes(failures, seconds):
     assert backoff_seconds(failures, rfc3339(NOW), NOW) == seconds
 
 
-def test_too_many_failures_end_it_and_its_pods():
+def test_too_many_failures_fail_the_job_and_delete_its_pods():
     plan = plan_job(
         job(backoffLimit=1, parallelism=3, completions=3), [pod("a", "Failed"), pod("b", "Failed"), pod("c")], NOW
     )
@@ -117,14 +117,14 @@ def test_too_many_failures_end_it_and_its_pods():
     assert plan.create == []
 
 
-def test_the_deadline_ends_it_and_is_watched():
+def test_the_deadline_fails_the_job_and_schedules_a_sync():
     started = rfc3339(NOW - timedelta(seconds=50))
     assert plan_job(job(status={"startTime": started}, activeDeadlineSeconds=60), [pod("a")], NOW).again_seconds == 10
     plan = plan_job(job(status={"startTime": started}, activeDeadlineSeconds=50), [pod("a")], NOW)
     assert conditions(plan) == {"FailureTarget": "DeadlineExceeded"}
 
 
-def test_suspend_stops_and_resume_begins_anew():
+def test_suspend_stops_the_job_and_resume_restarts_it():
     plan = plan_job(job(suspend=True, status={"startTime": "2025-01-01T00:00:00Z"}), [pod("a")], NOW)
     assert conditions(plan) == {"Suspended": "JobSuspended"}
     assert "startTime" not in plan.status
@@ -135,7 +135,7 @@ def test_suspend_stops_and_resume_begins_anew():
     assert again.create == [PodWanted()]
 
 
-def test_indexes_are_made_once_and_kept():
+def test_each_index_is_created_once_and_kept():
     indexed = job(
         completionMode="Indexed", parallelism=3, completions=5, status={"completedIndexes": "1", "succeeded": 1}
     )
@@ -171,7 +171,7 @@ RULES = {
 }
 
 
-def test_a_failure_policy_ends_or_forgives():
+def test_a_failure_policy_fails_the_job_or_ignores_the_failure():
     strict = job(podFailurePolicy=RULES, podReplacementPolicy="Failed")
     plan = plan_job(strict, [pod("a", "Failed", code=42)], NOW)
     assert conditions(plan) == {"FailureTarget": "PodFailurePolicy"}
@@ -184,7 +184,7 @@ def test_a_failure_policy_ends_or_forgives():
     assert match_failure_policy(strict, pod("c", "Failed", code=7)).action == "Count"
 
 
-def test_a_pod_that_is_ending_counts_as_failed_unless_only_failures_are_replaced():
+def test_a_terminating_pod_counts_as_failed_unless_only_failures_are_replaced():
     outcome = pod("a", deleted=True)
     assert plan_job(job(), [outcome], NOW).status["uncountedTerminatedPods"] == {"failed": ["a"]}
     patient = plan_job(job(podReplacementPolicy="Failed"), [outcome], NOW)
@@ -215,7 +215,7 @@ def test_odd_indexes(text, expected):
 
 @settings(max_examples=examples(50), deadline=None)
 @given(st.integers(1, 5), st.integers(1, 4), st.booleans(), st.integers(1, 4), st.integers(0, 1 << 32))
-def test_however_it_goes_every_end_is_counted_once(completions, parallelism, indexed, at_a_time, seed):
+def test_every_terminated_pod_is_counted_once_in_any_history(completions, parallelism, indexed, at_a_time, seed):
     """The controller may die after any write; what it finds next leads to the same numbers."""
     with patch("windlass_controllers.job.tally.MAX_UNCOUNTED", at_a_time):
         run_to_the_end(completions, parallelism, indexed, seed)

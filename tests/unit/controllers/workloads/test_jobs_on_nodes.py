@@ -42,7 +42,7 @@ def test_evicted_pods_are_no_failures(windlass_module_cluster):
     assert (done["succeeded"], done.get("failed") or 0, done["completedIndexes"]) == (3, 0, "0-2")
 
 
-def test_an_exit_code_that_ends_the_job(windlass_module_cluster):
+def test_an_exit_code_that_fails_the_job(windlass_module_cluster):
     """C122: at once, whatever the limit on retries says."""
     cluster = windlass_module_cluster
     rule = {"action": "FailJob", "onExitCodes": {"operator": "In", "values": [42]}}
@@ -69,7 +69,7 @@ def test_every_index_is_used_once(windlass_module_cluster):
         assert path in (f"metadata.annotations['{INDEX}']", f"metadata.labels['{INDEX}']")
 
 
-def test_as_many_run_as_may_and_all_go_with_the_job(windlass_module_cluster):
+def test_parallelism_is_filled_and_pods_are_deleted_with_the_job(windlass_module_cluster):
     """C125."""
     cluster = windlass_module_cluster
     cluster.apply(job("wide", run_seconds=3600, completions=9, parallelism=3))
@@ -81,7 +81,7 @@ def test_as_many_run_as_may_and_all_go_with_the_job(windlass_module_cluster):
     assert pods(cluster, "wide") == []
 
 
-def test_fewer_at_once_is_no_failure(windlass_module_cluster):
+def test_lowering_parallelism_is_no_failure(windlass_module_cluster):
     """Pods that are one too many go, and do not count, although one failure would end the Job."""
     cluster = windlass_module_cluster
     cluster.apply(job("narrowed", run_seconds=30, completions=4, parallelism=4, backoffLimit=0))
@@ -91,7 +91,7 @@ def test_fewer_at_once_is_no_failure(windlass_module_cluster):
     assert (done["succeeded"], done.get("failed") or 0) == (4, 0)
 
 
-def test_tasks_that_fail_at_first_are_restarted_where_they_are(windlass_module_cluster):
+def test_failing_containers_are_restarted_in_place(windlass_module_cluster):
     """C127: the same pods, their containers once more."""
     cluster = windlass_module_cluster
     cluster.apply(job("stubborn", restart="OnFailure", exit_code=1, completions=2, parallelism=2))

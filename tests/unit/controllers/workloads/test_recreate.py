@@ -17,7 +17,7 @@ def deployment(image, **spec):
 
 
 @pytest.mark.windlass(virtual_clock=True)
-def test_new_pods_come_as_soon_as_the_old_ones_have_ended(windlass_cluster):
+def test_new_pods_are_created_as_soon_as_the_old_ones_have_terminated(windlass_cluster):
     def images():
         return [pod["spec"]["containers"][0]["image"] for pod in windlass_cluster.list("pods")]
 

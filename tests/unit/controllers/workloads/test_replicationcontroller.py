@@ -57,7 +57,7 @@ async def test_pods_are_adopted_and_released(cluster):
     await cluster.eventually(settled(cluster, 1))
 
 
-async def test_the_life_of_one(cluster):
+async def test_lifecycle(cluster):
     """C139: created, ready, patched, its status and scale patched, put, listed and deleted by label, each seen on a watch."""
     client, seen = cluster.client, []
 
@@ -135,7 +135,7 @@ async def test_foreground_deletion_waits_for_the_last_pod(cluster):
     await cluster.eventually(lambda: cluster.is_gone(REPLICATIONCONTROLLERS, "rc"))
 
 
-async def test_a_refused_creation_is_told_and_made_up_for(cluster, monkeypatch):
+async def test_a_rejected_creation_is_reported_and_retried(cluster, monkeypatch):
     """The condition ReplicaFailure comes, and goes when pods can be made again."""
     refused, create = True, cluster.client.create
 

@@ -29,13 +29,13 @@ def test_the_same_template_writes_nothing():
     assert (plan.create, plan.renumber, plan.delete) == (False, False, [])
 
 
-def test_a_template_that_comes_back_takes_the_highest_number():
+def test_a_reused_template_takes_the_highest_number():
     plan = plan_revisions(owner("a:1"), [revision("a:1", 1), revision("a:2", 2)], set(), 0, 10)
     assert plan.renumber
     assert plan.current["revision"] == 3
 
 
-def test_old_ones_go_but_those_in_use_stay():
+def test_old_revisions_are_deleted_unless_in_use():
     history = [revision(f"a:{n}", n) for n in range(1, 6)]
     plan = plan_revisions(owner("a:5"), history, {hash_of(history[0])}, 0, 2)
     assert [r["revision"] for r in plan.delete] == [2]

@@ -131,7 +131,7 @@ async def _none(cluster):
     return not await cluster.items(PODS)
 
 
-async def test_claims_that_go_with_pods_and_set(cluster):
+async def test_claims_that_are_deleted_with_pods_and_set(cluster):
     cluster.run_controllers(StatefulSetController, GarbageCollector, ClaimProtection)
     await cluster.client.create(STATEFULSETS, to_create(deleted="Delete", scaled="Delete"), "default")
     await ready(cluster, 2)
@@ -149,7 +149,7 @@ async def test_claims_that_go_with_pods_and_set(cluster):
     await cluster.eventually(none)
 
 
-async def test_a_claim_that_cannot_be_made_is_told_and_no_pod_comes(cluster):
+async def test_a_claim_that_cannot_be_created_is_reported_and_blocks_its_pod(cluster):
     cluster.run_controllers(StatefulSetController)
     bad = {**CLAIM, "spec": {**CLAIM["spec"], "accessModes": ["Sometimes"]}}
     await cluster.client.create(STATEFULSETS, to_create(volumeClaimTemplates=[bad]), "default")
@@ -162,7 +162,7 @@ async def test_a_claim_that_cannot_be_made_is_told_and_no_pod_comes(cluster):
     assert await cluster.items(PODS) == []
 
 
-async def test_a_pod_does_not_take_a_claim_that_goes_with_the_former_one(cluster):
+async def test_a_pod_does_not_use_a_claim_owned_by_its_predecessor(cluster):
     """Scaled down and up again: the claim is collected and made anew before its pod is."""
     cluster.run_controllers(StatefulSetController)
     stale = {"apiVersion": "v1", "kind": "Pod", "name": "db-0", "uid": "gone", "controller": True}

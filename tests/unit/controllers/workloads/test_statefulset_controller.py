@@ -28,7 +28,7 @@ async def status(cluster):
     return (await cluster.client.get(STATEFULSETS, "db", "default"))["status"]
 
 
-async def test_it_comes_up_changes_scales_and_goes_back(cluster):
+async def test_create_update_scale_and_roll_back(cluster):
     """C143, C146: numbered pods, an update from the top, a scale, and an old template that takes its old snapshot."""
     cluster.run_controllers(StatefulSetController)
     await cluster.client.create(STATEFULSETS, SET, "default")

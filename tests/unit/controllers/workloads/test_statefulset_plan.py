@@ -46,14 +46,14 @@ def steps(made, pods, revisions=SAME):
     return [(n, r["revision"]) for n, r in plan.create], [p["metadata"]["name"] for p in plan.delete]
 
 
-def test_one_after_another():
+def test_ordered_creation():
     assert steps(stateful(), []) == ([(0, 2)], [])
     assert steps(stateful(), [pod(0, ready=False)]) == ([], [])
     assert steps(stateful(), [pod(0)]) == ([(1, 2)], [])
     assert steps(stateful(), [pod(0), pod(2)]) == ([(1, 2)], [])
 
 
-def test_all_at_once():
+def test_parallel_creation():
     """C140."""
     parallel = stateful(podManagementPolicy="Parallel")
     assert steps(parallel, []) == ([(0, 2), (1, 2), (2, 2)], [])
@@ -61,24 +61,24 @@ def test_all_at_once():
     assert steps(none, [pod(0, ready=False), pod(1), pod(2)]) == ([], ["db-2", "db-1", "db-0"])
 
 
-def test_the_highest_goes_first_and_alone():
+def test_scale_down_deletes_only_the_highest_ordinal():
     assert steps(stateful(replicas=1), [pod(0), pod(1), pod(2)]) == ([], ["db-2"])
     assert steps(stateful(replicas=1), [pod(0), pod(1), pod(2, deleted=True)]) == ([], [])
     assert steps(stateful(replicas=1), [pod(0), pod(1, ready=False), pod(2)]) == ([], ["db-2"])
 
 
-def test_a_failed_pod_is_made_anew():
+def test_a_failed_pod_is_recreated():
     """C142."""
     assert steps(stateful(), [pod(0, phase="Failed"), pod(1), pod(2)]) == ([], ["db-0"])
     assert steps(stateful(), [pod(0, deleted=True), pod(1), pod(2)]) == ([], [])
 
 
-def test_numbers_may_begin_elsewhere():
+def test_start_ordinal():
     assert steps(stateful(replicas=2, ordinals={"start": 5}), [pod(4)]) == ([(5, 2)], [])
     assert steps(stateful(replicas=1, ordinals={"start": 5}), [pod(5), pod(0)]) == ([], ["db-0"])
 
 
-def test_an_update_goes_down_one_at_a_time():
+def test_an_update_replaces_one_pod_at_a_time_from_the_highest():
     """C146."""
     old = [pod(n, OLD) for n in range(3)]
     assert steps(stateful(), old, MOVING) == ([], ["db-2"])
@@ -86,7 +86,7 @@ def test_an_update_goes_down_one_at_a_time():
     assert steps(stateful(), [*old[:2], pod(2)], MOVING) == ([], ["db-1"])
 
 
-def test_a_partition_holds_it_up_and_keeps_the_old_template_below():
+def test_a_partition_keeps_the_old_template_below_it():
     """C145."""
     rolling = {"type": "RollingUpdate", "rollingUpdate": {"partition": 2}}
     held = stateful(strategy=rolling, status={"currentReplicas": 2})
@@ -95,12 +95,12 @@ def test_a_partition_holds_it_up_and_keeps_the_old_template_below():
     assert steps(held, [pod(0, OLD), pod(1, OLD)], MOVING) == ([(2, 2)], [])
 
 
-def test_more_may_be_missing():
+def test_max_unavailable():
     rolling = {"type": "RollingUpdate", "rollingUpdate": {"maxUnavailable": 2}}
     assert steps(stateful(strategy=rolling), [pod(n, OLD) for n in range(3)], MOVING) == ([], ["db-2", "db-1"])
 
 
-def test_on_delete_waits_for_others():
+def test_on_delete_replaces_no_pods():
     made = stateful(strategy={"type": "OnDelete"})
     assert steps(made, [pod(n, OLD) for n in range(3)], MOVING) == ([], [])
     assert steps(made, [pod(0, OLD), pod(1, OLD)], MOVING) == ([(2, 2)], [])
@@ -136,7 +136,7 @@ def test_status_and_the_end_of_an_update():
 @given(
     st.integers(0, 5), st.booleans(), st.lists(st.tuples(st.integers(0, 7), st.booleans(), st.booleans()), max_size=6)
 )
-def test_it_comes_to_rest_with_exactly_its_numbers(replicas, parallel, start):
+def test_it_converges_to_exactly_its_ordinals(replicas, parallel, start):
     policy = "Parallel" if parallel else "OrderedReady"
     made = stateful(replicas=replicas, podManagementPolicy=policy)
     pods = {n: pod(n, OLD if old else NEW, ready=ready) for n, old, ready in start}
@@ -156,6 +156,6 @@ def test_it_comes_to_rest_with_exactly_its_numbers(replicas, parallel, start):
     assert all(p["metadata"]["labels"][HASH_LABEL] == revision_label(NEW) for p in pods.values())
 
 
-def test_a_revision_name_that_is_too_long_for_a_label_gives_way_to_its_hash():
+def test_a_revision_name_that_is_too_long_for_a_label_is_replaced_by_its_hash():
     long = {"metadata": {**NEW["metadata"], "name": "x" * 64}}
     assert (revision_label(NEW), revision_label(long)) == (NEW["metadata"]["name"], hash_of(NEW))

@@ -27,7 +27,7 @@ async def commit(cluster):
     await cluster.client.create(CONFIGMAPS, {"metadata": {"name": "late", "namespace": "brief"}})
 
 
-async def test_latecomers_are_deleted_as_long_as_a_request_may_take(cluster, controller, clock, monkeypatch):
+async def test_late_objects_are_swept_until_all_requests_have_timed_out(cluster, controller, clock, monkeypatch):
     assert SWEEP_SECONDS[-1] > ApiConfig().request_timeout_seconds
     sweep, swept = controller.sweep, asyncio.Semaphore(0)
 
@@ -47,7 +47,7 @@ async def test_latecomers_are_deleted_as_long_as_a_request_may_take(cluster, con
         assert await cluster.is_gone(CONFIGMAPS, "late", "brief")
 
 
-async def test_a_namespace_that_is_made_anew_during_a_sweep_keeps_its_objects(cluster, controller, monkeypatch):
+async def test_a_namespace_that_is_recreated_during_a_sweep_keeps_its_objects(cluster, controller, monkeypatch):
     listing = cluster.client.list
 
     async def overtaken(resource, *arguments, **options):
@@ -61,7 +61,7 @@ async def test_a_namespace_that_is_made_anew_during_a_sweep_keeps_its_objects(cl
     assert not await cluster.is_gone(CONFIGMAPS, "late", "brief")
 
 
-async def test_a_sweep_goes_on_past_kinds_that_fail(cluster, controller, monkeypatch):
+async def test_a_sweep_continues_past_kinds_that_fail(cluster, controller, monkeypatch):
     listing = cluster.client.list
 
     async def failing(resource, *arguments, **options):

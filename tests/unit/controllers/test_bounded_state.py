@@ -21,7 +21,7 @@ def start(cluster, build, told):
     return controller
 
 
-async def test_nodes_that_have_gone_are_forgotten(cluster):
+async def test_deleted_nodes_are_forgotten(cluster):
     cluster.tasks.pop().cancel()  # no kubelet ends their pods
     collector = start(cluster, PodGcController, [])
     lifecycle = start(cluster, NodeLifecycleController, [])
@@ -46,7 +46,7 @@ async def test_nodes_that_have_gone_are_forgotten(cluster):
     await cluster.eventually(are_forgotten)
 
 
-async def test_an_owner_that_cannot_be_one_is_told_of_once(cluster):
+async def test_an_invalid_owner_is_reported_once(cluster):
     """The object is looked at again every few seconds: nothing has changed, and nothing is written."""
     told = []
     owner = await cluster.client.create(CONFIGMAPS, {"metadata": {"name": "owner"}}, "default")

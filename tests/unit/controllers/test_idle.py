@@ -62,7 +62,7 @@ KINDS = (
 
 
 @pytest.mark.windlass(virtual_clock=True)
-def test_the_cluster_comes_to_rest(windlass_cluster):
+def test_an_idle_cluster_stops_writing(windlass_cluster):
     def versions():
         return {
             (kind, one["metadata"]["name"]): one["metadata"]["resourceVersion"]

@@ -48,7 +48,7 @@ def databases(*served):
 @pytest.mark.parametrize(
     ("served", "deleted"), [(["v2"], ("databases", "db")), ([], ("customresourcedefinitions", "databases.example.org"))]
 )
-def test_an_owner_whose_version_is_served_no_more_is_not_gone(tmp_path, served, deleted):
+def test_an_owner_whose_version_is_no_longer_served_is_not_absent(tmp_path, served, deleted):
     with running(tmp_path, "garbagecollector") as cluster:
         _, owner = cluster.apply(databases("v1"), "{apiVersion: example.org/v1, kind: Database, metadata: {name: db}}")
         cluster.apply(secret_of(owner))
@@ -91,7 +91,7 @@ def test_dependents_whose_kind_is_rolled_back_are_not_forgotten(tmp_path, monkey
         assert left == ([None] if policy == "Orphan" else [])
 
 
-def test_any_change_of_a_dependent_has_an_owner_asked_for_whose_kind_is_not_followed(tmp_path, monkeypatch):
+def test_an_owner_of_an_unwatched_kind_is_read_on_any_change_of_a_dependent(tmp_path, monkeypatch):
     monkeypatch.setattr("windlass_controllers.garbagecollector.controller.IGNORED", {("", "configmaps")})
     with running(tmp_path, "garbagecollector") as cluster:
         (owner,) = cluster.apply("{apiVersion: v1, kind: ConfigMap, metadata: {name: owner}}")
@@ -103,7 +103,7 @@ def test_any_change_of_a_dependent_has_an_owner_asked_for_whose_kind_is_not_foll
         assert not cluster.list("secrets")
 
 
-def test_a_dependent_that_the_collector_has_not_heard_of_is_orphaned_too(tmp_path, monkeypatch):
+def test_a_dependent_that_is_not_in_the_graph_is_orphaned_too(tmp_path, monkeypatch):
     take, held = Informer._take, []
 
     def lag(informer, event):
@@ -129,7 +129,7 @@ def test_a_dependent_that_the_collector_has_not_heard_of_is_orphaned_too(tmp_pat
         assert not cluster.get("secrets", "data")["metadata"].get("ownerReferences")
 
 
-def test_a_stateful_set_that_is_made_again_keeps_the_pods_that_it_left(tmp_path):
+def test_a_recreated_stateful_set_keeps_its_orphaned_pods(tmp_path):
     """`kubectl delete --cascade=orphan` and `apply` is how fields are changed that are immutable."""
     spec = {"serviceName": "db", "selector": {"matchLabels": {"app": "a"}}, "template": TEMPLATE}
     manifest = {"apiVersion": "apps/v1", "kind": "StatefulSet", "metadata": {"name": "db"}, "spec": spec}
@@ -143,7 +143,7 @@ def test_a_stateful_set_that_is_made_again_keeps_the_pods_that_it_left(tmp_path)
         assert cluster.get("pods", "db-0")["metadata"]["uid"] == before["metadata"]["uid"]
 
 
-def test_when_all_nodes_fall_silent_the_first_of_them_keeps_its_pods_too(tmp_path):
+def test_when_all_nodes_go_down_the_first_one_keeps_its_pods_too(tmp_path):
     """Heartbeats are seconds apart, so that one node is always silent before the others."""
     ready = {"conditions": [{"type": "Ready", "status": "True"}]}
     tolerations = [{"operator": "Exists", "effect": "NoExecute", "tolerationSeconds": 30}]

@@ -1,4 +1,4 @@
-"""configMap, secret, downwardAPI, projected: data of the API as files that change all at once."""
+"""The configMap, secret, downwardAPI and projected drivers: API data as atomically updated files."""
 
 import asyncio
 import os
@@ -18,7 +18,7 @@ KINDS = {"configMap": "ConfigMap", "secret": "Secret"}
 
 
 class ApiDataDriver(EphemeralDriver, ABC):
-    """Writes a payload into the pod's directory; read-only for containers. In memory unless it is a mere ConfigMap."""
+    """Writes a payload into the pod's directory, read-only for containers. All but ConfigMap volumes use a tmpfs."""
 
     source = ""
     in_memory = True
@@ -27,7 +27,7 @@ class ApiDataDriver(EphemeralDriver, ABC):
         self.sources = (self.source,)
 
     async def node_publish_volume(self, request: PublishRequest, access: VolumeAccess) -> Published:
-        """Fetch, then write if anything has changed."""
+        """Fetch the data, and write it if it changed."""
         files, refresh = await self.payload(request.volume[self.source] or {}, request, access)
         with driver_errors():
             await asyncio.to_thread(self._write, request, files)
@@ -49,7 +49,7 @@ class ApiDataDriver(EphemeralDriver, ABC):
     async def payload(
         self, source: ObjView, request: PublishRequest, access: VolumeAccess
     ) -> tuple[dict[str, FileContent], float | None]:
-        """Return the files, and after how many seconds to look again. Raises VolumeDriverError."""
+        """Return the files, and the seconds until they must be refreshed, or None. Raises VolumeDriverError."""
 
 
 class ConfigMapDriver(ApiDataDriver):
@@ -66,7 +66,7 @@ class ConfigMapDriver(ApiDataDriver):
 
 
 class SecretDriver(ConfigMapDriver):
-    """A Secret's keys, never on a disk."""
+    """A Secret's keys, kept in memory."""
 
     source = "secret"
     in_memory = True
@@ -88,14 +88,14 @@ class DownwardApiDriver(ApiDataDriver):
 
 
 class ProjectedDriver(ApiDataDriver):
-    """Several sources in one directory; a later source's file takes the place of an earlier one's."""
+    """Several sources in one directory. A later source's file replaces an earlier one's."""
 
     source = "projected"
 
     async def payload(
         self, source: ObjView, request: PublishRequest, access: VolumeAccess
     ) -> tuple[dict[str, FileContent], float | None]:
-        """Gather all sources; every failing one is named."""
+        """Collect all sources. The error lists every source that failed."""
         files: dict[str, FileContent] = {}
         waits: list[float] = []
         problems: list[str] = []
@@ -117,7 +117,7 @@ class ProjectedDriver(ApiDataDriver):
 async def projection(
     entry: ObjView, mode: int, request: PublishRequest, access: VolumeAccess
 ) -> tuple[dict[str, FileContent], float | None]:
-    """Return one projected source's files, and when to look again."""
+    """Return one projected source's files, and the seconds until they must be refreshed, or None."""
     for key in KINDS:
         if entry.get(key) is not None:
             return await fetched(key, entry[key], mode, request, access), None

@@ -1,11 +1,11 @@
-"""Files that change all at once: the kubelet's scheme of a timestamped directory and a symlink `..data` that is swapped.
+"""Atomic updates of a set of files, as in the kubelet: a timestamped directory and a swapped symlink `..data`.
 
-    volume/..2026_01_02_03_04_05.k2j4h5/key      the content of this version
+    volume/..2026_01_02_03_04_05.k2j4h5/key     the content of this version
     volume/..data -> ..2026_01_02_03_04_05.k2j4h5
-    volume/key -> ..data/key                     what users see, one link per first part of a path
+    volume/key -> ..data/key                    the visible names, one link per first path component
 
-A reader that opens `volume/key` sees the old or the new version, never a mixture, also over several files that it opens
-below a `..data` that it has resolved itself.
+A reader that opens `volume/key` sees the old or the new version, never a mixture. The same holds across several files
+if the reader resolves `..data` once.
 """
 
 import os
@@ -35,7 +35,7 @@ Payload = Mapping[str, FileContent]
 
 
 def check_path(path: str) -> None:
-    """Raise VolumeDriverError for a path that is not a clean one inside the volume."""
+    """Raise VolumeDriverError unless the path is normalized and inside the volume."""
     parts = path.split("/")
     wrong = (
         not path
@@ -82,7 +82,7 @@ def write(
 
 
 def _current(top: Path) -> str | None:
-    """Return the name of the version that is shown, None when there is none."""
+    """Return the name of the current version, or None if there is none."""
     try:
         name = str((top / DATA).readlink())
     except OSError:
@@ -129,7 +129,7 @@ def _swap(top: Path, version: str) -> None:
 
 
 def _link(top: Path, payload: Payload) -> None:
-    """Show the first part of each path, and hide what is no longer there. A directory is another volume's mount point."""
+    """Link each path's first component, and remove stale links. A real directory is another volume's mount point."""
     wanted = {path.split("/")[0] for path in payload}
     for shown in top.iterdir():
         if not shown.is_symlink() and shown.is_dir():
@@ -146,7 +146,7 @@ def _link(top: Path, payload: Payload) -> None:
 
 
 def _clean_up(top: Path, keep: str) -> None:
-    """Remove older versions, also those that an interrupted write left."""
+    """Remove older versions, including those left by an interrupted write."""
     for path in top.iterdir():
         if path.name.startswith("..") and path.name not in (keep, DATA):
             if path.is_dir() and not path.is_symlink():

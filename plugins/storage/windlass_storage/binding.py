@@ -63,7 +63,8 @@ def _publish(directory: str, target: Path, group: int | None, on_mismatch: bool)
     if mounts.mounted_kind(str(target)):
         return
     if group is not None:
-        # Before the pod sees it, and once: the walk may be long, and a running pod may have other plans with its files.
+        # Only once, before the mount: the walk can be slow, and a running pod may have changed the ownership on
+        # purpose.
         trees.give_to_group(directory, group, only_on_mismatch=on_mismatch)
     target.mkdir(exist_ok=True, mode=0o750)
     mounts.bind(directory, str(target))
@@ -90,13 +91,13 @@ def _unpublish(target: str) -> None:
         path.unlink()
         return
     mounts.unmount_all(target)
-    # Never a recursive removal: were the mount still there, it would be the volume's content that went.
+    # Never remove recursively: if the mount were still there, that would delete the volume's data.
     if path.exists():
         path.rmdir()
 
 
 def file_system_usage(path: str) -> VolumeUsage:
-    """Measure a volume that is a file system of its own."""
+    """Return the usage of a volume that has its own file system."""
     try:
         found = os.statvfs(path)
     except OSError:
@@ -110,7 +111,7 @@ def file_system_usage(path: str) -> VolumeUsage:
 
 
 async def directory_usage(path: str) -> VolumeUsage:
-    """Measure a volume that is a directory among others: its files are its own, the space around it is not."""
+    """Return the usage of a directory on a shared file system, without a capacity."""
     try:
         used = await in_own_thread(trees.measure, path)
     except OSError:

@@ -1,4 +1,4 @@
-"""Programs of the host that volume drivers run."""
+"""Runs host programs for the volume drivers."""
 
 import asyncio
 import subprocess

@@ -7,7 +7,7 @@ from windlass_storage.commands import run_blocking
 
 
 def move_into_place(unfinished: Path, final: Path) -> None:
-    """Write out a file or tree, rename it, and write out the new name. Raises OSError."""
+    """Sync a file or tree, rename it, and sync the new name. Raises OSError."""
     if unfinished.is_dir():
         # One wait for the disk, instead of an fsync for each file.
         run_blocking(f"sync of {unfinished}", "/usr/bin/sync", "--file-system", "--", str(unfinished))

@@ -14,7 +14,7 @@ from windlass_storage.ephemeral import EphemeralDriver, make_directory
 
 
 class EmptyDirDriver(EphemeralDriver):
-    """Keeps what is there when it publishes again: a container's restart loses nothing."""
+    """Publishing again keeps the existing files, so they survive a container's restart."""
 
     sources = ("emptyDir",)
 
@@ -39,20 +39,20 @@ class EmptyDirDriver(EphemeralDriver):
             trees.give_to_group(request.target, request.fs_group, only_on_mismatch=True)
 
     async def node_get_volume_stats(self, path: str) -> VolumeUsage:
-        """Count the folder's files; in memory the file system itself knows."""
+        """Measure the directory's files, or query the file system if it is a tmpfs."""
         if not await asyncio.to_thread(Path(path).is_mount):
             return await super().node_get_volume_stats(path)
         return file_system_usage(path)
 
 
 def memory_size(pod: Obj, limit: int, node_bytes: int) -> int:
-    """Return the bytes that a volume in memory may take, 0 for the kernel's default. Pure."""
+    """Return a tmpfs volume's size limit in bytes, or 0 for the kernel's default. Pure."""
     bounds = [bound for bound in (limit, pod_memory_limit(pod), node_bytes) if bound]
     return min(bounds, default=0)
 
 
 def pod_memory_limit(pod: Obj) -> int:
-    """Return what all containers together may take of memory, 0 when one of them has no limit. Pure."""
+    """Return the pod's total memory limit, or 0 if any container has none. Pure."""
     spec = pod["spec"]
     limits = [_memory_limit(container) for container in spec.get("containers") or ()]
     first = [_memory_limit(container) for container in spec.get("initContainers") or ()]

@@ -11,7 +11,7 @@ from windlass_storage.binding import MODE, UnstagedDriver, directory_usage, driv
 
 
 class EphemeralDriver(UnstagedDriver):
-    """The verbs that are the same for all volumes which live and end with their pod."""
+    """The base of drivers whose volumes have the lifetime of their pod."""
 
     sources: Sequence[str] = ()
 
@@ -21,7 +21,7 @@ class EphemeralDriver(UnstagedDriver):
             await in_own_thread(trees.remove, target)
 
     async def node_get_volume_stats(self, path: str) -> VolumeUsage:
-        """Count what the directory holds."""
+        """Measure the directory's files."""
         return await directory_usage(path)
 
 

@@ -23,7 +23,7 @@ CHECKS: dict[str, tuple[Callable[[int], bool], str]] = {
 
 
 class HostPathDriver(EphemeralDriver):
-    """Shows the node's own path; neither its owner nor its content is touched."""
+    """Exposes a path on the node without changing its owner or content."""
 
     sources = ("hostPath",)
 
@@ -41,7 +41,7 @@ class HostPathDriver(EphemeralDriver):
         return Published(path, readonly=request.readonly)
 
     async def node_unpublish_volume(self, target: str) -> None:
-        """Do nothing: the path is the node's."""
+        """Do nothing: the path belongs to the node."""
 
     async def node_get_volume_stats(self, path: str) -> VolumeUsage:
         """Return the usage of the path's file system. The files do not count against the pod."""

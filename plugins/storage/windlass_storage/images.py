@@ -14,16 +14,17 @@ from windlass.plugin.hostfs.files import read_or_empty
 
 EXHAUSTED = "ResourceExhausted"
 MEBIBYTE = 1 << 20
-SUPERBLOCK = 1024
-BLOCK = 512
-FIFREEZE, FITHAW = 0xC0045877, 0xC0045878
+SUPERBLOCK = 1024  # the offset of ext4's superblock
+BLOCK = 512  # the unit of st_blocks
+FIFREEZE, FITHAW = 0xC0045877, 0xC0045878  # ioctls from linux/fs.h
 
 
 def file_system_bytes(image: Path) -> int:
-    """Read from an ext4 superblock how large the file system is."""
+    """Read the file system's size from its ext4 superblock."""
     with image.open("rb") as file:
         file.seek(SUPERBLOCK)
         block = file.read(0x154)
+    # The fields s_blocks_count_lo, s_log_block_size and s_blocks_count_hi.
     low, log_size, high = (int.from_bytes(block[at : at + 4], "little") for at in (0x04, 0x18, 0x150))
     return ((high << 32) + low) * (1024 << log_size)
 
@@ -40,9 +41,9 @@ def room(folder: Path) -> int:
 
 
 def allocate(image: Path, size: int) -> int:
-    """Make an image or let it grow, with blocks of its own for every byte, holes too; return its size.
+    """Create or grow an image, allocating all of its blocks including holes. Return its size.
 
-    Raises VolumeDriverError when the disk has not that much left, OSError.
+    Raises VolumeDriverError if the disk lacks the space, and OSError.
     """
     left = room(image.parent)
     with image.open("ab") as file:
@@ -65,19 +66,19 @@ def allocate(image: Path, size: int) -> int:
 
 
 def _backing_file(device: str) -> str:
-    """Return what a loop device shows, '' when it is none."""
+    """Return a loop device's backing file, or '' if it has none."""
     return read_or_empty(f"/sys/block/{Path(device).name}/loop/backing_file").strip()
 
 
 def mounted_at(image: Path) -> str:
-    """Return where an image is mounted on this node, '' when it is nowhere."""
+    """Return an image's mount point on this node, or '' if it is not mounted."""
     real = str(image.resolve())
     points = mounts.mount_points(containing=" /dev/loop")
     return next((point.path for point in points if _backing_file(point.source) == real), "")
 
 
 def device_of(image: Path) -> str:
-    """Return the loop device that shows an image, mounted or not; '' when there is none."""
+    """Return the loop device that an image is attached to, or '' if there is none."""
     real = str(image.resolve())
     devices = (f"/dev/{entry.parent.name}" for entry in Path("/sys/block").glob("loop*/loop"))
     return next((device for device in devices if _backing_file(device) == real), "")
@@ -101,14 +102,14 @@ def thaw(path: str) -> None:
     try:
         _freeze(path, FITHAW)
     except OSError as error:
-        if error.errno != errno.EINVAL:
+        if error.errno != errno.EINVAL:  # EINVAL means that it was not frozen
             raise
 
 
 def thaw_left(folder: Path) -> None:
-    """Thaw the mounted images of a folder: for the start, after an agent that died while it held up writes.
+    """Thaw a folder's mounted images at startup, in case the previous agent died while one was frozen.
 
-    A process that waits for such a write cannot even be killed, so that its pod would never end.
+    A process that is blocked on a frozen file system cannot be killed, so its pod would never terminate.
     """
     for point in mounts.mount_points(containing=" /dev/loop"):
         if Path(_backing_file(point.source)).parent == folder.resolve():

@@ -40,6 +40,7 @@ from windlass_storage.durable import move_into_place
 
 HOSTPATH_PROVISIONER = "windlass.dev/hostpath"
 EXHAUSTED = "ResourceExhausted"
+# These names are stored in existing data directories, and must not change.
 RESERVATIONS, SNAPSHOTS = ".promises", ".snapshots"
 
 
@@ -55,7 +56,7 @@ class LocalDriver(UnstagedDriver):
         self._disk = asyncio.Lock()
         """Held while free space is counted and reserved, never while files are copied or removed."""
         self._filling: dict[Path, int] = {}
-        """What is being copied to where, in bytes."""
+        """The bytes reserved for each copy in progress, by destination."""
         self._places: WeakValueDictionary[str, asyncio.Lock] = WeakValueDictionary()
 
     # -- node
@@ -76,7 +77,7 @@ class LocalDriver(UnstagedDriver):
         await unpublish(target)
 
     async def node_get_volume_stats(self, path: str) -> VolumeUsage:
-        """Count its files."""
+        """Measure the directory's files."""
         return await directory_usage(path)
 
     # -- provisioner
@@ -155,7 +156,7 @@ class LocalDriver(UnstagedDriver):
         async with self._locked(copy):
             await in_own_thread(trees.remove, copy)
 
-    # -- inside
+    # -- internals
 
     @asynccontextmanager
     async def _locked(self, place: str, source: str = "") -> AsyncIterator[None]:
@@ -216,7 +217,7 @@ class LocalDriver(UnstagedDriver):
 
 
 def _used(where: Path) -> int:
-    """Return what a directory takes already, finished or not."""
+    """Return the bytes that a directory uses, even if it is still being copied."""
     for path in (where, _unfinished(where)):
         try:
             return trees.measure(str(path)).bytes

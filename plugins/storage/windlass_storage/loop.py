@@ -42,9 +42,9 @@ DRIVER = "loop.windlass.dev"
 SMALLEST_BYTES = 1 << 20
 SNAPSHOTS = ".snapshots"
 FROZEN_SECONDS = 30
-"""How long the pods of a volume may wait for its copy."""
+"""How long a mounted volume may stay frozen for a copy."""
 CORRECTED = (0, 1)
-"""What e2fsck ends with when the file system is well, perhaps because it repaired it."""
+"""e2fsck's exit codes for a clean and for a repaired file system."""
 log = get_logger(__name__)
 
 
@@ -62,7 +62,7 @@ class LoopDriver:
     # -- node
 
     async def node_stage_volume(self, persistent_volume: Obj, staging: str) -> None:
-        """Check the file system, bring it to the image's size, mount it."""
+        """Check the file system, resize it to the image, and mount it."""
         image = self._image(persistent_volume)
         async with self._lock(image):
             if await asyncio.to_thread(mounts.mounted_kind, staging):
@@ -74,7 +74,7 @@ class LoopDriver:
                     await commands.run("/usr/sbin/losetup", "--find", str(image))
                 return
             if await asyncio.to_thread(images.device_of, image):
-                # Perhaps in a mount namespace that we do not see: repairing it now would destroy it.
+                # It may be mounted in another mount namespace, and e2fsck would corrupt a mounted file system.
                 raise VolumeDriverError(f"volume {image.stem} is still in use on this node")
             await _check_and_fit(image)
             await asyncio.to_thread(lambda: Path(staging).mkdir(parents=True, exist_ok=True, mode=0o750))
@@ -82,7 +82,7 @@ class LoopDriver:
             await commands.run("/usr/bin/mount", "-t", "ext4", "-o", options, "--", str(image), staging)
 
     async def node_unstage_volume(self, persistent_volume: Obj, staging: str) -> None:
-        """Unmount it; the kernel frees the loop device, but for a block volume's."""
+        """Unmount the image, which frees its loop device. A block volume's device is detached explicitly."""
         if _is_block(persistent_volume):
             device = await asyncio.to_thread(images.device_of, self._image(persistent_volume))
             if device:
@@ -91,7 +91,7 @@ class LoopDriver:
         await unpublish(staging)
 
     async def node_publish_volume(self, request: PublishRequest, access: VolumeAccess) -> Published:  # noqa: ARG002
-        """Show the staged file system in the pod, or name the device."""
+        """Bind-mount the staged file system for the pod, or return a block volume's device."""
         if _is_block(request.persistent_volume):
             device = await asyncio.to_thread(images.device_of, self._image(request.persistent_volume or {}))
             if not device:
@@ -149,6 +149,7 @@ class LoopDriver:
             if origin is None and request.volume_mode != "Block":
                 # Without nodiscard, the allocated blocks would be freed.
                 await commands.run("/usr/sbin/mkfs.ext4", "-q", "-F", "-m", "0", "-E", "nodiscard", str(unfinished))
+                # Inode 2 is the root directory. debugfs sets its mode without mounting the image.
                 top = f"set_inode_field <2> mode 040{MODE:o}"
                 await commands.run("/usr/sbin/debugfs", "-w", "-R", top, str(unfinished))
             elif origin is not None:
@@ -212,7 +213,7 @@ class LoopDriver:
                     images.allocate, image, images.whole(max(capacity_bytes, capacity_of(persistent_volume)))
                 )
 
-    # -- inside
+    # -- internals
 
     def _lock(self, image: Path) -> asyncio.Lock:
         return self._locks.setdefault(image.name, asyncio.Lock())
@@ -231,7 +232,7 @@ class LoopDriver:
         return self._root / SNAPSHOTS / self._named(name).name
 
     def _origin(self, request: CreateVolumeRequest) -> Path | None:
-        """Return the image that a volume starts as a copy of, None for an empty one."""
+        """Return the image to copy for a clone or a restore, or None for an empty volume."""
         if request.snapshot:
             origin = self._copied(request.snapshot)
         elif request.source is None:
@@ -246,7 +247,7 @@ class LoopDriver:
 
 
 async def _copy(image: Path, target: Path) -> None:
-    """Copy an image as it is at one moment, holes left out. Raises VolumeDriverError, OSError."""
+    """Make a consistent, sparse copy of an image. Raises VolumeDriverError and OSError."""
     place = await asyncio.to_thread(images.mounted_at, image)
     device = await asyncio.to_thread(images.device_of, image)
     if device and not place:
@@ -265,7 +266,7 @@ def _copy_still(image: str, target: str, place: str) -> None:
 
 
 def build(state_dir: str) -> LoopDriver:
-    """Build the driver of a node, whose last agent may have died at any moment."""
+    """Build the driver, and thaw any volume that a crashed agent left frozen."""
     try:
         images.thaw_left(Path(state_dir))
     except OSError as error:
@@ -278,9 +279,10 @@ def _is_block(persistent_volume: Obj | None) -> bool:
 
 
 async def _check_and_fit(image: Path) -> None:
-    """Repair the file system if it was not left clean, and let it fill an image that has grown."""
+    """Repair the file system if it is dirty, and resize it if its image has grown."""
     await commands.run("/usr/sbin/e2fsck", "-p", str(image), accepts=CORRECTED)
     size, filled = await asyncio.to_thread(lambda: (image.stat().st_size, images.file_system_bytes(image)))
     if size - filled >= images.MEBIBYTE:
+        # resize2fs requires a forced check before an offline resize.
         await commands.run("/usr/sbin/e2fsck", "-f", "-p", str(image), accepts=CORRECTED)
         await commands.run("/usr/sbin/resize2fs", str(image))

@@ -1,4 +1,4 @@
-"""nfs: an export of a file server, in pods' own volume entries and in persistent volumes."""
+"""nfs: an NFS export, as an inline volume or a persistent volume."""
 
 import asyncio
 from pathlib import Path
@@ -14,7 +14,7 @@ MOUNT = "/usr/bin/mount"
 
 
 class NfsDriver(UnstagedDriver):
-    """Mounts the export for each pod, as kubelets do; `mount -t nfs` of the host speaks to the server."""
+    """Mounts the export once per pod with the host's `mount -t nfs`, as the kubelet does."""
 
     sources = ("nfs",)
 
@@ -47,7 +47,7 @@ class NfsDriver(UnstagedDriver):
 
 
 def mount_command(source: Obj, target: str, options: "list[str] | tuple[str, ...]", *, readonly: bool) -> list[str]:
-    """Return the command that mounts an export. Raises VolumeDriverError for what no server or path can be. Pure."""
+    """Return the command that mounts an export. Raises VolumeDriverError for an invalid server or path. Pure."""
     server, path = str(source.get("server") or ""), str(source.get("path") or "")
     if not server or server.startswith("-") or "/" in server:
         raise VolumeDriverError(f"nfs: {server!r} is not a valid server name or address")

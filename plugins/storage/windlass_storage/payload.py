@@ -1,4 +1,4 @@
-"""What a volume of API data holds: ConfigMaps, Secrets and pod fields as files. Pure."""
+"""Converts ConfigMaps, Secrets and pod fields to the files of a volume. Pure."""
 
 import base64
 import binascii

@@ -19,7 +19,7 @@ from windlass_dashboard.gateway.upstream import PREFIX
 
 
 class Explainer:
-    """Runs one command at a time. `options` tell it where the scheduler plugins are configured."""
+    """Runs one command at a time. `options` locate the configuration of the scheduler plugins."""
 
     def __init__(self, logins: Logins, origin: str, options: Sequence[str]) -> None:
         self._logins = logins

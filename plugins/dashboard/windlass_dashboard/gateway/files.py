@@ -1,7 +1,7 @@
 """The site's files, downloaded from the API server once and served from memory.
 
-They are served without a session, because a browser cannot add a header to a script's request. A stranger's request
-therefore never reaches the API server or the file system.
+They are served without a session, because a browser cannot add a header to a script's request. An unauthenticated
+request therefore never reaches the API server or the file system.
 """
 
 import io

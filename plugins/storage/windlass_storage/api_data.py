@@ -62,7 +62,7 @@ class ConfigMapDriver(ApiDataDriver):
         self, source: ObjView, request: PublishRequest, access: VolumeAccess
     ) -> tuple[dict[str, FileContent], float | None]:
         """Fetch the ConfigMap."""
-        return await fetched(self.source, source, default_mode_of(source), request, access), None
+        return await fetch_files(self.source, source, default_mode_of(source), request, access), None
 
 
 class SecretDriver(ConfigMapDriver):
@@ -120,7 +120,7 @@ async def projection(
     """Return one projected source's files, and the seconds until they must be refreshed, or None."""
     for key in KINDS:
         if entry.get(key) is not None:
-            return await fetched(key, entry[key], mode, request, access), None
+            return await fetch_files(key, entry[key], mode, request, access), None
     if entry.get("downwardAPI") is not None:
         return pod_files(entry["downwardAPI"].get("items"), request, mode), None
     if entry.get("serviceAccountToken") is not None:
@@ -131,7 +131,7 @@ async def projection(
     raise VolumeDriverError(f"projected source {given!r} is not supported on this node")
 
 
-async def fetched(
+async def fetch_files(
     key: str, source: ObjView, mode: int, request: PublishRequest, access: VolumeAccess
 ) -> dict[str, FileContent]:
     """Return the files of a ConfigMap or Secret source."""

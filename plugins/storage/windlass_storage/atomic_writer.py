@@ -37,7 +37,7 @@ Payload = Mapping[str, FileContent]
 def check_path(path: str) -> None:
     """Raise VolumeDriverError unless the path is normalized and inside the volume."""
     parts = path.split("/")
-    wrong = (
+    is_invalid = (
         not path
         or path.startswith("/")
         or len(path) > MAX_PATH
@@ -45,7 +45,7 @@ def check_path(path: str) -> None:
         or any(part in ("", ".", "..") or len(os.fsencode(part)) > MAX_PART for part in parts)
         or parts[0].startswith("..")
     )
-    if wrong:
+    if is_invalid:
         raise VolumeDriverError(f"invalid path {path!r}: must be relative, without '..' and not start with '..'")
 
 
@@ -131,17 +131,17 @@ def _swap(top: Path, version: str) -> None:
 def _link(top: Path, payload: Payload) -> None:
     """Link each path's first component, and remove stale links. A real directory is another volume's mount point."""
     wanted = {path.split("/")[0] for path in payload}
-    for shown in top.iterdir():
-        if not shown.is_symlink() and shown.is_dir():
-            wanted.discard(shown.name)
-        elif not shown.name.startswith("..") and shown.name not in wanted:
-            shown.unlink()
+    for entry in top.iterdir():
+        if not entry.is_symlink() and entry.is_dir():
+            wanted.discard(entry.name)
+        elif not entry.name.startswith("..") and entry.name not in wanted:
+            entry.unlink()
     for name in wanted:
-        link, goal = top / name, f"{DATA}/{name}"
-        if not (link.is_symlink() and str(link.readlink()) == goal):
+        link, link_target = top / name, f"{DATA}/{name}"
+        if not (link.is_symlink() and str(link.readlink()) == link_target):
             temporary = top / f"..link_{os.getpid()}"
             temporary.unlink(missing_ok=True)
-            temporary.symlink_to(goal)
+            temporary.symlink_to(link_target)
             temporary.replace(link)
 
 

@@ -18,13 +18,13 @@ MODE = 0o777
 ONE_NODE = ("ReadWriteOnce", "ReadWriteOncePod")
 
 
-def check_request(request: CreateVolumeRequest, provisioner: str, *, makes_devices: bool = False) -> None:
+def check_request(request: CreateVolumeRequest, provisioner: str, *, supports_block: bool = False) -> None:
     """Reject access modes and volume modes that a node-local volume cannot provide. Raises VolumeDriverError. Pure."""
     many = [mode for mode in request.access_modes if mode not in ONE_NODE]
     if many:
         text = f"{provisioner} provisions single-node volumes and does not support access mode {', '.join(many)}"
         raise VolumeDriverError(text, reason="InvalidArgument")
-    if request.volume_mode == "Block" and not makes_devices:
+    if request.volume_mode == "Block" and not supports_block:
         raise VolumeDriverError(f"{provisioner} does not support volumeMode Block", reason="InvalidArgument")
 
 

@@ -30,10 +30,10 @@ class EmptyDirDriver(EphemeralDriver):
             raise VolumeDriverError("emptyDir: cannot mount medium Memory: run the host agent as root")
         size = memory_size(request.pod, limit, access.memory_bytes) if in_memory else 0
         with driver_errors():
-            await asyncio.to_thread(self._make, request, in_memory=in_memory, size_bytes=size)
+            await asyncio.to_thread(self._create, request, in_memory=in_memory, size_bytes=size)
         return Published(request.target, size_limit_bytes=limit)
 
-    def _make(self, request: PublishRequest, *, in_memory: bool, size_bytes: int) -> None:
+    def _create(self, request: PublishRequest, *, in_memory: bool, size_bytes: int) -> None:
         make_directory(request.target, in_memory=in_memory, size_bytes=size_bytes)
         if request.fs_group is not None:
             trees.give_to_group(request.target, request.fs_group, only_on_mismatch=True)
@@ -55,10 +55,10 @@ def pod_memory_limit(pod: Obj) -> int:
     """Return the pod's total memory limit, or 0 if any container has none. Pure."""
     spec = pod["spec"]
     limits = [_memory_limit(container) for container in spec.get("containers") or ()]
-    first = [_memory_limit(container) for container in spec.get("initContainers") or ()]
-    if not all(limits) or not all(first):
+    init_limits = [_memory_limit(container) for container in spec.get("initContainers") or ()]
+    if not all(limits) or not all(init_limits):
         return 0
-    return max([sum(limits), *first])
+    return max([sum(limits), *init_limits])
 
 
 def _memory_limit(container: Mapping[str, Any]) -> int:

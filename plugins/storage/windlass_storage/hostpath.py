@@ -29,8 +29,8 @@ class HostPathDriver(EphemeralDriver):
 
     async def node_publish_volume(self, request: PublishRequest, access: VolumeAccess) -> Published:  # noqa: ARG002
         """Check the path, and create it if its type requires that. Without a type, a missing path becomes a directory."""
-        behind = (request.persistent_volume or {}).get("spec") or request.volume
-        source = behind["hostPath"]
+        spec = (request.persistent_volume or {}).get("spec") or request.volume
+        source = spec["hostPath"]
         path, kind = source["path"], source.get("type") or ""
         if not path.startswith("/"):
             raise VolumeDriverError(f"hostPath {path!r} must be an absolute path")
@@ -58,10 +58,10 @@ def check(path: str, kind: str) -> None:
             found.touch(mode=0o644)
     if not kind:
         return
-    fits, what = CHECKS[kind]
+    has_type, description = CHECKS[kind]
     try:
-        fine = fits(found.stat().st_mode)
+        is_valid = has_type(found.stat().st_mode)
     except FileNotFoundError:
-        fine = False
-    if not fine:
-        raise VolumeDriverError(f"hostPath type check failed: {path} is not {what}")
+        is_valid = False
+    if not is_valid:
+        raise VolumeDriverError(f"hostPath type check failed: {path} is not {description}")

@@ -29,12 +29,12 @@ def file_system_bytes(image: Path) -> int:
     return ((high << 32) + low) * (1024 << log_size)
 
 
-def whole(size: int) -> int:
+def round_up_to_mebibytes(size: int) -> int:
     """Round up to whole MiB. Pure."""
     return -(-size // MEBIBYTE) * MEBIBYTE
 
 
-def room(folder: Path) -> int:
+def free_bytes(folder: Path) -> int:
     """Return the free bytes of a folder's disk. The folder is created if needed."""
     folder.mkdir(parents=True, exist_ok=True, mode=0o700)
     return shutil.disk_usage(folder).free
@@ -45,7 +45,7 @@ def allocate(image: Path, size: int) -> int:
 
     Raises VolumeDriverError if the disk lacks the space, and OSError.
     """
-    left = room(image.parent)
+    left = free_bytes(image.parent)
     with image.open("ab") as file:
         found = os.fstat(file.fileno())
         if size <= found.st_size and found.st_blocks * BLOCK >= found.st_size:
@@ -85,7 +85,7 @@ def device_of(image: Path) -> str:
 
 
 @contextlib.contextmanager
-def held_still(path: str) -> Iterator[None]:
+def frozen(path: str) -> Iterator[None]:
     """Freeze a mounted file system ('' for none), so that its image can be copied. Raises OSError."""
     if not path:
         yield
@@ -106,7 +106,7 @@ def thaw(path: str) -> None:
             raise
 
 
-def thaw_left(folder: Path) -> None:
+def thaw_all(folder: Path) -> None:
     """Thaw a folder's mounted images at startup, in case the previous agent died while one was frozen.
 
     A process that is blocked on a frozen file system cannot be killed, so its pod would never terminate.

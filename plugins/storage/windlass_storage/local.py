@@ -55,9 +55,9 @@ class LocalDriver(UnstagedDriver):
         self._free_bytes = free_bytes or (lambda path: shutil.disk_usage(path).free)
         self._disk = asyncio.Lock()
         """Held while free space is counted and reserved, never while files are copied or removed."""
-        self._filling: dict[Path, int] = {}
+        self._copying: dict[Path, int] = {}
         """The bytes reserved for each copy in progress, by destination."""
-        self._places: WeakValueDictionary[str, asyncio.Lock] = WeakValueDictionary()
+        self._locks: WeakValueDictionary[str, asyncio.Lock] = WeakValueDictionary()
 
     # -- node
 
@@ -88,15 +88,15 @@ class LocalDriver(UnstagedDriver):
         return await asyncio.shield(self._create(request))  # a copy may take hours; a retry waits for its lock
 
     async def _create(self, request: CreateVolumeRequest) -> CreatedVolume:
-        where, reservation = self._place(request.name)
+        directory, reservation = self._paths(request.name)
         source = str(self._snapshot(request.snapshot)) if request.snapshot else _source_path(request.source)
-        async with self._locked(str(where), source):
+        async with self._locked(str(directory), source):
             if not await asyncio.to_thread(lambda: reservation.exists() and self._reserved_bytes(reservation)):
-                async with self._reserving(where, request.capacity_bytes):
-                    await in_own_thread(_fill, where, source)
+                async with self._reserving(directory, request.capacity_bytes):
+                    await in_own_thread(_fill, directory, source)
                     async with self._disk:
                         await asyncio.to_thread(_write, reservation, request.capacity_bytes)
-            return CreatedVolume(self._reserved_bytes(reservation), {"local": {"path": str(where)}})
+            return CreatedVolume(self._reserved_bytes(reservation), {"local": {"path": str(directory)}})
 
     async def delete_volume(self, persistent_volume: Obj) -> None:
         """Remove the directory, if it is one of this driver's."""
@@ -105,9 +105,9 @@ class LocalDriver(UnstagedDriver):
             raise VolumeDriverError(
                 f"{path} was not deleted: {self.provisioner} did not provision it", reason="InvalidArgument"
             )
-        where, reservation = self._place(path.name)
-        async with self._locked(str(where)):
-            await in_own_thread(trees.remove, str(where))
+        directory, reservation = self._paths(path.name)
+        async with self._locked(str(directory)):
+            await in_own_thread(trees.remove, str(directory))
             async with self._disk:
                 reservation.unlink(missing_ok=True)
 
@@ -118,14 +118,14 @@ class LocalDriver(UnstagedDriver):
 
     async def expand_volume(self, persistent_volume: Obj, capacity_bytes: int) -> int:
         """Increase the reservation."""
-        where, reservation = self._place(Path(persistent_volume["spec"]["local"]["path"]).name)
+        directory, reservation = self._paths(Path(persistent_volume["spec"]["local"]["path"]).name)
         async with self._disk:
             try:
                 return await asyncio.to_thread(
                     self._expand, reservation, capacity_of(persistent_volume), capacity_bytes
                 )
             except FileNotFoundError as error:
-                raise VolumeDriverError(f"{where} does not exist", reason="NotFound") from error
+                raise VolumeDriverError(f"{directory} does not exist", reason="NotFound") from error
             except OSError as error:
                 raise VolumeDriverError(str(error), reason="Internal") from error
 
@@ -159,9 +159,9 @@ class LocalDriver(UnstagedDriver):
     # -- internals
 
     @asynccontextmanager
-    async def _locked(self, place: str, source: str = "") -> AsyncIterator[None]:
+    async def _locked(self, target: str, source: str = "") -> AsyncIterator[None]:
         """Lock a directory and the source of its copy. Turns OSError into VolumeDriverError."""
-        locks = [self._places.setdefault(path, asyncio.Lock()) for path in (place, source) if path]
+        locks = [self._locks.setdefault(path, asyncio.Lock()) for path in (target, source) if path]
         async with AsyncExitStack() as held:
             for lock in locks:
                 await held.enter_async_context(lock)
@@ -169,22 +169,22 @@ class LocalDriver(UnstagedDriver):
                 yield
 
     @asynccontextmanager
-    async def _reserving(self, where: Path, wanted: int) -> AsyncIterator[None]:
+    async def _reserving(self, directory: Path, wanted: int) -> AsyncIterator[None]:
         """Reserve space for a copy while it is in progress. Raises VolumeDriverError if there is too little."""
         async with self._disk:
             await asyncio.to_thread(self._check_free, wanted)
-            self._filling[where] = wanted
+            self._copying[directory] = wanted
         try:
             yield
         finally:
             async with self._disk:
-                del self._filling[where]
+                del self._copying[directory]
 
     def _snapshot(self, name: str) -> Path:
-        self._place(name)
+        self._paths(name)
         return self._root / SNAPSHOTS / name
 
-    def _place(self, name: str) -> tuple[Path, Path]:
+    def _paths(self, name: str) -> tuple[Path, Path]:
         if not name or name.startswith(".") or "/" in name:
             raise VolumeDriverError(f"{name!r} is not a valid volume name", reason="InvalidArgument")
         return self._root / name, self._root / RESERVATIONS / name
@@ -211,14 +211,14 @@ class LocalDriver(UnstagedDriver):
         reservations = folder.iterdir() if folder.is_dir() else ()
         wanted = {
             **{self._root / reservation.name: self._reserved_bytes(reservation) for reservation in reservations},
-            **self._filling,
+            **self._copying,
         }
-        return max(0, left - sum(max(0, size - _used(where)) for where, size in wanted.items()))
+        return max(0, left - sum(max(0, size - _used(directory)) for directory, size in wanted.items()))
 
 
-def _used(where: Path) -> int:
+def _used(directory: Path) -> int:
     """Return the bytes that a directory uses, even if it is still being copied."""
-    for path in (where, _unfinished(where)):
+    for path in (directory, _unfinished(directory)):
         try:
             return trees.measure(str(path)).bytes
         except FileNotFoundError:
@@ -226,8 +226,8 @@ def _used(where: Path) -> int:
     return 0
 
 
-def _unfinished(where: Path) -> Path:
-    return where.with_name(f".{where.name}")
+def _unfinished(directory: Path) -> Path:
+    return directory.with_name(f".{directory.name}")
 
 
 def _source_path(source: Obj | None) -> str:
@@ -240,21 +240,21 @@ def _source_path(source: Obj | None) -> str:
     return str(path)
 
 
-def _fill(where: Path, source: str) -> None:
+def _fill(directory: Path, source: str) -> None:
     """Create the directory under another name and rename it, so that an incomplete copy never counts as a volume."""
-    unfinished = _unfinished(where)
+    unfinished = _unfinished(directory)
     trees.remove(str(unfinished))
-    where.parent.mkdir(parents=True, exist_ok=True, mode=0o711)
-    if where.is_dir():
+    directory.parent.mkdir(parents=True, exist_ok=True, mode=0o711)
+    if directory.is_dir():
         return
     try:
         if source:
             copy_tree(source, str(unfinished))
-            move_into_place(unfinished, where)
+            move_into_place(unfinished, directory)
         else:
             unfinished.mkdir()
             unfinished.chmod(MODE)
-            unfinished.rename(where)
+            unfinished.rename(directory)
     except BaseException:
         trees.remove(str(unfinished))
         raise

@@ -39,11 +39,11 @@ from windlass_storage.durable import move_into_place
 PROVISIONER = "windlass.dev/loop"
 DRIVER = "loop.windlass.dev"
 """The driver's name in PersistentVolumes, where Kubernetes allows no slash."""
-SMALLEST_BYTES = 1 << 20
+MIN_BYTES = 1 << 20
 SNAPSHOTS = ".snapshots"
 FROZEN_SECONDS = 30
 """How long a mounted volume may stay frozen for a copy."""
-CORRECTED = (0, 1)
+E2FSCK_SUCCESS = (0, 1)
 """e2fsck's exit codes for a clean and for a repaired file system."""
 log = get_logger(__name__)
 
@@ -76,7 +76,7 @@ class LoopDriver:
             if await asyncio.to_thread(images.device_of, image):
                 # It may be mounted in another mount namespace, and e2fsck would corrupt a mounted file system.
                 raise VolumeDriverError(f"volume {image.stem} is still in use on this node")
-            await _check_and_fit(image)
+            await _check_and_resize(image)
             await asyncio.to_thread(lambda: Path(staging).mkdir(parents=True, exist_ok=True, mode=0o750))
             options = ",".join(["loop", "nodev", *((persistent_volume["spec"].get("mountOptions")) or ())])
             await commands.run("/usr/bin/mount", "-t", "ext4", "-o", options, "--", str(image), staging)
@@ -128,21 +128,23 @@ class LoopDriver:
 
     async def create_volume(self, request: CreateVolumeRequest) -> CreatedVolume:
         """Allocate the image and create its file system, or copy the source's image."""
-        check_request(request, PROVISIONER, makes_devices=True)
+        check_request(request, PROVISIONER, supports_block=True)
         return await asyncio.shield(self._create(request))  # a copy may take hours; a retry waits for its lock
 
     async def _create(self, request: CreateVolumeRequest) -> CreatedVolume:
-        image = self._named(request.name)
+        image = self._image_path(request.name)
         source = {"csi": {"driver": DRIVER, "volumeHandle": request.name, "fsType": "ext4"}}
         async with self._lock(image):
             if not image.exists():
-                await self._make(image, request)
+                await self._create_image(image, request)
             return CreatedVolume((await asyncio.to_thread(image.stat)).st_size, source)
 
-    async def _make(self, image: Path, request: CreateVolumeRequest) -> None:
+    async def _create_image(self, image: Path, request: CreateVolumeRequest) -> None:
         unfinished = image.with_name(f".{image.name}")
         origin = self._origin(request)
-        size = images.whole(max(request.capacity_bytes, SMALLEST_BYTES, origin.stat().st_size if origin else 0))
+        size = images.round_up_to_mebibytes(
+            max(request.capacity_bytes, MIN_BYTES, origin.stat().st_size if origin else 0)
+        )
         try:
             if origin is None:
                 await asyncio.to_thread(images.allocate, unfinished, size)
@@ -168,7 +170,7 @@ class LoopDriver:
         return await asyncio.shield(self._create_snapshot(name, persistent_volume))
 
     async def _create_snapshot(self, name: str, persistent_volume: Obj) -> CreatedSnapshot:
-        image, copy = self._image(persistent_volume), self._copied(name)
+        image, copy = self._image(persistent_volume), self._snapshot_image(name)
         unfinished = copy.with_name(f".{copy.name}")
         async with self._lock(image), self._lock(copy):
             if not copy.exists():
@@ -186,7 +188,7 @@ class LoopDriver:
 
     async def delete_snapshot(self, handle: str) -> None:
         """Remove the copy."""
-        copy = self._copied(handle)
+        copy = self._snapshot_image(handle)
         async with self._lock(copy):
             await asyncio.to_thread(lambda: copy.unlink(missing_ok=True))
 
@@ -200,7 +202,7 @@ class LoopDriver:
 
     async def get_capacity(self, parameters: Mapping[str, str]) -> int:  # noqa: ARG002 - one disk for all classes
         """Return the disk's free space. Images are fully allocated, so nothing else is reserved."""
-        return await asyncio.to_thread(images.room, self._root)
+        return await asyncio.to_thread(images.free_bytes, self._root)
 
     async def expand_volume(self, persistent_volume: Obj, capacity_bytes: int) -> int:
         """Grow the image and allocate its new blocks."""
@@ -210,7 +212,9 @@ class LoopDriver:
                 raise VolumeDriverError(f"volume {image.stem} is not on this node", reason="NotFound")
             with driver_errors(reason="Internal"):
                 return await asyncio.to_thread(
-                    images.allocate, image, images.whole(max(capacity_bytes, capacity_of(persistent_volume)))
+                    images.allocate,
+                    image,
+                    images.round_up_to_mebibytes(max(capacity_bytes, capacity_of(persistent_volume))),
                 )
 
     # -- internals
@@ -218,7 +222,7 @@ class LoopDriver:
     def _lock(self, image: Path) -> asyncio.Lock:
         return self._locks.setdefault(image.name, asyncio.Lock())
 
-    def _named(self, handle: str) -> Path:
+    def _image_path(self, handle: str) -> Path:
         if not handle or handle.startswith(".") or "/" in handle:
             raise VolumeDriverError(
                 f"{handle!r} is not a valid volume handle for {PROVISIONER}", reason="InvalidArgument"
@@ -226,15 +230,15 @@ class LoopDriver:
         return self._root / f"{handle}.img"
 
     def _image(self, persistent_volume: Obj) -> Path:
-        return self._named(str(persistent_volume["spec"]["csi"]["volumeHandle"]))
+        return self._image_path(str(persistent_volume["spec"]["csi"]["volumeHandle"]))
 
-    def _copied(self, name: str) -> Path:
-        return self._root / SNAPSHOTS / self._named(name).name
+    def _snapshot_image(self, name: str) -> Path:
+        return self._root / SNAPSHOTS / self._image_path(name).name
 
     def _origin(self, request: CreateVolumeRequest) -> Path | None:
         """Return the image to copy for a clone or a restore, or None for an empty volume."""
         if request.snapshot:
-            origin = self._copied(request.snapshot)
+            origin = self._snapshot_image(request.snapshot)
         elif request.source is None:
             return None
         elif (request.source["spec"].get("csi") or {}).get("driver") != DRIVER:
@@ -248,18 +252,18 @@ class LoopDriver:
 
 async def _copy(image: Path, target: Path) -> None:
     """Make a consistent, sparse copy of an image. Raises VolumeDriverError and OSError."""
-    place = await asyncio.to_thread(images.mounted_at, image)
+    mount_point = await asyncio.to_thread(images.mounted_at, image)
     device = await asyncio.to_thread(images.device_of, image)
-    if device and not place:
+    if device and not mount_point:
         raise VolumeDriverError(f"block volume {image.stem} cannot be copied while a pod uses it", reason="Aborted")
-    await in_own_thread(_copy_still, str(image), str(target), place)
+    await in_own_thread(_copy_frozen, str(image), str(target), mount_point)
 
 
-def _copy_still(image: str, target: str, place: str) -> None:
+def _copy_frozen(image: str, target: str, mount_point: str) -> None:
     command = ["/usr/bin/cp", "--reflink=auto", "--sparse=always", "--", image, target]
-    with images.held_still(place):
+    with images.frozen(mount_point):
         try:
-            commands.run_blocking(f"copy of {image}", *command, timeout_seconds=FROZEN_SECONDS if place else None)
+            commands.run_blocking(f"copy of {image}", *command, timeout_seconds=FROZEN_SECONDS if mount_point else None)
         except subprocess.TimeoutExpired as error:
             text = f"copying the mounted volume timed out after {FROZEN_SECONDS} s: stop the pods that use it"
             raise VolumeDriverError(text, reason="Aborted") from error
@@ -268,7 +272,7 @@ def _copy_still(image: str, target: str, place: str) -> None:
 def build(state_dir: str) -> LoopDriver:
     """Build the driver, and thaw any volume that a crashed agent left frozen."""
     try:
-        images.thaw_left(Path(state_dir))
+        images.thaw_all(Path(state_dir))
     except OSError as error:
         log.warning("volumes_not_thawed", folder=state_dir, error=str(error))
     return LoopDriver(state_dir)
@@ -278,11 +282,11 @@ def _is_block(persistent_volume: Obj | None) -> bool:
     return ((persistent_volume or {}).get("spec") or {}).get("volumeMode") == "Block"
 
 
-async def _check_and_fit(image: Path) -> None:
+async def _check_and_resize(image: Path) -> None:
     """Repair the file system if it is dirty, and resize it if its image has grown."""
-    await commands.run("/usr/sbin/e2fsck", "-p", str(image), accepts=CORRECTED)
+    await commands.run("/usr/sbin/e2fsck", "-p", str(image), accepts=E2FSCK_SUCCESS)
     size, filled = await asyncio.to_thread(lambda: (image.stat().st_size, images.file_system_bytes(image)))
     if size - filled >= images.MEBIBYTE:
         # resize2fs requires a forced check before an offline resize.
-        await commands.run("/usr/sbin/e2fsck", "-f", "-p", str(image), accepts=CORRECTED)
+        await commands.run("/usr/sbin/e2fsck", "-f", "-p", str(image), accepts=E2FSCK_SUCCESS)
         await commands.run("/usr/sbin/resize2fs", str(image))

@@ -62,13 +62,13 @@ async def test_writes_that_a_dead_agent_held_up_go_on_at_the_next_start(tmp_path
     driver, staging = LoopDriver(str(tmp_path / "volumes")), str(tmp_path / "staging")
     volume = persistent_volume_of("pvc-1", await driver.create_volume(CreateVolumeRequest("pvc-1", 4 * MI)))
     await driver.node_stage_volume(volume, staging)
-    dead = images.held_still(staging)
+    dead = images.frozen(staging)
     try:
         dead.__enter__()
-        with pytest.raises(OSError, match="busy"), images.held_still(staging):
+        with pytest.raises(OSError, match="busy"), images.frozen(staging):
             pass
         build(str(tmp_path / "volumes"))
-        with images.held_still(staging):
+        with images.frozen(staging):
             pass
     finally:
         dead.__exit__(None, None, None)

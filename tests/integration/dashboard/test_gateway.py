@@ -79,7 +79,7 @@ async def status(session, path, method="GET", **headers):
         return response.status
 
 
-async def test_a_stranger_gets_only_the_static_files(admin):
+async def test_an_unauthenticated_client_gets_only_the_static_files(admin):
     gateway, _ = admin
     async with aiohttp.ClientSession(gateway.origin) as stranger:
         assert {path: await status(stranger, path) for path in PRIVATE} == dict.fromkeys(PRIVATE, 401)

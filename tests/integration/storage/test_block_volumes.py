@@ -57,7 +57,7 @@ async def test_a_block_volume_is_a_device_that_keeps_its_bytes_and_grows(tmp_pat
     await driver.delete_volume(volume)
 
 
-async def test_writes_that_a_dead_agent_held_up_go_on_at_the_next_start(tmp_path):
+async def test_a_volume_left_frozen_is_thawed_at_the_next_start(tmp_path):
     """Before any pod is looked at: one that is to end could not."""
     driver, staging = LoopDriver(str(tmp_path / "volumes")), str(tmp_path / "staging")
     volume = persistent_volume_of("pvc-1", await driver.create_volume(CreateVolumeRequest("pvc-1", 4 * MI)))

@@ -64,7 +64,7 @@ def test_a_busy_mount_is_an_error_and_its_tree_stays(tmp_path):
     assert not target.exists()
 
 
-def test_removing_never_follows(tmp_path):
+def test_removal_never_follows_symlinks(tmp_path):
     (tmp_path / "outside").mkdir()
     (tmp_path / "outside/f").write_text("kept")
     (tmp_path / "v").mkdir()
@@ -91,7 +91,7 @@ def bits(path):
 
 
 @pytest.mark.parametrize(("readonly", "file", "directory"), [(False, 0o660, 0o2770), (True, 0o640, 0o2750)])
-def test_a_group_gets_a_tree(tmp_path, readonly, file, directory):
+def test_a_tree_is_given_to_a_group(tmp_path, readonly, file, directory):
     (tmp_path / "v/d").mkdir(parents=True)
     (tmp_path / "v/d/f").write_text("")
     outside = tmp_path / "outside"
@@ -107,7 +107,7 @@ def test_a_group_gets_a_tree(tmp_path, readonly, file, directory):
     assert (tmp_path / "v/away").lstat().st_gid == 4242
 
 
-def test_a_tree_whose_top_is_right_is_left_alone(tmp_path):
+def test_a_tree_whose_root_matches_is_skipped(tmp_path):
     (tmp_path / "f").write_text("")
     trees.give_to_group(str(tmp_path), 4242)
     (tmp_path / "f").chmod(0o600)

@@ -34,7 +34,7 @@ def mounted(image):
 
 @pytest.mark.parametrize("copy", [".snapshots/snap", "restored"])
 @pytest.mark.parametrize(("build", "file"), [(LocalDriver, "{}/file"), (LoopDriver, "{}.img")])
-async def test_a_copy_is_on_the_disk_when_the_driver_answers(disk, build, file, copy):
+async def test_a_copy_is_durable_when_the_driver_returns(disk, build, file, copy):
     with mounted(disk) as root:
         driver = build(str(root))
         volume = persistent_volume_of("data", await driver.create_volume(CreateVolumeRequest("data", len(DATA))))

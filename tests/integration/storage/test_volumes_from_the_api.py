@@ -102,7 +102,7 @@ async def node(tmp_path):
     mounts.unmount_all(str(tmp_path))
 
 
-async def test_what_pods_refer_to_is_followed_as_the_node(node):
+async def test_the_node_watches_what_its_pods_refer_to(node):
     await node.admin.create(CONFIGMAPS, {"metadata": {"name": "config"}, "data": {"k": "1"}}, "default")
     pod = await node.pod({"configMap": {"name": "config"}}, {"secret": {"secretName": "late"}})
     assert not (await node.mount(pod)).ready
@@ -126,7 +126,7 @@ async def test_what_pods_refer_to_is_followed_as_the_node(node):
     assert node.volumes.statistics() == {"pods": 0, "volumes": 0, "watched": 0}
 
 
-async def test_a_pod_of_another_node_gives_nothing(node):
+async def test_objects_of_another_nodes_pod_are_denied(node):
     """What no pod of this node refers to is refused, and the refusal is what the event says."""
     await node.admin.create(SECRETS, {"metadata": {"name": "far"}, "data": {}}, "default")
     pod = await node.pod({"secret": {"secretName": "far"}}, node="n2")
@@ -148,7 +148,7 @@ async def test_a_projected_token_is_bound_to_its_pod(node):
     await node.volumes.unmount(pod["metadata"]["uid"])
 
 
-async def test_an_account_that_went_is_named(node):
+async def test_a_deleted_account_is_named(node):
     await node.admin.create(SERVICEACCOUNTS, {"metadata": {"name": "nobody"}}, "default")
     source = {"serviceAccountToken": {"path": "token"}}
     pod = await node.pod({"projected": {"sources": [source]}}, serviceAccountName="nobody")

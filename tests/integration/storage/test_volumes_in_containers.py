@@ -130,7 +130,7 @@ async def machine(tmp_path):
     assert not (tmp_path / "agent/pods/uid/volumes").exists()
 
 
-async def test_every_sort_is_seen_as_it_should_be(machine, tmp_path):
+async def test_every_volume_type_is_visible_in_the_container(machine, tmp_path):
     (tmp_path / "host").write_text("host")
     sources = (
         {"configMap": {"name": "config"}},
@@ -157,7 +157,7 @@ async def test_a_group_owns_what_a_user_reads_and_writes(machine):
     assert found == ["s3cret", "440:1001", "2777:1001", "644:1001"]
 
 
-async def test_a_subpath_over_a_file_and_one_that_is_made(machine):
+async def test_a_subpath_over_a_file_and_a_missing_one(machine):
     wanted = (
         {"name": "v", "mountPath": "/etc/passwd", "subPath": "key"},
         {"name": "w", "mountPath": "/deep", "subPath": "a/b"},
@@ -205,7 +205,7 @@ async def test_mount_propagation(machine, tmp_path):
 @pytest.mark.parametrize(
     ("recursive", "last"), [("Disabled", "written"), ("Enabled", "readonly"), ("IfPossible", "readonly")]
 )
-async def test_what_is_mounted_below_is_read_only_when_asked(machine, tmp_path, recursive, last):
+async def test_submounts_are_read_only_when_requested(machine, tmp_path, recursive, last):
     below = tmp_path / "host/below"
     below.mkdir(parents=True)
     mounts.mount_tmpfs(str(below))
@@ -230,7 +230,7 @@ done 2>/dev/null
 """
 
 
-async def test_n67_a_thousand_subpath_mounts_beside_a_container_that_swaps(machine, tmp_path):
+async def test_a_thousand_subpath_mounts_race_with_a_symlink_swap(machine, tmp_path):
     """A directory and a symlink to / take turns; whatever is mounted lies in the volume."""
     async with machine.pod({"emptyDir": {}}) as pod:
         swapping = await pod.start(SWAP)

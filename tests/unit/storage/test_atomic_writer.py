@@ -72,7 +72,7 @@ def test_the_same_payload_is_not_written_again(tmp_path):
     assert write(str(tmp_path), {"a": FileContent(b"1", 0o600)})
 
 
-def test_a_reader_in_the_old_version_keeps_its_files_until_it_lets_go(tmp_path):
+def test_a_reader_of_the_old_version_keeps_its_open_files(tmp_path):
     write(str(tmp_path), simple(a="1"))
     with open(tmp_path / "a") as old:
         write(str(tmp_path), simple(a="2", b="3"))
@@ -83,7 +83,7 @@ def test_a_reader_in_the_old_version_keeps_its_files_until_it_lets_go(tmp_path):
 
 
 @pytest.mark.parametrize("step", ["_fill", "_swap", "_link", "_clean_up"])
-def test_an_interrupted_write_shows_one_version_and_the_next_tidies_up(tmp_path, monkeypatch, step):
+def test_an_interrupted_write_leaves_one_version_and_the_next_cleans_up(tmp_path, monkeypatch, step):
     write(str(tmp_path), simple(a="1", b="1"))
 
     def fail(*_args):
@@ -100,7 +100,7 @@ def test_an_interrupted_write_shows_one_version_and_the_next_tidies_up(tmp_path,
     assert len(names(tmp_path)) == 3
 
 
-def test_what_another_killed_writer_left_is_removed(tmp_path):
+def test_leftovers_of_a_killed_writer_are_removed(tmp_path):
     write(str(tmp_path), simple(a="1"))
     (tmp_path / "..2020_01_01_00_00_00.x").mkdir()
     (tmp_path / "..data_tmp").symlink_to("nowhere")
@@ -113,13 +113,13 @@ def test_what_another_killed_writer_left_is_removed(tmp_path):
     "path",
     ["", "/etc/passwd", "../up", "a/../../b", "..", "..x", "a//b", "./a", "a/.", "a\0b", "x" * 256, "a/" * 3000 + "b"],
 )
-def test_paths_that_lead_away_are_refused(tmp_path, path):
+def test_paths_outside_the_volume_are_rejected(tmp_path, path):
     with pytest.raises(VolumeDriverError):
         write(str(tmp_path), {path: FileContent(b"x", 0o644)})
     assert names(tmp_path) == []
 
 
-def test_paths_in_each_others_way_are_refused_and_leave_the_old_version(tmp_path):
+def test_conflicting_paths_are_rejected_and_leave_the_old_version(tmp_path):
     write(str(tmp_path), simple(a="1"))
     with pytest.raises(VolumeDriverError, match="conflicts with another path"):
         write(str(tmp_path), {"b": FileContent(b"x", 0o644), "b/c": FileContent(b"y", 0o644)})
@@ -127,7 +127,7 @@ def test_paths_in_each_others_way_are_refused_and_leave_the_old_version(tmp_path
     assert len(names(tmp_path)) == 3
 
 
-def test_the_owner_is_set_before_anybody_sees_the_version(tmp_path):
+def test_the_owner_is_set_before_the_version_is_visible(tmp_path):
     shown = []
     write(str(tmp_path), simple(a="1"), prepare=lambda _: shown.append(os.path.lexists(tmp_path / "..data")))
     assert shown == [False]

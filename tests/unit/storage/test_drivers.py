@@ -118,7 +118,7 @@ def test_resources(ref, value):
     assert resource_value({"containerName": "main", **ref}, POD, None, {"ephemeral-storage": "10"}) == value
 
 
-def test_an_unknown_reference_is_refused():
+def test_an_unknown_reference_is_rejected():
     for item in (
         {"fieldRef": {"fieldPath": "spec.secret"}},
         {"resourceFieldRef": {"containerName": "no", "resource": "limits.cpu"}},
@@ -143,7 +143,7 @@ async def test_projected_names_every_failing_source(tmp_path):
     assert not (tmp_path / "v").exists()
 
 
-async def test_a_missing_object_leaves_what_is_there(tmp_path):
+async def test_a_missing_object_keeps_the_existing_files(tmp_path):
     source = {"secret": {"secretName": "s"}}
     there = access({("Secret", "s"): {"data": {"k": "eA=="}}})
     driver = SecretDriver()
@@ -226,7 +226,7 @@ def test_hostpath_checks(tmp_path, kind, what):
     assert not (tmp_path / "absent").exists()
 
 
-def test_hostpath_makes_what_its_type_says(tmp_path):
+def test_hostpath_creates_what_its_type_requires(tmp_path):
     hostpath.check(str(tmp_path / "d/e"), "DirectoryOrCreate")
     hostpath.check(str(tmp_path / "f"), "FileOrCreate")
     hostpath.check(str(tmp_path / "plain"), "")

@@ -29,7 +29,7 @@ async def make(driver, name, size, **fields):
     return persistent_volume_of(name, await driver.create_volume(CreateVolumeRequest(name, size, **fields)))
 
 
-async def test_no_more_is_promised_than_the_disk_has(local):
+async def test_reservations_never_exceed_the_free_space(local):
     await make(local, "a", 600 * KB)
     left = await local.get_capacity({})
     assert 400 * KB <= left < 500 * KB  # an empty directory takes a little itself
@@ -39,7 +39,7 @@ async def test_no_more_is_promised_than_the_disk_has(local):
     await make(local, "b", 400 * KB)
 
 
-async def test_what_is_deleted_can_be_promised_again(local, tmp_path):
+async def test_deleting_a_volume_frees_its_reservation(local, tmp_path):
     volume = await make(local, "a", 900 * KB)
     await local.delete_volume(volume)
     await make(local, "b", 900 * KB)
@@ -47,14 +47,14 @@ async def test_what_is_deleted_can_be_promised_again(local, tmp_path):
 
 
 @pytest.mark.parametrize("name", [".a", "a"])
-async def test_a_promise_that_a_full_disk_or_a_power_loss_left_empty_holds_up_nothing(local, tmp_path, name):
+async def test_an_empty_reservation_file_blocks_nothing(local, tmp_path, name):
     await make(local, "a", 100 * KB)
     (tmp_path / ".promises" / name).write_text("")
     await make(local, "b", 100 * KB)
     assert capacity_of(await make(local, "a", 100 * KB)) == 100 * KB
 
 
-async def test_growing_is_accounted(local):
+async def test_expansion_is_accounted(local):
     volume = await make(local, "a", 500 * KB)
     assert await local.expand_volume(volume, 900 * KB) == 900 * KB
     with pytest.raises(VolumeDriverError, match="not enough free space"):
@@ -63,7 +63,7 @@ async def test_growing_is_accounted(local):
         await make(local, "b", 300 * KB)
 
 
-async def test_somebody_elses_directory_is_never_removed(local, tmp_path):
+async def test_a_directory_that_the_driver_did_not_provision_is_never_removed(local, tmp_path):
     (tmp_path / "other/precious").mkdir(parents=True)
     for path in (tmp_path / "other/precious", tmp_path / "../other", tmp_path / ".promises", tmp_path):
         with pytest.raises(VolumeDriverError):
@@ -71,7 +71,7 @@ async def test_somebody_elses_directory_is_never_removed(local, tmp_path):
     assert (tmp_path / "other/precious").is_dir()
 
 
-async def test_what_a_directory_cannot_be_is_refused(local, tmp_path):
+async def test_unsupported_modes_are_rejected(local, tmp_path):
     with pytest.raises(VolumeDriverError, match="volumeMode Block"):
         await local.create_volume(CreateVolumeRequest("a", KB, volume_mode="Block"))
     for driver in (local, LoopDriver(str(tmp_path))):
@@ -79,14 +79,14 @@ async def test_what_a_directory_cannot_be_is_refused(local, tmp_path):
             await driver.create_volume(CreateVolumeRequest("a", KB, access_modes=("ReadWriteMany",)))
 
 
-async def test_a_clone_of_another_sort_is_refused(local, tmp_path):
+async def test_a_clone_of_another_volume_type_is_rejected(local, tmp_path):
     foreign = {"metadata": {}, "spec": {"nfs": {"server": "s", "path": "/p"}}}
     for driver in (local, LoopDriver(str(tmp_path))):
         with pytest.raises(VolumeDriverError, match="clone"):
             await driver.create_volume(CreateVolumeRequest("a", KB, source=foreign))
 
 
-async def test_a_copy_that_takes_longer_than_its_caller_waits_is_made_once(local, tmp_path, monkeypatch):
+async def test_a_copy_that_outlasts_its_caller_is_made_once(local, tmp_path, monkeypatch):
     """The next call finds it; two copies at a time would remove each other's work."""
     source, copies, may_end = await make(local, "a", KB), [], threading.Event()
 
@@ -108,7 +108,7 @@ async def test_a_copy_that_takes_longer_than_its_caller_waits_is_made_once(local
     assert copies == [str(tmp_path / ".b"), str(tmp_path / ".snapshots/.s")]
 
 
-async def test_a_long_copy_holds_up_no_other_volume_and_keeps_its_room(local, tmp_path, monkeypatch):
+async def test_a_long_copy_blocks_no_other_volume_and_keeps_its_reservation(local, tmp_path, monkeypatch):
     source, began, may_end = await make(local, "a", KB), threading.Event(), threading.Event()
     monkeypatch.setattr(
         "windlass_storage.local.copy_tree", lambda _source, target: (began.set(), may_end.wait(), Path(target).mkdir())
@@ -129,7 +129,7 @@ async def test_a_long_copy_holds_up_no_other_volume_and_keeps_its_room(local, tm
     assert (tmp_path / "b").is_dir()
 
 
-async def test_what_is_being_copied_is_not_removed_meanwhile(local, tmp_path, monkeypatch):
+async def test_the_source_of_a_copy_is_not_removed_meanwhile(local, tmp_path, monkeypatch):
     source, may_end = await make(local, "a", KB), threading.Event()
     monkeypatch.setattr(
         "windlass_storage.local.copy_tree", lambda _source, target: (may_end.wait(), Path(target).mkdir())
@@ -144,7 +144,7 @@ async def test_what_is_being_copied_is_not_removed_meanwhile(local, tmp_path, mo
     assert not (tmp_path / "a").exists()
 
 
-async def test_unmounting_from_a_server_that_has_gone_takes_one_thread(tmp_path, monkeypatch):
+async def test_unmounting_from_an_unreachable_server_takes_one_thread(tmp_path, monkeypatch):
     tries, tried, server_is_back = [], threading.Event(), threading.Event()
 
     def unmount(path):
@@ -167,7 +167,7 @@ async def test_unmounting_from_a_server_that_has_gone_takes_one_thread(tmp_path,
 
 
 @pytest.mark.parametrize("path", ["relative", "/x/../y", "/nowhere/at/all"])
-async def test_a_local_path_that_is_not_there_is_told(local, tmp_path, path):
+async def test_a_missing_local_path_is_reported(local, tmp_path, path):
     volume = {"metadata": {}, "spec": {"local": {"path": path}}}
     with pytest.raises(VolumeDriverError):
         await local.node_publish_volume(PublishRequest(POD, {}, str(tmp_path / "t"), persistent_volume=volume), ACCESS)
@@ -184,12 +184,12 @@ def test_the_command_that_mounts_an_export():
 @pytest.mark.parametrize(
     "source", [{}, {"server": "-o", "path": "/"}, {"server": "a/b", "path": "/"}, {"server": "s", "path": "x"}]
 )
-def test_an_export_that_none_can_be_is_refused(source):
+def test_an_invalid_export_is_rejected(source):
     with pytest.raises(VolumeDriverError, match="nfs"):
         mount_command(source, "/t", (), readonly=False)
 
 
-async def test_an_export_that_does_not_answer_leaves_nothing(tmp_path):
+async def test_an_unresponsive_export_leaves_nothing_behind(tmp_path):
     async def fails(*_command):
         raise VolumeDriverError("mount.nfs: Connection refused")
 

@@ -10,7 +10,7 @@ The scheduler, the controllers and the leader's Lease share one event loop.
 - A controller's plan over more than 200 objects runs in a thread (`windlass_controllers/batches.py`). A workload has
   at most 32 writes in flight. `bench/manager_stalls.py` reports the longest iteration of the loop.
 - A client opens at most four connections at a time, and starts at most 16 requests in one iteration of the loop. The
-  Lease has its own connection, and the API server exempts Leases in `kube-system` from the max-in-flight limit.
+  Lease has its own connection.
 - Before a node is marked as lost, its Lease is read from the API server, so a lagging cache cannot cause a false
   `NotReady`.
 """

@@ -287,6 +287,26 @@ async def test_a_busy_user_does_not_take_the_event_loop(api, demo):
     assert demo.started[:2] == ["admin", "bob"]
 
 
+async def test_rejected_requests_take_turns_too(api):
+    finished = []
+
+    async def slow_send(message):
+        api.clock.move(0.001)
+        await yield_to_loop()
+        if "status" in message:
+            finished.append(message["status"])
+
+    async def administrate():
+        for _ in range(3):
+            await yield_to_loop()
+        finished.append("admin")
+
+    calls = [api.app(api.scope("GET", CMS, user=""), asyncio.Event().wait, slow_send) for _ in range(50)]
+    await asyncio.gather(*calls, administrate())
+    assert finished.count(401) == 50
+    assert finished.index("admin") < 25
+
+
 async def test_the_watches_of_a_crowd_are_filtered_outside_the_cache(api, monkeypatch):
     monkeypatch.setattr("windlass.api.resources.watch.EAGER_WATCHES", 2)
     filtered_by, select = [], Watcher._selects

@@ -19,7 +19,7 @@ from windlass.api.http.context import PARENT
 from windlass.api.http.paths import CREATED_STREAMS
 from windlass.api.http.request import READ_VERBS, ApiRequest
 from windlass.api.http.response import LongBody
-from windlass.apis.flowcontrol.defaults import EXEMPT
+from windlass.apis.flowcontrol.defaults import CATCH_ALL, EXEMPT
 from windlass.auth.authz.authorizers import ADMIN_GROUP
 from windlass.plugin.interfaces.authn import ANONYMOUS
 from windlass.serving.links import link_of
@@ -69,6 +69,9 @@ class FlowControl(Collector):
         connection, ticket = req.connection, req.connection.ticket
         if ticket is not None:
             ticket.release_seat()
+        elif ADMIN_GROUP not in req.context.user.groups:
+            # Rejected before flow control, as with 401. Its response waits for a turn, which paces a client that repeats it.
+            connection.ticket = Ticket(self._classifier.schemas[CATCH_ALL], req.context.attributes)
         if resp.stream is None and resp.sse is None and connection.session is None:
             connection.occupy(None)
         elif not isinstance(resp.stream, LongBody):

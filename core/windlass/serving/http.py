@@ -148,7 +148,7 @@ class Exchange(RequestResponseCycle):
 
     def _write(self, data: bytes) -> None:
         head, self._head = self._head, b""
-        write = self._link.write if self._link is not None and self._link.is_limited else self.transport.write
+        write = self.transport.write if self._link is None or self._link.is_exempt else self._link.write
         if head and len(data) <= JOIN_BYTES:
             write(head + data)
             return

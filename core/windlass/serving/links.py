@@ -105,10 +105,11 @@ class Links:
 class Link:
     """One connection, from `accept` until its protocol calls `forget`."""
 
-    __slots__ = ("_deadline", "_links", "_received_bytes", "_roster", "handshake", "owner", "transport")
+    __slots__ = ("_deadline", "_links", "_received_bytes", "_roster", "handshake", "is_exempt", "owner", "transport")
 
     def __init__(self, links: Links, address: str) -> None:
         self.owner = address
+        self.is_exempt = False
         self.handshake: asyncio.Task[None] | None = None
         self.transport: asyncio.Transport | None = None
         self._links = links
@@ -118,22 +119,18 @@ class Link:
         self._roster.add(self)
 
     @property
-    def is_limited(self) -> bool:
-        """False for a connection that is exempt or closed."""
-        return self._roster is not None
-
-    @property
     def buffered_bytes(self) -> int:
         """The size of the current request and of what the client has not read yet."""
         return self._received_bytes + (self.transport.get_write_buffer_size() if self.transport else 0)
 
     def identify(self, user: str | None) -> None:
         """Assign the connection to an authenticated user. None exempts it from all limits."""
-        roster = None if user is None else self._links.authenticated
-        if roster is self._roster and user in (None, self.owner):
+        roster = self._links.authenticated
+        if self.is_exempt if user is None else (self._roster is roster and user == self.owner):
             return
         self._leave()
-        if roster is not None and user is not None and self.transport is not None:
+        self.is_exempt = user is None
+        if user is not None and self.transport is not None:
             self.owner, self._roster = user, roster
             roster.add(self)
             self._links.enforce(roster)

@@ -166,7 +166,6 @@ async def test_default_classification_is_reported_in_headers(api, default_object
         for obj in (await api.get(where))["items"]
     }
     for who, target, expected in [
-        ({}, CMS, ["exempt", "exempt"]),
         ({"user": ""}, "/readyz/ping", ["probes", "exempt"]),
         ({"user": ""}, "/version", ["global-default", "global-default"]),
         (NODE, LEASE, ["system-node-high", "node-high"]),

@@ -12,7 +12,7 @@ from windlass.aio import yield_to_loop
 from windlass.aio.turns import Turns
 from windlass.api.config import ApiConfig
 from windlass.api.flowcontrol.levels import Pool
-from windlass.api.flowcontrol.schemas import Classifier, Schema
+from windlass.api.flowcontrol.schemas import Classifier
 from windlass.api.flowcontrol.ticket import Ticket
 from windlass.api.http.connection import Connection
 from windlass.api.http.context import PARENT
@@ -41,21 +41,22 @@ class FlowControl(Collector):
 
     async def process_request(self, req: ApiRequest, resp: falcon.asgi.Response) -> None:
         """Wait for a turn and a seat. Raises 429."""
-        user, kind, classifier = req.context.user, _request_kind(req), self._classifier
-        classifier.refresh()
+        user, kind, link = req.context.user, _request_kind(req), link_of(req.scope)
+        req.connection.occupy(self._open[kind])
         is_admin = ADMIN_GROUP in user.groups
-        schema = classifier.schemas[EXEMPT] if is_admin else classifier.classify(req.context.attributes)
+        if link is not None and user is not ANONYMOUS:
+            link.identify(None if is_admin else user.name)
+        if is_admin:
+            self._classifier.schemas[EXEMPT].dispatched += 1
+        else:
+            await self._admit(req, resp, is_stream=kind == "watch")
+
+    async def _admit(self, req: ApiRequest, resp: falcon.asgi.Response, *, is_stream: bool) -> None:
+        request = req.context.attributes
+        schema = self._classifier.classify(request)
         resp.set_header("x-kubernetes-pf-flowschema-uid", schema.uid)
         resp.set_header("x-kubernetes-pf-prioritylevel-uid", schema.level.uid)
-        req.connection.occupy(self._open[kind])
-        if user is not ANONYMOUS and (link := link_of(req.scope)) is not None:
-            link.identify(None if is_admin else user.name)
-        if not is_admin:
-            await self._admit(req, schema, is_stream=kind == "watch")
-        schema.dispatched += 1
-
-    async def _admit(self, req: ApiRequest, schema: Schema, *, is_stream: bool) -> None:
-        ticket = req.connection.ticket = Ticket(schema, req.context.attributes)
+        ticket = req.connection.ticket = Ticket(schema, request)
         if self._turns.is_busy:
             await yield_to_loop()  # the next step waits for its turn, so that even rejections are paced
         if is_stream:
@@ -63,6 +64,7 @@ class FlowControl(Collector):
         # A subrequest uses the seat of its parent. With one of its own, a level full of parents would deadlock.
         if req.parsed_path.subresource not in LONG_RUNNING and PARENT not in req.scope:
             await ticket.take_seat()
+        schema.dispatched += 1
 
     async def process_response(self, req: ApiRequest, resp: falcon.asgi.Response, *_outcome: object) -> None:
         """Free the seat, because the client may never read. Raises 429 if a plugin's stream is one too many."""
@@ -81,6 +83,7 @@ class FlowControl(Collector):
 
     def collect(self) -> Iterator[Metric]:
         """Yield the metrics for the registry."""
+        self._classifier.refresh()
         in_flight = GaugeMetricFamily(
             "apiserver_current_inflight_requests",
             "Requests in flight: readOnly, mutating, watch or exempt. read and write repeat the first two.",

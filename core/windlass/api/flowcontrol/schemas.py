@@ -69,6 +69,7 @@ class Classifier:
 
     def classify(self, request: Attributes) -> Schema:
         """Return the first FlowSchema that matches a request."""
+        self.refresh()
         matches = _matches_resource if request.resource else _matches_path
         for schema, rule in self._rules_of(request.user.name, tuple(request.user.groups)):
             if matches(rule, request):

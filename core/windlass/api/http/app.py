@@ -24,6 +24,7 @@ from windlass.api.http.paths import parse_path
 from windlass.api.http.response import JSON
 from windlass.api.http.streams import NO_WEBSOCKET, Handshake
 from windlass.errors import BadRequestError
+from windlass.serving.links import link_of
 
 Responder = Callable[..., Awaitable[None]]
 
@@ -60,8 +61,9 @@ class ApiApp(falcon.asgi.App):  # type: ignore[type-arg, unused-ignore]  # its a
             await super().__call__(scope, receive, send)
             return
         scope[APP] = self
+        work, link = super().__call__(scope, connection, send), link_of(scope)
         try:
-            await take_turns(super().__call__(scope, connection, send), self._turns)
+            await (work if link is not None and link.is_exempt else take_turns(work, self._turns))
         finally:
             connection.occupy(None)
             if connection.ticket is not None:

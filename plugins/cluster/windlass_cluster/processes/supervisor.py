@@ -24,6 +24,7 @@ from windlass.aio.liveness import CHECK_SECONDS, HUNG_SECONDS, Silence, kill_hun
 from windlass.clock import rfc3339
 from windlass.plugin.hostfs.log_rotation import rotate
 from windlass.serving.handover import short_path
+from windlass.serving.open_files import raise_open_files_limit
 from windlass_cluster.processes.control import REVISION, SOCKET
 from windlass_cluster.processes.records import ProcessRecord, Records
 
@@ -229,6 +230,7 @@ class Supervisor:
 def main(run_dir: Path, log_dir: Path, *, resume: bool = False) -> None:
     """Supervise a data directory, unless another supervisor does. The socket stays behind only after a crash."""
     os.chdir("/")
+    raise_open_files_limit()  # for everything that it starts
     lock = os.open(run_dir, os.O_RDONLY)
     try:
         fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)

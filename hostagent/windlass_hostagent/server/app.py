@@ -102,6 +102,7 @@ class ContainerLogs:
 
 async def _quiet(chunks: AsyncIterator[bytes]) -> AsyncIterator[bytes]:
     """End the stream with a readable line when the runtime fails in its middle: the headers are long gone."""
+    yield b""  # sends the headers: the API server would time out while it follows a container that prints nothing
     try:
         async for chunk in chunks:
             yield chunk

@@ -103,6 +103,7 @@ class AsgiExchange:
             return
         self._task.cancel()
         await asyncio.wait({self._task})
+        self._task = None  # the traceback of its cancellation refers to this object, which would be a cycle
 
     async def _run(self, scope: dict[str, Any]) -> None:
         try:

@@ -236,6 +236,7 @@ class PeerCertificateProtocol(HttpToolsProtocol):
 
     def handle_websocket_upgrade(self) -> None:
         """Hand the connection over to the protocol that the client requested: WebSocket or SPDY."""
+        self.parser = None  # type: ignore[assignment]  # a reference cycle, and `connection_lost` will not be called
         if self._get_upgrade() == b"websocket":
             super().handle_websocket_upgrade()
             cast("PeerWebSocketProtocol", self.transport.get_protocol()).adopt(self.link)

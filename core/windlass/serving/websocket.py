@@ -120,6 +120,7 @@ class PeerWebSocketProtocol(WSProtocol):
         if lost is not None:
             lost.set()
             self._hang_up.close()
+            del self.scope["extensions"][PING]  # a reference cycle
         if self._link is not None:
             self._link.forget()
         super().connection_lost(exc)

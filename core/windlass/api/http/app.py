@@ -65,6 +65,7 @@ class ApiApp(falcon.asgi.App):  # type: ignore[type-arg, unused-ignore]  # its a
         try:
             await (work if link is not None and link.is_exempt else take_turns(work, self._turns))
         finally:
+            del connection.send  # that of a handshake refers to the connection, which would be a cycle
             connection.occupy(None)
             if connection.ticket is not None:
                 connection.ticket.close()

@@ -427,4 +427,5 @@ class PodWorker:
         self._history.remove()
         remove_pod_files(self._context, self._uid)
         await self._reporter.delete_pod()
+        self._reporter.detach()
         self.done = True

@@ -102,3 +102,8 @@ class StatusReporter:
         if not self.is_gone:
             await self._writer.finish(self.pod)
             fail_point("agent.after_delete_pod")
+
+    def detach(self) -> None:
+        """Forget the callbacks, which form a reference cycle with their owner. A late report changes nothing."""
+        self._build = lambda pod: pod.get("status") or {}
+        self._on_change = lambda: None

@@ -54,13 +54,16 @@ nav:
       - benchmarks.md
   - Plugins:
       - writing_plugins.md
-      - plugin_hooks.md
+      - plugins.md
+      - operators.md
+      - custom_kinds.md
       - extending_the_api.md
       - node_plugins.md
-      - plugin_types.md
-      - operators.md
       - stores_and_auth.md
       - testing_plugins.md
+      - plugin_hooks.md
+      - plugin_types.md
+      - supporting_names.md
   - Internals:
       - architecture.md
       - Decisions:

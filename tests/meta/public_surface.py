@@ -21,9 +21,27 @@ RECORD = Path(__file__).with_suffix(".json")
 PACKAGES = ["plugin.interfaces", "plugin.hostfs", "plugin.hostnet", "testing.conformance", "objects"]
 MODULES = ["kinds", "client", "apis.resources", "commands", "operators", "plugin.reports"]
 MODULES += [
+    "errors",
+    "aio",
+    "clock",
+    "logs",
+    "admission.policy",
+    "client.manifests",
+    "client.rollout",
+    "testing.reader",
+]
+MODULES += [
     f"testing.{name}" for name in ("cluster", "simulation", "clock", "proxy", "policy", "dockerd", "zookeeper", "netns")
 ]
-SHOWN_IMPORT = re.compile(r"^\s*from (windlass(?:\.[\w.]+)?) import (\([^)]*\)|.*)", re.MULTILINE)
+INTERNAL = {
+    ("windlass.aio", "heartbeat"),
+    ("windlass.objects.volumes", "PROVISIONER_FINALIZER"),
+    ("windlass.plugin.hostfs.log_rotation", "BACKUPS"),
+    ("windlass.plugin.hostfs.log_rotation", "MAX_BYTES"),
+    ("windlass.plugin.hostnet.firewall", "nftables_port_advice"),
+}
+"""Names in public modules that only built-in code uses. They are neither documented nor frozen."""
+SHOWN_IMPORT = re.compile(r"^\s*from (windlass(?:\.[\w.]+|_dashboard)?) import (\([^)]*\)|.*)", re.MULTILINE)
 
 
 def parameters(function):
@@ -79,7 +97,8 @@ def importable_names():
     modules = [import_module(f"windlass.{name}") for name in (*MODULES, *PACKAGES)]
     for package in modules[len(MODULES) :]:
         modules += [import_module(one.name) for one in pkgutil.iter_modules(package.__path__, f"{package.__name__}.")]
-    return {(module.__name__, name) for module in (import_module("windlass"), *modules) for name in exported(module)}
+    modules += [import_module("windlass"), import_module("windlass_dashboard")]
+    return {(module.__name__, name) for module in modules for name in exported(module)} - INTERNAL
 
 
 def shown_imports(root):

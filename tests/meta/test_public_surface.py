@@ -75,11 +75,11 @@ def public_modules():
     contracts = tomllib.loads((ROOT / "pyproject.toml").read_text())["tool"]["importlinter"]["contracts"]
     (allowed,) = (one["allowed_imports"] for one in contracts if "public modules" in one["name"])
     for_all = (one.removeprefix("** -> ") for one in allowed if one.startswith("** -> "))
-    return {one.removesuffix(".*") for one in for_all} | {"windlass.testing"}
+    return {one.removesuffix(".*") for one in for_all} | {"windlass.testing", "windlass_dashboard"}
 
 
 def test_the_documented_public_modules_are_those_that_the_linter_allows():
-    section = (ROOT / "docs/writing_plugins.md").read_text().partition("## Public modules")[2].partition("\n## ")[0]
+    section = (ROOT / "docs/plugins.md").read_text().partition("## Public modules")[2].partition("\n## ")[0]
     first_column = " ".join(re.findall(r"^\|([^|]*)\|", section, re.MULTILINE))
     assert set(re.findall(r"`([\w.]+)`", first_column)) == public_modules()
 

@@ -1,12 +1,13 @@
 """The reference pages match the code."""
 
+import json
 import re
 
 import pytest
 
 from tests.meta import public_surface
 from tests.meta.reference import pages
-from tests.meta.reference.public_types import ROOT
+from tests.meta.reference.public_types import ROOT, api, origin
 
 
 @pytest.mark.parametrize("name", pages.PAGES)
@@ -16,8 +17,16 @@ def test_generated_page_is_up_to_date(name):
 
 
 def test_every_public_name_is_in_the_reference():
-    words = set(re.findall(r"\w+", (pages.DOCS / "plugin_types.md").read_text(encoding="utf-8")))
+    texts = ((pages.DOCS / name).read_text(encoding="utf-8") for name in ("plugin_types.md", "supporting_names.md"))
+    words = set(re.findall(r"\w+", " ".join(texts)))
     assert {(module, name) for module, name in public_surface.importable_names() if name not in words} == set()
+
+
+def test_a_new_public_name_has_a_guide_or_an_example():
+    released = json.loads(public_surface.RECORD.read_text())
+    new = [one for one in public_surface.importable_names() if "import {}:{}".format(*one) not in released]
+    unused = sorted(one for one in new if origin(*one) not in api())
+    assert unused == [], "use these in a guide, example or template, or make them private"
 
 
 @pytest.mark.parametrize(

@@ -2,6 +2,8 @@
 
 A `register_*` hook is called at start-up in the processes that its docstring names, and again to list the plugins. It
 returns a sequence of registrations, or None. A plugin module implements any of them with `@windlass.hookimpl`.
+
+docs/plugin_hooks.md is generated from these docstrings.
 """
 
 # mypy: disable-error-code="empty-body"
@@ -33,163 +35,272 @@ hookimpl = pluggy.HookimplMarker(PROJECT)
 def add_hooks(pluginmanager: pluggy.PluginManager) -> None:
     """Declare hooks for other plugins with `pluginmanager.add_hookspecs`. Runs first, in every process.
 
-    Keep `pluginmanager.hook` to call them. They have their implementations once every plugin has been loaded.
+    Keep `pluginmanager.hook` to call them once every plugin is loaded. They are plain pluggy hooks: they have no
+    deadline, and their exceptions reach the caller.
+
+        class Hooks:
+            @hookspec(firstresult=True)
+            def price_of(self, node_name): ...
+
+        @hookimpl
+        def add_hooks(pluginmanager):
+            pluginmanager.add_hookspecs(Hooks)
+            Hooks.relay = pluginmanager.hook  # later: Hooks.relay.price_of(node_name="node1")
+
+    Built-in: `windlass_dashboard.plugin`, for the pages in docs/dashboard.md. Example: `examples/plugins/require-labels`.
     """
 
 
 @hookspec
 def register_kinds() -> Sequence[KindDefinition]:
-    """Return kinds to serve. Runs in the API server. Implemented by `windlass.registry.plugin`."""
+    """Return a `KindDefinition` for each kind to serve. Runs in the API server. See docs/custom_kinds.md.
+
+    Built-in: `windlass.registry.plugin`. Example: `examples/plugins/websites`.
+    """
 
 
 @hookspec
 def register_stores() -> Sequence[DriverRegistration]:
-    """Return `Store` builders by URL scheme (`sqlite`, `memory`, `zookeeper`). Runs in the API server.
+    """Return `Store` builders, each named after its URL scheme. Runs in the API server. See docs/stores_and_auth.md.
 
-    `build(config)` receives `{"url": str, "data_dir": str, ...}`. Implemented by `windlass.store.plugin`.
+    `build(config)` also receives `url`, `data_dir` and `workers`.
+
+    Built-in: `windlass.store.plugin` (`memory`, `sqlite`, `zookeeper`).
     """
 
 
 @hookspec
 def register_authenticators() -> Sequence[DriverRegistration]:
-    """Return `Authenticator` builders, consulted in call order. Runs in the API server. See `windlass.auth.plugin`.
+    """Return `Authenticator` builders. Runs in the API server. See docs/stores_and_auth.md.
 
-    `build(config)` receives `{"token_file": path or None, "pki_dir": str, "reader": ObjectReader, "clock": Clock}`.
+    They are called in order until one returns a user. `build(config)` also receives `token_file`, `pki_dir`, `clock`
+    and `reader`, an `ObjectReader`. It returns None if the authenticator is not configured.
+
+    Built-in: `windlass.auth.plugin`, `windlass_oidc.plugin`.
     """
 
 
 @hookspec
 def register_authorizers() -> Sequence[DriverRegistration]:
-    """Return `Authorizer` builders, consulted in call order. Runs in the API server. See `windlass.auth.plugin`."""
+    """Return `Authorizer` builders. Runs in the API server. See docs/stores_and_auth.md.
+
+    They are called in order until one has an opinion. If none has, the request is forbidden.
+
+    Built-in: `windlass.auth.plugin` (administrators, health checks, nodes, joining machines, RBAC).
+    """
 
 
 @hookspec
 def register_admission_plugins() -> Sequence[DriverRegistration]:
-    """Return `AdmissionPlugin` builders. Runs in the API server. See `windlass_admission.plugin`."""
+    """Return `AdmissionPlugin` builders. Runs in the API server.
+
+    Every plugin's `admit` (mutation) runs before any `validate`. Both are synchronous and get an `AdmissionRequest`.
+
+    Built-in: `windlass_admission.plugin`. Example: `examples/plugins/require-labels`.
+    """
 
 
 @hookspec
 def register_routes() -> Sequence[DriverRegistration]:
-    """Return HTTP routes. Runs in the API server. See `windlass.api.metrics` and docs/extending_the_api.md.
+    """Return HTTP routes. Runs in the API server. See docs/extending_the_api.md.
 
-    `build(config)` receives the plugin's section plus `{"metrics": CollectorRegistry, "resources": set, "clock": Clock}`.
-    It returns a mapping of URI templates to Falcon resources, or None.
+    `build(config)` returns a mapping of URI templates to Falcon resources, or None. It also receives:
+
+    - `metrics`: the `prometheus_client.CollectorRegistry` behind `/metrics`.
+    - `resources`: the `(group, version, plural)` of every served kind except custom resources, to keep labels finite.
+    - `clock`: the server's `Clock`.
+
+    Built-in: `windlass.api.metrics`. Example: `examples/plugins/one-file/pod_phases.py`.
     """
 
 
 @hookspec
 def register_middleware() -> Sequence[DriverRegistration]:
-    """Return HTTP middleware. Runs in the API server. See `windlass.api.metrics` and docs/extending_the_api.md.
+    """Return HTTP middleware. Runs in the API server. See docs/extending_the_api.md.
 
     `build(config)` receives the same as for `register_routes`. It returns a Falcon middleware component, or None.
+
+    Built-in: `windlass.api.metrics`. Example: `examples/plugins/one-file/log_writes.py`.
     """
 
 
 @hookspec
 def register_schedulers() -> Sequence[DriverRegistration]:
-    """Return schedulers. Runs in the manager, unless it has `--no-scheduler`. See `windlass_scheduler.framework.plugin`.
+    """Return schedulers. Runs in the manager, unless it has `--no-scheduler`.
 
-    `build(config)` receives the plugin's section plus `{"scheduler_plugins": [SchedulerPluginRegistration, ...]}`. It
-    returns a function that builds the scheduler from a `ControllerContext`, once per leadership term. Under
-    `windlass plugins check` it also receives `"report"`, a function to call with each mistake in its configuration.
+    `build(config)` also receives `scheduler_plugins`, the results of the next hook. It returns a function that takes a
+    `ControllerContext` and returns an object with `async run()`, once per leadership term. Under
+    `windlass plugins check` it also receives `report`, a function to call with each mistake in its configuration.
+
+    Built-in: `windlass_scheduler.framework.plugin`.
     """
 
 
 @hookspec
 def register_scheduler_plugins() -> Sequence[SchedulerPluginRegistration]:
-    """Return scheduler plugins. Runs in the manager. Implemented by `windlass_scheduler.plugin`."""
+    """Return a `SchedulerPluginRegistration` for each scheduler plugin. Runs in the manager.
+
+    A plugin implements one or more extension points of `windlass.plugin.interfaces.scheduler`, such as `FilterPlugin`
+    and `ScorePlugin`. It gets a `PodInfo` and `NodeColumns`. One that depends on objects other than nodes and pods gets
+    a client and informers in `start`, and names those objects in `events_to_register`.
+
+    Built-in: `windlass_scheduler.plugin`. Examples: `examples/plugins/cost-aware`, `carbon-aware` and `gang-scheduler`.
+    """
 
 
 @hookspec
 def register_controllers() -> Sequence[ControllerRegistration]:
-    """Return controllers. Runs in the manager. Implemented by `windlass_controllers.plugin`."""
+    """Return a `ControllerRegistration` for each controller. Runs in the manager. See docs/operators.md.
+
+    `build` takes a `ControllerContext` and returns an object with `async run()`. The manager runs it under leader
+    election, and restarts it with back-off if it raises.
+
+    Built-in: `windlass_controllers.plugin`. Example: `examples/plugins/websites`.
+    """
 
 
 @hookspec
 def register_metrics_sources() -> Sequence[DriverRegistration]:
-    """Return `MetricsSource` builders: metrics for autoscaling. Runs in the manager.
+    """Return `MetricsSource` builders: the metrics that a HorizontalPodAutoscaler may name. Runs in the manager.
 
-    `build(config)` receives the plugin's section plus `{"client": Client, "clock": Clock}`. See `windlass_controllers.plugin`.
+    Sources are queried in order until one has the metric. `build(config)` also receives `client` and `clock`.
+
+    Built-in: `windlass_controllers.plugin` (what pods expose to Prometheus). Example: `examples/plugins/queue-length`.
     """
 
 
 @hookspec
 def register_runtimes() -> Sequence[DriverRegistration]:
-    """Return `RuntimeDriver` builders. Runs in the host agent. See `windlass_runtime.docker.plugin`.
+    """Return `RuntimeDriver` builders, with the operations of CRI. Runs in the host agent, which uses one.
 
-    `build(config)` receives the plugin's section plus `{"state_dir": str, "node_name": str}`.
+    `build(config)` also receives `node_name` and `state_dir`. A runtime may also implement `CpuWeighting`.
+
+    Built-in: `windlass_runtime.{docker,process,hollow}.plugin`. Example: `examples/plugins/chroot-runtime`.
     """
 
 
 @hookspec
 def register_network_drivers() -> Sequence[DriverRegistration]:
-    """Return `NetworkDriver` builders. Runs in the host agent. See `windlass_network.bridge.plugin`."""
+    """Return `NetworkDriver` builders, with the operations of CNI. Runs in the host agent, which uses one.
+
+    A driver may also implement:
+
+    - `PodAttaching`, to get the pod's name, namespace, annotations and host ports.
+    - `PeerRouting`, to route to the pods of other nodes.
+    - `NodeAddressing`, to choose where the node's DNS is served.
+    - `DamageWatching`, to be checked at once when another program changes its rules. So may proxy and policy drivers.
+    - `HostChecking`, to let `windlass up` and `join` stop early and name what to install.
+
+    A joining machine inherits the plugin's section. A field with `metadata={"on_join": function}` is sent as
+    `function(value)`, such as a file's content instead of its path, or not at all if that is None.
+
+    Built-in: `windlass_network.{bridge,cni}.plugin`. Example: `examples/plugins/macvlan-network`.
+    """
 
 
 @hookspec
 def register_service_proxies() -> Sequence[DriverRegistration]:
-    """Return `ProxyDriver` builders. Runs in the host agent. See `windlass_network.nftables.plugin`."""
+    """Return `ProxyDriver` builders, which forward Service addresses and host ports. Runs in the host agent.
+
+    With `AddressAnnouncing`, a driver also announces load balancer addresses on the node's link.
+
+    Built-in: `windlass_network.{nftables,userspace}.plugin`.
+    """
 
 
 @hookspec
 def register_policy_drivers() -> Sequence[DriverRegistration]:
-    """Return `PolicyDriver` builders. Runs in the host agent. See `windlass_network.policy.plugin`.
+    """Return `PolicyDriver` builders, which enforce NetworkPolicies. Runs in the host agent.
 
-    `build(config)` receives the plugin's section plus `{"node_name": str}`.
+    A driver gets addresses and ports; selectors are already resolved. `build(config)` also receives `node_name`.
+
+    Built-in: `windlass_network.policy.plugin`.
     """
 
 
 @hookspec
 def register_volume_drivers() -> Sequence[DriverRegistration]:
-    """Return `NodeVolumeDriver` builders. Runs in the host agent. See `windlass_storage.plugin`.
+    """Return `NodeVolumeDriver` builders, with the node operations of CSI. Runs in the host agent.
 
-    `build(config)` receives the plugin's section plus `{"node_name": str, "state_dir": str}`.
+    A driver serves inline volumes by the key of their entry in the pod, and persistent volumes by the key of their
+    source (`local`, `nfs`) or by CSI driver name. `build(config)` also receives `node_name` and `state_dir`. A driver
+    may also implement `VolumeProvisioner`, `VolumeExpander`, `NodeVolumeExpander`, `VolumeSnapshotter` and
+    `VolumeLimiter`.
+
+    Built-in: `windlass_storage.plugin`. Examples: `examples/plugins/shared-folder` and `sqlite-volumes`.
     """
 
 
 @hookspec
 def register_dns_drivers() -> Sequence[DriverRegistration]:
-    """Return `DnsDriver` builders. Runs in the host agent, which uses the first. See `windlass_hostagent.plugin`.
+    """Return `DnsDriver` builders. Runs in the host agent, which uses the first. See docs/node_plugins.md.
 
-    `build(config)` receives the plugin's section plus `{"node_name": str, "state_dir": str}`.
+    `build(config)` also receives `node_name` and `state_dir`.
+
+    Built-in: `windlass_hostagent.plugin` (`builtin`).
     """
 
 
 @hookspec
 def register_device_drivers() -> Sequence[DriverRegistration]:
-    """Return `DeviceDriver` builders. Runs in the host agent. See `windlass_hostagent.plugin`.
+    """Return `DeviceDriver` builders. Runs in the host agent. See docs/node_plugins.md.
 
-    `build(config)` receives the plugin's section plus `{"node_name": str, "state_dir": str}`. It may return None.
+    `build(config)` also receives `node_name` and `state_dir`. It returns None if the node has no such devices.
+
+    Built-in: `windlass_hostagent.plugin` (`files`).
     """
 
 
 @hookspec
 def register_container_listeners() -> Sequence[DriverRegistration]:
-    """Return `ContainerListener` builders. Runs in the host agent. See `examples/plugins/one-file/container_log.py`.
+    """Return `ContainerListener` builders. Runs in the host agent. See docs/node_plugins.md.
 
-    `build(config)` receives the plugin's section plus `{"node_name": str, "state_dir": str}`. It may return None.
+    `build(config)` also receives `node_name` and `state_dir`. It may return None.
+
+    Example: `examples/plugins/one-file/container_log.py`.
     """
 
 
 @hookspec
 def register_commands() -> "Sequence[click.Command]":
-    """Return click commands that `windlass` shows beside its own. See `windlass_hostagent.plugin`."""
+    """Return click commands for `windlass`. See docs/plugins.md for their options and for names that are taken.
+
+    Built-in: `windlass_cluster.plugin`, `windlass_hostagent.plugin`.
+    """
 
 
 @hookspec
 def register_config_schema() -> "Mapping[str, Any]":
-    """Return `{"section": name, "schema": marshmallow Schema class}` for the plugin's own configuration section."""
+    """Return `{"section": NAME, "schema": SchemaClass}`. Runs in every process.
+
+    That marshmallow schema validates `[plugins.config.NAME]`. An unknown key is an error that names the plugin.
+
+    Example: `examples/plugins/require-labels`.
+    """
 
 
 @hookspec
 def on_startup(process: str, client: "Client | None" = None, config: Mapping[str, Any] | None = None) -> None:
     """Notify that a process (`apiserver`, `manager`, `hostagent`) has started.
 
-    `client` has the process's permissions and belongs to its event loop. `config` is the plugin's section. An
-    implementation that is `async def` runs as a task in that loop, until it returns or the process stops.
+    `config` is the plugin's section. `client` has the process's permissions: an administrator's, or a node's in the
+    agent. To use it, write the hook as `async def`. It then runs as a task until it returns or the process stops:
+
+        @hookimpl
+        async def on_startup(process, client, config):
+            if process == "manager":
+                await client.apply(CONFIGMAPS, DEFAULTS, field_manager="defaults")
+
+    The task also runs in standby managers, and is not restarted. If it raises, the plugin becomes `failed`. Work that
+    needs retries or a single leader belongs in a controller.
+
+    Example: `examples/plugins/require-labels`.
     """
 
 
 @hookspec
 def on_shutdown(process: str) -> None:
-    """Notify that a process is about to exit."""
+    """Notify that a process is about to exit.
+
+    Example: `examples/plugins/require-labels`.
+    """

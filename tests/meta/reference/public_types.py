@@ -3,12 +3,16 @@
 import ast
 import re
 import textwrap
+from collections import Counter, defaultdict
 from functools import cache
-from pathlib import Path
 
+from tests.meta.public_surface import INTERNAL
+from tests.meta.reference import usage
 from tests.meta.reference.markdown import anchor, code, prose, table
+from windlass.plugin.introspection import SPECS
 
-ROOT = Path(__file__).parents[3]
+ROOT = usage.ROOT
+DASHBOARD = "windlass_dashboard"
 MODULES = (
     "plugin.interfaces.* client client.manifests client.rollout apis.resources kinds objects objects.* errors clock "
     "logs aio commands operators plugin.reports admission.policy "
@@ -28,11 +32,12 @@ def modules():
             yield from sorted(pattern[:-1] + path.stem for path in files)
         else:
             yield pattern
+    yield DASHBOARD
 
 
 @cache
 def parse(module):
-    path = ROOT / "core" / module.replace(".", "/")
+    path = ROOT / ("plugins/dashboard" if module.startswith(DASHBOARD) else "core") / module.replace(".", "/")
     source = (path / "__init__.py" if path.is_dir() else path.with_suffix(".py")).read_text(encoding="utf-8")
     return ast.parse(source), source.split("\n")
 
@@ -58,6 +63,10 @@ def imports(module):
 
 
 def exported(module):
+    return [name for name in _exported(module) if (module, name) not in INTERNAL]
+
+
+def _exported(module):
     own = definitions(parse(module)[0])
     if "__all__" in own:
         return ast.literal_eval(own["__all__"][0].value)
@@ -105,39 +114,84 @@ def title(module, name):
     return f"`{module.rpartition('.')[2]}.{name}`"
 
 
-def describe_module(module, homes):
-    yield from (f"## `{module}`", prose(ast.get_docstring(parse(module)[0])))
-    constants, sections, links = [], [], []
-    for name in exported(module):
-        source, original = origin(module, name)
-        node, text = definitions(parse(source)[0])[original]
-        home = homes[source, original]
-        is_constant = not hasattr(node, "body") and not text
-        if home != module:
-            links.append(f"[`{name}`](#{anchor(home if is_constant else title(home, name))})")
-        elif is_constant:
-            constants.append(declaration(source, node).replace(original, name, 1))
-        elif isinstance(node, ast.ClassDef):
-            sections += [f"### {title(module, name)}", *describe_class(source, node)]
-        else:
-            signature = declaration(source, node).replace(f"def {original}(", f"def {name}(")
-            sections += [f"### {title(module, name)}", code(signature, "python"), prose(text)]
-    yield textwrap.fill("Re-exports " + ", ".join(links) + ".", 120, break_long_words=False) if links else ""
-    yield code("\n".join(constants), "python") if constants else ""
-    if module in SHOWN_BASES:
-        source, name = origin(*SHOWN_BASES[module])
-        yield f"### The base class `{name}`"
-        yield "This class is not public, but its subclasses below accept its keyword arguments."
-        yield from describe_class(source, definitions(parse(source)[0])[name][0])
-    yield from sections
+@cache
+def homes():
+    """Return the (module, name) under which each definition is listed: its own module if that is public."""
+    public, found = list(modules()), {}
+    for module in (*public, "windlass"):
+        for name in exported(module):
+            source, original = origin(module, name)
+            found.setdefault((source, original), (source, original) if source in public else (module, name))
+    return found
+
+
+@cache
+def classes():
+    """Return the title of each public class whose name is unique."""
+    found = [(name, title(module, name)) for module, name in homes().values() if re.fullmatch(r"([A-Z][a-z]+)+", name)]
+    counts = Counter(name for name, _ in found)
+    return {name: heading for name, heading in found if counts[name] == 1}
+
+
+@cache
+def api():
+    """Return (where, excerpt) for each definition that a guide, a hook, an example or a template uses."""
+    hooks = {classes().get(name) for spec in SPECS.values() for name in re.findall(r"`(\w+)`", spec.__doc__)}
+    uses = defaultdict(list)
+    for (module, name), found in usage.examples().items():
+        if module.partition(".")[0] in ("windlass", DASHBOARD):
+            uses[origin(module, name)] += found
+    for key, home in homes().items():
+        if guide := usage.linked_anchors().get(anchor(title(*home))):
+            uses[key].append((guide, ""))
+        if title(*home) in hooks:
+            uses[key].append(("[plugin_hooks.md](plugin_hooks.md)", ""))
+    return {key: next((use for use in uses[key] if use[1]), uses[key][0]) for key in homes() if uses[key]}
+
+
+def definition(source, original):
+    return definitions(parse(source)[0])[original]
+
+
+def describe_name(key):
+    (source, original), (module, name) = key, homes()[key]
+    node, text = definition(source, original)
+    yield f"### {title(module, name)}"
+    if module != "windlass" and name in exported("windlass") and origin("windlass", name) == key:
+        yield "Also exported by `windlass`."
+    if isinstance(node, ast.ClassDef):
+        yield from describe_class(source, node)
+    else:
+        yield from (code(declaration(source, node).replace(original, name, 1), "python"), prose(text))
+    where, excerpt = api()[key]
+    yield from (f"Example, from {where}:", code(excerpt, "python")) if excerpt else (f"Used in {where}.",)
+
+
+def by_module(keys):
+    """Yield each public module that is the home of some of these definitions, with them."""
+    for module in ("windlass", *modules()):
+        if own := [key for key in keys if homes()[key][0] == module]:
+            yield module, own
 
 
 def render():
-    """Describe each name once: in the public module that defines it, or else in the first one that exports it."""
-    public = list(modules())
-    homes = {}
-    for module in (*public, "windlass"):
-        for source, original in (origin(module, name) for name in exported(module)):
-            homes.setdefault((source, original), source if source in public else module)
-    for module in ("windlass", *public):
-        yield from describe_module(module, homes)
+    """Describe the plugin API in full."""
+    for module, keys in by_module(api()):
+        yield from (f"## `{module}`", prose(ast.get_docstring(parse(module)[0])))
+        if module in SHOWN_BASES:
+            source, name = origin(*SHOWN_BASES[module])
+            yield f"### The base class `{name}`"
+            yield "This class is not public, but its subclasses below accept its keyword arguments."
+            yield from describe_class(source, definition(source, name)[0])
+        for key in keys:
+            yield from describe_name(key)
+
+
+def render_supporting():
+    """List the other public names, each with the first sentence of its docstring."""
+    for module, keys in by_module([key for key in homes() if key not in api()]):
+        texts = {f"`{homes()[key][1]}`": definition(*key)[1] for key in keys}
+        rows = [(name, re.split(r"(?<=\.)\s", text)[0]) for name, text in texts.items() if text]
+        yield f"## `{module}`"
+        yield table(("Name", "Purpose"), rows) if rows else ""
+        yield textwrap.fill(", ".join(name for name, text in texts.items() if not text), 120)

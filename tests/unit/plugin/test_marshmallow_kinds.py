@@ -1,7 +1,9 @@
 """Ordinary marshmallow fields, validators and hooks work in a plugin's kind."""
 
+import re
 from contextlib import asynccontextmanager
 from importlib import metadata
+from pathlib import Path
 
 import marshmallow
 import orjson
@@ -25,6 +27,7 @@ from windlass.store.memory import MemoryStore
 from windlass.testing.cluster.parts import chosen_plugins
 
 POOLS, NOTES = (Resource("example.org", "v1", plural, namespaced=False) for plural in ("pools", "notes"))
+PAGE = Path(__file__).parents[3] / "docs/custom_kinds.md"
 PLUGIN = """
 import dataclasses, enum
 import marshmallow
@@ -232,6 +235,15 @@ async def test_a_plain_schema_is_a_kind_and_all_fields_are_published(served):
     hours = {"type": "integer", "minimum": 1, "maximum": 24, "default": 1, "description": ""}
     assert schemas["plug_pools.Window"]["properties"]["hours"] == hours
     assert set(schemas["org.example.v1.Note"]["properties"]) == {"apiVersion", "kind", "metadata", "reply_to"}
+
+
+def test_the_documented_kind():
+    module = {}
+    exec(re.search(r"```python\n(.*?)```", PAGE.read_text(), re.DOTALL)[1], module)
+    (kind,) = module["register_kinds"]()
+    assert (kind.resource, kind.kind, kind.singular) == (module["POOLS"], "Pool", "pool")
+    errors = decode(translate(kind.schema, ApiObject).schema, {"spec": {"maxSize": 0}}).errors
+    assert [error.field for error in errors] == ["spec.minSize"]
 
 
 class CommaSeparated(fields.Field):

@@ -49,7 +49,7 @@ class Window(Schema):
 
 class Tree(Schema):
     size = fields.Integer()
-    children = fields.Nested(lambda: Tree(), many=True)
+    children = fields.Nested("plug_pools.Tree", many=True, validate=validate.Length(max=1))
 
 class PoolSpec(ObjectSchema):
     min_size = Int("", default=0)
@@ -129,6 +129,7 @@ INVALID = [
     ({"window": {"hours": 2}}, "spec.window.starts_at", "Required value"),
     ({"window": {"starts_at": "1999-01-01T00:00:00Z"}}, "spec.window.starts_at", "is too early"),
     ({"tree": {"children": [{"children": [{"size": "x"}]}]}}, "spec.tree.children[0].children[0].size", "integer"),
+    ({"tree": {"children": [{"children": [{}, {}]}]}}, "spec.tree.children[0].children", "Longer than"),
     ({"note": "bug"}, "spec", "PoolSpec.ordered raised KeyError"),
 ]
 

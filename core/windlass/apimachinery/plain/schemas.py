@@ -3,6 +3,7 @@
 import copy
 import zlib
 from collections.abc import Callable, Hashable, Iterator, Mapping
+from functools import lru_cache
 from typing import Any, NamedTuple
 
 import marshmallow
@@ -25,6 +26,7 @@ class Translation(NamedTuple):
     mistakes: list[str]
 
 
+@lru_cache(maxsize=1024)  # the kinds are registered again whenever the plugins are listed
 def translate(schema: type[marshmallow.Schema], envelope: type[ObjectSchema]) -> Translation:
     """Translate a kind's schema. One that is no `ObjectSchema` gets the fields of `envelope`, such as `metadata`."""
     translator = _Translator()

@@ -19,6 +19,11 @@ Declaration = type[ObjectSchema] | ApiField
 class TranslatedSchema(ObjectSchema):
     """The declarations of a schema that uses marshmallow. `origin` is that schema, and has the hooks."""
 
+    class Meta(ObjectSchema.Meta):
+        """It has the name of `origin`, which `fields.Nested("NAME")` must still find."""
+
+        register = False
+
     origin: ClassVar[marshmallow.Schema]
     has_hooks: ClassVar[bool] = False
     has_pre_load: ClassVar[bool] = False

@@ -3,8 +3,6 @@
 from collections.abc import Iterator, Mapping
 from typing import Any
 
-import marshmallow
-
 from windlass.errors import ConfigError
 
 ISOLATE = "isolate"
@@ -28,6 +26,8 @@ def validate_section(
         if wrong:
             raise ConfigError(f"[plugins.config.{section}] {wrong[0]} (plugin {plugin})")
         return {}
+    import marshmallow  # noqa: PLC0415 - slow, and most commands read no section
+
     schema = declared["schema"](unknown=marshmallow.RAISE)
     try:
         loaded = dict(schema.load(values))
@@ -43,7 +43,7 @@ def _errors(messages: Any, path: tuple[str, ...] = ()) -> Iterator[str]:
     """Yield each of marshmallow's nested messages with the path of its key."""
     if isinstance(messages, Mapping):
         for key in sorted(messages, key=str):
-            yield from _errors(messages[key], path if key == marshmallow.exceptions.SCHEMA else (*path, str(key)))
+            yield from _errors(messages[key], path if key == "_schema" else (*path, str(key)))
     elif isinstance(messages, list):
         for message in messages:
             yield from _errors(message, path)

@@ -145,7 +145,7 @@ class Extensions:
         try:
             await self._call(plugin, name, partial(method, *arguments), self._plugins.config.deadline_seconds)
         except PluginCallError:
-            # By `process_response` a write is committed, and an error response would tell the client otherwise.
+            # By `process_response` a write is committed, and an error response would hide that from the client.
             if name not in ("process_response", "process_shutdown"):
                 raise
 

@@ -81,7 +81,7 @@ class Definitions:
             name = self.add(kind.schema, kind)
             self.found[name].setdefault("x-kubernetes-group-version-kind", []).append(gvk(kind))
             if kind.schema.__doc__:
-                # Only kinds: kubectl explain prints a type's description below that of the field which holds it.
+                # Only kinds: kubectl explain prints a type's description below that of the field that has it.
                 self.found[name]["description"] = " ".join(kind.schema.__doc__.split())
             self.found[f"{name}List"] = self._list_definition(kind, name)
 
@@ -136,20 +136,22 @@ class Definitions:
     def _property(self, field: ApiField) -> Json:
         if isinstance(field, Structured):
             return published(field.structure.schema, v3=self._flavor is Flavor.V3)
-        made = self._value(field)
-        made = (
-            self._described(made, field.description) if "$ref" in made else {**made, "description": field.description}
+        result = self._value(field)
+        result = (
+            self._described(result, field.description)
+            if "$ref" in result
+            else {**result, "description": field.description}
         )
         if field.default_value is not None:
-            made["default"] = field.default_value
+            result["default"] = field.default_value
         strategy = getattr(field, "patch_strategy", "")
         if strategy:
-            made["x-kubernetes-patch-strategy"] = strategy
+            result["x-kubernetes-patch-strategy"] = strategy
         if isinstance(field, ListOf):
-            made.update(_list_extensions(field))
+            result.update(_list_extensions(field))
         if isinstance(field, MapOf | Nested) and field.map_type:
-            made["x-kubernetes-map-type"] = field.map_type
-        return made
+            result["x-kubernetes-map-type"] = field.map_type
+        return result
 
     def _value(self, field: ApiField) -> Json:
         """Return what a field's values look like, without the field's own description."""
@@ -166,7 +168,7 @@ class Definitions:
         if isinstance(field, Nested):
             return self.reference(self.add(field.nested_schema))
         if isinstance(field, ListOf):
-            return _bounded(
+            return _with_limits(
                 {"type": "array", "items": self._item(field.item)},
                 minItems=field.min_items or None,
                 maxItems=field.max_items,
@@ -180,38 +182,38 @@ class Definitions:
     def _item(self, item: "type[ObjectSchema] | ApiField") -> Json:
         if isinstance(item, type):
             return self.reference(self.add(item))
-        made = self._value(item)
-        return {**made, "default": ""} if made == {"type": "string"} and item.origin is None else made
+        result = self._value(item)
+        return {**result, "default": ""} if result == {"type": "string"} and item.origin is None else result
 
 
 def _scalar(field: ApiField) -> Json:
     if isinstance(field, Either):
         return {}
-    made: Json = {"type": field.openapi_type}
+    result: Json = {"type": field.openapi_type}
     if field.openapi_format:
-        made["format"] = field.openapi_format
+        result["format"] = field.openapi_format
     if isinstance(field, AnyValue):
-        return made
+        return result
     if isinstance(field, Int):
-        made["format"] = f"int{field.bits}"
-        return _bounded(made, minimum=field.minimum, maximum=field.maximum)
+        result["format"] = f"int{field.bits}"
+        return _with_limits(result, minimum=field.minimum, maximum=field.maximum)
     if isinstance(field, Str):
         pattern = f"^(?:{field.pattern.pattern})$" if field.pattern else None
         enum = list(field.enum) if field.enum else None
-        return _bounded(
-            made, enum=enum, pattern=pattern, minLength=field.min_length or None, maxLength=field.max_length
+        return _with_limits(
+            result, enum=enum, pattern=pattern, minLength=field.min_length or None, maxLength=field.max_length
         )
-    return made
+    return result
 
 
-def _bounded(made: Json, **bounds: Any) -> Json:
-    return made | {key: value for key, value in bounds.items() if value is not None}
+def _with_limits(result: Json, **limits: Any) -> Json:
+    return result | {key: value for key, value in limits.items() if value is not None}
 
 
 def _list_extensions(field: ListOf) -> Mapping[str, Any]:
-    made: Json = {"x-kubernetes-list-type": field.list_type}
+    result: Json = {"x-kubernetes-list-type": field.list_type}
     if field.patch_merge_key:
-        made["x-kubernetes-patch-merge-key"] = field.patch_merge_key
+        result["x-kubernetes-patch-merge-key"] = field.patch_merge_key
     if field.list_map_keys:
-        made["x-kubernetes-list-map-keys"] = list(field.list_map_keys)
-    return made
+        result["x-kubernetes-list-map-keys"] = list(field.list_map_keys)
+    return result

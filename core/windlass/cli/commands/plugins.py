@@ -258,7 +258,7 @@ def install(requirements: Sequence[str]) -> None:
 def uninstall(data_dir: DataDir, config_path: Path | None, kubeconfig: Path | None, name: str, *, force: bool) -> None:
     """Uninstall the package of a plugin, with all of its plugins.
 
-    Refuses while objects of the plugins' kinds exist, a node on this machine uses one of their drivers, or the
+    Fails while objects of the plugins' kinds exist, a node on this machine uses one of their drivers, or the
     configuration refers to them. Remaining objects return after a reinstall, unless their namespace is deleted.
     """
     manager = _loaded(recall_plugins(data_dir, config_path))

@@ -1,7 +1,7 @@
 """Keep objects usable that a plugin's strategy cannot handle, because they were stored under an earlier schema.
 
 A strategy may rely on its schema: `obj["spec"]["host"]` is correct if `host` is required. When a method raises for an
-object that does not satisfy the schema, the default `Strategy` answers instead. Metadata and status can then still
+object that does not satisfy the schema, the default `Strategy` is used instead. Metadata and status can then still
 change. Any other change is rejected until it repairs the object, because it could not be validated.
 """
 

@@ -29,7 +29,7 @@ SETTLE_SECONDS = 3.0
 
 
 class AcmeController:
-    """Three loops: one orders certificates, one reports mistakes in Ingresses, and one deletes old histories."""
+    """Three loops: one orders certificates, one reports errors in Ingresses, and one deletes old histories."""
 
     def __init__(self, context: ControllerContext) -> None:
         self._client, self._recorder, self._clock = context.client, context.recorder, context.clock
@@ -54,7 +54,7 @@ class AcmeController:
         self._expiry.feed(self._histories, own_key)
 
     async def run(self) -> None:
-        """Work until cancelled."""
+        """Run the loops until cancelled."""
         async with asyncio.TaskGroup() as group:
             group.create_task(self._orders.run(self._reconcile))
             group.create_task(self._checks.run(self._check))

@@ -1,4 +1,4 @@
-"""What runs while no certificate authority is configured."""
+"""The controller that runs while no certificate authority is configured."""
 
 from windlass.apis.resources import INGRESSES
 from windlass.client import KeyedLoop, own_key, split_key
@@ -22,7 +22,7 @@ class Unconfigured:
         self._loop.feed(self._ingresses, own_key)
 
     async def run(self) -> None:
-        """Work until cancelled."""
+        """Warn until cancelled."""
         await self._loop.run(self._warn)
 
     async def _warn(self, key: str) -> float | None:

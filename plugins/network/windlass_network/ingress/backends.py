@@ -1,4 +1,4 @@
-"""From an Ingress backend to addresses: straight to the endpoints, not through the Service's own address. Pure."""
+"""Resolves an Ingress backend to its endpoints' addresses, bypassing the cluster IP. Pure."""
 
 import re
 from collections.abc import Iterable, Iterator, Sequence
@@ -41,7 +41,7 @@ class Backends:
         return self._add(f"url_{host}_{port}", addresses, protocol, "")
 
     def like(self, backend: Backend, other: Backend | None) -> Backend:
-        """Return a backend that is used in the same way as another."""
+        """Return the backend with the protocol and the affinity of `other`."""
         if other is None:
             return backend
         name = backend.upstream.partition("~")[0]
@@ -67,7 +67,7 @@ class Backends:
         return sorted(found)
 
     def _of_service(self, ingress: ObjView, key: str, wanted: str | int, via: Sequence[str] = ()) -> Endpoints:
-        """`via` lists the ExternalName Services that led here."""
+        """Return a Service's endpoints. `via` lists the ExternalName Services that led here, to detect cycles."""
         service = self._cluster.services.get(key)
         if service is None or key in via:
             self._warn(ingress, "ServiceNotFound", f"service {key} {'names itself' if service else 'does not exist'}")

@@ -1,4 +1,4 @@
-"""TLS Secrets, checked before nginx sees them: a certificate that does not fit its key would stop every site."""
+"""Validates TLS Secrets before nginx loads them: one mismatched certificate and key would stop every site."""
 
 import base64
 import binascii
@@ -16,7 +16,7 @@ from windlass_network.ingress.model import Certificate
 
 
 def read_certificate(secret: ObjView) -> Certificate:
-    """Return a Secret's certificate and key. Raises ValueError saying what is wrong; the key is never in it."""
+    """Return a Secret's certificate and key. Raises ValueError, whose message never contains the key."""
     data = secret.get("data") or {}
     try:
         return _read(data.get("tls.crt") or "", data.get("tls.key") or "")

@@ -84,9 +84,9 @@ class IngressController:
             await self._keep_planning()
 
     async def _ensure_class(self) -> None:
-        """Make our IngressClass when there is none of that name; an existing one stays as it is.
+        """Create the IngressClass unless one of that name exists.
 
-        It is the default where no other is, so that an Ingress which names no class is served too.
+        It becomes the default class if there is none, so that Ingresses without a class are served too.
         """
         if not self._class_name or self._classes.get("", self._class_name):
             return

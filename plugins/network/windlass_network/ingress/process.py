@@ -1,4 +1,4 @@
-"""The life of one nginx, which does not depend on its controller's.
+"""Starts, adopts, reloads and stops one nginx, whose lifetime is independent of its controller's.
 
 nginx runs in a session of its own, so it keeps serving while the controller restarts, and the next controller adopts it.
 Its processes are recognized by their working directory. A pid file would miss the workers of a master that was killed.

@@ -1,7 +1,7 @@
 """Find the certificates and Ingresses for which nginx rejects a configuration, so that the others can be served.
 
 Only nginx knows whether its PCRE compiles an expression and whether its OpenSSL accepts a key. Finding out takes
-several runs of `nginx -t`, so each verdict is kept until its subject changes.
+several runs of `nginx -t`, so each result is cached until its subject changes.
 """
 
 from collections import defaultdict
@@ -20,7 +20,7 @@ T = TypeVar("T")
 Test = Callable[[IngressPlan], Awaitable[str]]
 """Returns nginx's error for a plan, or ''."""
 Version = tuple[str, str, frozenset[Location]]
-"""What a verdict on an Ingress depends on: its key, its content, and its locations, which other Ingresses influence."""
+"""The cache key for an Ingress: its key, its content, and its locations, which other Ingresses influence."""
 
 
 class Rejections:

@@ -57,7 +57,7 @@ class StatusPublisher:
         """By resource version of a Lease: the own renewals since it was first seen."""
 
     async def run(self) -> None:
-        """Work until cancelled. The address stays published, for a controller that restarts."""
+        """Publish the address until cancelled. It stays published afterwards, so that a restart does not remove it."""
         await first(
             self._leases.run(), self._ingresses.run(), self._classes.run(), self._keep_lease(), self._keep_status()
         )

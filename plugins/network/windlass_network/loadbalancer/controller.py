@@ -1,9 +1,9 @@
-"""Gives Services of type LoadBalancer addresses from the configured pools, and each of them a node that announces it.
+"""Assigns addresses from the configured pools to LoadBalancer Services, and a node to announce each.
 
-Without pools a Service gets the Nodes' own addresses instead, which nobody has to announce.
+Without pools, a Service gets the Nodes' own addresses, which need no announcement.
 
-What is taken is read from the Services' own status, so that another leader goes on where this one stopped. The node's
-agent does the announcing (`windlass.plugin.interfaces.proxy.AddressAnnouncing`), from an annotation.
+Allocations are read from the Services' status, so a new leader continues where the previous one stopped. An annotation
+names the node whose agent announces the address (`windlass.plugin.interfaces.proxy.AddressAnnouncing`).
 """
 
 from collections.abc import Mapping, Sequence
@@ -55,7 +55,7 @@ def _service_of(piece: Mapping[str, Any]) -> list[str]:
 
 
 class LoadBalancerController:
-    """One key is one Service; one worker, so that no address is given out twice."""
+    """A key is one Service. There is a single worker, so that no address is allocated twice."""
 
     def __init__(self, context: ControllerContext) -> None:
         self._client, self._recorder, self._clock = context.client, context.recorder, context.clock
@@ -72,11 +72,11 @@ class LoadBalancerController:
         self._nodes.add_index("balancer-node-ip", node_ips)
         self._services.add_index("balancer-sharing", lambda service: [key] if (key := sharing_key(service)) else [])
         self._given: dict[str, dict[str, Obj]] = {}
-        """The holders of each address, as they were when they got it. The informer may not show that yet."""
+        """The Services that each address was allocated to, as of that moment. The informer may not show that yet."""
         self._queue = WorkQueue(context.clock)
 
     async def run(self) -> None:
-        """Work until cancelled."""
+        """Reconcile until cancelled."""
         for informer in (self._services, self._slices, self._nodes):
             await informer.wait_synced()
         stops = [
@@ -120,7 +120,7 @@ class LoadBalancerController:
                 self._queue.add(key)
 
     def _on_node(self, _event_type: str, old: Obj | None, new: Obj | None) -> None:
-        """Look at all of them when a node comes, goes, or can announce no more, or again."""
+        """Enqueue all Services when a node is added or deleted, or its eligibility or addresses change."""
         if old is None or new is None or _usability(old) != _usability(new):
             self._wake_the_waiting(everyone=True)
 
@@ -146,7 +146,7 @@ class LoadBalancerController:
                 self._queue.add(key_of(other))
 
     async def reconcile(self, key: str) -> float | None:
-        """Bring one Service's addresses and its announcing node to what they should be."""
+        """Reconcile one Service's addresses and its announcing node."""
         service = self._services.get(*key.split("/"))
         if service is None or service["metadata"].get("deletionTimestamp"):
             return None
@@ -250,7 +250,7 @@ class LoadBalancerController:
         return reserved
 
     def _why_taken(self, service: Obj, ip: str) -> str:
-        """Return who keeps a Service from using an address, or ''."""
+        """Return what prevents a Service from using an address, or ''."""
         if self._nodes.by_index("balancer-node-ip", ip):
             return "by a Node"
         for key, holder in self._holders(ip).items():

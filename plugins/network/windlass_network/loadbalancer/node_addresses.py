@@ -26,7 +26,7 @@ def internal_ips(node: ObjView) -> list[str]:
 
 
 def check_ports(service: ObjView, balancers: Iterable[ObjView], reserved: Mapping[str, str]) -> None:
-    """Raise Refusal unless a Service gets all its ports. `reserved` maps ports to who has them.
+    """Raise AllocationError unless all of a Service's ports are free. `reserved` maps ports to their users.
 
     Of the `balancers` that want a port, one that already has an address keeps it; otherwise the oldest gets it.
     """
@@ -51,7 +51,7 @@ def _priority(service: ObjView) -> tuple[bool, str, str]:
 
 
 def choose_node_addresses(service: ObjView, nodes: Sequence[ObjView]) -> list[str]:
-    """Return the addresses of the `nodes` that can serve a Service. Raises Refusal if there is none."""
+    """Return the addresses of the `nodes` that can serve a Service. Raises AllocationError if there is none."""
     spec = service["spec"]
     families = spec.get("ipFamilies") or ("IPv4",)
     found = [ip for node in nodes for ip in internal_ips(node) if ("IPv6" if ":" in ip else "IPv4") in families]

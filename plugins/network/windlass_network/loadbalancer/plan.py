@@ -1,4 +1,4 @@
-"""Which address a Service gets from the pools, and which node announces it. Pure."""
+"""Chooses a Service's addresses from the pools, and the node that announces them. Pure."""
 
 import hashlib
 import ipaddress
@@ -23,12 +23,12 @@ class Pool(NamedTuple):
     last: int
 
 
-class Refusal(Exception):  # noqa: N818 - not an error: an answer for the Service's owner
-    """Why a Service gets no address."""
+class Refusal(Exception):  # noqa: N818
+    """A Service cannot get an address. The message is shown to its owner."""
 
 
 def parse_pool(text: str) -> Pool:
-    """Read `10.0.0.0/28` or `10.0.0.10-10.0.0.20`. Raises ValueError with what is wrong."""
+    """Parse `10.0.0.0/28` or `10.0.0.10-10.0.0.20`. Raises ValueError."""
     if "-" in text:
         first, last = (ipaddress.ip_address(part.strip()) for part in text.split("-", 1))
     else:
@@ -42,7 +42,7 @@ def parse_pool(text: str) -> Pool:
 
 
 def is_ours(service: ObjView, own_class: str) -> bool:
-    """Whether a Service wants a balancer and leaves it to us."""
+    """Return whether a Service has type LoadBalancer and this controller's class, or no class."""
     spec = service["spec"]
     return spec.get("type") == "LoadBalancer" and (spec.get("loadBalancerClass") or own_class) == own_class
 
@@ -63,7 +63,7 @@ def node_ips(node: ObjView) -> list[str]:
 def choose_addresses(
     service: ObjView, pools: Sequence[Pool], why_taken: Callable[[str], str], shared: Sequence[str] = ()
 ) -> list[str]:
-    """Return one address for each family of a Service that has a pool. Raises Refusal.
+    """Return one address for each family of a Service that has a pool. Raises AllocationError.
 
     The preference is: a requested address, the present one, one of `shared`, the lowest free one. `why_taken` returns ''
     for an address that the Service may use.
@@ -114,7 +114,7 @@ def _first_free(pools: Iterable[Pool], why_taken: Callable[[str], str]) -> str:
 
 
 def candidates(service: ObjView, nodes: Iterable[ObjView], slices: Iterable[ObjView]) -> list[str]:
-    """Return the nodes that can announce a Service: ready, not excluded, and with an endpoint where only those count."""
+    """Return the nodes that can announce a Service: ready, not excluded, and with an endpoint if its policy is Local."""
     able = {node["metadata"]["name"] for node in nodes if _can_announce(node)}
     if service["spec"].get("externalTrafficPolicy") == "Local":
         able &= {
@@ -133,9 +133,9 @@ def _can_announce(node: ObjView) -> bool:
 
 
 def elect(service: ObjView, able: Sequence[str]) -> str:
-    """Return the node that announces a Service: the present one while it can, else one that its uid falls upon; '' for none.
+    """Return the announcing node: the current one while it is eligible, else one chosen by hash; '' for none.
 
-    An address that moves breaks its connections, so nobody gives one back to a node that has returned.
+    Moving an address breaks its connections, so it is not moved back to a node that recovers.
     """
     present = str((service["metadata"].get("annotations") or {}).get(ANNOUNCED_BY, ""))
     if present in able:

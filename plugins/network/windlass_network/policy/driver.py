@@ -1,6 +1,6 @@
-"""The `nftables` enforcement of NetworkPolicies: a table of the node's own, changed by one transaction at a time.
+"""Enforces NetworkPolicies with one nftables table per node, changed by one transaction at a time.
 
-A start replaces the table in one transaction, so that a kill at any moment leaves either the former rules or the new.
+A start replaces the table in one transaction, so a crash at any moment leaves either the old rules or the new ones.
 """
 
 import asyncio

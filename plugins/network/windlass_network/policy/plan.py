@@ -1,4 +1,4 @@
-"""The transaction that leads from one content of the table to another. Pure; it costs what differs."""
+"""Computes the transaction from one content of the table to another. Pure; the cost depends only on the change."""
 
 from collections.abc import Mapping
 
@@ -7,7 +7,7 @@ from windlass_network.policy.ruleset import Content
 
 
 def plan_changes(table: str, before: Content, after: Content) -> list[str]:
-    """Return the commands, none when nothing differs: what refers comes after what it refers to, and goes before it."""
+    """Return the commands, or none if nothing differs. Objects are added before their users, and deleted after them."""
     lines: list[str] = []
     for name, (kind, members) in after.sets.items():
         known, had = before.sets.get(name, ("", frozenset()))

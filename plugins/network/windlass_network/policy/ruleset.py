@@ -18,14 +18,14 @@ from windlass_network.services.frontends import family_of
 FAMILIES = (4, 6)
 ADDRESS = {4: "ipv4_addr", 6: "ipv6_addr"}
 DIRECTIONS = {"ingress": "daddr", "egress": "saddr"}
-"""Which end of a packet is the pod that a policy is about."""
+"""The address field of a packet that identifies the policy's pod."""
 NEIGHBOURS = "icmpv6 type { nd-neighbor-solicit, nd-neighbor-advert, nd-router-solicit, nd-router-advert } accept"
-"""Between ports of one bridge these pass here, and without them no address is found."""
+"""IPv6 neighbour discovery between bridge ports passes these chains, and must not be dropped."""
 
 
 @dataclass(slots=True)
 class Content:
-    """What is in the table besides its base chains. A set is a type and its elements, a map leads keys to verdicts."""
+    """The table's content besides its base chains. A set is a type and its elements; a map has verdicts by key."""
 
     sets: dict[str, tuple[str, frozenset[str]]] = field(default_factory=dict)
     chains: dict[str, tuple[str, ...]] = field(default_factory=dict)
@@ -33,7 +33,7 @@ class Content:
 
 
 def table_of(node_name: str) -> str:
-    """Name a node's table: agents that share a network namespace have one each."""
+    """Return a node's table name. Agents that share a network namespace have one table each."""
     return f"inet windlass-policy-{short_name(node_name)[:8]}"
 
 
@@ -57,7 +57,7 @@ def render_policy(key: PolicyKey, state: PolicyState) -> Content:
 
 
 def _render_rule(made: Content, direction: str, name: str, rule: PolicyRule) -> list[str]:
-    """Return the rules that accept: every way to be meant with every port."""
+    """Return the accept rules: every peer match combined with every port match."""
     who = _others(made, "saddr" if direction == "ingress" else "daddr", name, rule)
     where = _ports(made, name, rule)
     return [
@@ -68,7 +68,7 @@ def _render_rule(made: Content, direction: str, name: str, rule: PolicyRule) -> 
 
 
 def _others(made: Content, side: str, name: str, rule: PolicyRule) -> list[tuple[int, str]]:
-    """Return matches of the other side, with their address family (0: either)."""
+    """Return the matches for the peer, each with its address family, or 0 for either."""
     if rule.peers is None and rule.blocks is None:
         return [(0, "")]
     found = []
@@ -85,7 +85,7 @@ def _others(made: Content, side: str, name: str, rule: PolicyRule) -> list[tuple
 
 
 def _ports(made: Content, name: str, rule: PolicyRule) -> list[tuple[int, str]]:
-    """Return matches of the port, likewise."""
+    """Return the matches for the port, each with its address family, or 0 for either."""
     if rule.ports is None and rule.places is None:
         return [(0, "")]
     found = [
@@ -105,7 +105,7 @@ def _ports(made: Content, name: str, rule: PolicyRule) -> list[tuple[int, str]]:
 
 
 def _numbers(protocol: str, ranges: Sequence[PortRange]) -> str:
-    """Match some of a protocol's ports. Ranges that touch or overlap become one: nft takes no others."""
+    """Return a match for port ranges. Adjacent and overlapping ones are merged, because nft rejects overlaps."""
     merged: list[tuple[int, int]] = []
     for _, first, last in sorted(ranges):
         if merged and first <= merged[-1][1] + 1:
@@ -119,7 +119,7 @@ def _numbers(protocol: str, ranges: Sequence[PortRange]) -> str:
 
 
 def render_gates(policies: Mapping[PolicyKey, PolicyState]) -> Content:
-    """Return what leads from pods to their policies."""
+    """Return the maps and gate chains that dispatch from pods to their policies."""
     made = Content()
     for direction in DIRECTIONS:
         closed: dict[str, list[str]] = {}
@@ -163,7 +163,7 @@ def rules_of_skeleton() -> dict[str, int]:
 
 
 def union(contents: Iterable[Content]) -> Content:
-    """Put together what has no name in common."""
+    """Merge contents whose names are disjoint."""
     whole = Content()
     for one in contents:
         whole.sets |= one.sets
@@ -176,4 +176,4 @@ EMPTY = Content(
     sets={f"self{f}": (f"{ADDRESS[f]} . {ADDRESS[f]}", frozenset()) for f in FAMILIES},
     maps={f"{direction}{f}": {} for direction in DIRECTIONS for f in FAMILIES},
 )
-"""What a fresh skeleton has."""
+"""The content of a new skeleton."""

@@ -22,12 +22,12 @@ from windlass_network.services.martians import is_address, is_loopback, is_withi
 REFUSE, DROP = "refuse", "drop"
 SOURCE_RANGES = "service.beta.kubernetes.io/load-balancer-source-ranges"
 HEADLESS = "None"
-DEFAULT_AFFINITY_SECONDS = 10_800
-WILDCARDS = ("", "0.0.0.0", "::")  # noqa: S104 - what a pod's port may say for every address of the node
+DEFAULT_AFFINITY_SECONDS = 10_800  # Kubernetes' default
+WILDCARDS = ("", "0.0.0.0", "::")  # noqa: S104 - the hostIP values for every address of the node
 
 
 class Endpoint(NamedTuple):
-    """Where a connection ends."""
+    """The address and port of a backend."""
 
     address: str
     port: int
@@ -35,13 +35,15 @@ class Endpoint(NamedTuple):
 
 @dataclass(frozen=True, slots=True)
 class Frontend:
-    """A place where a Service is reached. `address` '' is a node port: `port` of every address of the node.
+    """An address and port at which a Service is reached. An empty `address` means every address of the node.
 
-    `near`: addresses of endpoints that may be on this node, whose connections to themselves need help.
-    `on_node`: the address counts only where it is the node's own, so that nobody takes over another machine's.
-    `masquerade`: connections come back through this node. `affinity_seconds`: 0 has none. `without` says what happens
-    when there is no endpoint. `sources`: the ranges that may come; empty lets everyone.
-    `spared`: addresses of the node on which a port without `address` is left to a process of the host.
+    - `masquerade`: replies must return through this node.
+    - `affinity_seconds`: the session affinity timeout, or 0 for none.
+    - `without`: whether to reject or drop connections while there is no endpoint.
+    - `sources`: the allowed source ranges. Empty allows all.
+    - `on_node`: the address is served only if it is this node's, so that another machine's cannot be taken over.
+    - `near`: endpoints that may be on this node, whose connections to themselves must be masqueraded.
+    - `spared`: node addresses on which a host process keeps the port of a frontend without `address`.
     """
 
     family: int
@@ -67,7 +69,7 @@ class _Candidate(NamedTuple):
 
 
 def age_of(state: Served, key: ServiceKey) -> tuple[str, ServiceKey]:
-    """Return what sorts Services and pods by age: of two claims to one place the older one counts."""
+    """Return the sort key by age of a Service or pod. Of two claims to one address and port, the older one wins."""
     whole = state.pod if isinstance(state, PodPorts) else state.service
     return str(whole["metadata"].get("creationTimestamp") or ""), key
 
@@ -148,7 +150,7 @@ def _balancer_ips(service: ObjView) -> list[str]:
 
 
 class _Reach:
-    """Frontends of one port in one family."""
+    """Builds the frontends of one port in one IP family."""
 
     def __init__(self, spec: ObjView, port: ObjView, family: int, candidates: Sequence[_Candidate]) -> None:
         self._port, self._family = port, family

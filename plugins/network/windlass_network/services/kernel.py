@@ -1,4 +1,4 @@
-"""What forwarding needs of the node besides rules: a route to the Services, and the right to make them.
+"""What the proxies need on the node besides rules: routes to the Service ranges, and a per-namespace lock.
 
 All functions block and are safe to repeat.
 """
@@ -56,9 +56,9 @@ def local_addresses(netlink: Any) -> set[str]:
 
 
 def claim_node() -> socket.socket | None:
-    """Claim this network namespace for one proxy; None when another has it. The claim ends with the process.
+    """Claim this network namespace for one proxy, until the process exits. Return None if another has claimed it.
 
-    An abstract socket's name is unique in its network namespace, as our table's is.
+    The lock is an abstract socket, whose name is unique per network namespace, as the table's is.
     """
     claim = socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM)
     try:

@@ -21,7 +21,7 @@ ALL_NODES = "ff02::1"
 
 
 class LinkAddresses:
-    """Remembers what it has added, and takes away no other address."""
+    """Tracks the addresses that it has added, and removes no others."""
 
     def __init__(self) -> None:
         self._held: set[str] = set()
@@ -55,6 +55,7 @@ def _hold(netlink: Any, node_ip: str, addresses: Collection[str], seconds: float
         return
     index, name, mac = found
     for address in addresses:
+        # A preferred lifetime of 0 marks the address as deprecated, which is how `_is_announced` recognizes it.
         flags = {"flags": IFA_F_NODAD} if ":" in address else {}
         netlink.addr(
             "replace", index=index, address=address, prefixlen=128 if ":" in address else 32,
@@ -65,7 +66,7 @@ def _hold(netlink: Any, node_ip: str, addresses: Collection[str], seconds: float
 
 
 def _release(netlink: Any, node_ip: str, addresses: Iterable[str]) -> None:
-    """Take addresses away; fine when they have gone."""
+    """Remove addresses, ignoring those that are already gone."""
     found = _link_of(netlink, node_ip)
     if found is None:
         return
@@ -94,6 +95,7 @@ def _notify_neighbours(index: int, name: str, mac: bytes, address: str) -> None:
             link.send(BROADCAST + mac + ARP.to_bytes(2, "big") + gratuitous_arp(mac, packed))
         return
     with socket.socket(socket.AF_INET6, socket.SOCK_RAW, socket.IPPROTO_ICMPV6) as icmp:
+        # Receivers discard neighbour discovery messages with any other hop limit (RFC 4861).
         icmp.setsockopt(socket.IPPROTO_IPV6, socket.IPV6_MULTICAST_HOPS, 255)
         icmp.sendto(unsolicited_advertisement(mac, packed), (ALL_NODES, 0, 0, index))
 

@@ -6,27 +6,27 @@ from collections.abc import Sequence
 from functools import lru_cache
 
 Range = tuple[bytes, bytes]
-"""The first and the last address as the wire has them, which sort like numbers."""
+"""The first and the last address in network byte order, so that they compare like numbers."""
 
 
 @lru_cache(maxsize=64)
 def ranges_of(cidrs: tuple[str, ...]) -> tuple[Range, ...]:
-    """Read networks. Raises ValueError."""
+    """Parse networks. Raises ValueError."""
     networks = [ipaddress.ip_network(text, strict=False) for text in cidrs]
     return tuple((one[0].packed, one[-1].packed) for one in networks)
 
 
 def is_within(text: str, cidrs: Sequence[str]) -> bool:
-    """Whether an address lies in one of the networks."""
+    """Return whether an address is in one of the networks."""
     packed = _packed(text)
-    for first, last in ranges_of(tuple(cidrs)):  # noqa: SIM110 - a generator costs more than the look
+    for first, last in ranges_of(tuple(cidrs)):  # noqa: SIM110 - a generator costs more than the comparisons
         if first <= packed <= last and len(packed) == len(first):
             return True
     return False
 
 
 def is_address(text: str) -> bool:
-    """Whether it is an IP address at all."""
+    """Return whether the text is an IP address."""
     try:
         _packed(text)
     except (OSError, ValueError):

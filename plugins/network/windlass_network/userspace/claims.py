@@ -14,7 +14,7 @@ LOOPBACK = {4: "127.0.0.1", 6: "::1"}
 
 
 class Place(NamedTuple):
-    """Where a socket listens."""
+    """The protocol, address and port of a listening socket."""
 
     protocol: str
     address: str
@@ -22,7 +22,7 @@ class Place(NamedTuple):
 
 
 def places_of(frontend: Frontend, node: NodeProxyConfig) -> list[Place]:
-    """Return where a frontend is reached: a node port at each address of the node that is known, and on loopback."""
+    """Return a frontend's listening addresses. A node port uses every known address of the node, and loopback."""
     addresses = [frontend.address]
     if not frontend.address:
         known = dict.fromkeys([*node.node_ips, *node.source_addresses, LOOPBACK[frontend.family]])
@@ -31,14 +31,14 @@ def places_of(frontend: Frontend, node: NodeProxyConfig) -> list[Place]:
 
 
 class Claims:
-    """Places and the Services that want them, the first one first."""
+    """The Services that claim each address and port, in the order of their claims."""
 
     def __init__(self) -> None:
         self._by_place: dict[Place, dict[ServiceKey, Frontend]] = {}
         self._by_key: dict[ServiceKey, set[Place]] = {}
 
     def change(self, key: ServiceKey, wanted: Mapping[Place, Frontend]) -> set[Place]:
-        """Take over what one Service wants now; return the places that this concerns."""
+        """Replace one Service's claims, and return the affected places."""
         former = self._by_key.pop(key, set())
         for place in former - wanted.keys():
             del self._by_place[place][key]
@@ -51,34 +51,34 @@ class Claims:
         return former | wanted.keys()
 
     def owner(self, place: Place) -> tuple[ServiceKey, Frontend] | None:
-        """Return who has a place."""
+        """Return the Service that owns a place, with its frontend."""
         return next(iter(self._by_place.get(place, {}).items()), None)
 
     def places(self) -> AbstractSet[Place]:
-        """Return all places that anybody wants."""
+        """Return all claimed places."""
         return self._by_place.keys()
 
 
 class Balancer:
-    """Chooses among the endpoints of one place, whose frontend may change under it."""
+    """Chooses among the endpoints of a frontend, which may be replaced at any time."""
 
     def __init__(self, frontend: Frontend) -> None:
         self.frontend = frontend
         self._pins: dict[str, tuple[Endpoint, float]] = {}
 
     def lets_in(self, client: str) -> bool:
-        """Whether the place's source ranges have a client's address."""
+        """Return whether the frontend's source ranges allow a client."""
         return not self.frontend.sources or is_within(client, self.frontend.sources)
 
     def choose(self, client: str, now: float) -> Sequence[Endpoint]:
-        """Return the endpoints to try for a client's connection, in order; the one that it is pinned to alone."""
+        """Return the endpoints to try for a connection, in order. A client with session affinity gets only its own."""
         endpoint, until = self._pins.get(client, (None, 0.0))
         if self.frontend.affinity_seconds and endpoint in self.frontend.endpoints and until > now:
             return (endpoint,)
         return random.sample(self.frontend.endpoints, len(self.frontend.endpoints))
 
     def keep(self, client: str, endpoint: Endpoint, now: float) -> None:
-        """Remember whom a client got, where it is to get the same one again."""
+        """Record a client's endpoint, if the frontend has session affinity."""
         if self.frontend.affinity_seconds:
             self._pins.pop(client, None)
             self._pins[client] = (endpoint, now + self.frontend.affinity_seconds)

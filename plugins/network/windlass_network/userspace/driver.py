@@ -1,8 +1,8 @@
-"""The `userspace` proxy: for machines where nftables is not permitted. It forwards in the agent's own process.
+"""The `userspace` proxy, for machines where nftables is not permitted. It forwards in the agent's own process.
 
-The Services' range is made local to the node, so that a socket can listen at any address of it and the kernel refuses
-whatever has none. That takes the right to add routes; without it node ports and host ports work, and each Service's
-event says that its address does not. Clients' addresses are not kept, and connections end with the agent.
+A local route for the Service range lets a socket listen on any cluster IP, and the kernel refuses connections to the
+others. Without permission to add routes, only node ports and host ports work, and each Service gets an Event about its
+cluster IP. Client addresses are not preserved, and connections close when the agent exits.
 """
 
 import asyncio
@@ -41,7 +41,7 @@ class UserspaceProxy:
         self._announced = LinkAddresses()
 
     async def setup(self, config: NodeProxyConfig) -> None:
-        """Make the Services' ranges local."""
+        """Add local routes for the Service ranges."""
         self._claim = self._claim or claim_node()
         if self._claim is None:
             raise NetworkDriverError("another host agent already runs a Service proxy in this network namespace")

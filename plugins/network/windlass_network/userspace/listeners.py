@@ -90,7 +90,7 @@ class Listeners:
 
 
 async def _listen(place: Place, frontend: Frontend, *, freely: bool) -> TcpPlace | UdpPlace:
-    """Open a place. Raises OSError."""
+    """Open a listening socket. Raises OSError."""
     kind = SOCKET_TYPES[place.protocol]
     family = socket.AF_INET6 if ":" in place.address else socket.AF_INET
     opened = socket.socket(family, kind)

@@ -13,7 +13,7 @@ log = get_logger(__name__)
 
 
 class TcpPlace:
-    """Forwards what comes to a socket. Connections that have begun go on when it closes."""
+    """Forwards the connections to one listening socket. Established connections continue after it closes."""
 
     def __init__(self, listener: socket.socket, balancer: Balancer) -> None:
         self.balancer = balancer
@@ -21,16 +21,16 @@ class TcpPlace:
         self._server: asyncio.Server | None = None
 
     async def start(self) -> None:
-        """Begin to listen. Raises OSError."""
+        """Start listening. Raises OSError."""
         self._server = await asyncio.start_server(self._serve, sock=self._listener, backlog=BACKLOG, limit=CHUNK)
 
     def close(self) -> None:
-        """Listen no more."""
+        """Stop listening."""
         if self._server is not None:
             self._server.close()
 
     def tidy(self) -> None:
-        """Nothing is kept here."""
+        """Do nothing: TCP has no flows to expire."""
 
     async def _serve(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         client = str(writer.get_extra_info("peername")[0])
@@ -51,7 +51,7 @@ class TcpPlace:
             backend[1].close()
 
     async def _connect(self, client: str) -> tuple[asyncio.StreamReader, asyncio.StreamWriter] | None:
-        """Connect to an endpoint, or to the next one where that fails."""
+        """Connect to the first endpoint that accepts the connection."""
         loop = asyncio.get_running_loop()
         for endpoint in self.balancer.choose(client, loop.time()):
             try:
@@ -66,7 +66,7 @@ class TcpPlace:
 
 
 async def _copy(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
-    """Copy until the end, and pass that on: the other direction may go on."""
+    """Copy until EOF, then half-close the writer, so that the other direction can continue."""
     while data := await reader.read(CHUNK):
         writer.write(data)
         await writer.drain()

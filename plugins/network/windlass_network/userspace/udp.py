@@ -10,7 +10,7 @@ from windlass_network.services.frontends import Endpoint
 from windlass_network.userspace.claims import Balancer
 
 LARGEST = 65_535
-AT_ONCE = 64
+AT_ONCE = 64  # a busy socket must not starve the event loop
 IDLE_SECONDS = 60.0
 MAX_FLOWS = 4096
 
@@ -23,7 +23,7 @@ class _Flow:
 
 
 class UdpPlace:
-    """Forwards what comes to a socket. Datagrams that cannot go on are dropped, as UDP does."""
+    """Forwards the datagrams of one listening socket. Those that cannot be forwarded are dropped."""
 
     def __init__(self, place: socket.socket, balancer: Balancer) -> None:
         self.balancer = balancer
@@ -32,18 +32,18 @@ class UdpPlace:
         self._loop = asyncio.get_running_loop()
 
     async def start(self) -> None:
-        """Begin to forward."""
+        """Start forwarding."""
         self._loop.add_reader(self._place, self._from_clients)
 
     def close(self) -> None:
-        """End it, and all flows."""
+        """Close the socket and all flows."""
         self._loop.remove_reader(self._place)
         self._place.close()
         for client in list(self._flows):
             self._end(client)
 
     def tidy(self) -> None:
-        """End the flows that are idle or whose endpoint has left."""
+        """Close the flows that are idle or whose endpoint was removed."""
         now, ends = self._loop.time(), self.balancer.frontend.endpoints
         for client, flow in list(self._flows.items()):
             if flow.endpoint not in ends or now - flow.used_at > IDLE_SECONDS:

@@ -112,7 +112,7 @@ def _identity(site: Site, plan: IngressPlan, addresses: Sequence[str]) -> Iterat
 
 
 def _server_name(host: str) -> str:
-    """Write a host: a wildcard stands for exactly one label, as Kubernetes has it."""
+    """Return a host as a `server_name`. A wildcard matches exactly one label, as in Kubernetes."""
     if host.startswith("*."):
         return '"~^[^.]+\\.' + host[2:].replace(".", "\\.") + '$"'
     return f'"{host}"'

@@ -5,7 +5,7 @@ import pytest
 from windlass.plugin.interfaces.proxy import ANNOUNCED_BY
 from windlass_network.loadbalancer.plan import (
     EXCLUDED,
-    Refusal,
+    AllocationError,
     candidates,
     choose_addresses,
     elect,
@@ -13,7 +13,7 @@ from windlass_network.loadbalancer.plan import (
     is_ours,
     parse_pool,
 )
-from windlass_network.loadbalancer.sharing import ignored_annotations, why_not_shared
+from windlass_network.loadbalancer.sharing import ignored_annotations, sharing_conflict
 from windlass_network.services.link_addresses import gratuitous_arp, unsolicited_advertisement
 
 POOLS = [parse_pool("192.0.2.8/30"), parse_pool("192.0.2.20-192.0.2.21"), parse_pool("2001:db8::10/124")]
@@ -65,15 +65,15 @@ def test_addresses_are_given_out_in_order_and_kept():
 def test_an_address_may_be_asked_for():
     assert choose(service("192.0.2.8", loadBalancerIP="192.0.2.21"), POOLS, ()) == ["192.0.2.21"]
     for taken, words in (((), "is not in any address pool"), ({"192.0.2.9"}, "is already in use")):
-        asked = "192.0.2.9" if taken else "192.0.2.99"
-        with pytest.raises(Refusal, match=words):
-            choose(service(loadBalancerIP=asked), POOLS, taken)
+        requested = "192.0.2.9" if taken else "192.0.2.99"
+        with pytest.raises(AllocationError, match=words):
+            choose(service(loadBalancerIP=requested), POOLS, taken)
 
 
 def test_what_cannot_be_had_is_refused():
-    with pytest.raises(Refusal, match="no address pool is configured"):
+    with pytest.raises(AllocationError, match="no address pool is configured"):
         choose(service(), [], ())
-    with pytest.raises(Refusal, match="the address pools have no free address"):
+    with pytest.raises(AllocationError, match="the address pools have no free address"):
         choose(service(), POOLS[1:2], {"192.0.2.20", "192.0.2.21"})
 
 
@@ -111,11 +111,11 @@ def test_what_neighbours_are_told():
 
 
 @pytest.mark.parametrize(
-    ("asked", "words"), [("2001:DB8:0::10", "is already in use"), ("2001:db8::10%x", "is not in any address pool")]
+    ("requested", "words"), [("2001:DB8:0::10", "is already in use"), ("2001:db8::10%x", "is not in any address pool")]
 )
-def test_a_taken_address_is_not_had_by_another_spelling(asked, words):
-    with pytest.raises(Refusal, match=words):
-        choose(service(loadBalancerIP=asked, ipFamilies=["IPv6"]), POOLS, {"2001:db8::10"})
+def test_a_taken_address_is_not_had_by_another_spelling(requested, words):
+    with pytest.raises(AllocationError, match=words):
+        choose(service(loadBalancerIP=requested, ipFamilies=["IPv6"]), POOLS, {"2001:db8::10"})
 
 
 def annotated(annotations, namespace="default", **spec):
@@ -140,7 +140,7 @@ def test_metallbs_annotation_requests_addresses(prefix):
     ],
 )
 def test_a_request_that_cannot_be_met(text, spec, words):
-    with pytest.raises(Refusal, match=words):
+    with pytest.raises(AllocationError, match=words):
         choose(annotated({"metallb.io/loadBalancerIPs": text}, **spec), POOLS, ())
 
 
@@ -163,9 +163,9 @@ LOCAL = {"externalTrafficPolicy": "Local"}
     ],
 )
 def test_who_may_share_an_address(holder, joining, words):
-    why = why_not_shared("192.0.2.8", joining, annotated(holder, ports=[{"port": 53}], selector={"app": "dns"}))
-    assert words in why
-    assert bool(why) == bool(words)
+    reason = sharing_conflict("192.0.2.8", joining, annotated(holder, ports=[{"port": 53}], selector={"app": "dns"}))
+    assert words in reason
+    assert bool(reason) == bool(words)
 
 
 def test_services_that_share_an_address_get_a_node_that_suits_all():

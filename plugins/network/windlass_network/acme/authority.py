@@ -92,9 +92,9 @@ class _Network(client.ClientNetwork):
         verify = cast("bool", ca_file or True)  # it is passed to requests, which also takes a path
         super().__init__(key, alg=ES256, verify_ssl=verify, user_agent="windlass", timeout=REQUEST_TIMEOUT_SECONDS)
         self.retry_after = timedelta()
-        self.session.hooks["response"].append(self._note_retry_after)
+        self.session.hooks["response"].append(self._record_retry_after)
 
-    def _note_retry_after(self, response: Any, **_: Any) -> None:
+    def _record_retry_after(self, response: Any, **_: Any) -> None:
         self.retry_after = parse_retry_after(response.headers.get("Retry-After", ""), datetime.now(UTC))
 
     def post(self, *arguments: Any, **options: Any) -> Any:

@@ -13,10 +13,10 @@ from windlass_network.acme.history import LABEL, NAMESPACE, from_config_map
 from windlass_network.acme.issuer import Issuer, Request
 from windlass_network.acme.plan import (
     REPEAT_SECONDS,
+    annotation_errors,
     annotation_of,
     claimed_hosts,
-    find_rival,
-    mistakes,
+    find_conflicting_ingress,
     patterns_of,
     requested,
 )
@@ -100,16 +100,16 @@ class AcmeController:
         if self._histories.count("acme-holder", _holder(ingress, host)):
             return True  # or any namespace could stop the renewals by naming the host
         claimants = (one for name in patterns_of(host) for one in self._ingresses.by_index("acme-claimed", name))
-        if rival := find_rival(ingress, claimants):
-            message = f"host {host} gets no certificate, because Ingress {rival} of another namespace serves it"
+        if conflicting := find_conflicting_ingress(ingress, claimants):
+            message = f"host {host} gets no certificate, because Ingress {conflicting} of another namespace serves it"
             self._recorder.event(ingress, "Warning", "CertificateSkipped", message)
-        return not rival
+        return not conflicting
 
     async def _check(self, key: str) -> float | None:
         ingress = self._ingresses.get(*split_key(key))
         if ingress is None or annotation_of(ingress) == "false" or ingress["metadata"].get("deletionTimestamp"):
             return None
-        found = list(mistakes(ingress, is_served=bool(served_by_us([ingress], self._classes.list()))))
+        found = list(annotation_errors(ingress, is_served=bool(served_by_us([ingress], self._classes.list()))))
         for message in found:
             self._recorder.event(ingress, "Warning", "CertificateSkipped", message)
         return REPEAT_SECONDS if found else None

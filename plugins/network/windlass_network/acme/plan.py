@@ -26,7 +26,7 @@ def requested(ingress: ObjView) -> dict[str, list[str]]:
     return found
 
 
-def mistakes(ingress: ObjView, *, is_served: bool) -> Iterator[str]:
+def annotation_errors(ingress: ObjView, *, is_served: bool) -> Iterator[str]:
     """Yield what keeps an annotated Ingress from requesting certificates. `is_served` means by the built-in nginx."""
     value = annotation_of(ingress)
     if value != "true":
@@ -59,7 +59,7 @@ def patterns_of(host: str) -> tuple[str, str]:
     return host, f"*.{host.partition('.')[2]}"
 
 
-def find_rival(ingress: ObjView, claimants: Iterable[ObjView]) -> str:
+def find_conflicting_ingress(ingress: ObjView, claimants: Iterable[ObjView]) -> str:
     """Return the key of an Ingress of another namespace that may have had a host first; '' if there is none.
 
     Age alone proves nothing, because a host can be added to an old Ingress.

@@ -24,7 +24,7 @@ from windlass_network.loadbalancer.node_addresses import (
 )
 from windlass_network.loadbalancer.plan import (
     SERVICE_LABEL,
-    Refusal,
+    AllocationError,
     balancer_ips,
     candidates,
     choose_addresses,
@@ -38,8 +38,8 @@ from windlass_network.loadbalancer.sharing import (
     ignored_annotations,
     ports_of,
     requested_addresses,
+    sharing_conflict,
     sharing_key,
-    why_not_shared,
 )
 
 NAME = "loadbalancer"
@@ -48,8 +48,8 @@ RETRY_SECONDS = 60.0
 API_SERVICE = "default/kubernetes"
 
 
-def _service_of(piece: Mapping[str, Any]) -> list[str]:
-    meta = piece["metadata"]
+def _service_of(endpoint_slice: Mapping[str, Any]) -> list[str]:
+    meta = endpoint_slice["metadata"]
     name = (meta.get("labels") or {}).get(SERVICE_LABEL)
     return [f"{meta['namespace']}/{name}"] if name else []
 
@@ -71,7 +71,7 @@ class LoadBalancerController:
         self._services.add_index("node-port", lambda service: ports_of(service["spec"], "nodePort"))
         self._nodes.add_index("balancer-node-ip", node_ips)
         self._services.add_index("balancer-sharing", lambda service: [key] if (key := sharing_key(service)) else [])
-        self._given: dict[str, dict[str, Obj]] = {}
+        self._allocated: dict[str, dict[str, Obj]] = {}
         """The Services that each address was allocated to, as of that moment. The informer may not show that yet."""
         self._queue = WorkQueue(context.clock)
 
@@ -96,16 +96,16 @@ class LoadBalancerController:
         if new is None or not is_ours(new, self._class):  # before the waiting Services look for a free address
             self._release(key)
         if set(balancer_ips(old or {})) - set(balancer_ips(new or {})):
-            self._wake_the_waiting()
+            self._wake_waiting()
         elif (
             self._uses_nodes
             and old is not None
             and is_ours(old, self._class)
             and old["spec"] != (new or {}).get("spec")
         ):
-            self._wake_the_waiting(everyone=True)
+            self._wake_waiting(include_assigned=True)
         if self._uses_nodes and new is not None and balancer_ips(new) and not balancer_ips(old or {}):
-            self._wake_rivals(new)
+            self._wake_port_conflicts(new)
         if self._pools:
             self._wake_sharers(old or {}, new or {})
         if is_ours(service, self._class) or _is_annotated(service):
@@ -121,12 +121,12 @@ class LoadBalancerController:
 
     def _on_node(self, _event_type: str, old: Obj | None, new: Obj | None) -> None:
         """Enqueue all Services when a node is added or deleted, or its eligibility or addresses change."""
-        if old is None or new is None or _usability(old) != _usability(new):
-            self._wake_the_waiting(everyone=True)
+        if old is None or new is None or _eligibility(old) != _eligibility(new):
+            self._wake_waiting(include_assigned=True)
 
-    def _wake_the_waiting(self, *, everyone: bool = False) -> None:
+    def _wake_waiting(self, *, include_assigned: bool = False) -> None:
         for service in self._services.by_index("balancer", "ours"):
-            if everyone or not balancer_ips(service):
+            if include_assigned or not balancer_ips(service):
                 self._queue.add(key_of(service))
 
     def _wake_sharers(self, old: Obj, new: Obj) -> None:
@@ -136,9 +136,9 @@ class LoadBalancerController:
                 self._queue.add(key)
         if new and balancer_ips(old) and _request(old) != _request(new):
             self._queue.add(key_of(new))
-            self._wake_the_waiting()
+            self._wake_waiting()
 
-    def _wake_rivals(self, service: Obj) -> None:
+    def _wake_port_conflicts(self, service: Obj) -> None:
         """Reconcile the Services with the same port: one may have been served before this one's status was seen."""
         ports = set(ports_of(service["spec"]))
         for other in self._services.by_index("balancer", "ours"):
@@ -158,18 +158,18 @@ class LoadBalancerController:
         return await (self._use_node_addresses if self._uses_nodes else self._use_pools)(service)
 
     async def _use_pools(self, service: Obj) -> float | None:
-        why_taken = partial(self._why_taken, service)
+        conflict = partial(self._conflict, service)
         if self._pools:
             self._warn_of_annotations(service)
         try:
-            addresses = choose_addresses(service, self._pools, why_taken, self._shared_addresses(service))
-        except Refusal as refusal:
+            addresses = choose_addresses(service, self._pools, conflict, self._shared_addresses(service))
+        except AllocationError as error:
             pooled = [ip for ip in balancer_ips(service) if is_pooled(ip, self._pools)]
             if not pooled:
-                return await self._refuse(service, str(refusal))
+                return await self._report_unassigned(service, str(error))
             # A request that cannot be met does not take a working address away.
-            self._warn(service, str(refusal))
-            await self._assign(service, [ip for ip in pooled if not why_taken(ip)])
+            self._warn(service, str(error))
+            await self._assign(service, [ip for ip in pooled if not conflict(ip)])
             return RETRY_SECONDS
         await self._assign(service, addresses)
         return None
@@ -178,18 +178,18 @@ class LoadBalancerController:
         key = key_of(service)
         self._release(key)
         for address in addresses:
-            self._given.setdefault(address, {})[key] = service
+            self._allocated.setdefault(address, {})[key] = service
         nodes = self._nodes.list()
-        able = {
+        eligible = {
             name: (one, candidates(one, nodes, self._slices.by_index("balanced", name)))
             for name, one in self._sharers(addresses).items()
         }
-        node = elect_together(list(able.values())) if addresses and able[key][1] else ""
+        node = elect_together(list(eligible.values())) if addresses and eligible[key][1] else ""
         await self._write(service, addresses, node)
 
     def _holders(self, ip: str) -> dict[str, Obj]:
         """Return the Services that have an address. One that was edited counts as it was, until it is reconciled."""
-        return {key_of(one): one for one in self._services.by_index("balancer-ip", ip)} | self._given.get(ip, {})
+        return {key_of(one): one for one in self._services.by_index("balancer-ip", ip)} | self._allocated.get(ip, {})
 
     def _sharers(self, addresses: Sequence[str]) -> dict[str, Obj]:
         """Return the Services that one node must announce together. Dual-stack Services can link several addresses."""
@@ -205,24 +205,24 @@ class LoadBalancerController:
     def _shared_addresses(self, service: Obj) -> list[str]:
         """Return the addresses of the Services with the same sharing key."""
         partners = {key_of(one): one for one in self._services.by_index("balancer-sharing", sharing_key(service))}
-        given = [ip for ip, holders in self._given.items() if not holders.keys().isdisjoint(partners)]
-        return [*(ip for one in partners.values() for ip in balancer_ips(one)), *given]
+        allocated = [ip for ip, holders in self._allocated.items() if not holders.keys().isdisjoint(partners)]
+        return [*(ip for one in partners.values() for ip in balancer_ips(one)), *allocated]
 
     async def _use_node_addresses(self, service: Obj) -> float | None:
         if self._is_third_party(service):
             return None
         self._warn_of_annotations(service)
         nodes = self._nodes.list()
-        able = set(candidates(service, nodes, self._slices.by_index("balanced", key_of(service))))
+        eligible = set(candidates(service, nodes, self._slices.by_index("balanced", key_of(service))))
         serving = sorted(
-            (node for node in nodes if node["metadata"]["name"] in able), key=lambda n: n["metadata"]["name"]
+            (node for node in nodes if node["metadata"]["name"] in eligible), key=lambda n: n["metadata"]["name"]
         )
-        rivals = [one for one in self._services.by_index("balancer", "ours") if not self._is_third_party(one)]
+        balancers = [one for one in self._services.by_index("balancer", "ours") if not self._is_third_party(one)]
         try:
-            check_ports(service, rivals, self._reserved_ports(service, nodes))
+            check_ports(service, balancers, self._reserved_ports(service, nodes))
             addresses = choose_node_addresses(service, serving)
-        except Refusal as refusal:
-            return await self._refuse(service, str(refusal))
+        except AllocationError as error:
+            return await self._report_unassigned(service, str(error))
         await self._write(service, addresses, "", on_nodes=True)
         return None
 
@@ -245,11 +245,11 @@ class LoadBalancerController:
         for node in nodes:
             agent = ((node.get("status") or {}).get("daemonEndpoints") or {}).get("kubeletEndpoint") or {}
             reserved[f"{agent.get('Port')}/TCP"] = "the host agent"
-        for piece in self._slices.by_index("balanced", API_SERVICE):
-            reserved |= dict.fromkeys(ports_of(piece), "the API server")
+        for endpoint_slice in self._slices.by_index("balanced", API_SERVICE):
+            reserved |= dict.fromkeys(ports_of(endpoint_slice), "the API server")
         return reserved
 
-    def _why_taken(self, service: Obj, ip: str) -> str:
+    def _conflict(self, service: Obj, ip: str) -> str:
         """Return what prevents a Service from using an address, or ''."""
         if self._nodes.by_index("balancer-node-ip", ip):
             return "by a Node"
@@ -258,30 +258,30 @@ class LoadBalancerController:
                 continue
             if not is_ours(holder, self._class):
                 return f"by Service {key}"
-            if why := why_not_shared(ip, service, holder):
-                return f"by Service {key}; {why}"
+            if reason := sharing_conflict(ip, service, holder):
+                return f"by Service {key}; {reason}"
         return ""
 
     def _release(self, key: str) -> None:
-        for ip in [ip for ip, holders in self._given.items() if key in holders]:
-            del self._given[ip][key]
-            if not self._given[ip]:
-                del self._given[ip]
+        for ip in [ip for ip, holders in self._allocated.items() if key in holders]:
+            del self._allocated[ip][key]
+            if not self._allocated[ip]:
+                del self._allocated[ip]
 
-    def _warn(self, service: Obj, why: str) -> None:
-        self._recorder.event(service, "Warning", "SyncLoadBalancerFailed", f"Error syncing load balancer: {why}")
+    def _warn(self, service: Obj, reason: str) -> None:
+        self._recorder.event(service, "Warning", "SyncLoadBalancerFailed", f"Error syncing load balancer: {reason}")
 
     def _warn_of_annotations(self, service: Obj) -> None:
         for message in ignored_annotations(service, has_pools=bool(self._pools)):
             self._recorder.event(service, "Warning", "UnsupportedAnnotation", message)
 
-    async def _refuse(self, service: Obj, why: str) -> float:
+    async def _report_unassigned(self, service: Obj, reason: str) -> float:
         """Report why a Service waits, unless it has an address from elsewhere. Return when to reconcile it again."""
         loses_addresses = bool(assigned_addresses(service)) and not self._is_third_party(service)
         if loses_addresses:
             await self._write(service, [], "")
         if loses_addresses or not balancer_ips(service):
-            self._warn(service, why)
+            self._warn(service, reason)
         return RETRY_SECONDS
 
     async def _write(self, service: Obj, addresses: list[str], node: str, *, on_nodes: bool = False) -> None:
@@ -315,7 +315,7 @@ class LoadBalancerController:
 ANYWHERE: Obj = {"spec": {}}
 
 
-def _usability(node: Obj) -> tuple[list[str], list[str]]:
+def _eligibility(node: Obj) -> tuple[list[str], list[str]]:
     return candidates(ANYWHERE, [node], ()), internal_ips(node)
 
 

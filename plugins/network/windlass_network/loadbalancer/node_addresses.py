@@ -6,7 +6,7 @@ from windlass import ObjView
 from windlass.apimachinery.meta import key_of
 from windlass.objects import canonical_ip
 from windlass.plugin.interfaces.proxy import NODE_ADDRESSES
-from windlass_network.loadbalancer.plan import Refusal, balancer_ips
+from windlass_network.loadbalancer.plan import AllocationError, balancer_ips
 from windlass_network.loadbalancer.sharing import ports_of
 
 MAX_NODES = 32
@@ -37,7 +37,7 @@ def check_ports(service: ObjView, balancers: Iterable[ObjView], reserved: Mappin
         taken = next((port for port in ports if port in owners), None)
         if one is service:
             if taken is not None:
-                raise Refusal(
+                raise AllocationError(
                     f"port {taken} of the Node addresses is used by {owners[taken]}; "
                     "choose another port, or configure an address pool"
                 )
@@ -55,11 +55,13 @@ def choose_node_addresses(service: ObjView, nodes: Sequence[ObjView]) -> list[st
     spec = service["spec"]
     families = spec.get("ipFamilies") or ("IPv4",)
     found = [ip for node in nodes for ip in internal_ips(node) if ("IPv6" if ":" in ip else "IPv4") in families]
-    if asked := canonical_ip(spec.get("loadBalancerIP") or ""):
-        if asked not in found:
-            raise Refusal(f"spec.loadBalancerIP {asked} is not the address of a ready Node, and no pool is configured")
-        return [asked]
+    if requested := canonical_ip(spec.get("loadBalancerIP") or ""):
+        if requested not in found:
+            raise AllocationError(
+                f"spec.loadBalancerIP {requested} is not the address of a ready Node, and no pool is configured"
+            )
+        return [requested]
     if not found:
         local = " and a ready endpoint" if spec.get("externalTrafficPolicy") == "Local" else ""
-        raise Refusal(f"no ready Node has an {' or '.join(families)} address{local}")
+        raise AllocationError(f"no ready Node has an {' or '.join(families)} address{local}")
     return list(dict.fromkeys(found))[:MAX_NODES]

@@ -23,7 +23,7 @@ class Pool(NamedTuple):
     last: int
 
 
-class Refusal(Exception):  # noqa: N818
+class AllocationError(Exception):
     """A Service cannot get an address. The message is shown to its owner."""
 
 
@@ -61,33 +61,33 @@ def node_ips(node: ObjView) -> list[str]:
 
 
 def choose_addresses(
-    service: ObjView, pools: Sequence[Pool], why_taken: Callable[[str], str], shared: Sequence[str] = ()
+    service: ObjView, pools: Sequence[Pool], conflict: Callable[[str], str], shared: Sequence[str] = ()
 ) -> list[str]:
     """Return one address for each family of a Service that has a pool. Raises AllocationError.
 
-    The preference is: a requested address, the present one, one of `shared`, the lowest free one. `why_taken` returns ''
+    The preference is: a requested address, the present one, one of `shared`, the lowest free one. `conflict` returns ''
     for an address that the Service may use.
     """
     versions = [int(family[-1]) for family in service["spec"].get("ipFamilies") or ("IPv4",)]
     requested = requested_addresses(service)
     for address, source in requested.items():
         if not is_pooled(address, pools):
-            raise Refusal(f"{source} {address} is not in any address pool")
+            raise AllocationError(f"{source} {address} is not in any address pool")
         if _version(address) not in versions:
-            raise Refusal(f"{source} {address} is not of a family in spec.ipFamilies")
-        if why := why_taken(address):
-            raise Refusal(f"{source} {address} is already in use {why}")
+            raise AllocationError(f"{source} {address} is not of a family in spec.ipFamilies")
+        if reason := conflict(address):
+            raise AllocationError(f"{source} {address} is already in use {reason}")
     if len(requested) > len(set(map(_version, requested))):
-        raise Refusal(f"{' and '.join(requested)} are requested, but a Service has one address per IP family")
+        raise AllocationError(f"{' and '.join(requested)} are requested, but a Service has one address per IP family")
     found = []
     for version in versions:
         wanted = [ip for ip in (*requested, *balancer_ips(service), *shared) if _version(ip) == version]
-        kept = next((ip for ip in wanted if is_pooled(ip, pools) and not why_taken(ip)), "")
-        address = kept or _first_free([pool for pool in pools if pool.version == version], why_taken)
+        kept = next((ip for ip in wanted if is_pooled(ip, pools) and not conflict(ip)), "")
+        address = kept or _first_free([pool for pool in pools if pool.version == version], conflict)
         if address:
             found.append(address)
     if not found:
-        raise Refusal("the address pools have no free address" if pools else "no address pool is configured")
+        raise AllocationError("the address pools have no free address" if pools else "no address pool is configured")
     return found
 
 
@@ -103,27 +103,27 @@ def is_pooled(address: str, pools: Iterable[Pool]) -> bool:
     return any(pool.version == parsed.version and pool.first <= int(parsed) <= pool.last for pool in pools)
 
 
-def _first_free(pools: Iterable[Pool], why_taken: Callable[[str], str]) -> str:
+def _first_free(pools: Iterable[Pool], conflict: Callable[[str], str]) -> str:
     """Return the lowest free address. It checks at most one address more than are taken."""
     for pool in pools:
         kind = ipaddress.IPv4Address if pool.version == 4 else ipaddress.IPv6Address
         for number in range(pool.first, pool.last + 1):
-            if not why_taken(text := str(kind(number))):
+            if not conflict(text := str(kind(number))):
                 return text
     return ""
 
 
 def candidates(service: ObjView, nodes: Iterable[ObjView], slices: Iterable[ObjView]) -> list[str]:
     """Return the nodes that can announce a Service: ready, not excluded, and with an endpoint if its policy is Local."""
-    able = {node["metadata"]["name"] for node in nodes if _can_announce(node)}
+    eligible = {node["metadata"]["name"] for node in nodes if _can_announce(node)}
     if service["spec"].get("externalTrafficPolicy") == "Local":
-        able &= {
+        eligible &= {
             str(endpoint.get("nodeName"))
-            for piece in slices
-            for endpoint in piece.get("endpoints") or ()
+            for endpoint_slice in slices
+            for endpoint in endpoint_slice.get("endpoints") or ()
             if (endpoint.get("conditions") or {}).get("ready") is not False
         }
-    return sorted(able)
+    return sorted(eligible)
 
 
 def _can_announce(node: ObjView) -> bool:
@@ -132,16 +132,16 @@ def _can_announce(node: ObjView) -> bool:
     return is_ready(node)
 
 
-def elect(service: ObjView, able: Sequence[str]) -> str:
+def elect(service: ObjView, eligible: Sequence[str]) -> str:
     """Return the announcing node: the current one while it is eligible, else one chosen by hash; '' for none.
 
     Moving an address breaks its connections, so it is not moved back to a node that recovers.
     """
     present = str((service["metadata"].get("annotations") or {}).get(ANNOUNCED_BY, ""))
-    if present in able:
+    if present in eligible:
         return present
     uid = str(service["metadata"].get("uid"))
-    return max(able, key=lambda node: hashlib.sha256(f"{uid} {node}".encode()).digest(), default="")
+    return max(eligible, key=lambda node: hashlib.sha256(f"{uid} {node}".encode()).digest(), default="")
 
 
 def elect_together(sharers: Sequence[tuple[ObjView, Sequence[str]]]) -> str:
@@ -152,9 +152,9 @@ def elect_together(sharers: Sequence[tuple[ObjView, Sequence[str]]]) -> str:
     servable = sorted((pair for pair in sharers if pair[1]), key=lambda pair: _seniority(pair[0]))
     if not servable:
         return ""
-    leader, able = servable[0]
-    common = set(able).intersection(*(nodes for _, nodes in servable))
-    return elect(leader, sorted(common) or able)
+    leader, eligible = servable[0]
+    common = set(eligible).intersection(*(nodes for _, nodes in servable))
+    return elect(leader, sorted(common) or eligible)
 
 
 def _seniority(service: ObjView) -> tuple[bool, str, str]:

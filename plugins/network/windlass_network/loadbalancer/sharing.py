@@ -37,7 +37,7 @@ def sharing_key(service: ObjView) -> str:
     return _annotation(service, SHARING_KEY)[1]
 
 
-def why_not_shared(address: str, service: ObjView, holder: ObjView) -> str:
+def sharing_conflict(address: str, service: ObjView, holder: ObjView) -> str:
     """Return why a Service cannot use an address together with its holder, or '' if it can."""
     pair = service, holder
     is_same_namespace = service["metadata"]["namespace"] == holder["metadata"]["namespace"]

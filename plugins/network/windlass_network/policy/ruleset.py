@@ -43,7 +43,7 @@ def _policy_chain(direction: str, key: PolicyKey) -> str:
 
 def render_policy(key: PolicyKey, state: PolicyState) -> Content:
     """Return a policy's own chains and sets."""
-    made = Content()
+    content = Content()
     for direction in DIRECTIONS:
         rules = getattr(state, direction)
         if rules is None:
@@ -51,45 +51,45 @@ def render_policy(key: PolicyKey, state: PolicyState) -> Content:
         chain = _policy_chain(direction, key)
         lines: list[str] = []
         for index, rule in enumerate(rules):
-            lines += _render_rule(made, direction, f"{chain}-{index}", rule)
-        made.chains[chain] = tuple(lines)
-    return made
+            lines += _render_rule(content, direction, f"{chain}-{index}", rule)
+        content.chains[chain] = tuple(lines)
+    return content
 
 
-def _render_rule(made: Content, direction: str, name: str, rule: PolicyRule) -> list[str]:
+def _render_rule(content: Content, direction: str, name: str, rule: PolicyRule) -> list[str]:
     """Return the accept rules: every peer match combined with every port match."""
-    who = _others(made, "saddr" if direction == "ingress" else "daddr", name, rule)
-    where = _ports(made, name, rule)
+    peer_matches = _peer_matches(content, "saddr" if direction == "ingress" else "daddr", name, rule)
+    port_matches = _port_matches(content, name, rule)
     return [
         " ".join(part for part in (one, port, "accept") if part)
-        for (family, one), (port_family, port) in product(who, where)
+        for (family, one), (port_family, port) in product(peer_matches, port_matches)
         if not family or not port_family or family == port_family
     ]
 
 
-def _others(made: Content, side: str, name: str, rule: PolicyRule) -> list[tuple[int, str]]:
+def _peer_matches(content: Content, side: str, name: str, rule: PolicyRule) -> list[tuple[int, str]]:
     """Return the matches for the peer, each with its address family, or 0 for either."""
     if rule.peers is None and rule.blocks is None:
         return [(0, "")]
     found = []
     for family in FAMILIES:
-        word = NFT_FAMILIES[family]
+        keyword = NFT_FAMILIES[family]
         if rule.peers is not None:
             members = frozenset(one for one in rule.peers if family_of(one) == family)
-            made.sets[f"{name}-peers{family}"] = ADDRESS[family], members
-            found.append((family, f"{word} {side} @{name}-peers{family}"))
+            content.sets[f"{name}-peers{family}"] = ADDRESS[family], members
+            found.append((family, f"{keyword} {side} @{name}-peers{family}"))
         blocks = [one for one in rule.blocks or () if family_of(one) == family]
         if blocks:
-            found.append((family, f"{word} {side} {{ {', '.join(blocks)} }}"))
+            found.append((family, f"{keyword} {side} {{ {', '.join(blocks)} }}"))
     return found
 
 
-def _ports(made: Content, name: str, rule: PolicyRule) -> list[tuple[int, str]]:
+def _port_matches(content: Content, name: str, rule: PolicyRule) -> list[tuple[int, str]]:
     """Return the matches for the port, each with its address family, or 0 for either."""
     if rule.ports is None and rule.places is None:
         return [(0, "")]
     found = [
-        (0, _numbers(protocol.lower(), [one for one in rule.ports or () if one.protocol == protocol]))
+        (0, _port_ranges(protocol.lower(), [one for one in rule.ports or () if one.protocol == protocol]))
         for protocol in sorted({one.protocol for one in rule.ports or ()})
     ]
     if rule.places is not None:
@@ -99,12 +99,12 @@ def _ports(made: Content, name: str, rule: PolicyRule) -> list[tuple[int, str]]:
                 for one in rule.places
                 if family_of(one.address) == family
             )
-            made.sets[f"{name}-at{family}"] = f"inet_proto . {ADDRESS[family]} . inet_service", members
+            content.sets[f"{name}-at{family}"] = f"inet_proto . {ADDRESS[family]} . inet_service", members
             found.append((family, f"meta l4proto . {NFT_FAMILIES[family]} daddr . th dport @{name}-at{family}"))
     return found
 
 
-def _numbers(protocol: str, ranges: Sequence[PortRange]) -> str:
+def _port_ranges(protocol: str, ranges: Sequence[PortRange]) -> str:
     """Return a match for port ranges. Adjacent and overlapping ones are merged, because nft rejects overlaps."""
     merged: list[tuple[int, int]] = []
     for _, first, last in sorted(ranges):
@@ -120,23 +120,23 @@ def _numbers(protocol: str, ranges: Sequence[PortRange]) -> str:
 
 def render_gates(policies: Mapping[PolicyKey, PolicyState]) -> Content:
     """Return the maps and gate chains that dispatch from pods to their policies."""
-    made = Content()
+    content = Content()
     for direction in DIRECTIONS:
-        closed: dict[str, list[str]] = {}
+        chains_by_pod: dict[str, list[str]] = {}
         for key in sorted(policies):
             if getattr(policies[key], direction) is not None:
                 for pod in policies[key].pods:
-                    closed.setdefault(pod, []).append(_policy_chain(direction, key))
+                    chains_by_pod.setdefault(pod, []).append(_policy_chain(direction, key))
         for family in FAMILIES:
-            made.maps[f"{direction}{family}"] = {}
-        for pod, chains in closed.items():
+            content.maps[f"{direction}{family}"] = {}
+        for pod, chains in chains_by_pod.items():
             gate = f"gate-{short_name(' '.join(chains))}"
-            made.chains[gate] = (*(f"jump {chain}" for chain in chains), "drop")
-            made.maps[f"{direction}{family_of(pod)}"][pod] = f"goto {gate}"
+            content.chains[gate] = (*(f"jump {chain}" for chain in chains), "drop")
+            content.maps[f"{direction}{family_of(pod)}"][pod] = f"goto {gate}"
     for family in FAMILIES:
         pods = {pod for state in policies.values() for pod in state.pods if family_of(pod) == family}
-        made.sets[f"self{family}"] = f"{ADDRESS[family]} . {ADDRESS[family]}", frozenset(f"{p} . {p}" for p in pods)
-    return made
+        content.sets[f"self{family}"] = f"{ADDRESS[family]} . {ADDRESS[family]}", frozenset(f"{p} . {p}" for p in pods)
+    return content
 
 
 def skeleton(table: str) -> list[str]:
@@ -164,12 +164,12 @@ def rules_of_skeleton() -> dict[str, int]:
 
 def union(contents: Iterable[Content]) -> Content:
     """Merge contents whose names are disjoint."""
-    whole = Content()
+    merged = Content()
     for one in contents:
-        whole.sets |= one.sets
-        whole.chains |= one.chains
-        whole.maps |= one.maps
-    return whole
+        merged.sets |= one.sets
+        merged.chains |= one.chains
+        merged.maps |= one.maps
+    return merged
 
 
 EMPTY = Content(

@@ -70,8 +70,8 @@ class _Candidate(NamedTuple):
 
 def age_of(state: Served, key: ServiceKey) -> tuple[str, ServiceKey]:
     """Return the sort key by age of a Service or pod. Of two claims to one address and port, the older one wins."""
-    whole = state.pod if isinstance(state, PodPorts) else state.service
-    return str(whole["metadata"].get("creationTimestamp") or ""), key
+    obj = state.pod if isinstance(state, PodPorts) else state.service
+    return str(obj["metadata"].get("creationTimestamp") or ""), key
 
 
 def plan_frontends(state: Served, node: NodeProxyConfig) -> tuple[list[Frontend], list[ProxyProblem]]:
@@ -119,12 +119,12 @@ def plan_service(state: ServiceState, node: NodeProxyConfig) -> tuple[list[Front
     for port in spec.get("ports") or ():
         for family in sorted({family_of(ip) for ip in inside}):
             candidates = _candidates(state, port, family, node, checker)
-            reach = _Reach(spec, port, family, candidates)
-            found += reach.cluster(_of_family(inside, family))
-            found += reach.external(_of_family(outside, family), ())
-            found += reach.external(_of_family(balanced, family), sources)
-            found += [replace(one, on_node=True) for one in reach.external(_of_family(own, family), sources)]
-            found += reach.node_port()
+            builder = _FrontendBuilder(spec, port, family, candidates)
+            found += builder.cluster(_of_family(inside, family))
+            found += builder.external(_of_family(outside, family), ())
+            found += builder.external(_of_family(balanced, family), sources)
+            found += [replace(one, on_node=True) for one in builder.external(_of_family(own, family), sources)]
+            found += builder.node_port()
     return found, list(checker.problems)
 
 
@@ -149,7 +149,7 @@ def _balancer_ips(service: ObjView) -> list[str]:
     return [canonical_ip(one["ip"]) for one in ingress if one.get("ip") and one.get("ipMode", "VIP") != "Proxy"]
 
 
-class _Reach:
+class _FrontendBuilder:
     """Builds the frontends of one port in one IP family."""
 
     def __init__(self, spec: ObjView, port: ObjView, family: int, candidates: Sequence[_Candidate]) -> None:
@@ -162,7 +162,7 @@ class _Reach:
         self._local_outside = spec.get("externalTrafficPolicy") == "Local"
         self._candidates = candidates
 
-    def _make(self, address: str, port: int, *, local: bool, masquerade: bool = False) -> Frontend:
+    def _build(self, address: str, port: int, *, local: bool, masquerade: bool = False) -> Frontend:
         chosen = usable(self._candidates, local=local)
         elsewhere = local and not chosen and bool(usable(self._candidates, local=False))
         return Frontend(
@@ -172,19 +172,21 @@ class _Reach:
         )  # fmt: skip
 
     def cluster(self, addresses: Iterable[str]) -> list[Frontend]:
-        return [self._make(ip, self._port["port"], local=self._local_inside) for ip in addresses]
+        return [self._build(ip, self._port["port"], local=self._local_inside) for ip in addresses]
 
     def external(self, addresses: Iterable[str], sources: tuple[str, ...]) -> list[Frontend]:
         found = []
         for ip in addresses:
-            made = self._make(ip, self._port["port"], local=self._local_outside, masquerade=not self._local_outside)
-            found.append(replace(made, sources=tuple(_of_family(sources, self._family))))
+            frontend = self._build(
+                ip, self._port["port"], local=self._local_outside, masquerade=not self._local_outside
+            )
+            found.append(replace(frontend, sources=tuple(_of_family(sources, self._family))))
         return found
 
     def node_port(self) -> list[Frontend]:
         number = self._port.get("nodePort")
         local = self._local_outside
-        return [self._make("", number, local=local, masquerade=not local)] if number else []
+        return [self._build("", number, local=local, masquerade=not local)] if number else []
 
 
 def usable(candidates: Sequence[_Candidate], *, local: bool) -> list[_Candidate]:
@@ -198,17 +200,17 @@ def _candidates(
 ) -> list[_Candidate]:
     name, protocol = port.get("name") or "", port.get("protocol") or "TCP"
     found: list[_Candidate] = []
-    for piece in state.slices:
-        if piece.get("addressType") != f"IPv{family}":
+    for endpoint_slice in state.slices:
+        if endpoint_slice.get("addressType") != f"IPv{family}":
             continue
         numbers = [
             one["port"]
-            for one in piece.get("ports") or ()
+            for one in endpoint_slice.get("ports") or ()
             if (one.get("name") or "") == name
             and (one.get("protocol") or "TCP") == protocol
             and 0 < (one.get("port") or 0) < 65536
         ]
-        for entry in piece.get("endpoints") or ():
+        for entry in endpoint_slice.get("endpoints") or ():
             found += _of_entry(entry, numbers, node.node_name, checker)
     return found
 
@@ -233,22 +235,22 @@ class _Checker:
         self.problems: dict[ProxyProblem, None] = {}
 
     def may_be_endpoint(self, text: str) -> bool:
-        return self._allow("endpoint", text, "InvalidEndpoint", self._why_no_machine(text))
+        return self._allow("endpoint", text, "InvalidEndpoint", self._invalid_target_reason(text))
 
     def may_be_external(self, text: str) -> bool:
-        why = martian(text)
-        if not why and is_within(text, self._node.service_cidrs):
-            why = "in the Service CIDR"
-        elif not why and is_within(text, self._node.pod_cidrs):
-            why = "in the pod CIDR"
-        elif not why and text in self._node.node_ips:
-            why = "an address of this node"
-        elif not why and text in self._node.foreign_ips:
-            why = "an address of another node or of the API server"
-        return self._allow("external address", text, "InvalidExternalIP", why)
+        problem = martian(text)
+        if not problem and is_within(text, self._node.service_cidrs):
+            problem = "in the Service CIDR"
+        elif not problem and is_within(text, self._node.pod_cidrs):
+            problem = "in the pod CIDR"
+        elif not problem and text in self._node.node_ips:
+            problem = "an address of this node"
+        elif not problem and text in self._node.foreign_ips:
+            problem = "an address of another node or of the API server"
+        return self._allow("external address", text, "InvalidExternalIP", problem)
 
     def may_restrict(self, text: str, sources: Sequence[str]) -> bool:
-        why = next(
+        problem = next(
             (
                 f"restricted to the source range {one!r}, which is not a valid CIDR"
                 for one in sources
@@ -256,18 +258,18 @@ class _Checker:
             ),
             "",
         )
-        return self._allow("external address", text, "InvalidSourceRange", why)
+        return self._allow("external address", text, "InvalidSourceRange", problem)
 
     def may_be_host(self, text: str) -> bool:
         return (is_loopback(text) and is_address(text)) or self._allow(
-            "hostIP", text, "InvalidHostIP", self._why_no_machine(text)
+            "hostIP", text, "InvalidHostIP", self._invalid_target_reason(text)
         )
 
-    def _why_no_machine(self, text: str) -> str:
+    def _invalid_target_reason(self, text: str) -> str:
         return martian(text) or ("an address of a Service" if is_within(text, self._node.service_cidrs) else "")
 
-    def _allow(self, what: str, text: str, reason: str, why: str) -> bool:
-        if not why:
+    def _allow(self, what: str, text: str, reason: str, problem: str) -> bool:
+        if not problem:
             return True
-        self.problems[ProxyProblem(self._service, reason, f"{what} {text} is not served: it is {why}")] = None
+        self.problems[ProxyProblem(self._service, reason, f"{what} {text} is not served: it is {problem}")] = None
         return False

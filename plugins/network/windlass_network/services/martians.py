@@ -70,4 +70,4 @@ def _martian6(address: ipaddress.IPv6Address) -> str:
         "a multicast address": address.is_multicast,
         "unspecified": address.is_unspecified,
     }
-    return next((words for words, true in traits.items() if true), "")
+    return next((description for description, applies in traits.items() if applies), "")

@@ -66,7 +66,7 @@ class Balancer:
         self.frontend = frontend
         self._pins: dict[str, tuple[Endpoint, float]] = {}
 
-    def lets_in(self, client: str) -> bool:
+    def allows(self, client: str) -> bool:
         """Return whether the frontend's source ranges allow a client."""
         return not self.frontend.sources or is_within(client, self.frontend.sources)
 
@@ -77,7 +77,7 @@ class Balancer:
             return (endpoint,)
         return random.sample(self.frontend.endpoints, len(self.frontend.endpoints))
 
-    def keep(self, client: str, endpoint: Endpoint, now: float) -> None:
+    def pin(self, client: str, endpoint: Endpoint, now: float) -> None:
         """Record a client's endpoint, if the frontend has session affinity."""
         if self.frontend.affinity_seconds:
             self._pins.pop(client, None)

@@ -8,8 +8,8 @@ from collections.abc import Callable, Mapping
 from windlass.plugin.interfaces.proxy import ProxyProblem, ServiceKey, described
 from windlass_network.services.frontends import Frontend
 from windlass_network.userspace.claims import Balancer, Claims, Place
-from windlass_network.userspace.tcp import TcpPlace
-from windlass_network.userspace.udp import UdpPlace
+from windlass_network.userspace.tcp import TcpListener
+from windlass_network.userspace.udp import UdpListener
 
 IP_FREEBIND = 15
 """The Linux option that lets a socket bind an address that the host does not have. Python 3.11 has no name for it."""
@@ -26,7 +26,7 @@ class Listeners:
     def __init__(self, binds_freely: Callable[[Place, Frontend], bool] = lambda _place, _frontend: False) -> None:
         self._binds_freely = binds_freely
         self._claims = Claims()
-        self._open: dict[Place, TcpPlace | UdpPlace] = {}
+        self._open: dict[Place, TcpListener | UdpListener] = {}
         self.unavailable = ""
 
     async def replace(self, wanted: Wanted) -> list[ProxyProblem]:
@@ -41,7 +41,7 @@ class Listeners:
     async def retry(self) -> None:
         """Expire idle flows, and try again to open the places that were in use."""
         for one in self._open.values():
-            one.tidy()
+            one.expire_flows()
         for place in self._claims.places() - self._open.keys():
             await self._serve(place)
 
@@ -52,12 +52,12 @@ class Listeners:
         self._open, self._claims = {}, Claims()
 
     async def _update(self, wanted: Wanted, places: set[Place]) -> list[ProxyProblem]:
-        for key, mine in wanted.items():
-            places |= self._claims.change(key, mine)
-        failed = {place: why for place in places if (why := await self._serve(place))}
+        for key, claimed in wanted.items():
+            places |= self._claims.change(key, claimed)
+        failed = {place: reason for place in places if (reason := await self._serve(place))}
         problems = []
-        for key, mine in wanted.items():
-            for place in sorted(mine):
+        for key, claimed in wanted.items():
+            for place in sorted(claimed):
                 where = f"{place.protocol} {place.address} {place.port} is not served"
                 owner = self._claims.owner(place)
                 if owner is not None and owner[0] != key:
@@ -69,14 +69,14 @@ class Listeners:
     async def _serve(self, place: Place) -> str:
         """Open, update or close one place. Return why that failed, or ''."""
         owner = self._claims.owner(place)
-        there = self._open.get(place)
+        listener = self._open.get(place)
         if owner is None or not owner[1].endpoints:
-            if there is not None:
+            if listener is not None:
                 self._open.pop(place).close()
             return ""
-        if there is not None:
-            there.balancer.frontend = owner[1]
-            there.tidy()
+        if listener is not None:
+            listener.balancer.frontend = owner[1]
+            listener.expire_flows()
             return ""
         if place.protocol not in SOCKET_TYPES:
             return f"{place.protocol.upper()} needs nftables"
@@ -89,7 +89,7 @@ class Listeners:
         return ""
 
 
-async def _listen(place: Place, frontend: Frontend, *, freely: bool) -> TcpPlace | UdpPlace:
+async def _listen(place: Place, frontend: Frontend, *, freely: bool) -> TcpListener | UdpListener:
     """Open a listening socket. Raises OSError."""
     kind = SOCKET_TYPES[place.protocol]
     family = socket.AF_INET6 if ":" in place.address else socket.AF_INET
@@ -102,9 +102,9 @@ async def _listen(place: Place, frontend: Frontend, *, freely: bool) -> TcpPlace
             opened.setsockopt(socket.IPPROTO_IP, IP_FREEBIND, 1)
         opened.bind((place.address, place.port))
         balancer = Balancer(frontend)
-        made = TcpPlace(opened, balancer) if place.protocol == "tcp" else UdpPlace(opened, balancer)
-        await made.start()
+        listener = TcpListener(opened, balancer) if place.protocol == "tcp" else UdpListener(opened, balancer)
+        await listener.start()
     except OSError:
         opened.close()
         raise
-    return made
+    return listener

@@ -12,7 +12,7 @@ CONNECT_SECONDS = 5.0
 log = get_logger(__name__)
 
 
-class TcpPlace:
+class TcpListener:
     """Forwards the connections to one listening socket. Established connections continue after it closes."""
 
     def __init__(self, listener: socket.socket, balancer: Balancer) -> None:
@@ -29,12 +29,12 @@ class TcpPlace:
         if self._server is not None:
             self._server.close()
 
-    def tidy(self) -> None:
+    def expire_flows(self) -> None:
         """Do nothing: TCP has no flows to expire."""
 
     async def _serve(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         client = str(writer.get_extra_info("peername")[0])
-        backend = await self._connect(client) if self.balancer.lets_in(client) else None
+        backend = await self._connect(client) if self.balancer.allows(client) else None
         if backend is None:
             writer.transport.abort()
             return
@@ -60,7 +60,7 @@ class TcpPlace:
             except (OSError, TimeoutError) as error:
                 log.info("endpoint_not_reached", endpoint=f"{endpoint.address} {endpoint.port}", error=str(error))
                 continue
-            self.balancer.keep(client, endpoint, loop.time())
+            self.balancer.pin(client, endpoint, loop.time())
             return streams
         return None
 

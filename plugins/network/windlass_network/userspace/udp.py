@@ -9,8 +9,8 @@ from typing import Any
 from windlass_network.services.frontends import Endpoint
 from windlass_network.userspace.claims import Balancer
 
-LARGEST = 65_535
-AT_ONCE = 64  # a busy socket must not starve the event loop
+MAX_DATAGRAM_BYTES = 65_535
+DATAGRAMS_PER_CALLBACK = 64  # a busy socket must not starve the event loop
 IDLE_SECONDS = 60.0
 MAX_FLOWS = 4096
 
@@ -22,75 +22,75 @@ class _Flow:
     used_at: float
 
 
-class UdpPlace:
+class UdpListener:
     """Forwards the datagrams of one listening socket. Those that cannot be forwarded are dropped."""
 
-    def __init__(self, place: socket.socket, balancer: Balancer) -> None:
+    def __init__(self, listener: socket.socket, balancer: Balancer) -> None:
         self.balancer = balancer
-        self._place = place
+        self._listener = listener
         self._flows: dict[Any, _Flow] = {}
         self._loop = asyncio.get_running_loop()
 
     async def start(self) -> None:
         """Start forwarding."""
-        self._loop.add_reader(self._place, self._from_clients)
+        self._loop.add_reader(self._listener, self._from_clients)
 
     def close(self) -> None:
         """Close the socket and all flows."""
-        self._loop.remove_reader(self._place)
-        self._place.close()
+        self._loop.remove_reader(self._listener)
+        self._listener.close()
         for client in list(self._flows):
-            self._end(client)
+            self._close_flow(client)
 
-    def tidy(self) -> None:
+    def expire_flows(self) -> None:
         """Close the flows that are idle or whose endpoint was removed."""
-        now, ends = self._loop.time(), self.balancer.frontend.endpoints
+        now, endpoints = self._loop.time(), self.balancer.frontend.endpoints
         for client, flow in list(self._flows.items()):
-            if flow.endpoint not in ends or now - flow.used_at > IDLE_SECONDS:
-                self._end(client)
+            if flow.endpoint not in endpoints or now - flow.used_at > IDLE_SECONDS:
+                self._close_flow(client)
 
-    def _end(self, client: Any) -> None:
+    def _close_flow(self, client: Any) -> None:
         flow = self._flows.pop(client)
         self._loop.remove_reader(flow.socket)
         flow.socket.close()
 
     def _from_clients(self) -> None:
-        for _ in range(AT_ONCE):
+        for _ in range(DATAGRAMS_PER_CALLBACK):
             try:
-                data, client = self._place.recvfrom(LARGEST)
+                data, client = self._listener.recvfrom(MAX_DATAGRAM_BYTES)
             except OSError:
                 return
-            flow = self._flows.get(client) or self._begin(client)
+            flow = self._flows.get(client) or self._open_flow(client)
             if flow is not None:
                 flow.used_at = self._loop.time()
                 with suppress(OSError):
                     flow.socket.send(data)
 
-    def _begin(self, client: Any) -> _Flow | None:
+    def _open_flow(self, client: Any) -> _Flow | None:
         now, address = self._loop.time(), str(client[0])
-        chosen = self.balancer.choose(address, now) if self.balancer.lets_in(address) else ()
+        chosen = self.balancer.choose(address, now) if self.balancer.allows(address) else ()
         if not chosen:
             return None
         if len(self._flows) >= MAX_FLOWS:
-            self._end(min(self._flows, key=lambda one: self._flows[one].used_at))
-        out = socket.socket(self._place.family, socket.SOCK_DGRAM)
+            self._close_flow(min(self._flows, key=lambda one: self._flows[one].used_at))
+        out = socket.socket(self._listener.family, socket.SOCK_DGRAM)
         out.setblocking(False)
         try:
             out.connect(tuple(chosen[0]))
         except OSError:
             out.close()
             return None
-        self.balancer.keep(address, chosen[0], now)
+        self.balancer.pin(address, chosen[0], now)
         flow = self._flows[client] = _Flow(out, chosen[0], now)
         self._loop.add_reader(out, self._to_client, client, flow)
         return flow
 
     def _to_client(self, client: Any, flow: _Flow) -> None:
-        for _ in range(AT_ONCE):
+        for _ in range(DATAGRAMS_PER_CALLBACK):
             try:
-                data = flow.socket.recv(LARGEST)
+                data = flow.socket.recv(MAX_DATAGRAM_BYTES)
             except OSError:
                 return
             flow.used_at = self._loop.time()
             with suppress(OSError):
-                self._place.sendto(data, client)
+                self._listener.sendto(data, client)

@@ -21,7 +21,7 @@ from windlass.testing.clock import FakeClock
 from windlass_network.acme import controller, issuer
 from windlass_network.acme.authority import OrderError, new_key, parse_retry_after
 from windlass_network.acme.history import LABEL, History, from_config_map, to_config_map
-from windlass_network.acme.plan import find_rival, mistakes
+from windlass_network.acme.plan import annotation_errors, find_conflicting_ingress
 from windlass_network.acme.plugin import AcmeSchema, build_controller
 from windlass_network.ingress.challenges import ACME_ANNOTATION
 from windlass_network.ingress.model import CONTROLLER, Certificate
@@ -236,16 +236,16 @@ def test_invalid_configuration(section):
     ],
 )
 def test_mistakes(obj, is_served, expected):
-    (message,) = mistakes(obj, is_served=is_served)
+    (message,) = annotation_errors(obj, is_served=is_served)
     assert expected in message
 
 
-@pytest.mark.parametrize(("generation", "rival"), [(1, ""), (2, "b/newer")])
-def test_an_older_ingress_keeps_a_host_only_if_it_had_it_from_the_start(generation, rival):
+@pytest.mark.parametrize(("generation", "conflicting"), [(1, ""), (2, "b/newer")])
+def test_an_older_ingress_keeps_a_host_only_if_it_had_it_from_the_start(generation, conflicting):
     older = {"metadata": {"namespace": "a", "name": "older", "creationTimestamp": "2025", "generation": generation}}
     newer = {"metadata": {"namespace": "b", "name": "newer", "creationTimestamp": "2026", "generation": 1}}
-    assert find_rival(older, [older, newer]) == rival
-    assert find_rival(newer, [older, newer]) == "a/older"
+    assert find_conflicting_ingress(older, [older, newer]) == conflicting
+    assert find_conflicting_ingress(newer, [older, newer]) == "a/older"
 
 
 def test_failures_stay_below_five_in_any_hour():

@@ -25,17 +25,17 @@ SLICE_COST = 1000
 """How much work runs on the loop at once."""
 LARGE_VALUES, BYTES_PER_VALUE = 1000, 128
 _NEVER_LARGE_BYTES = 4096
-"""Ordinary objects are not even counted."""
+"""Smaller documents skip the counting of values."""
 THREADS = 2
 SWITCH_SECONDS = 0.0002
-"""How long the loop waits for the interpreter lock after each system call. Python's default is 5 ms."""
+"""How long the loop may wait for the GIL after each system call. Python's default is 5 ms."""
 
 
 class _ThreadState(threading.local):
     loop: asyncio.AbstractEventLoop | None = None
     """The loop for which this thread runs an offloaded function."""
     allowance: int | None = None
-    """What the function in `offload_if_costly` may still spend on the loop."""
+    """The cost that the function in `offload_if_costly` may still spend on the loop."""
 
 
 class _TooCostly(BaseException):
@@ -46,7 +46,7 @@ _state = _ThreadState()
 _calls: set[asyncio.Future[Any]] = set()
 _lock = threading.Lock()
 _intervals: list[float] = []
-"""The switch interval that each running function found."""
+"""The switch interval from before each running function started, to restore afterwards."""
 
 
 async def slices(items: Sequence[T], cost: int | Callable[[T], int]) -> AsyncIterator[Sequence[T]]:
@@ -81,6 +81,7 @@ def is_large(encoded: bytes) -> bool:
     size = len(encoded)
     if size >= LARGE_VALUES * BYTES_PER_VALUE:
         return True
+    # Commas approximate the number of values, and counting them needs no parsing.
     return size > _NEVER_LARGE_BYTES and encoded.count(b",") + size // BYTES_PER_VALUE > LARGE_VALUES
 
 
@@ -173,7 +174,7 @@ def _pool(_pid: int) -> ThreadPoolExecutor:
 
 @contextmanager
 def _working_for(loop: asyncio.AbstractEventLoop) -> Iterator[None]:
-    """Shorten the switch interval until the last offloaded function has ended."""
+    """Shorten the switch interval until the last offloaded function has returned."""
     with _lock:
         _intervals.append(sys.getswitchinterval())
         sys.setswitchinterval(min(SWITCH_SECONDS, _intervals[0]))

@@ -29,7 +29,10 @@ def _descriptor() -> int:
 
 
 def beat() -> None:
-    """Send one heartbeat. The first has this process watched, and children that it forks later beat on its behalf."""
+    """Send one heartbeat.
+
+    The first one opts this process into supervision; children forked later beat on its behalf.
+    """
     os.utime(_descriptor())
 
 

@@ -1,11 +1,11 @@
 """Share the event loop's time among parties, such as the users of a server (`docs/decisions/0015`).
 
 asyncio runs every ready task in each iteration, so a party with 5,000 tasks gets 5,000 times the share of a party with
-one, and everybody waits for them. `take_turns` therefore times each step of a coroutine, from one suspension to the next.
-Once the steps have used `ROUND_SECONDS`, further ones wait, and each iteration resumes only one round of them.
+one, and delays all others. `take_turns` therefore times each step of a coroutine, from one suspension to the next. Once
+the steps have used `ROUND_SECONDS`, further ones wait, and each iteration resumes only one round of them.
 
 Waiting steps are ordered by self-clocked fair queuing: each is due when its party would finish it if all parties
-progressed at their fair rates. A party that asks for little is always due soon.
+progressed at their fair rates. A party with little work is always due soon.
 """
 
 import asyncio

@@ -54,7 +54,7 @@ async def whole_answer(app: Any, scope: dict[str, Any], body: bytes) -> tuple[in
         elif message.get("body"):
             chunks.append(message["body"])
 
-    await asyncio.sleep(0)  # the application may find all it needs at once: others have their turn between two requests
+    await asyncio.sleep(0)  # the application may never suspend, so let other tasks run between two requests
     try:
         await app(scope, receive, send)
     except Exception as error:
@@ -71,7 +71,7 @@ def _decoded(start: Mapping[str, Any]) -> dict[str, str]:
 
 
 class AsgiExchange:
-    """Runs the application in a task of its own from `start` to `close`; the task is always awaited."""
+    """Runs the application in its own task from `start` to `close`. The task is always awaited."""
 
     def __init__(self, app: Any, body: bytes) -> None:
         self._app = app
@@ -82,7 +82,7 @@ class AsgiExchange:
         self._task: asyncio.Task[None] | None = None
 
     async def start(self, scope: dict[str, Any]) -> tuple[int, dict[str, str]]:
-        """Begin; return status and headers when the application has sent them."""
+        """Start the application, and return the status and headers once it has sent them."""
         self._task = asyncio.get_running_loop().create_task(self._run(scope))
         return await self._started
 

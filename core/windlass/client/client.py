@@ -397,7 +397,7 @@ def _bare_event(line: bytes, parser: envelope.SharingParser) -> WatchEvent:
         try:
             return WatchEvent(begin[1].decode(), parser.parse(line[begin.end() : -2])[0])
         except ValueError:
-            pass  # more follows the object: another server's way to write
+            pass  # fields follow the object, as other servers may send them: parse the whole line
     event = _event(line)
     if isinstance(metadata := event.object.get("metadata"), dict):
         metadata.pop("managedFields", None)

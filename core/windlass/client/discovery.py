@@ -16,7 +16,7 @@ from windlass.errors import ApiError
 
 OLD_SECONDS = 30.0
 FAILED_SECONDS = 1.0
-"""How long failures are taken for what is: an aggregated API's server may be away for long."""
+"""How long a result with failures is cached. An aggregated API server may be unavailable for a long time."""
 
 
 @dataclass(frozen=True, slots=True)

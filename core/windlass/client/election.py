@@ -26,7 +26,7 @@ from windlass.logs import get_logger
 
 LEASES = Resource("coordination.k8s.io", "v1", "leases")
 TICK_SECONDS = 0.001
-"""Less than this is no time: a wait for a rounding error would be repeated forever."""
+"""Shorter waits count as zero. Otherwise a wait for a rounding error would repeat forever."""
 LEADING = Gauge("leader_election_master_status", "1 if this process holds the Lease, else 0", ["name"])
 log = get_logger(__name__)
 
@@ -197,10 +197,11 @@ class LeaderElector:
                 log.warning("lease_not_renewed", lease=self._name, error=repr(error))
                 continue
             if left > 0:
+                # Count from before the request: others may have seen the renewal at any time since then.
                 renewed_at = started
 
     async def _renew(self) -> bool:
-        """Renew once. False when the Lease is no longer ours."""
+        """Renew the Lease once. Return False if it is no longer held by this candidate."""
         assert self._lease is not None
         renewed = {**self._lease, "spec": {**self._lease["spec"], **self._claim()}}
         try:
@@ -222,7 +223,10 @@ class LeaderElector:
         return all(spec.get(key) == ours.get(key) for key in ("holderIdentity", "leaseTransitions"))
 
     async def _release(self) -> None:
-        """Give the Lease back, so that the next leader need not wait. Best effort: it would run out anyway."""
+        """Release the Lease, so that the next leader need not wait.
+
+        Failures are only logged, because it expires anyway.
+        """
         assert self._lease is not None
         spec = {
             **self._lease["spec"],

@@ -55,7 +55,7 @@ class Failover:
         transport.on_failure = self._failed.set
 
     async def run(self) -> None:
-        """Work until cancelled."""
+        """Follow the list of API servers and check the current one, until cancelled."""
         slices = Informer(
             Client(self._transport), ENDPOINTSLICES, clock=self._clock, namespace="default", label_selector=SELECTOR
         )

@@ -14,7 +14,7 @@ SelectionsFunction = Callable[[Mapping[str, Any]], Sequence[Selection]]
 
 
 class Indexer:
-    """A table of objects; looking up by any index costs what it returns. Objects are shared: never mutate them."""
+    """A table of objects whose lookups take time proportional to the result. Objects are shared: never mutate them."""
 
     def __init__(self) -> None:
         self._objects: dict[Key, Obj] = {}
@@ -22,7 +22,7 @@ class Indexer:
         self._functions: dict[str, IndexFunction] = {}
         self._indexes: dict[str, dict[str, dict[Key, Obj]]] = {}
         self._entered: dict[Key, list[tuple[str, str]]] = {}
-        """Under which indexes and values an object stands."""
+        """The index names and values under which each object is listed."""
         self._by_labels: LabelIndex[Key] = LabelIndex()
         self._selectors: dict[str, tuple[SelectionsFunction, SelectorIndex[Key]]] = {}
 
@@ -30,7 +30,7 @@ class Indexer:
         return len(self._objects)
 
     def keys(self) -> KeysView[Key]:
-        """Return all keys: a view that stays current."""
+        """Return a live view of all keys."""
         return self._objects.keys()
 
     def copy(self) -> dict[Key, Obj]:
@@ -42,12 +42,12 @@ class Indexer:
         return self._objects.get(key)
 
     def list(self, namespace: str = "") -> Objects:
-        """Return the objects of a namespace; of all, with ''."""
+        """Return the objects of a namespace, or of all namespaces for ''."""
         found = self._by_namespace.get(namespace, {}) if namespace else self._objects
         return list(found.values())
 
     def add_index(self, name: str, function: IndexFunction) -> None:
-        """Keep an index; adding the same name again changes nothing."""
+        """Add an index, unless one of that name exists."""
         if name in self._functions:
             return
         self._functions[name] = function
@@ -81,19 +81,19 @@ class Indexer:
         return [obj for namespace, obj in found if obj is not None and selection.matches(namespace, _labels(obj))]
 
     def by_index(self, name: str, value: str) -> Objects:
-        """Return the objects for which the index function gave the value."""
+        """Return the objects that have the value in the index."""
         return list(self._indexes[name].get(value, {}).values())
 
     def count(self, name: str, value: str) -> int:
-        """Return how many objects `by_index` would."""
+        """Return how many objects have the value in the index."""
         return len(self._indexes[name].get(value, ()))
 
     def index_values(self, name: str) -> KeysView[str]:
-        """Return the values under which an index has objects: a view that stays current."""
+        """Return a live view of the index values that have objects."""
         return self._indexes[name].keys()
 
     def put(self, key: Key, obj: Obj) -> None:
-        """Set an object."""
+        """Add or replace an object."""
         old = self._objects.get(key)
         if old is None or _labels(old) != _labels(obj):
             if old is not None:
@@ -115,7 +115,7 @@ class Indexer:
             self._indexes[name].setdefault(value, {})[key] = obj
 
     def remove(self, key: Key) -> Obj | None:
-        """Drop an object; return it, or None."""
+        """Remove an object and return it, or None if it is unknown."""
         old = self._objects.pop(key, None)
         if old is None:
             return None

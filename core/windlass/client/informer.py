@@ -34,7 +34,7 @@ OBJECT_COST, MATCH_COST = 40, 4
 LIVENESS_SECONDS = 150.0
 WATCH_SECONDS = 600
 TICK_SECONDS = 0.001
-"""Less than this is no time: a wait for a rounding error would be repeated forever."""
+"""Shorter waits count as zero. Otherwise a wait for a rounding error would repeat forever."""
 BASE_DELAY_SECONDS = 0.2
 MAX_DELAY_SECONDS = 30.0
 LISTS = Counter("windlass_informer_lists", "List requests made by informers", ["resource"])
@@ -213,12 +213,13 @@ class Informer:
                 self._counts["errors"] += 1
                 log.warning("informer_interrupted", resource=self.resource.qualified, error=repr(error))
                 if isinstance(error, ApiError) and error.has_cause("ResourceVersionTooLarge"):
-                    self._version = ""  # the store went back, as after a restore: resuming would skip its new history
+                    # the store's revision went back, as after a restore: resuming would skip its new history
+                    self._version = ""
             if self._failures:
                 await self._clock.sleep(self._delay())
 
     def _forget(self, reason: str) -> None:
-        """Drop all objects: their kind is not served any more, or not yet."""
+        """Drop all objects, because their resource is not served."""
         if self._version or self._failures == 1:
             log.info("informer_kind_not_served", resource=self.resource.qualified, reason=reason)
         self._version = ""
@@ -270,7 +271,7 @@ class Informer:
         await first(self._follow(), self._guard_liveness())
 
     async def _follow(self) -> None:
-        seconds = random.randint(WATCH_SECONDS // 2, WATCH_SECONDS)  # noqa: S311 - jitter, so that not all end at once
+        seconds = random.randint(WATCH_SECONDS // 2, WATCH_SECONDS)  # noqa: S311 - jitter, so that watches do not all end at once
         watch = self._client.watch(
             self.resource,
             self._namespace,
@@ -325,7 +326,7 @@ class Informer:
             try:
                 handler(event_type, old, new)
             except Exception:
-                # One broken handler must neither stop the others nor the copy that they all read.
+                # A failing handler must stop neither the other handlers nor the cache.
                 log.exception("informer_handler_failed", resource=self.resource.qualified, type=event_type)
 
 

@@ -1,4 +1,4 @@
-"""The thin loop that controllers share: informers feed a queue of keys, workers reconcile them."""
+"""The loop that controllers share: informers feed a queue of keys, and workers reconcile them."""
 
 import asyncio
 from collections.abc import Awaitable, Callable, Iterable, Mapping, Sized

@@ -58,7 +58,7 @@ async def _work(queue: WorkQueue, reconcile: Reconcile, controller: str) -> None
 
 
 async def reconcile_once(queue: WorkQueue, reconcile: Reconcile, key: str, controller: str) -> None:
-    """Work on one key and put it back if need be. Never raises but for cancellation."""
+    """Reconcile one key, and requeue it if necessary. Raises only on cancellation."""
     try:
         with RECONCILE_SECONDS.labels(controller).time():
             again = await reconcile(key)

@@ -26,11 +26,11 @@ QUEUE = 2048
 KNOWN = 4096
 KNOWN_SECONDS = 3600.0
 """An event that has not occurred for this long is forgotten. By then the API server has deleted its Event."""
-BURST = 25
+BURST = 25  # this and the refill rate are client-go's
 REFILL_SECONDS = 300.0
 ATTEMPTS = 3
 PAUSE_PER_WRITE, MAX_PAUSE_SECONDS = 4.0, 1.0
-"""How long a recorder rests after a write, in times of what that took: the busier the API server, the more."""
+"""The pause after a write, as a multiple of its duration, and its limit. A busy API server thus gets fewer Events."""
 DROPPED = Counter("windlass_events_dropped", "Events that were not written, by reason", ["component", "reason"])
 DROP_REASONS = ("queue", "rate", "namespace_going", "refused")
 log = get_logger(__name__)
@@ -228,7 +228,7 @@ class EventRecorder:
 
 
 def _reference(obj: Mapping[str, Any]) -> dict[str, Any]:
-    """Return the involvedObject of an object, empty fields included; an ObjectReference (no metadata) is taken as it is."""
+    """Return an object's involvedObject, including empty fields. An ObjectReference (no metadata) is copied as is."""
     metadata = obj.get("metadata")
     if metadata is None:
         return dict(obj)

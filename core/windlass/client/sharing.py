@@ -1,6 +1,6 @@
-"""Equal parts of objects are kept once: pods of one template differ in little more than their names.
+"""Deduplicates equal parts of cached objects. The pods of one template differ in little more than their names.
 
-Of 10,000 such pods a copy takes 3 kB each instead of 13.
+With 10,000 such pods, each takes 3 kB instead of 13 kB.
 """
 
 from typing import Any
@@ -15,7 +15,7 @@ _NESTED = frozenset({"template", "spec", "containers", "initContainers"})
 
 
 class SharedParts:
-    """The lists and mappings that were met of late, by their text. What is shared must never be changed."""
+    """Recently seen lists and mappings, by their JSON text. Shared parts must never be mutated."""
 
     def __init__(self) -> None:
         self._known: dict[str, Any] = {}

@@ -1,7 +1,7 @@
-"""How requests reach an API server: over HTTPS, or straight into an ASGI application of this process.
+"""Transports to an API server: over HTTPS, or directly into an ASGI application in this process.
 
-Both give bytes back and know nothing of Kubernetes. Trouble of the connection is an `UnavailableError` (the request was
-not sent) or a `RequestTimeoutError` (it may have been), so callers meet one family of errors.
+Both return bytes and know nothing of Kubernetes. Connection failures raise `UnavailableError` (the request was not
+sent) or `RequestTimeoutError` (it may have been), so callers handle one family of errors.
 """
 
 import asyncio
@@ -273,11 +273,11 @@ class InProcessTransport:
 
 
 PEER_CERTIFICATE = "windlass.peercert"
-"""Where in an ASGI scope's extensions the peer's certificate stands, as `ssl.SSLSocket.getpeercert` gives it."""
+"""The key of the peer's certificate in an ASGI scope's extensions, in the format of `ssl.SSLSocket.getpeercert`."""
 
 
 def peer_certificate(user: str, groups: Sequence[str]) -> dict[str, Any]:
-    """Return what `getpeercert` gives for a client certificate of that user."""
+    """Return what `getpeercert` returns for a client certificate of that user."""
     organizations = tuple((("organizationName", group),) for group in groups)
     return {"subject": (*organizations, (("commonName", user),))}
 

@@ -14,7 +14,7 @@ from windlass.clock import Clock
 BASE_DELAY_SECONDS = 0.005
 MAX_DELAY_SECONDS = 60.0
 TICK_SECONDS = 0.0001
-"""Less than this is no time: a wait for a rounding error would be repeated forever."""
+"""Shorter waits count as zero. Otherwise a wait for a rounding error would repeat forever."""
 DUE_PER_TURN = 200
 """How many delayed keys are queued in one iteration of the event loop."""
 
@@ -77,6 +77,7 @@ class WorkQueue:
         failures = self._failures.get(key, 0)
         self._failures[key] = failures + 1
         self._retried += 1
+        # The exponent is capped because a float power overflows after about 1,000 failures.
         delay = max(at_least_seconds, min(self._max, self._base * 2.0 ** min(failures, 40)))
         self.add_after(key, delay)
         return delay

@@ -27,7 +27,7 @@ LOOP_NAMES = {"default-scheduler": "scheduler"}
 
 @dataclass(frozen=True, slots=True)
 class ManagerConfig:
-    """What to run. `controllers` None runs all; configuration sections are by controller name; `root_ca` is PEM."""
+    """The manager's settings. `controllers` None runs all, sections are by controller name, and `root_ca` is PEM."""
 
     identity: str
     controllers: Sequence[str] | None = None
@@ -104,7 +104,7 @@ class Manager:
     # -- probes
 
     async def why_not_ready(self) -> str:
-        """Return why this process could not do its work; '' when it leads or could take over."""
+        """Return why this process is not ready, or '' if it leads or could take over."""
         try:
             await self._client.raw("GET", "/readyz")
         except (WindlassError, OSError, TimeoutError) as error:

@@ -1,4 +1,4 @@
-"""Keeps loops running: each in its own task, restarted with back-off when it ends or raises."""
+"""Runs each loop in its own task, and restarts it with back-off when it returns or raises."""
 
 import asyncio
 from collections.abc import Awaitable, Callable, Mapping

@@ -61,10 +61,11 @@ async def _find(client: Client, obj: Obj) -> Pods:
         return Pods(owned, owned)
     history = _controlled(await _selected(client, CONTROLLERREVISIONS, obj), [obj])
     revision = max(history, key=lambda one: one["revision"])["metadata"] if history else {}
+    # A StatefulSet's pods are labelled with the revision's name, and a DaemonSet's with its hash.
     labels = (
         revision.get("name"),
         revision.get("labels", {}).get(REVISION_HASH),
-    )  # of a StatefulSet's pods, of a DaemonSet's
+    )
     return Pods([pod for pod in owned if pod["metadata"]["labels"].get(REVISION_HASH) in labels], owned)
 
 

@@ -55,18 +55,23 @@ async def slices(items: Sequence[T], cost: int | Callable[[T], int]) -> AsyncIte
     A short sequence is one part, and never suspends. `items` must not change meanwhile.
     """
     rest, remaining = iter(items), len(items)
-    while part := [*(islice(rest, max(1, SLICE_COST // cost)) if isinstance(cost, int) else _one_slice(rest, cost))]:
+    while part := _next_slice(rest, cost):
         yield part
-        if remaining := remaining - len(part):
+        remaining -= len(part)
+        if remaining:
             await yield_to_loop()
 
 
-def _one_slice(items: Iterator[T], cost: Callable[[T], int]) -> Iterator[T]:
-    spent = 0
+def _next_slice(items: Iterator[T], cost: int | Callable[[T], int]) -> list[T]:
+    if isinstance(cost, int):
+        return list(islice(items, max(1, SLICE_COST // cost)))
+    part, spent = [], 0
     for item in items:
-        yield item
-        if (spent := spent + cost(item)) >= SLICE_COST:
-            return
+        part.append(item)
+        spent += cost(item)
+        if spent >= SLICE_COST:
+            break
+    return part
 
 
 async def each(items: Sequence[T], cost: int | Callable[[T], int]) -> AsyncIterator[T]:

@@ -74,7 +74,12 @@ class Silence:
             self._seconds, self._progress, self._cpu_seconds, self._checked_at = 0.0, progress, float("inf"), now
         elif elapsed > 2 * BEAT_SECONDS:
             cpu_seconds, states = _activity(pid)
-            rate = 0.0 if "R" in states else IO_WAIT_RATE if "D" in states else 1.0
+            if "R" in states:
+                rate = 0.0
+            elif "D" in states:
+                rate = IO_WAIT_RATE
+            else:
+                rate = 1.0
             self._seconds += min(elapsed, max(cpu_seconds - self._cpu_seconds, elapsed * rate))
             self._cpu_seconds, self._checked_at = cpu_seconds, now
         return self._seconds

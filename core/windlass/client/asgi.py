@@ -33,7 +33,7 @@ def asgi_scope(method: str, path: str, query: str, headers: Mapping[str, str], b
     }
 
 
-async def whole_answer(app: Any, scope: dict[str, Any], body: bytes) -> tuple[int, dict[str, str], bytes]:
+async def call_application(app: Any, scope: dict[str, Any], body: bytes) -> tuple[int, dict[str, str], bytes]:
     """Serve one request in the caller's own task; return status, headers and body.
 
     Raises UnavailableError when the application fails.
@@ -78,7 +78,7 @@ class AsgiExchange:
         self._body: bytes | None = body
         self._started: asyncio.Future[tuple[int, dict[str, str]]] = asyncio.get_running_loop().create_future()
         self._chunks: asyncio.Queue[bytes | BaseException] = asyncio.Queue(BUFFERED_CHUNKS)
-        self._gone = asyncio.Event()
+        self._disconnected = asyncio.Event()
         self._task: asyncio.Task[None] | None = None
 
     async def start(self, scope: dict[str, Any]) -> tuple[int, dict[str, str]]:
@@ -98,7 +98,7 @@ class AsgiExchange:
 
     async def close(self) -> None:
         """Notify the application that the client has disconnected, and wait until it returns."""
-        self._gone.set()
+        self._disconnected.set()
         if self._task is None:
             return
         self._task.cancel()
@@ -126,7 +126,7 @@ class AsgiExchange:
         if self._body is not None:
             body, self._body = self._body, None
             return {"type": "http.request", "body": body, "more_body": False}
-        await self._gone.wait()
+        await self._disconnected.wait()
         return {"type": "http.disconnect"}
 
     async def _send(self, message: Mapping[str, Any]) -> None:

@@ -231,9 +231,9 @@ class Client:
         Raises NotFoundError or ForbiddenError, with nothing bound, if the server is not Windlass or the caller may not
         create `podbindings.windlass.dev`. Use `bind` in that case.
         """
-        answer = await self.create(_POD_BINDINGS, {"items": [_binding(*one) for one in bindings]})
-        answered = zip(bindings, answer["statuses"], strict=True)
-        return [None if one["status"] == "Success" else from_status(one, 500) for _, one in answered]
+        response = await self.create(_POD_BINDINGS, {"items": [_binding(*one) for one in bindings]})
+        results = zip(bindings, response["statuses"], strict=True)
+        return [None if one["status"] == "Success" else from_status(one, 500) for _, one in results]
 
     async def evict(
         self, namespace: str, pod_name: str, *, uid: str = "", grace_period_seconds: int | None = None
@@ -372,7 +372,8 @@ async def _lines(chunks: AsyncIterator[bytes]) -> AsyncIterator[list[bytes]]:
         while lines := stream.readlines(TURN_BYTES):
             rest = b"" if lines[-1].endswith(b"\n") else lines.pop()
             yield [line for line in lines if line != b"\n"]
-            if (unbroken := unbroken + sum(map(len, lines))) >= TURN_BYTES:
+            unbroken += sum(map(len, lines))
+            if unbroken >= TURN_BYTES:
                 unbroken = 0
                 await yield_to_loop()
         if len(rest) > MAX_LINE_BYTES:

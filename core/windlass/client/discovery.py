@@ -14,8 +14,8 @@ from windlass.client.informer import InformerFactory
 from windlass.clock import Clock
 from windlass.errors import ApiError
 
-OLD_SECONDS = 30.0
-FAILED_SECONDS = 1.0
+CACHE_SECONDS = 30.0
+FAILURE_CACHE_SECONDS = 1.0
 """How long a result with failures is cached. An aggregated API server may be unavailable for a long time."""
 
 
@@ -49,9 +49,9 @@ class ServedResources:
         self._changed = asyncio.Event()
         self._changes = 0
         for declared in (CUSTOMRESOURCEDEFINITIONS, APISERVICES):
-            informers.informer(declared, metadata_only=True).on_event(self._note)
+            informers.informer(declared, metadata_only=True).on_event(self._invalidate)
 
-    def _note(self, _type: str, _old: object, _new: object) -> None:
+    def _invalidate(self, _type: str, _old: object, _new: object) -> None:
         self._known = None
         self._changes += 1
         self._changed.set()
@@ -59,7 +59,7 @@ class ServedResources:
     async def get(self) -> Discovery:
         """Return the served resources. Raises ApiError if discovery fails entirely."""
         known, now = self._known, self._clock.monotonic()
-        if known is None or now - known[0] > (FAILED_SECONDS if known[1].failures else OLD_SECONDS):
+        if known is None or now - known[0] > (FAILURE_CACHE_SECONDS if known[1].failures else CACHE_SECONDS):
             changes = self._changes
             self._changed.clear()
             found = await discover(self._client)
@@ -70,7 +70,7 @@ class ServedResources:
 
     async def wait_for_news(self) -> None:
         """Wait until the resources may have changed since the last `get`, but at most 30 seconds."""
-        waits = {asyncio.ensure_future(self._changed.wait()), asyncio.ensure_future(self._clock.sleep(OLD_SECONDS))}
+        waits = {asyncio.ensure_future(self._changed.wait()), asyncio.ensure_future(self._clock.sleep(CACHE_SECONDS))}
         try:
             await asyncio.wait(waits, return_when=asyncio.FIRST_COMPLETED)
         finally:

@@ -21,7 +21,7 @@ class Indexer:
         self._by_namespace: dict[str, dict[Key, Obj]] = {}
         self._functions: dict[str, IndexFunction] = {}
         self._indexes: dict[str, dict[str, dict[Key, Obj]]] = {}
-        self._entered: dict[Key, list[tuple[str, str]]] = {}
+        self._entries: dict[Key, list[tuple[str, str]]] = {}
         """The index names and values under which each object is listed."""
         self._by_labels: LabelIndex[Key] = LabelIndex()
         self._selectors: dict[str, tuple[SelectionsFunction, SelectorIndex[Key]]] = {}
@@ -53,7 +53,7 @@ class Indexer:
         self._functions[name] = function
         self._indexes[name] = {}
         for key, obj in self._objects.items():
-            self._enter_indexes(key, obj)
+            self._add_to_indexes(key, obj)
 
     def add_selector_index(self, name: str, function: SelectionsFunction) -> None:
         """Index objects by what they select; adding the same name again changes nothing."""
@@ -104,13 +104,13 @@ class Indexer:
         for function, index in self._selectors.values():
             index.put(key, _selections(function, obj))
         if self._functions:
-            self._enter_indexes(key, obj)
+            self._add_to_indexes(key, obj)
 
-    def _enter_indexes(self, key: Key, obj: Obj) -> None:
+    def _add_to_indexes(self, key: Key, obj: Obj) -> None:
         entries = [(name, value) for name, function in self._functions.items() for value in function(obj)]
-        if entries != self._entered.get(key):
-            self._leave_indexes(key)
-            self._entered[key] = entries
+        if entries != self._entries.get(key):
+            self._remove_from_indexes(key)
+            self._entries[key] = entries
         for name, value in entries:
             self._indexes[name].setdefault(value, {})[key] = obj
 
@@ -119,16 +119,16 @@ class Indexer:
         old = self._objects.pop(key, None)
         if old is None:
             return None
-        _leave(self._by_namespace, key[0], key)
+        _remove_entry(self._by_namespace, key[0], key)
         self._by_labels.discard(key, key[0], _labels(old))
         for _, index in self._selectors.values():
             index.put(key, ())
-        self._leave_indexes(key)
+        self._remove_from_indexes(key)
         return old
 
-    def _leave_indexes(self, key: Key) -> None:
-        for name, value in self._entered.pop(key, ()):
-            _leave(self._indexes[name], value, key)
+    def _remove_from_indexes(self, key: Key) -> None:
+        for name, value in self._entries.pop(key, ()):
+            _remove_entry(self._indexes[name], value, key)
 
 
 def _labels(obj: Mapping[str, Any]) -> Mapping[str, str] | None:
@@ -144,7 +144,7 @@ def _selections(function: SelectionsFunction, obj: Obj) -> Sequence[Selection]:
         return ()
 
 
-def _leave(index: dict[str, dict[Key, Obj]], value: str, key: Key) -> None:
+def _remove_entry(index: dict[str, dict[Key, Obj]], value: str, key: Key) -> None:
     entries = index.get(value)
     if entries is not None:
         entries.pop(key, None)

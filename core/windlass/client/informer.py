@@ -184,8 +184,8 @@ class Informer:
 
     def has_seen(self, resource_version: str) -> bool:
         """Return whether the cache includes the write that produced this resource version."""
-        mine, wanted = self._version, resource_version
-        return mine.isdecimal() and wanted.isdecimal() and int(mine) >= int(wanted)
+        seen, wanted = self._version, resource_version
+        return seen.isdecimal() and wanted.isdecimal() and int(seen) >= int(wanted)
 
     def statistics(self) -> dict[str, int | str]:
         """Return the number of objects, the resource version and activity counters."""
@@ -252,15 +252,15 @@ class Informer:
     async def _list_changes(self) -> tuple[str, dict[Key, Obj | None]]:
         """Return the list's resource version, and the objects that differ from the cache. A deleted one is None."""
         changed: dict[Key, Obj | None] = {}
-        gone, version = self._indexer.copy(), ""
+        deleted, version = self._indexer.copy(), ""
         async for page in list_pages(self._client, self.resource, self._namespace, **self._options):
             version = str((page.get("metadata") or {}).get("resourceVersion") or "")
             async for obj in each(_typed_items(page), OBJECT_COST):
                 key = namespaced_name(obj)
-                gone.pop(key, None)
+                deleted.pop(key, None)
                 if not _is_same_version(self._indexer.get(key), obj):
                     changed[key] = self._parts.share(obj)
-        changed.update(dict.fromkeys(gone))
+        changed.update(dict.fromkeys(deleted))
         return version, changed
 
     async def _watch(self) -> None:
@@ -284,7 +284,7 @@ class Informer:
             async for event in events:
                 self._last_event_at = self._clock.monotonic()
                 self._failures = 0
-                self._take(event)
+                self._handle_event(event)
 
     async def _guard_liveness(self) -> None:
         while True:
@@ -293,7 +293,7 @@ class Informer:
                 raise UnavailableError(f"the watch of {self.resource.qualified} was silent for {silent:.0f} s")
             await self._clock.sleep(self._liveness - silent)
 
-    def _take(self, event: WatchEvent) -> None:
+    def _handle_event(self, event: WatchEvent) -> None:
         version = str(event.object["metadata"].get("resourceVersion") or "")
         if version:
             self._version = version

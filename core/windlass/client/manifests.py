@@ -66,7 +66,8 @@ async def apply_manifests(  # noqa: PLR0913 - the endpoint's parameters, each by
     Raises ApiError if the request as a whole is rejected, for example for a syntax error.
     """
     params = _params(namespace, default_namespace, dry_run=dry_run)
-    return await _send(client, "POST", files, params | {"fieldManager": field_manager, "force": "true" * force})
+    params |= {"fieldManager": field_manager, "force": "true" if force else ""}
+    return await _send(client, "POST", files, params)
 
 
 async def delete_manifests(

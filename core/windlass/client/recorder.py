@@ -118,9 +118,9 @@ class EventRecorder:
             while not self._queue:
                 self._has_pending.clear()
                 await self._has_pending.wait()
-            begun = self._clock.monotonic()
+            started = self._clock.monotonic()
             await self._write(self._dequeue())
-            took = self._clock.monotonic() - begun
+            took = self._clock.monotonic() - started
             await self._clock.sleep(min(MAX_PAUSE_SECONDS, PAUSE_PER_WRITE * took))
 
     async def flush(self) -> None:
@@ -223,8 +223,8 @@ class EventRecorder:
             await self._client.create(EVENTS, event, metadata["namespace"])
         except AlreadyExistsError:
             unnamed = {"generateName": f"{metadata['name']}-", "namespace": metadata["namespace"]}
-            made = await self._client.create(EVENTS, {**event, "metadata": unnamed}, metadata["namespace"])
-            metadata["name"] = made["metadata"]["name"]
+            created = await self._client.create(EVENTS, {**event, "metadata": unnamed}, metadata["namespace"])
+            metadata["name"] = created["metadata"]["name"]
 
 
 def _reference(obj: Mapping[str, Any]) -> dict[str, Any]:

@@ -19,7 +19,7 @@ from yarl import URL
 
 from windlass.apimachinery.status import from_status
 from windlass.certificates import Reloader
-from windlass.client.asgi import AsgiExchange, asgi_scope, whole_answer
+from windlass.client.asgi import AsgiExchange, asgi_scope, call_application
 from windlass.errors import RequestTimeoutError, UnavailableError
 
 CONNECT_SECONDS = 10.0
@@ -249,7 +249,7 @@ class InProcessTransport:
 
     async def request(self, request: HttpRequest) -> HttpResponse:
         """Send a request and read the whole response."""
-        return HttpResponse(*await whole_answer(self._app, self._scope(request), request.body or b""))
+        return HttpResponse(*await call_application(self._app, self._scope(request), request.body or b""))
 
     @asynccontextmanager
     async def stream(self, request: HttpRequest) -> AsyncIterator[HttpStream]:

@@ -11,7 +11,7 @@ from windlass.api.filters.request_info import RequestInfo
 from windlass.api.http.app import ApiApp
 from windlass.api.virtual.resource_metrics import CACHE_SECONDS, MetricsHandler
 from windlass.apiserver.routes import add_resource_metrics
-from windlass.client.asgi import asgi_scope, whole_answer
+from windlass.client.asgi import asgi_scope, call_application
 from windlass.errors import UnavailableError
 from windlass.testing.clock import FakeClock
 
@@ -71,7 +71,7 @@ async def ask(handler, path, query="", method="GET"):
     """Send a request to the handler's routes, without authentication."""
     app = ApiApp(ApiConfig(), [RequestInfo()], Turns(FakeClock()))
     add_resource_metrics(app, handler)
-    _, _, body = await whole_answer(app, asgi_scope(method, path, query, {}, b""), b"")
+    _, _, body = await call_application(app, asgi_scope(method, path, query, {}, b""), b"")
     return orjson.loads(body)
 
 

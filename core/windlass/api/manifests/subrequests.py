@@ -3,7 +3,7 @@
 from urllib.parse import urlencode
 
 from windlass.api.http.request import ApiRequest
-from windlass.client.asgi import asgi_scope, whole_answer
+from windlass.client.asgi import asgi_scope, call_application
 from windlass.client.client import error_of
 from windlass.client.transport import HttpRequest, HttpResponse
 
@@ -21,7 +21,7 @@ class Subrequests:
         """Return a successful response. Raises the ApiError that any other response describes."""
         body, headers = request.body or b"", {**self._headers, **request.headers}
         scope = asgi_scope(request.method, request.path, urlencode(request.params), headers, body)
-        response = HttpResponse(*await whole_answer(self._app, scope, body))
+        response = HttpResponse(*await call_application(self._app, scope, body))
         if response.status >= 300:
             raise error_of(response)
         return response

@@ -45,7 +45,7 @@ def problems_of(obj: Obj, current: Sequence[Obj], owned: Sequence[Obj]) -> list[
     """Return the problems of a workload. `current` are those of its pods, `owned`, that have its current template."""
     is_job = obj["kind"] == "Job"
     # Capacity is about to be freed by a pod that is terminating, or by a Job's pod that will finish.
-    making_room = any(
+    is_freeing_capacity = any(
         pod["metadata"].get("deletionTimestamp") or (is_job and pod["status"].get("phase") == "Running")
         for pod in owned
     )
@@ -53,13 +53,13 @@ def problems_of(obj: Obj, current: Sequence[Obj], owned: Sequence[Obj]) -> list[
     for pod in current:
         if pod["metadata"].get("deletionTimestamp"):
             continue
-        problems += _scheduling_problems(pod, making_room=making_room)
+        problems += _scheduling_problems(pod, is_freeing_capacity=is_freeing_capacity)
         problems += _container_problems(pod)
     if is_job:  # its backoffLimit decides how many crashes are too many
         problems = [problem._replace(restarts=None) for problem in problems]
     if is_observed(obj):
         if rejected := describe_condition(obj, "ReplicaFailure"):
-            problems.append(Problem("ReplicaFailure", rejected, math.inf if making_room else RETRY_SECONDS))
+            problems.append(Problem("ReplicaFailure", rejected, math.inf if is_freeing_capacity else RETRY_SECONDS))
         if stalled := describe_condition(obj, "Progressing", status="False"):
             problems.append(Problem("Progressing", stalled, RETRY_SECONDS))
     return problems
@@ -77,12 +77,12 @@ def describe_failed_pod(pods: Sequence[Obj]) -> str:
     return ""
 
 
-def _scheduling_problems(pod: Obj, *, making_room: bool) -> Iterator[Problem]:
+def _scheduling_problems(pod: Obj, *, is_freeing_capacity: bool) -> Iterator[Problem]:
     reason = describe_condition(pod, "PodScheduled", status="False")
     if not reason.startswith("Unschedulable"):
         return
     grace = CLUSTER_SECONDS if _CLUSTER_NOT_READY.search(reason) else RETRY_SECONDS
-    if making_room or pod["status"].get("nominatedNodeName"):
+    if is_freeing_capacity or pod["status"].get("nominatedNodeName"):
         grace = math.inf
     yield Problem(pod["metadata"]["uid"], f"pod {pod['metadata']['name']}: {reason}", grace, may_depend=True)
 

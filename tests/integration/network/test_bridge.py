@@ -75,7 +75,7 @@ class TestBridge(NetworkConformance):
         second = await driver.add("two", netns())
         assert first.ips != second.ips
 
-    async def test_a_reservation_without_a_link_is_taken_up(self, driver, netns):
+    async def test_a_reservation_without_a_link_is_reused(self, driver, netns):
         """Killed between reserve and use; the next `add` goes on with the same address."""
         reserved = driver._ipams[0].reserve("half")
         made = await driver.add("half", netns())
@@ -107,7 +107,7 @@ class TestBridge(NetworkConformance):
         assert "foreign" in _run(host, "ip link")
         assert "203.0.113.0/24" in _run(host, "ip route")
 
-    async def test_pods_that_come_and_go_leave_nothing(self, driver, netns):
+    async def test_added_and_deleted_pods_leave_nothing_behind(self, driver, netns):
         """Links, rules, reservations, open files and threads are what they were."""
         path = netns()
 
@@ -155,7 +155,7 @@ def _answers(path, target):
     return wait_until(lambda: subprocess.run(command, stdout=subprocess.DEVNULL, check=False).returncode == 0)
 
 
-async def test_a_machine_without_a_way_out(tmp_path, netns):
+async def test_a_machine_without_a_default_route(tmp_path, netns):
     """Where the default route only refuses, it is on the loopback link, whose MTU would be too much for a bridge."""
     driver = _InNamespace(netns())
     driver._configured_mtu = 0

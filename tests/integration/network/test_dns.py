@@ -146,7 +146,7 @@ async def test_a_pod_gets_answers_over_udp_and_tcp(pod):
     assert str(reply.rr[0].rdata) == "0 100 80 web.shop.svc.cluster.local."
 
 
-async def test_a_large_answer_comes_whole_over_tcp(pod):
+async def test_a_large_response_arrives_whole_over_tcp(pod):
     path, server = pod
     name = "big.shop.svc.cluster.local"
     assert _ask(path, server, name).header.tc == 1

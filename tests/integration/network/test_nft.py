@@ -51,7 +51,7 @@ async def test_rules_are_listed_again_only_after_a_transaction(table, namespace,
 
 
 @pytest.mark.parametrize("small", [0, 1000], ids=["command", "library"])
-async def test_an_error_comes_in_nft_s_words_and_changes_nothing(table, monkeypatch, small):
+async def test_an_error_has_nfts_message_and_changes_nothing(table, monkeypatch, small):
     monkeypatch.setattr(nft, "SMALL", small)
     for wrong, words in (("delete chain {} none", "No such file or directory"), ("nonsense {}", "syntax error")):
         with pytest.raises(NetworkDriverError, match=words):
@@ -59,7 +59,7 @@ async def test_an_error_comes_in_nft_s_words_and_changes_nothing(table, monkeypa
     assert await table.rules() == {}
 
 
-async def test_without_the_library_the_command_takes_its_place(table, monkeypatch):
+async def test_the_command_is_used_without_the_library(table, monkeypatch):
     monkeypatch.setattr(library, "NAME", "libnothing.so.1")
     library._load.cache_clear()
     await table.commit([f"add chain {TABLE} one"])
@@ -68,7 +68,7 @@ async def test_without_the_library_the_command_takes_its_place(table, monkeypatc
     assert await table.rules() == {"one": 0}
 
 
-async def test_a_library_that_does_not_come_back_is_given_up(table, monkeypatch):
+async def test_a_library_call_that_hangs_is_abandoned(table, monkeypatch):
     monkeypatch.setattr(nft, "TIMEOUT_SECONDS", 0.01)
     monkeypatch.setattr(library.Session, "run", lambda _self, _text: asyncio.Event().wait())
     with pytest.raises(NetworkDriverError, match=r"libnftables timed out after 0\.01 s"):

@@ -109,7 +109,7 @@ class TestNftables(ProxyConformance):
         assert network.ask(network.pods[ONE], "10.96.0.99", 80) == ["refused"]
 
     @pytest.mark.parametrize(("policy", "source"), [("Cluster", "10.201.7.1"), ("Local", CLIENT_IP)])
-    async def test_a_node_port_answers_outside(self, proxy, network, policy, source):
+    async def test_a_node_port_is_reachable_from_outside(self, proxy, network, policy, source):
         """C205, C208: with externalTrafficPolicy Local the source address is kept."""
         ports = [{"port": 80, "protocol": "TCP", "nodePort": 30080}]
         spec = {"type": "NodePort", "ports": ports, "externalTrafficPolicy": policy}
@@ -119,7 +119,7 @@ class TestNftables(ProxyConformance):
         await proxy.apply({WEB: state(**spec)})
         assert network.ask(network.client, NODE_IP, 30080) == ["refused"]
 
-    async def test_a_host_port_answers_outside_and_to_its_own_pod(self, proxy, network):
+    async def test_a_host_port_is_reachable_from_outside_and_from_its_own_pod(self, proxy, network):
         """Whoever comes keeps its address; an address that is not the node's is not taken over."""
         key = ("default", "pod/web-1")
         await proxy.sync({key: pod_ports(ONE)})
@@ -208,7 +208,7 @@ class TestNftables(ProxyConformance):
         assert "192.0.2.2" not in rules
         assert network.run(network.client, sys.executable, "-c", CONNECT, "203.0.113.6").strip() == "EAGAIN"
 
-    async def test_source_ranges_may_overlap_and_are_their_service_s_alone(self, proxy, network):
+    async def test_source_ranges_may_overlap_and_apply_to_one_service(self, proxy, network):
         def balanced(*ranges):
             made = service(type="LoadBalancer", loadBalancerSourceRanges=list(ranges))
             made["status"] = {"loadBalancer": {"ingress": [{"ip": "203.0.113.6"}]}}
@@ -222,7 +222,7 @@ class TestNftables(ProxyConformance):
         await proxy.apply({("other", "intruder"): balanced("192.0.2.0/24")})
         assert network.run(network.client, sys.executable, "-c", CONNECT, "203.0.113.6").strip() == "EAGAIN"
 
-    async def test_the_link_finds_announced_addresses_here_for_a_while(self, proxy, network):
+    async def test_announced_addresses_are_reachable_until_they_expire(self, proxy, network):
         """The kernel itself forgets them when nobody renews them; the neighbours' caches follow."""
         balanced = service(type="LoadBalancer")
         balanced["status"] = {"loadBalancer": {"ingress": [{"ip": "192.0.2.50"}]}}
@@ -245,7 +245,7 @@ class TestNftables(ProxyConformance):
             assert ["valid_lft forever" in line for line in shown if f" {NODE_IP}/" in line] == [True]
 
     @pytest.mark.parametrize("address", ["127.0.0.1", "169.254.169.254", "224.0.0.1", VIP, ONE, NODE_IP, "0.0.0.0"])
-    async def test_martian_external_addresses_make_no_rule(self, proxy, network, address):
+    async def test_martian_external_addresses_create_no_rule(self, proxy, network, address):
         """With a reason; the Service's other addresses are served."""
         problems = await proxy.sync(keyed(state(endpoint(ONE), externalIPs=[address])))
         assert [problem.reason for problem in problems] == ["InvalidExternalIP"]
@@ -269,7 +269,7 @@ class TestNftables(ProxyConformance):
             assert {await reach(VIP, 80) for _ in range(8)} == {f"{pinned}:8080"}
         await proxy.check()
 
-    async def test_two_agents_in_one_namespace_do_not_fight(self, proxy, network, reach):
+    async def test_two_agents_in_one_namespace_do_not_conflict(self, proxy, network, reach):
         """The second is told; what it removes is not the first one's."""
         await proxy.sync(keyed(state(endpoint(ONE))))
         other = InNamespace(network.node)
@@ -334,7 +334,7 @@ class TestNftables(ProxyConformance):
             server.end()
         assert answers == ["before", "after", f"{TWO}:8080"]
 
-    async def test_a_connection_that_nobody_answers_finds_another_endpoint(self, proxy, network):
+    async def test_an_unanswered_connection_moves_to_another_endpoint(self, proxy, network):
         """The endpoint's host is lost, the endpoint leaves the Service; what the client sends again goes elsewhere."""
         deaf = "add table inet deaf; add chain inet deaf in { type filter hook input priority 0; policy drop; }"
         network.run(network.pods[ONE], "nft", deaf)
@@ -363,7 +363,7 @@ class TestNftables(ProxyConformance):
         assert answers == [(f"{ONE}:8080", ONE), (f"{ONE}:8080", "refused"), ("refused", ONE)]
 
     @pytest.mark.parametrize("harm", ["flush table inet windlass", "delete table inet windlass"])
-    async def test_what_others_do_to_our_table_is_noticed_and_repaired(self, proxy, network, reach, harm):
+    async def test_third_party_changes_to_the_table_are_noticed_and_repaired(self, proxy, network, reach, harm):
         """And their own tables are left alone."""
         network.run(network.node, "nft", "add table inet foreign; add chain inet foreign theirs")
         await proxy.sync(keyed(state(endpoint(ONE))))
@@ -376,7 +376,7 @@ class TestNftables(ProxyConformance):
         assert "theirs" in network.run(network.node, "nft", "list", "table", "inet", "foreign")
         network.run(network.node, "nft", "delete", "table", "inet", "foreign")
 
-    async def test_a_kill_during_sync_refuses_nobody(self, network, tmp_path):
+    async def test_a_kill_during_sync_refuses_no_connection(self, network, tmp_path):
         """Whatever moment the process dies at, every connection is answered."""
         script = tmp_path / "syncing.py"
         script.write_text(SYNCING)
@@ -453,7 +453,7 @@ async def test_no_spelling_of_an_address_fails_the_transaction(proxy):
         await proxy.apply({("default", name): None})
 
 
-async def test_a_table_that_grows_leaves_each_place_to_its_owner(proxy, network):
+async def test_a_rebuilt_table_keeps_the_owner_of_each_address(proxy, network):
     owner = state(endpoint(ONE), externalIPs=["203.0.113.5"])
     other = ServiceState(service("other", "10.96.0.40", externalIPs=["203.0.113.5"]), [endpoint_slice(endpoint(TWO))])
     await proxy.sync(keyed(state(externalIPs=["203.0.113.5"])))

@@ -147,7 +147,7 @@ class TestNftables(PolicyConformance):
         assert network.node.ask(ONE, 8080, "TCP", LATE)
         assert network.pods[ONE].ask("10.201.7.1", 8080, "TCP", LATE)
 
-    async def test_what_was_let_through_goes_on(self, policies, network):
+    async def test_established_connections_continue(self, policies, network):
         await policies.sync({})
         assert network.pods[TWO].ask(ONE, 8080, "KEPT", LATE)
         await policies.apply({KEY: closed(ONE)})
@@ -178,7 +178,7 @@ class TestNftables(PolicyConformance):
         await policies.apply({KEY: PolicyState(frozenset({ONE, TWO}), (rule,))})
         assert rules() == before
 
-    async def test_a_foreign_hand_is_seen_and_repaired(self, policies, network, reach):
+    async def test_a_third_party_change_is_noticed_and_repaired(self, policies, network, reach):
         """Other tables stay as they are."""
         network.run(network.node, "nft add table inet foreign")
         await policies.sync({KEY: closed(ONE)})

@@ -122,7 +122,7 @@ async def test_the_source_address_stays_inside_and_is_the_node_s_outside(wire, n
     assert mine.ips[0] in run(wire["two"], "ip", "route", "get", mine.ips[0]).stdout
 
 
-async def test_a_peer_that_goes_leaves_no_way_and_one_that_moves_is_followed(wire, netns, tmp_path):
+async def test_a_removed_peer_leaves_no_route_and_a_moved_one_is_followed(wire, netns, tmp_path):
     drivers = await start(wire, tmp_path)
     await know_each_other(drivers)
     pod = netns()
@@ -142,7 +142,7 @@ async def test_a_peer_that_goes_leaves_no_way_and_one_that_moves_is_followed(wir
     assert run(wire["one"], "bridge", "fdb", "show", "dev", "wltest0-vx").stdout.count("dst") == 1
 
 
-async def test_what_others_break_is_repaired_and_what_is_theirs_stays(wire, netns, tmp_path):
+async def test_damage_is_repaired_and_third_party_routes_stay(wire, netns, tmp_path):
     """The tunnel and its routes come back with the next word about peers; foreign routes are not touched."""
     drivers = await start(wire, tmp_path)
     await know_each_other(drivers)

@@ -66,7 +66,7 @@ class TestUserspace(ProxyConformance):
         for address, end in ((VIP, ONE), ("fd00:96::20", "fd00:201:7::3")):
             assert (await asyncio.to_thread(network.ask, network.pods[ONE], address, 80))[0] == f"{end}:8080"
 
-    async def test_a_dead_endpoint_is_passed_over(self, proxy, network, reach):
+    async def test_a_dead_endpoint_is_skipped(self, proxy, network, reach):
         """Nothing listens at port 9999: the connection goes to the other one."""
         slices = [endpoint_slice(endpoint(ONE), port=9999), endpoint_slice(endpoint(TWO))]
         await proxy.sync(keyed(ServiceState(service(), slices)))
@@ -86,7 +86,7 @@ class TestUserspace(ProxyConformance):
                 async with asyncio.timeout(20):
                     assert await loop.sock_recv(client, 100) == ip.encode()
 
-    async def test_connections_that_have_begun_go_on(self, proxy, network):
+    async def test_established_connections_continue(self, proxy, network):
         """The endpoint leaves its Service, the transfer ends."""
         command = ["nsenter", f"--net=/proc/{network.pods[ONE]}/ns/net", sys.executable, "-c", SLOW, ONE]
         with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE) as server:
@@ -111,7 +111,7 @@ class TestUserspace(ProxyConformance):
         await proxy.check()
 
 
-async def test_without_the_right_to_route(network, proxy, monkeypatch):
+async def test_without_permission_to_add_routes(network, proxy, monkeypatch):
     """Node ports work; each Service says that its address does not."""
 
     def refuse(*_arguments):

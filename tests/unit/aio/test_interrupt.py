@@ -13,7 +13,7 @@ async def under_way(interrupt):
     return task
 
 
-async def test_it_ends_what_is_under_way_and_what_comes_later():
+async def test_it_cancels_running_and_later_work():
     interrupt = Interrupt()
     assert await interrupt.run(asyncio.sleep(0, "done")) == "done"
     task = await under_way(interrupt)
@@ -29,7 +29,7 @@ async def test_a_timeout_of_the_work_is_raised():
         await Interrupt().run(asyncio.wait_for(asyncio.Event().wait(), 0))
 
 
-async def test_a_task_that_is_cancelled_at_the_same_time_ends():
+async def test_a_task_that_is_cancelled_at_the_same_time_is_cancelled():
     interrupt = Interrupt()
     task = await under_way(interrupt)
     interrupt.set()

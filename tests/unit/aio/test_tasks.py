@@ -8,7 +8,7 @@ from windlass.aio import Deadline, every, first, shielded
 from windlass.testing.clock import FakeClock
 
 
-async def test_a_deadline_moves_closer_and_never_away():
+async def test_a_deadline_can_only_be_shortened():
     clock = FakeClock()
     deadline = Deadline(clock, 30)
     passed = asyncio.ensure_future(deadline.passed())
@@ -42,7 +42,7 @@ async def test_first_cancels_the_rest_and_raises_its_error():
         await first(fails(), never.wait())
 
 
-async def test_every_goes_on_when_one_fails():
+async def test_every_continues_when_one_fails():
     done = []
 
     async def work(name):
@@ -56,7 +56,7 @@ async def test_every_goes_on_when_one_fails():
     assert done == ["a", "b"]
 
 
-async def test_what_leaves_something_behind_is_finished_before_the_cancellation():
+async def test_shielded_work_finishes_before_the_cancellation():
     gate, made = asyncio.Event(), []
 
     async def create():

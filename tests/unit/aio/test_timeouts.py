@@ -32,7 +32,7 @@ async def test_wait_event_returns_on_timeout():
     assert task.result() is None
 
 
-async def test_what_is_done_in_time_returns():
+async def test_work_that_finishes_in_time_returns():
     async def work():
         await asyncio.sleep(0)
         return "done"
@@ -60,7 +60,7 @@ async def test_expired_tasks_raise_timeout_and_later_ones_keep_running(monkeypat
     assert await later is True
 
 
-async def test_a_cancellation_by_others_stays_one():
+async def test_an_external_cancellation_propagates():
     deadlines = SharedTimeout(60)
     task = asyncio.create_task(deadlines.run(asyncio.Event().wait()))
     await asyncio.sleep(0)
@@ -69,7 +69,7 @@ async def test_a_cancellation_by_others_stays_one():
         await task
 
 
-async def test_errors_pass():
+async def test_errors_propagate():
     async def work():
         raise ValueError("no")
 

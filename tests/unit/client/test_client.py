@@ -30,7 +30,7 @@ def test_a_name_never_climbs_out_of_its_path():
         path_of(PODS, "default", "..")
 
 
-async def test_errors_are_what_their_status_says(api, client):
+async def test_errors_match_their_status(api, client):
     with pytest.raises(NotFoundError):
         await client.get(PODS, "web", "default")
     made = await client.create(PODS, {"metadata": {"name": "web", "namespace": "default"}})
@@ -74,7 +74,7 @@ OWNED = {
 
 
 @pytest.mark.parametrize("spec", [None, {"managedFields": [{"manager": "x"}]}])
-async def test_a_watch_leaves_the_owners_of_fields_out_on_demand(api, client, spec):
+async def test_a_watch_omits_managed_fields_on_request(api, client, spec):
     """Whether they come last, as our server has them, or anywhere."""
     first = api.put(WHERE, {"metadata": {"name": "a", "namespace": "default"}})
     api.put(WHERE, OWNED if spec is None else {**OWNED, "spec": spec})

@@ -16,7 +16,7 @@ class Informers:
         self.tell = handler
 
 
-async def test_an_answer_from_before_a_change_is_not_kept(monkeypatch, clock):
+async def test_a_response_from_before_a_change_is_not_cached(monkeypatch, clock):
     """Several workers ask at once: a namespace that goes must not leave objects of a kind that is new behind."""
     answers = []
 

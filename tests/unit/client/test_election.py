@@ -41,7 +41,7 @@ async def test_one_leads_the_other_waits_and_takes_over(api, candidate, clock, b
     assert api.objects[LEASE]["spec"]["holderIdentity"] == "b"
 
 
-async def test_nobody_waits_for_the_lease_of_a_candidate_that_is_known_to_be_dead(api, candidate, clock, background):
+async def test_the_lease_of_a_dead_candidate_is_acquired_at_once(api, candidate, clock, background):
     first, second = Work(), Work()
     background(candidate("a").run(first))
     await clock.settle()
@@ -52,7 +52,7 @@ async def test_nobody_waits_for_the_lease_of_a_candidate_that_is_known_to_be_dea
     assert second.fences == [1]
 
 
-async def test_a_leader_that_cannot_renew_stops_before_its_lease_runs_out(api, candidate, clock, background):
+async def test_a_leader_that_cannot_renew_stops_before_its_lease_expires(api, candidate, clock, background):
     """Leader work stops before anybody else may begin."""
     work = Work()
     leader = background(candidate("a").run(work))
@@ -92,7 +92,7 @@ async def test_a_label_on_the_lease_does_not_end_the_term(api, candidate, clock,
     assert work.fences == [0]
 
 
-async def test_what_the_work_raises_comes_out_and_the_lease_is_given_back(api, candidate, clock):
+async def test_an_error_of_the_work_propagates_and_the_lease_is_released(api, candidate, clock):
     async def broken(client):
         raise RuntimeError("broken")
 

@@ -60,7 +60,7 @@ async def test_resumes_a_broken_watch_without_a_new_list(api, informer, events, 
     assert informer.statistics()["watches"] == 2
 
 
-async def test_lists_again_when_history_is_gone_and_tells_the_difference(api, informer, events, clock, background):
+async def test_lists_again_after_a_410_and_delivers_the_differences(api, informer, events, clock, background):
     """A watcher with an unknown version gets 410 and relists."""
     api.put(WHERE, pod("a"))
     api.put(WHERE, pod("b"))
@@ -101,7 +101,7 @@ async def test_a_replaced_object_is_deleted_then_added(api, informer, events, cl
     assert events == [("ADDED", "a"), ("DELETED", "a"), ("ADDED", "a")]
 
 
-async def test_a_silent_watch_is_taken_for_dead(api, informer, clock, background):
+async def test_a_silent_watch_is_treated_as_broken(api, informer, clock, background):
     background(informer.run())
     await informer.wait_synced()
     await clock.settle()
@@ -111,7 +111,7 @@ async def test_a_silent_watch_is_taken_for_dead(api, informer, clock, background
     assert informer.statistics()["errors"] >= 1
 
 
-async def test_a_handler_that_raises_stops_nobody(api, informer, clock, background):
+async def test_a_handler_that_raises_does_not_stop_the_others(api, informer, clock, background):
     seen = []
     informer.on_event(lambda *_: 1 / 0)
     informer.on_event(lambda kind, old, new: seen.append(kind))
@@ -122,7 +122,7 @@ async def test_a_handler_that_raises_stops_nobody(api, informer, clock, backgrou
     assert seen == ["ADDED"]
 
 
-async def test_an_answer_that_makes_no_sense_is_asked_for_again(api, informer, events, clock, background, monkeypatch):
+async def test_an_invalid_response_is_retried(api, informer, events, clock, background, monkeypatch):
     """An aggregated API's server may answer anything; all informers of a process share a task group."""
     api.put(WHERE, pod("a"))
     with monkeypatch.context() as patched:
@@ -179,7 +179,7 @@ async def test_an_informer_stops_when_its_last_user_releases_it(api, client, clo
     assert factory.informer(PODS) is not informer
 
 
-async def test_who_needs_metadata_alone_shares_whole_objects_that_somebody_follows(api, client, clock, background):
+async def test_a_metadata_informer_reuses_one_of_whole_objects(api, client, clock, background):
     """One copy in memory, and one watch for the server to serve."""
     factory = InformerFactory(client, clock)
     whole = factory.informer(PODS)
@@ -213,7 +213,7 @@ async def test_liveness_survives_rounding(api, client, clock, background):
     assert api.watches > 5
 
 
-async def test_copies_are_without_the_owners_of_fields(api, informer, clock, background):
+async def test_cached_objects_have_no_managed_fields(api, informer, clock, background):
     """They are as long as the objects, and nobody here asks for them."""
     owners = [{"manager": "m", "operation": "Update", "fieldsV1": {"f:spec": {}}}]
     listed, watched = pod("a"), pod("b")

@@ -5,9 +5,7 @@ from windlass.client.informer import Informer
 from windlass.client.keyed import KeyedLoop, own_key
 
 
-async def test_keys_are_asked_for_only_while_there_is_something_that_they_can_follow_from(
-    api, client, clock, background
-):
+async def test_keys_are_computed_only_while_there_are_candidates(api, client, clock, background):
     pods, services, reconciled = Informer(client, PODS, clock=clock), Informer(client, SERVICES, clock=clock), []
     loop = KeyedLoop("test", clock)
     loop.feed(services, own_key)
@@ -25,7 +23,7 @@ async def test_keys_are_asked_for_only_while_there_is_something_that_they_can_fo
     assert reconciled == ["default/web", "default/late"]
 
 
-async def test_an_index_says_which_objects_keys_can_follow_from(api, client, clock, background):
+async def test_an_index_can_supply_the_candidates(api, client, clock, background):
     pods, services, reconciled = Informer(client, PODS, clock=clock), Informer(client, SERVICES, clock=clock), []
     services.add_index("selecting", lambda service: service["spec"].get("selector", ()))
     loop = KeyedLoop("test", clock)

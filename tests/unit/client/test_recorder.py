@@ -24,7 +24,7 @@ def test_the_series_of_dropped_events_start_at_zero(client, clock):
     assert REGISTRY.get_sample_value("windlass_events_dropped_total", labels) == 0
 
 
-async def test_the_same_news_raises_both_counts_of_one_event(api, recorder):
+async def test_a_repeated_event_raises_both_counts(api, recorder):
     for _ in range(3):
         recorder.event(POD, "Warning", "BackOff", "again")
         await recorder.flush()
@@ -35,7 +35,7 @@ async def test_the_same_news_raises_both_counts_of_one_event(api, recorder):
     assert event["source"] == {"component": "tester", "host": "here"}
 
 
-async def test_what_was_told_before_it_could_be_written_is_one_write(api, recorder):
+async def test_repeats_before_the_first_write_are_one_write(api, recorder):
     for _ in range(50):
         recorder.event(POD, "Warning", "BackOff", "again")
     await recorder.flush()
@@ -43,7 +43,7 @@ async def test_what_was_told_before_it_could_be_written_is_one_write(api, record
     assert written(api)[0]["count"] == 50
 
 
-async def test_an_expired_event_is_told_anew(api, recorder):
+async def test_an_expired_event_is_created_again(api, recorder):
     recorder.event(POD, "Normal", "Pulled", "x")
     await recorder.flush()
     api.objects.clear()
@@ -52,7 +52,7 @@ async def test_an_expired_event_is_told_anew(api, recorder):
     assert written(api)[0]["count"] == 2
 
 
-async def test_a_chatty_object_is_bounded_and_recovers(api, recorder, clock):
+async def test_events_per_object_are_rate_limited(api, recorder, clock):
     for number in range(BURST + 10):
         recorder.event(POD, "Normal", "Told", f"{number}")
     await recorder.flush()
@@ -64,7 +64,7 @@ async def test_a_chatty_object_is_bounded_and_recovers(api, recorder, clock):
     assert len(written(api)) == BURST + 1
 
 
-async def test_what_is_told_for_ever_is_written_ever_more_rarely(api, recorder, clock):
+async def test_updates_of_a_repeating_event_are_rate_limited(api, recorder, clock):
     """Whoever looks again every few seconds and finds the same does not write each time; no count is lost."""
     for _ in range(200):
         recorder.event(POD, "Warning", "FailedGetScale", "again")
@@ -84,7 +84,7 @@ async def test_a_full_queue_drops_and_counts(recorder):
     assert recorder.statistics()["dropped"] == 5
 
 
-async def test_a_refused_event_is_dropped_at_once(api, recorder):
+async def test_a_rejected_event_is_dropped_at_once(api, recorder):
     api.refuse[("POST", WHERE)] = (403, "Forbidden")
     recorder.event(POD, "Normal", "Told", "x")
     await recorder.flush()
@@ -92,7 +92,7 @@ async def test_a_refused_event_is_dropped_at_once(api, recorder):
     assert recorder.statistics()["dropped"] == 1
 
 
-async def test_events_of_a_namespace_that_goes_are_dropped_in_silence(api, recorder, caplog):
+async def test_events_of_a_terminating_namespace_are_dropped_silently(api, recorder, caplog):
     api.refuse[("POST", WHERE)] = (404, "NotFound", "gone", {"kind": "namespaces", "name": "default"})
     recorder.event(POD, "Normal", "Told", "x")
     await recorder.flush()
@@ -100,7 +100,7 @@ async def test_events_of_a_namespace_that_goes_are_dropped_in_silence(api, recor
     assert not caplog.records
 
 
-async def test_two_components_tell_of_one_object_at_the_same_moment(api, recorder, client, clock):
+async def test_two_components_report_on_one_object_at_the_same_moment(api, recorder, client, clock):
     other = EventRecorder(client, "another", clock, host="here")
     for each in (recorder, other):
         each.event(POD, "Normal", "Told", "x")
@@ -109,7 +109,7 @@ async def test_two_components_tell_of_one_object_at_the_same_moment(api, recorde
 
 
 @pytest.mark.parametrize(("took", "rest"), [(0.1, 0.1 * PAUSE_PER_WRITE), (60.0, MAX_PAUSE_SECONDS)])
-async def test_a_slow_server_has_a_rest_after_each_event(api, recorder, clock, took, rest):
+async def test_the_recorder_pauses_after_each_write_to_a_slow_server(api, recorder, clock, took, rest):
     answer = api.request
 
     async def slowly(request):

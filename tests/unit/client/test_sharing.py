@@ -16,14 +16,14 @@ def test_equal_parts_are_kept_once_and_others_apart():
     assert first["metadata"]["labels"] is other["metadata"]["labels"]
 
 
-def test_what_only_looks_equal_is_not():
+def test_parts_of_different_types_are_not_shared():
     """To Python 1 and True are equal."""
     parts = SharedParts()
     number, claim = ({"spec": {"part": [value]}} for value in (1, True))
     assert parts.share(number)["spec"]["part"][0] is not parts.share(claim)["spec"]["part"][0]
 
 
-def test_a_bounded_number_is_remembered(monkeypatch):
+def test_the_cache_is_bounded(monkeypatch):
     monkeypatch.setattr(sharing, "KNOWN", 3)
     parts = SharedParts()
     for number in range(100):

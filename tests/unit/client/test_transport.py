@@ -47,7 +47,7 @@ async def test_in_process_request_carries_query_body_and_user():
     assert echo["cert"]["subject"] == [[["organizationName", "system:masters"]], [["commonName", "admin"]]]
 
 
-async def test_others_have_their_turn_between_in_process_requests():
+async def test_other_tasks_run_between_in_process_requests():
     turns = []
     asyncio.get_running_loop().call_soon(turns.append, "other")
     response = await InProcessTransport(asgi_app).request(HttpRequest("GET", "/stream"))
@@ -62,7 +62,7 @@ async def test_leaving_an_in_process_stream_ends_the_application():
     assert len(asyncio.all_tasks()) == 1
 
 
-async def test_an_application_that_breaks_is_unavailable():
+async def test_an_application_that_raises_is_unavailable():
     with pytest.raises(UnavailableError, match="broken"):
         await InProcessTransport(asgi_app).request(HttpRequest("GET", "/broken"))
 
@@ -143,7 +143,7 @@ def test_kubeconfig_with_a_token_file(tmp_path):
         ({"server": "https://x", "certificate-authority": "missing"}, {}, "No such file"),
     ],
 )
-def test_a_broken_kubeconfig_says_what_is_wrong(tmp_path, cluster, user, what):
+def test_a_broken_kubeconfig_names_the_error(tmp_path, cluster, user, what):
     with pytest.raises(ConfigError, match=what):
         load_kubeconfig(kubeconfig(tmp_path / "k", cluster, user))
 
@@ -153,7 +153,7 @@ def test_a_missing_kubeconfig_is_named(tmp_path):
         load_kubeconfig(tmp_path / "nowhere")
 
 
-async def test_the_kernel_looks_after_a_silent_connection(server):
+async def test_connections_use_tcp_keepalive(server):
     """A server that vanished while a watch was silent sends no farewell: the kernel's timer for questions (02) must run."""
     transport = HttpTransport(server)
     try:

@@ -19,7 +19,7 @@ from windlass.errors import (
 from windlass.testing.clock import FakeClock
 
 
-async def test_a_key_waits_once_and_is_worked_on_by_one(clock):
+async def test_a_key_is_queued_once_and_processed_by_one_worker(clock):
     queue = WorkQueue(clock)
     queue.add("a")
     queue.add("a")
@@ -32,7 +32,7 @@ async def test_a_key_waits_once_and_is_worked_on_by_one(clock):
     assert queue.statistics()["ready"] == 0
 
 
-async def test_the_soonest_of_several_delays_holds(clock, background):
+async def test_the_earliest_of_several_delays_applies(clock, background):
     queue = WorkQueue(clock)
     background(queue.run())
     await clock.settle()
@@ -45,7 +45,7 @@ async def test_the_soonest_of_several_delays_holds(clock, background):
     assert queue.statistics() == {"ready": 1, "working": 0, "delayed": 0, "added": 1, "retried": 0}
 
 
-async def test_back_off_doubles_to_a_bound_and_is_forgotten(clock):
+async def test_back_off_doubles_to_a_limit_and_is_reset(clock):
     queue = WorkQueue(clock, base_delay_seconds=1, max_delay_seconds=5)
     assert [queue.retry("a") for _ in range(5)] == [1, 2, 4, 5, 5]
     queue.forget("a")
@@ -54,7 +54,7 @@ async def test_back_off_doubles_to_a_bound_and_is_forgotten(clock):
 
 
 @given(st.lists(st.sampled_from("abc"), min_size=1, max_size=30))
-def test_every_added_key_is_handed_out(keys):
+def test_every_added_key_is_delivered(keys):
     async def run():
         queue, seen = WorkQueue(FakeClock()), []
         for key in keys:
@@ -67,7 +67,7 @@ def test_every_added_key_is_handed_out(keys):
     assert sorted(asyncio.run(run())) == sorted(set(keys))
 
 
-async def test_a_failed_key_comes_again_and_others_go_on(clock, background):
+async def test_a_failed_key_is_retried_and_others_continue(clock, background):
     queue, calls = WorkQueue(clock), []
 
     async def reconcile(key):
@@ -98,7 +98,7 @@ async def test_retry_after_is_obeyed(clock):
     assert queue._due["b"] < 1
 
 
-async def test_a_key_of_a_namespace_that_goes_is_left_alone(clock, caplog):
+async def test_a_key_of_a_terminating_namespace_is_not_retried(clock, caplog):
     """A create that is refused for that reason is an end, not a failure: no retry, no warning."""
     queue, cause = WorkQueue(clock), FieldError("metadata.namespace", "going", NAMESPACE_TERMINATING)
 

@@ -15,7 +15,7 @@ def clock():
     return FakeClock()
 
 
-async def test_a_loop_that_breaks_is_started_again_with_back_off_and_the_others_go_on(clock):
+async def test_a_failed_loop_is_restarted_with_back_off_and_the_others_continue(clock):
     starts, steady = [], []
 
     async def broken():
@@ -40,7 +40,7 @@ async def test_a_loop_that_breaks_is_started_again_with_back_off_and_the_others_
     await asyncio.gather(task, return_exceptions=True)
 
 
-async def test_a_loop_that_ends_by_itself_is_no_silent_state(clock):
+async def test_a_loop_that_returns_is_reported(clock):
     async def ends():
         return None
 
@@ -52,7 +52,7 @@ async def test_a_loop_that_ends_by_itself_is_no_silent_state(clock):
     await asyncio.gather(task, return_exceptions=True)
 
 
-async def test_probes_say_what_is_wrong():
+async def test_probes_report_the_failing_check():
     async def fine():
         return ""
 

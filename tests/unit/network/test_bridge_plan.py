@@ -30,7 +30,7 @@ def test_macs_are_local_unicast():
     assert int(mac_address("x")[:2], 16) & 3 == 2
 
 
-def test_addresses_go_round_and_skip_gateway_and_broadcast():
+def test_addresses_wrap_around_and_skip_gateway_and_broadcast():
     taken = []
     while (chosen := choose_address(RANGE, taken, taken[-1] if taken else "")) is not None:
         taken.append(chosen)
@@ -43,7 +43,7 @@ def test_a_freed_address_comes_last():
 
 
 @pytest.mark.parametrize("text", ["10.0.0.0/31", "nonsense"])
-def test_impossible_ranges_are_refused(text):
+def test_impossible_ranges_are_rejected(text):
     with pytest.raises(ValueError):
         plan_node("wl0", [text])
 
@@ -59,7 +59,7 @@ def test_reservations_survive_and_are_released(tmp_path):
     first.release("never")
 
 
-def test_an_address_that_is_freed_while_somebody_looks_is_free(tmp_path):
+def test_an_address_that_is_freed_during_a_scan_is_free(tmp_path):
     ipam = FileIpam(tmp_path, RANGE)
     address = ipam.reserve("a")
     next(tmp_path.iterdir()).joinpath("10.0.0.5").symlink_to("gone")  # listed, and not there any more
@@ -84,7 +84,7 @@ for number in range(40):
 """
 
 
-def test_killed_reservers_give_no_address_twice(tmp_path):
+def test_killed_processes_never_reserve_an_address_twice(tmp_path):
     """Several at once, each killed somewhere; what they had and nobody uses comes back."""
     command = [sys.executable, "-c", RESERVE, str(tmp_path)]
     running = [subprocess.Popen([*command, str(n)], stdout=subprocess.PIPE, text=True) for n in range(4)]
@@ -103,7 +103,7 @@ def test_killed_reservers_give_no_address_twice(tmp_path):
     assert ipam.reservations() == {used["0-0"]: "0-0"}
 
 
-def test_a_name_that_is_too_long_is_refused_with_its_bound():
+def test_a_name_that_is_too_long_is_rejected_with_its_limit():
     with pytest.raises(ValidationError, match="at most 15 characters"):
         BridgeSchema().load({"bridge": "wl" * 8})
 
@@ -122,13 +122,13 @@ def test_long_names_that_begin_alike_lead_to_different_interfaces():
         ("10.96.3.3", "10.96.0.0/12", "own address 10.96.3.3 lies in service range"),
     ],
 )
-def test_ranges_that_overlap_are_refused_by_name(node_ip, services, why):
+def test_overlapping_ranges_are_rejected_by_name(node_ip, services, why):
     with pytest.raises(ValueError, match=why):
         check_ranges(node_ip, ["10.244.0.0/24", "10.244.0.0/16"], [services])
     check_ranges("192.0.2.1", ["10.244.0.0/16", "fd00::/48"], ["10.96.0.0/12", "fd01::/108"])
 
 
-def test_an_mtu_that_does_not_fit_says_what_does():
+def test_an_mtu_that_is_too_large_names_the_maximum():
     overlay = plan_overlay("wl0", "n", "192.0.2.1", [RANGE], 1400)
     assert [choose_mtu(asked, 1400, overlay=overlay) for asked in (0, 1300)] == [1350, 1300]
     assert choose_mtu(0, 1400, overlay=None) == 1400

@@ -54,7 +54,7 @@ def test_bad_pools(text):
         parse_pool(text)
 
 
-def test_addresses_are_given_out_in_order_and_kept():
+def test_addresses_are_allocated_in_order_and_kept():
     assert choose(service(), POOLS, ()) == ["192.0.2.8"]
     assert choose(service(), POOLS, {f"192.0.2.{n}" for n in (8, 9, 10, 11)}) == ["192.0.2.20"]
     assert choose(service("192.0.2.10"), POOLS, {"192.0.2.8"}) == ["192.0.2.10"]
@@ -62,7 +62,7 @@ def test_addresses_are_given_out_in_order_and_kept():
     assert choose(service(ipFamilies=["IPv4", "IPv6"]), POOLS, ()) == ["192.0.2.8", "2001:db8::10"]
 
 
-def test_an_address_may_be_asked_for():
+def test_an_address_may_be_requested():
     assert choose(service("192.0.2.8", loadBalancerIP="192.0.2.21"), POOLS, ()) == ["192.0.2.21"]
     for taken, words in (((), "is not in any address pool"), ({"192.0.2.9"}, "is already in use")):
         requested = "192.0.2.9" if taken else "192.0.2.99"
@@ -70,28 +70,28 @@ def test_an_address_may_be_asked_for():
             choose(service(loadBalancerIP=requested), POOLS, taken)
 
 
-def test_what_cannot_be_had_is_refused():
+def test_an_unavailable_address_is_rejected():
     with pytest.raises(AllocationError, match="no address pool is configured"):
         choose(service(), [], ())
     with pytest.raises(AllocationError, match="the address pools have no free address"):
         choose(service(), POOLS[1:2], {"192.0.2.20", "192.0.2.21"})
 
 
-def test_whose_a_service_is():
+def test_which_services_the_controller_serves():
     assert is_ours(service(), "mine")
     assert is_ours(service(loadBalancerClass="mine"), "mine")
     assert not is_ours(service(loadBalancerClass="theirs"), "mine")
     assert not is_ours(service(type="NodePort"), "mine")
 
 
-def test_who_may_announce():
+def test_which_nodes_may_announce():
     nodes = [node("a"), node("b"), node("c", "Unknown"), node("d", **{EXCLUDED: ""})]
     ends = [{"nodeName": "b"}, {"nodeName": "c"}, {"nodeName": "a", "conditions": {"ready": False}}]
     assert candidates(service(), nodes, [{"endpoints": ends}]) == ["a", "b"]
     assert candidates(service(externalTrafficPolicy="Local"), nodes, [{"endpoints": ends}]) == ["b"]
 
 
-def test_an_address_stays_where_it_is_while_it_can():
+def test_an_address_stays_on_its_node_while_that_is_eligible():
     chosen = elect(service(), ["a", "b", "c"])
     there = service()
     for name in ("a", "b", "c"):
@@ -103,7 +103,7 @@ def test_an_address_stays_where_it_is_while_it_can():
     assert {elect(one, ["a", "b", "c"]) for one in uids} == {"a", "b", "c"}, "the work is spread"
 
 
-def test_what_neighbours_are_told():
+def test_gratuitous_arp_and_neighbour_advertisements():
     mac, ip = bytes.fromhex("020000000001"), bytes([192, 0, 2, 8])
     assert gratuitous_arp(mac, ip).hex() == "0001080006040001" + mac.hex() + ip.hex() + "00" * 6 + ip.hex()
     told = unsolicited_advertisement(mac, bytes(16))
@@ -113,7 +113,7 @@ def test_what_neighbours_are_told():
 @pytest.mark.parametrize(
     ("requested", "words"), [("2001:DB8:0::10", "is already in use"), ("2001:db8::10%x", "is not in any address pool")]
 )
-def test_a_taken_address_is_not_had_by_another_spelling(requested, words):
+def test_another_spelling_does_not_get_a_taken_address(requested, words):
     with pytest.raises(AllocationError, match=words):
         choose(service(loadBalancerIP=requested, ipFamilies=["IPv6"]), POOLS, {"2001:db8::10"})
 
@@ -162,7 +162,7 @@ LOCAL = {"externalTrafficPolicy": "Local"}
         (KEY, annotated(KEY, selector={"app": "web"}, **LOCAL), "same selector"),
     ],
 )
-def test_who_may_share_an_address(holder, joining, words):
+def test_which_services_may_share_an_address(holder, joining, words):
     reason = sharing_conflict("192.0.2.8", joining, annotated(holder, ports=[{"port": 53}], selector={"app": "dns"}))
     assert words in reason
     assert bool(reason) == bool(words)

@@ -42,7 +42,7 @@ def rendered(whole):
 
 
 @pytest.mark.parametrize("spec", [{"type": "ExternalName"}, {"clusterIP": "None"}, {"clusterIP": ""}])
-def test_what_has_no_address_has_no_frontend(spec):
+def test_a_service_without_an_address_has_no_frontend(spec):
     assert frontends(ServiceState(service(**spec))) == []
 
 
@@ -151,7 +151,7 @@ def test_any_changes_lead_to_what_a_fresh_table_has(seed):
     assert claimed == {e[1] for e in other.elements if e[0] in ("services4", "unserved4")}
 
 
-def test_a_place_that_is_freed_goes_to_the_oldest_claim():
+def test_a_freed_address_goes_to_the_oldest_claim():
     """As it would in a fresh table; a change of a Service does not make its claim a new one."""
     table, places = TableState(first_picks()), {}
     for number, name in enumerate(("first", "c", "b", "a")):
@@ -252,7 +252,7 @@ def test_networks():
 
 
 @pytest.mark.parametrize("text", ["", "fd00::%x }; flush ruleset #/64"])
-def test_a_source_range_that_is_none_closes_the_balancer_s_address_alone(text):
+def test_an_invalid_source_range_closes_only_the_balancer_address(text):
     """Former releases have stored such."""
     whole = state(endpoint(ONE), type="LoadBalancer", loadBalancerSourceRanges=[text])
     whole.service["status"] = {"loadBalancer": {"ingress": [{"ip": "203.0.113.6"}]}}
@@ -267,7 +267,7 @@ def test_a_node_keeps_its_address_in_any_spelling():
     assert [one.address for one in found] == ["fd00:96::20"]
 
 
-def test_no_affinity_chain_is_expected_for_a_place_that_was_refused():
+def test_no_affinity_chain_is_expected_for_a_rejected_address():
     """Else every check finds the table changed, and makes it anew."""
     table = TableState(first_picks())
     table.change(

@@ -67,7 +67,7 @@ def test_a_bad_peer_is_skipped_and_the_rest_is_served(peer, reason):
     assert reason in found.skipped[0]
 
 
-def test_of_two_with_one_range_the_first_has_it():
+def test_the_first_of_two_peers_with_one_range_gets_it():
     found = plan(VXLAN, *(NodePeer(n, (f"192.0.2.{i}",), ("10.0.1.0/24",)) for i, n in enumerate("bc", 2)))
     assert [route.remote for route in found.routes] == ["192.0.2.2"]
     assert found.skipped == ["c: 10.0.1.0/24 belongs to another node"]

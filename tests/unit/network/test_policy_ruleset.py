@@ -102,7 +102,7 @@ tables = st.dictionaries(st.sampled_from(KEYS), states)
 
 @settings(deadline=None, max_examples=examples(25))
 @given(st.lists(tables, min_size=1, max_size=4))
-def test_any_change_can_be_carried_out(history):
+def test_any_change_can_be_applied(history):
     kernel, before = Kernel(), EMPTY
     for policies in history:
         after = content(policies)
@@ -112,7 +112,7 @@ def test_any_change_can_be_carried_out(history):
         before = after
 
 
-def test_pods_that_come_and_go_are_elements():
+def test_pod_changes_only_update_elements():
     """Only a combination of policies that no pod had before takes a chain."""
     rule = PolicyRule(peers=frozenset({"10.0.0.2"}))
     before = content({KEYS[0]: PolicyState(frozenset(PODS[:1]), (rule,))})

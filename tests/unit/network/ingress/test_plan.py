@@ -86,13 +86,13 @@ def test_an_invalid_trusted_proxy_trusts_nobody():
 
 
 @pytest.mark.parametrize("address", ["127.0.0.1", "169.254.169.254", "224.0.0.1", "0.0.0.0", "::1", "no address"])
-def test_addresses_that_are_no_pods_are_left_out_and_told(address):
+def test_invalid_endpoint_addresses_are_skipped_and_reported(address):
     found = plan(ingress(), slices=[slice_of("web", address, "10.0.0.1")])
     assert found.upstreams["shop.web.80"] == ["10.0.0.1:8080"]
     assert reasons(found) == ["InvalidEndpoint"]
 
 
-def test_mistakes_are_told_and_the_rest_works():
+def test_errors_are_reported_and_the_rest_works():
     found = plan(
         ingress("one", path("/a", name="none"), path("/b", port={"name": "none"}), path("/c\n}"), path("/d")),
         ingress("two", host="no host", created="2026-01-02T00:00:00Z"),
@@ -135,7 +135,7 @@ def test_tls_needs_a_certificate_that_fits_its_key():
 
 @pytest.mark.parametrize("field", ["tls.crt", "tls.key"])
 @pytest.mark.parametrize("value", ["", "!!!", base64.b64encode(b"noise").decode()])
-def test_a_damaged_secret_says_what_is_wrong(field, value):
+def test_a_damaged_secret_names_the_error(field, value):
     secret = make_secret()
     secret["data"][field] = value
     with pytest.raises(ValueError, match="tls"):
@@ -207,7 +207,7 @@ def test_no_host_or_path_leaves_its_quotes(host, where):
         assert re.sub(r"\\.", "", line).count('"') % 2 == 0
 
 
-def test_a_weight_too_long_to_be_read_is_told():
+def test_an_overlong_weight_is_reported():
     canary = ingress("new", annotations={"canary": "true", "canary-weight": "1" * 5000})
     assert reasons(plan(ingress(), canary)) == ["InvalidAnnotation"]
 
@@ -221,7 +221,7 @@ def test_a_weight_too_long_to_be_read_is_told():
     ],
     ids=["version", "certificate's curve", "key's curve"],
 )
-def test_a_certificate_of_an_unknown_sort_is_told(field, known, unknown):
+def test_a_certificate_of_an_unknown_type_is_reported(field, known, unknown):
     secret = make_secret()
     first, *body, last = base64.b64decode(secret["data"][field]).splitlines(keepends=True)
     changed = base64.b64decode(b"".join(body)).replace(bytes.fromhex(known), bytes.fromhex(unknown))
@@ -230,7 +230,7 @@ def test_a_certificate_of_an_unknown_sort_is_told(field, known, unknown):
 
 
 @pytest.mark.parametrize("address", ["::ffff:127.0.0.1", "::ffff:169.254.169.254"])
-def test_no_request_goes_to_an_ipv4_address_in_disguise(address):
+def test_no_request_goes_to_an_ipv4_mapped_address(address):
     found = plan(ingress(), slices=[{**slice_of("web", address), "addressType": "IPv6"}])
     assert (found.upstreams["shop.web.80"], reasons(found)) == ([], ["InvalidEndpoint"])
 

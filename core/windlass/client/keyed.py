@@ -15,7 +15,7 @@ Keys = Callable[[Obj], Iterable[str]]
 WORKERS = 8
 
 
-def _no_delay(_key: str) -> float:
+def _at_once(_key: str) -> float:
     return 0.0
 
 
@@ -26,7 +26,7 @@ class KeyedLoop:
     """
 
     def __init__(
-        self, name: str, clock: Clock, *, workers: int = WORKERS, gather_seconds: Callable[[str], float] = _no_delay
+        self, name: str, clock: Clock, *, workers: int = WORKERS, gather_seconds: Callable[[str], float] = _at_once
     ) -> None:
         self.name = name
         self.queue = WorkQueue(clock)

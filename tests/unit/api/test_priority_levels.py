@@ -195,7 +195,6 @@ async def test_unread_responses_hold_no_seat(api):
 
 
 async def test_slow_requests_of_one_user_leave_seats_for_everybody_else(api, demo):
-    """A38."""
     async with holding(api, 10, "GET", "/demo/slow", EVE):
         for who in (BOB, NODE, account("default", "a"), {}):
             await api.get("/api/v1/services", **who)

@@ -164,7 +164,6 @@ async def test_timeout_ends_the_watch(api):
 
 
 async def test_version_too_old_is_an_error_event(api, make, monkeypatch):
-    """W25 (at start)."""
     monkeypatch.setattr(kindcache, "HISTORY_CHANGES", 4)
     start = await version(api)
     for number in range(10):
@@ -178,7 +177,6 @@ async def test_version_too_old_is_an_error_event(api, make, monkeypatch):
 
 
 async def test_lost_history_in_a_stream_is_an_error_event(api, make):
-    """W25 (in stream)."""
     async with api.watch(f"{CMS}?watch=1&resourceVersion={await version(api)}") as watch:
         kind = next(k for k in api.cache._scheme if k.kind == "ConfigMap")
         api.cache.kind_cache(kind).reset(10**9)

@@ -20,7 +20,6 @@ def test_only_administrators_have_it_all():
 
 
 def test_anonymous_gets_health_and_nothing_more():
-    """S46."""
     health = HealthAuthorizer()
     for user in (ANONYMOUS, BOB):
         for path in ("/healthz", "/livez", "/readyz", "/livez/store"):

@@ -20,7 +20,7 @@ from pathlib import Path
 
 from dnslib import DNSRecord
 
-from windlass.apis.resources import ENDPOINTSLICES, SERVICES
+from windlass.apis.resources import ENDPOINTSLICES, NAMESPACES, SERVICES
 from windlass.client.informer import Informer
 from windlass.clock import SystemClock
 from windlass.plugin.interfaces.dns import NodeDnsConfig
@@ -62,7 +62,7 @@ async def serve(pipe, count, changing):
     settings = NodeDnsConfig(
         ["127.0.0.1"], "cluster.local", ["10.244.0.0/16"], ["10.96.0.0/12"], Path("/dev/null"), port
     )
-    view = InformerView(services, slices)
+    view = InformerView(services, slices, Informer(None, NAMESPACES, clock=clock))
     for number in range(count):
         services._set(service(number))
     for number in range(100):

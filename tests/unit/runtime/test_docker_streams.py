@@ -96,6 +96,17 @@ async def test_exec_sync_joins_and_bounds(serve):
     assert (done.exit_code, done.output) == (3, b"one two th")
 
 
+async def test_dockers_start_error_is_not_the_commands_output(serve):
+    async def script(head, body, reader, writer):
+        writer.write(UPGRADED + frame(1, b"OCI runtime exec failed: not found\r\n"))
+
+    engine = await serve(script, {"/exec/e/json": {"Running": False, "ExitCode": 126, "Pid": 0}})
+    with pytest.raises(RuntimeDriverError, match="not found"):
+        await Processes(engine).exec_sync("c", ["x"], timeout_seconds=30, max_output_bytes=100)
+    engine.answers["/exec/e/json"]["Pid"] = 42  # the command itself printed it
+    assert (await Processes(engine).exec_sync("c", ["x"], timeout_seconds=30, max_output_bytes=100)).exit_code == 126
+
+
 async def test_a_command_without_end_times_out(serve):
     async def script(head, body, reader, writer):
         writer.write(UPGRADED)

@@ -117,6 +117,23 @@ async def test_a_start_error_backs_off_like_a_crash(boxes, pod, policy):
     assert (main["lastState"]["terminated"]["reason"], main["restartCount"]) == ("StartError", 3)
 
 
+@pytest.mark.parametrize(
+    ("policy", "code", "state"), [("Always", 1, "waiting"), ("Always", 0, "terminated"), ("Never", 1, "terminated")]
+)
+async def test_a_sidecar_shows_its_back_off_only_where_an_init_container_would(boxes, pod, policy, code, state):
+    node = boxes()
+    await node.start()
+    sidecar = {"name": "side", "image": "app:1", "restartPolicy": "Always"}
+    node.api.put(PODS, pod(restartPolicy=policy, initContainers=[sidecar]))
+    for _ in range(2):
+        await node.advance(2)
+        *_, latest = (one for one in await node.runtime.list_containers() if one.name == "side")
+        node.runtime._finish(node.runtime._containers[latest.id], code, "")
+    await node.advance(2)
+    (side,) = node.api.stored("pods", "web")["status"]["initContainerStatuses"]
+    assert (list(side["state"]), side["restartCount"]) == ([state], 1)
+
+
 @pytest.mark.parametrize("recorded", [True, False], ids=["StartError", "still created"])
 async def test_a_restart_that_fails_in_a_dying_sandbox_is_counted_once(boxes, pod, recorded):
     """When dockerd shuts down, a container can exit before its sandbox does."""

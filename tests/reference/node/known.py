@@ -15,10 +15,11 @@ class Known(NamedTuple):
 
 BOTH = "docker|process"
 KNOWN = (
-    Known("NUL in a termination message", BOTH, r"lifecycle/message/null-byte", r"terminated\.message"),
     Known("`$` before a non-ASCII character", BOTH, r"environment/expansion/before-non-ascii", r"logs"),
-    Known("Logs that are not UTF-8", "docker", r"streams/logs/not-utf-8", r"logs"),
-    Known("Logs that are not UTF-8", "docker", r"volumes/(files|fs-group)/", r"logs: .*/volume/binary:"),
+    Known("Dropping `CAP_` names", BOTH, r"security/capabilities/prefixed", r"logs: .*Cap"),
+    Known("Bytes that are not text", BOTH, r"lifecycle/message/null-byte", r"terminated\.message"),
+    Known("Bytes that are not text", "docker", r"streams/logs/not-utf-8", r"logs"),
+    Known("Bytes that are not text", "docker", r"volumes/(files|fs-group)/", r"logs: .*/volume/binary:"),
     Known("UTS namespace", "docker", r"security/namespaces", r'only K: "uts'),
     Known("Small memory limits", "docker", r"security/limits/tiny-memory", r""),
     Known("Image pulls", "process", r"lifecycle/image/always-pulled", r""),

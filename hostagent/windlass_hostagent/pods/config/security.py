@@ -121,8 +121,8 @@ def container_security(
         supplemental_groups=groups_of(pod),
         privileged=bool(context.get("privileged")),
         readonly_rootfs=bool(context.get("readOnlyRootFilesystem")),
-        add_capabilities=capability_names(capabilities.get("add") or ()),
-        drop_capabilities=capability_names(capabilities.get("drop") or ()),
+        add_capabilities=added_capabilities(capabilities.get("add") or ()),
+        drop_capabilities=dropped_capabilities(capabilities.get("drop") or ()),
         no_new_privileges=context.get("allowPrivilegeEscalation") is False,
         seccomp_profile=seccomp_of(context, defaults or SecurityDefaults()),
         apparmor_profile=apparmor_of(context),
@@ -131,6 +131,11 @@ def container_security(
     )
 
 
-def capability_names(names: Sequence[str]) -> tuple[str, ...]:
-    """Return the capabilities to add or drop. containerd ignores a name with the prefix CAP_."""
+def added_capabilities(names: Sequence[str]) -> tuple[str, ...]:
+    """Return the capabilities to add. A name with the prefix CAP_ adds nothing in Kubernetes."""
     return tuple(name for name in map(str.upper, names) if not name.startswith("CAP_"))
+
+
+def dropped_capabilities(names: Sequence[str]) -> tuple[str, ...]:
+    """Return the capabilities to drop. containerd ignores a name with the prefix CAP_, which leaves a container open."""
+    return tuple(name.upper().removeprefix("CAP_") for name in names)

@@ -106,9 +106,9 @@ def test_deprecations_and_likely_mistakes():
 
 
 def test_a_capability_with_the_prefix():
-    context = {"capabilities": {"add": ["KILL"], "drop": ["CHOWN", "CAP_NET_RAW"]}}
+    context = {"capabilities": {"add": ["KILL", "CAP_NET_ADMIN"], "drop": ["CAP_NET_RAW"]}}
     assert [*pod_spec_warnings({"containers": [{"name": "a", "securityContext": context}]}, "spec")] == [
-        "spec.containers[0].securityContext.capabilities.drop[1]: has no effect; remove the prefix CAP_"
+        "spec.containers[0].securityContext.capabilities.add[1]: has no effect; remove the prefix CAP_"
     ]
 
 

@@ -108,6 +108,6 @@ def test_the_rest():
     assert found.readonly_rootfs
     assert found.no_new_privileges
     assert found.unmasked_proc
-    assert (found.add_capabilities, found.drop_capabilities) == (("SYS_TIME",), ("ALL",))
+    assert (found.add_capabilities, found.drop_capabilities) == (("SYS_TIME",), ("ALL", "KILL"))
     assert found.apparmor_profile == "localhost/mine"
     assert secure({"appArmorProfile": {"type": "Unconfined"}}).apparmor_profile == UNCONFINED

@@ -109,9 +109,9 @@ def _split_bytes(spec: Mapping[str, Any], path: str) -> Iterator[str]:
 
 
 def _prefixed_capabilities(spec: Mapping[str, Any], path: str) -> Iterator[str]:
-    """Yield a warning for every name that the node ignores, as containerd does, so that a drop does not fail silently."""
+    """Yield a warning for every added name that the node ignores, as containerd does."""
     for place, container in _containers(spec, path):
-        for verb, names in ((container.get("securityContext") or {}).get("capabilities") or {}).items():
-            for index, name in enumerate(names or ()):
-                if (name or "").upper().startswith("CAP_"):
-                    yield f"{place}.securityContext.capabilities.{verb}[{index}]: has no effect; remove the prefix CAP_"
+        capabilities = (container.get("securityContext") or {}).get("capabilities") or {}
+        for index, name in enumerate(capabilities.get("add") or ()):
+            if (name or "").upper().startswith("CAP_"):
+                yield f"{place}.securityContext.capabilities.add[{index}]: has no effect; remove the prefix CAP_"

@@ -88,12 +88,7 @@ def build_app(  # noqa: PLR0913 - the parts of a server, all by keyword
     resources = ResourceHandler(registries, connections, config, clock, authorization.check)
     extensions = Extensions(hooks or PluginManager(), [*scheme, *virtual], config, clock)
     extensions.metrics.register(StoreMetrics(scheme, cache))
-    turns = Turns(clock)
-    flow_control = FlowControl(cache, config, turns)
-    extensions.metrics.register(flow_control)
-    app = ApiApp(config, [RequestInfo(), Compression(config.gzip_threshold_bytes)], turns)
-    app.add_middleware([authentication, flow_control, authorization])
-    extensions.add_middleware(app)
+    app = _filtered_app(backend, config, authentication, authorization, extensions)
     app.add_middleware(aggregation)
     routes.add_documents(app, ServedKinds(scheme, custom, aggregation, virtual, address))
     store_status = store_status or StoreStatus(store, cache)
@@ -109,4 +104,21 @@ def build_app(  # noqa: PLR0913 - the parts of a server, all by keyword
         routes.add_token_routes(kinds, tokens, authentication, address)
     extensions.add_routes(app)
     app.add_sink(resources.sink)  # type: ignore[arg-type]  # `resp` is None only for Falcon's own WebSockets
+    return app
+
+
+def _filtered_app(
+    backend: Backend,
+    config: ApiConfig,
+    authentication: Authentication,
+    authorization: Authorization,
+    extensions: Extensions,
+) -> ApiApp:
+    """Return an application with the built-in filters and the plugins' middleware, but without routes."""
+    turns = Turns(backend.clock)
+    flow_control = FlowControl(backend.cache, config, turns)
+    extensions.metrics.register(flow_control)
+    app = ApiApp(config, [RequestInfo(), Compression(config.gzip_threshold_bytes)], turns)
+    app.add_middleware([authentication, flow_control, authorization])
+    extensions.add_middleware(app)
     return app

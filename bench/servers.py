@@ -105,13 +105,13 @@ def memory_kib(pid, field):
 
 
 @contextmanager
-def api_server(store):
+def api_server(store, program=WINDLASS):
     """Run an API server in a new data directory. Yield its process, that directory and its port."""
     with tempfile.TemporaryDirectory(prefix="windlass-bench-") as name:
         data_dir, port = DataDir(Path(name)), free_port()
         data_dir.prepare()
         issue_identities(data_dir, Cluster(store, "hollow", port, "bench", HOST, "10.244.0.0/24"))
-        command = [*WINDLASS, "apiserver", "--data-dir", name, "--store", store, "--bind", f"{HOST}:{port}"]
+        command = [*program, "apiserver", "--data-dir", name, "--store", store, "--bind", f"{HOST}:{port}"]
         with Process("apiserver", command, data_dir.root) as process:
             tls = admin_context(data_dir)
             process.wait_until(lambda: fetch(f"https://{HOST}:{port}", "/readyz", tls)[0] == 200)

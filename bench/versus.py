@@ -7,6 +7,9 @@ up in $KUBE_BIN, where `.ci/setup reference` installs them, and on the PATH.
 import argparse
 import statistics
 from contextlib import ExitStack
+from dataclasses import replace
+from functools import partial
+from pathlib import Path
 
 import uvloop
 from harness import control_planes, objects
@@ -45,7 +48,7 @@ async def measure(planes, row, size):
     return [statistics.median(series) for series in values.values()]
 
 
-def cpu_note(plane, before, count):
+def cpu_note(count, plane, before):
     spent = zip(plane.processes, before, plane.cpu_seconds(), strict=True)
     return "".join(f" {process.name} {(end - start) / count * 1e6:.0f} µs" for process, start, end in spent)
 
@@ -61,9 +64,9 @@ async def compare(planes, rows, size, *, shows_cpu):
         await prepare(plane, size)
     ratios = []
     for row in rows:
-        before = planes[0].cpu_seconds()
+        before = [plane.cpu_seconds() for plane in planes]
         values = await measure(planes, row, size)
-        note = cpu_note(planes[0], before, ROUNDS * size) if shows_cpu else ""
+        note = ";".join(map(partial(cpu_note, ROUNDS * size), planes, before)) if shows_cpu else ""
         ratios.append(print_row(row.__doc__, values, less_is_better=row is stall, note=note))
     if len(planes) > 1:
         print(f"| Geometric mean | | | {statistics.geometric_mean(ratios):.2f} |")
@@ -78,9 +81,8 @@ def main():
     parser.add_argument("--size", type=int, default=1000, help="the number of nodes, and of objects in each row")
     parser.add_argument("--store", default="sqlite", help="a store's URL, or `zookeeper` to start one server")
     parser.add_argument("--alone", action="store_true", help="measure only Windlass")
-    parser.add_argument(
-        "--cpu", action="store_true", help="add the CPU time of Windlass's processes, divided by the size"
-    )
+    parser.add_argument("--against", type=Path, help="compare with another checkout of Windlass, which needs a .venv")
+    parser.add_argument("--cpu", action="store_true", help="add each process's CPU time, divided by the size")
     options = parser.parse_args()
     if unknown := set(options.rows) - set(names):
         parser.error(f"unknown rows: {', '.join(sorted(unknown))}")
@@ -88,7 +90,11 @@ def main():
     clean_up_on_sigterm()
     with ExitStack() as stack:
         planes = [stack.enter_context(control_planes.windlass(options.store))]
-        if not options.alone:
+        if options.against:
+            program = (options.against.absolute() / ".venv/bin/python", "-m", "windlass.cli")
+            other = stack.enter_context(control_planes.windlass(options.store, program=program))
+            planes.append(replace(other, name=options.against.resolve().name))
+        elif not options.alone:
             planes.append(stack.enter_context(control_planes.kubernetes()))
         uvloop.run(compare(planes, rows, options.size, shows_cpu=options.cpu))
 

@@ -42,13 +42,13 @@ def _store_url(store):
 
 
 @contextmanager
-def windlass(store, *, expects_heartbeats=False, manager_program=WINDLASS):
+def windlass(store, *, expects_heartbeats=False, program=WINDLASS, manager_program=None):
     """Run an API server and a manager. `store` is a store's URL, or `zookeeper` for a new ZooKeeper server."""
-    with _store_url(store) as url, api_server(url) as (server, data_dir, port):
+    with _store_url(store) as url, api_server(url, program) as (server, data_dir, port):
         config = data_dir.root / "bench.toml"
         config.write_text("" if expects_heartbeats else WITHOUT_NODE_LIFECYCLE)
         command = [
-            *manager_program,
+            *(manager_program or program),
             "manager",
             "--kubeconfig",
             data_dir.kubeconfig("manager"),

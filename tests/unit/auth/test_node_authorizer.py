@@ -20,7 +20,7 @@ def pod(name, node):
 
     def container(use):
         variable = {"valueFrom": {"secretKeyRef": {"name": f"{name}-{use}"}}}
-        return {"env": [variable], "envFrom": [{"configMapRef": {"name": f"{name}-{use}"}}]}
+        return {"env": [variable], "envFrom": [{"configMapRef": {"name": f"{name}-{use}-map"}}]}
 
     spec = {
         "serviceAccountName": name,
@@ -29,7 +29,7 @@ def pod(name, node):
         "imagePullSecrets": [{"name": f"{name}-pull"}],
         "volumes": [
             {"secret": {"secretName": f"{name}-volume"}},
-            {"projected": {"sources": [{"configMap": {"name": f"{name}-volume"}}]}},
+            {"projected": {"sources": [{"configMap": {"name": f"{name}-volume-map"}}]}},
             {"persistentVolumeClaim": {"claimName": name}},
             {"name": "scratch", "ephemeral": {"volumeClaimTemplate": {}}},
         ],
@@ -103,9 +103,9 @@ LIMITED = [
     ("pods/eviction", "ns/absent", ""),
     *((f"pods/{part}", f"ns/{name}", "") for part in ("binding", "log", "proxy") for name in ("mine", "absent")),
     *(("secrets", f"ns/mine-{use}", READ) for use in ("main", "init", "debug", "volume", "pull")),
-    *(("configmaps", f"ns/mine-{use}", READ) for use in ("main", "init", "debug", "volume")),
+    *(("configmaps", f"ns/mine-{use}-map", READ) for use in ("main", "init", "debug", "volume")),
     *(("secrets", target, "") for target in ("ns/", "ns/theirs-main", "other/mine-main", "mine-main")),
-    ("configmaps", "ns/mine-pull", ""),
+    *(("configmaps", f"ns/mine-{use}", "") for use in ("main", "volume", "pull")),
     ("serviceaccounts", "ns/mine", ""),
     ("serviceaccounts/token", "ns/mine", "create"),
     ("serviceaccounts/token", "ns/theirs", ""),

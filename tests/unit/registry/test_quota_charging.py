@@ -215,6 +215,18 @@ async def test_a_pod_from_before_its_quota_can_still_be_updated(servers):
     assert await servers.used() == {"limits.cpu": "0"}
 
 
+async def test_a_quota_that_is_not_counted_yet_blocks_no_status_update(servers):
+    await servers.make("services", spec={"ports": [{"port": 80}]})
+    quota = {"metadata": {"name": "q", "namespace": "ns"}, "status": {"hard": {"services": "1"}}}
+    await servers.store.create("core/resourcequotas/ns/q", orjson.dumps(quota))
+    await servers.caches[0].read_barrier(30)
+    registry, change = servers.registry("services"), Body({"metadata": {"annotations": {"a": "b"}}})
+    patch = Patch("application/merge-patch+json", change)
+    with pytest.raises(ForbiddenError, match="status unknown"):
+        await registry.patch(context(), Target(registry.kind, "ns", "x"), patch)
+    await registry.patch(context(), Target(registry.kind, "ns", "x", "status"), patch)
+
+
 async def test_a_quota_does_not_count_cluster_scoped_objects(servers):
     await servers.bound(**{"count/nodes": "0"})
     await servers.registry("nodes").create(context(), "", Body({"metadata": {"name": "n1"}}))

@@ -84,6 +84,7 @@ def test_what_is_not_missing_is_held(held, wanted):
         ({"resources": ["web/scale"]}, {"resources": ["*/scale"]}, ['{APIGroups:[""], Resources:["*/scale"], Verbs:["get"]}']),
         ({"resources": ["pods"]}, {"resources": ["pods"], "verbs": ["*"]}, ['{APIGroups:[""], Resources:["pods"], Verbs:["*"]}']),
         ({"resources": ["pods"], "verbs": ["*"]}, {"resources": ["pods"]}, []),
+        ({"resources": ["*/"]}, {"resources": ["pods"]}, ['{APIGroups:[""], Resources:["pods"], Verbs:["get"]}']),
         ({"nonResourceURLs": ["/a*"]}, {"nonResourceURLs": ["/api/*"]}, []),
         ({"nonResourceURLs": ["/api"]}, {"nonResourceURLs": ["/api/*"], "verbs": ["get", "put"]},
          ['{NonResourceURLs:["/api/*"], Verbs:["get"]}', '{NonResourceURLs:["/api/*"], Verbs:["put"]}']),

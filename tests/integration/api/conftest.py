@@ -21,6 +21,7 @@ from typing import Any
 import orjson
 import pytest
 
+from tests.support.features import Features, all_features
 from tests.support.processes import has_exited
 from windlass.auth.pki import CertificateAuthority, CertificateRequest
 from windlass.cli.local.datadir import DataDir
@@ -30,6 +31,8 @@ from windlass_cluster.cluster import Cluster, issue_identities
 
 START_SECONDS = 90.0
 ANSWER_SECONDS = 60.0
+LOAD_TESTS = {"test_load", "test_managers", "test_slow_watchers"}
+"""Auditing their many requests would take too long."""
 JSON = "application/json"
 ORDINARY_METHODS = ("GET", "POST", "PUT", "PATCH", "DELETE")
 CREATED_AFTER_READINESS = (
@@ -360,8 +363,9 @@ def prepared(root: Path) -> ApiServer:
 
 
 @contextmanager
-def running(root: Path) -> Iterator[ApiServer]:
+def running(root: Path, environment: Mapping[str, str] | None = None) -> Iterator[ApiServer]:
     server = prepared(root)
+    server.environment = environment or {}
     try:
         server.start()
         yield server
@@ -370,9 +374,16 @@ def running(root: Path) -> Iterator[ApiServer]:
 
 
 @pytest.fixture(scope="module")
-def api(tmp_path_factory: pytest.TempPathFactory) -> Iterator[ApiServer]:
-    """One server for all tests of a module."""
-    with running(tmp_path_factory.mktemp("api")) as server:
+def features(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Features]:
+    with all_features(tmp_path_factory.mktemp("features")) as features:
+        yield features
+
+
+@pytest.fixture(scope="module")
+def api(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory) -> Iterator[ApiServer]:
+    """One server for all tests of a module, with auditing, OIDC and a plugin's middleware. Other suites run without them."""
+    environment = None if request.path.stem in LOAD_TESTS else request.getfixturevalue("features").environment
+    with running(tmp_path_factory.mktemp("api"), environment) as server:
         yield server
 
 

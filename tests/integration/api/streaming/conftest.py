@@ -7,23 +7,10 @@ import pytest
 
 from tests.support.agent_server import AgentServer
 from tests.support.cluster import SHORT_LIVED_GO
-from tests.support.features import all_features
 from windlass_hostagent.pods.observation import LABEL_NAME, LABEL_NAMESPACE, LABEL_UID
 
 PATIENCE = 60
 PODS = "/api/v1/namespaces/default/pods"
-
-
-@pytest.fixture(scope="module")
-def features(tmp_path_factory):
-    with all_features(tmp_path_factory.mktemp("features")) as features:
-        yield features
-
-
-@pytest.fixture(scope="module")
-def api(replicas, features, tmp_path_factory):
-    """A server with auditing, OIDC and a plugin's middleware. The end-to-end tests cover streams without them."""
-    return replicas(tmp_path_factory.mktemp("api"), environment=features.environment)
 
 
 @pytest.fixture(scope="module")

@@ -51,7 +51,7 @@ def test_the_page_gives_the_number_of_behaviours():
 
 
 def test_the_page_lists_every_feature_as_supported():
-    rows = re.findall(r"^\|[^|]+\|([^|]+)\|[^|]*\|$", PAGE.read_text(), re.MULTILINE)
+    rows = re.findall(r"^\|[^|]+\|([^|]+)\|$", PAGE.read_text(), re.MULTILINE)
     supported = " ".join(rows).lower()
     features = {one["feature"].lower() for one in BEHAVIOURS} - {"kubectl"}  # kubectl has its own table
     assert sorted(one for one in features if not re.search(rf"(?<!\w){re.escape(one)}\b", supported)) == []

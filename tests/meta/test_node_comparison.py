@@ -10,19 +10,20 @@ from tests.reference.node.known import KNOWN
 from tests.reference.node.nodes import RUNTIMES
 from tests.reference.node.observations import differences
 
-PAGE = (Path(__file__).parents[2] / "docs/compatibility.md").read_text().partition("## Comparison with a kubelet")[2]
+DOCS = Path(__file__).parents[2] / "docs"
 
 
 def test_every_scenario_is_recorded_and_counted():
     everything = scenarios.load()
     assert list(recording.load(everything)) == [one.name for one in everything]
-    assert f"{len(everything)} scenarios" in PAGE
+    assert f"{len(everything)} scenarios" in (DOCS / "compatibility.md").read_text()
 
 
 @pytest.mark.parametrize("runtime", RUNTIMES)
 def test_the_manual_lists_the_known_differences(runtime):
     names = {one.name for one in KNOWN if re.fullmatch(one.runtime, runtime)}
-    assert names == set(re.findall(rf"^\| ([^|]+) \| (?:both|`{runtime}`) \|", PAGE, re.MULTILINE))
+    table = (DOCS / "limitations.md").read_text().partition("## Differences from a kubelet")[2]
+    assert names == set(re.findall(rf"^\| ([^|]+) \| (?:both|`{runtime}`) \|", table, re.MULTILINE))
     assert len(names) <= 5
 
 

@@ -1,4 +1,4 @@
-"""The differences that Windlass keeps. docs/compatibility.md gives the reason for each, under the same name."""
+"""The differences that Windlass keeps. docs/limitations.md gives the reason for each, under the same name."""
 
 import json
 import re

@@ -29,7 +29,10 @@ EVERY_ADDRESS = "0.0.0.0"  # noqa: S104 - compared with, never listened on
 class Admitted(Protocol):
     """A pod that the node has a worker for."""
 
-    pod: Obj
+    @property
+    def pod(self) -> Obj:
+        """Its newest known version."""
+        ...
 
     @property
     def requests(self) -> Mapping[str, int]:

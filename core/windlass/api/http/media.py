@@ -18,7 +18,7 @@ class MediaRequest(ApiRequest):
     """A request whose `stream` and `get_media` work for every client of the Kubernetes API."""
 
     @property
-    def stream(self) -> falcon.asgi.BoundedStream:
+    def stream(self) -> falcon.asgi.BoundedStream:  # type: ignore[override]  # as in Falcon's ASGI request
         """The body. A handshake has an empty one, where Falcon would raise."""
         return falcon.asgi.BoundedStream(self.connection, content_length=0) if self.is_websocket else super().stream
 

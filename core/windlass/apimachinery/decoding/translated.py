@@ -124,7 +124,7 @@ class _Load:
             error_store.errors[_ALREADY_REPORTED] = []
         if unknown == marshmallow.RAISE:
             for key in sorted(data.keys() - self._schema.wire_fields().keys()):
-                error_store.store_error(["Unknown field."], key)
+                error_store.store_error(["Unknown field."], key)  # type: ignore[no-untyped-call]
         prefixes = {name: f"{path_of((self._node, name))}.".replace("[", ".") for name in decoded} if paths else {}
         invalid = [name for name, prefix in prefixes.items() if any(path.startswith(prefix) for path in paths)]
         return loaded_object(self._schema, decoded, invalid)

@@ -119,7 +119,7 @@ def _stored_object(schema: type[ObjectSchema], value: Any, sent: Mapping[str, An
     declared, attributes = schema.wire_fields(), loaded_class(schema).attributes
     if isinstance(value, Mapping):
         wire_names = {attribute: wire for wire, attribute in attributes.items()}
-        found = {wire_names.get(key, key): item for key, item in value.items()}
+        found = {wire_names.get(key, str(key)): item for key, item in value.items()}
     else:  # what a `post_load` has built; a field that it lacks stays as it was sent
         found = {wire: getattr(value, name) for wire, name in attributes.items() if hasattr(value, name)}
     result = {} if isinstance(value, Mapping) else dict(sent)

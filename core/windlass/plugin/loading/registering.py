@@ -26,7 +26,7 @@ def register_modules(
 ) -> list[str]:
     """Register the modules' hook implementations. Return the names of the plugins that break the contract."""
     # pluggy calls in reverse order of registration, and hooks are to run in load order.
-    found = {name: implementations(module) for name, module in reversed(modules.items())}
+    found = {name: implementations(module) for name, module in reversed(list(modules.items()))}
     pm, rejected = dispatcher.pm, []
     # Plugins declare their hooks first, so that a wrong implementation is blamed on the plugin that has it.
     for name, functions in found.items():

@@ -37,6 +37,13 @@ def check_peer(scope: Mapping[str, Any]) -> None:
         raise UnauthorizedError("a client certificate is required")
     if API_SERVER_GROUP not in groups:
         raise ForbiddenError(f"{name} is not allowed to access the host agent")
+    _identify(scope, None)
+
+
+def _identify(scope: Mapping[str, Any], owner: str | None) -> None:
+    """Lift the deadline that a connection has until it is authenticated."""
+    if (link := link_of(scope)) is not None:
+        link.identify(owner)
 
 
 class Access:
@@ -55,11 +62,8 @@ class Access:
             if self._tokens and subresource in TOKEN_SUBRESOURCES and not peer_subject(req.scope)[0]:
                 wanted = {"verb": "get", "resource": "nodes", "subresource": subresource, "name": self._node_name}
                 await self._tokens.check(req.auth or "", {"resourceAttributes": wanted})
-                owner: str | None = "a bearer token"
+                _identify(req.scope, "a bearer token")
             else:
                 check_peer(req.scope)
-                owner = None
         except ApiError as error:
             raise falcon.HTTPError(error.code, description=error.message) from error
-        if (link := link_of(req.scope)) is not None:
-            link.identify(owner)

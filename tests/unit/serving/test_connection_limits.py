@@ -17,6 +17,8 @@ from windlass.serving import acceptor, links
 from windlass.serving.http import MAX_PIPELINED
 from windlass.serving.links import link_of
 from windlass.serving.server import LimitedServer
+from windlass.serving.websocket import PEER_CERTIFICATE
+from windlass_hostagent.server.streams import StreamRoutes
 
 LARGE = 400_000
 
@@ -193,3 +195,16 @@ def test_the_soft_limit_of_open_files_is_raised():
         "print(resource.getrlimit(resource.RLIMIT_NOFILE))"
     )
     assert subprocess.check_output([sys.executable, "-c", program], text=True) == "(512, 512)\n"
+
+
+@pytest.mark.parametrize(("group", "unauthenticated"), [("system:masters", 0), ("system:nodes", 1)])
+async def test_the_agent_lifts_the_deadline_of_an_authorized_stream(group, unauthenticated):
+    """Streams bypass its middleware."""
+    state, events = links.Links(1024), asyncio.Queue()
+    link = links.Link(state, "127.0.0.1")
+    certificate = {"subject": ((("commonName", "peer"),), (("organizationName", group),))}
+    extensions = {links.LINK: link, PEER_CERTIFICATE: certificate}
+    events.put_nowait({"type": "websocket.connect"})
+    await StreamRoutes(None, None)({"path": "/", "extensions": extensions}, events.get, asyncio.Queue().put)
+    assert state.unauthenticated.count == unauthenticated
+    link.forget()

@@ -11,7 +11,6 @@ import copy
 import json
 import os
 import shutil
-import tempfile
 import textwrap
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager, suppress
@@ -26,6 +25,7 @@ from windlass.apimachinery.types import Obj
 from windlass.client.kubeconfig import SECTIONS, parse_kubeconfig
 from windlass.config.text import read_text
 from windlass.errors import ConfigError
+from windlass.files import atomic_file
 
 EXTENSION = "windlass.dev"
 NAMES = {"clusters": "windlass", "users": "windlass-admin", "contexts": "windlass"}
@@ -172,17 +172,10 @@ def _locked(target: Path) -> Iterator[None]:
 
 def _replace(path: Path, text: str) -> None:
     """Replace a file atomically, keeping its owner, mode, ACL and line endings. A new file is private."""
-    with tempfile.NamedTemporaryFile(dir=path.parent, prefix=f".{path.name}.", delete=False) as file:
-        temporary = Path(file.name)
-        try:
-            if path.exists():
-                status = path.stat()
-                os.fchown(file.fileno(), status.st_uid, status.st_gid)
-                shutil.copystat(path, temporary)
-                text = text.replace("\n", "\r\n") if b"\r\n" in path.read_bytes() else text
-            file.write(text.encode())
-            file.flush()
-            os.fsync(file.fileno())
-            temporary.replace(path)
-        finally:
-            temporary.unlink(missing_ok=True)
+    with atomic_file(path, sync=True) as file:
+        if path.exists():
+            status = path.stat()
+            os.fchown(file.fileno(), status.st_uid, status.st_gid)
+            shutil.copystat(path, f"/proc/self/fd/{file.fileno()}")
+            text = text.replace("\n", "\r\n") if b"\r\n" in path.read_bytes() else text
+        file.write(text.encode())

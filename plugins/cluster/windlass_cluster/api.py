@@ -1,13 +1,15 @@
-"""Requests to the API server, with the standard library: importing aiohttp would take longer than `windlass status`."""
+"""The cluster manager's blocking HTTP requests.
+
+It uses the standard library, because importing aiohttp takes longer than all of `windlass status`. The shell's proxy
+variables are ignored, as in the cluster's own processes.
+"""
 
 import http.client
 import ssl
-import urllib.error
-import urllib.request
 from collections import deque
 from collections.abc import Mapping, Sequence
 from contextlib import closing
-from typing import Any
+from typing import Any, BinaryIO
 from urllib.parse import urlsplit
 
 import orjson
@@ -19,6 +21,7 @@ from windlass.serving.api_servers import MEMORY, remembered_servers
 from windlass_cluster.cluster import Cluster
 
 RESPONSE_SECONDS = 5.0
+MAX_ERROR_CHARACTERS = 500
 REPORTS = f"/apis/{PLUGINREPORTS.api_version}/{PLUGINREPORTS.plural}"
 
 
@@ -29,42 +32,38 @@ def admin_context(data_dir: DataDir, user: str = "admin") -> ssl.SSLContext:
     return context
 
 
-def open_url(request: str | urllib.request.Request, context: ssl.SSLContext | None, timeout: float) -> Any:
-    """Like `urlopen`, but ignore the shell's proxy variables, as the cluster's own processes do."""
-    handlers = (urllib.request.ProxyHandler({}), urllib.request.HTTPSHandler(context=context))
-    return urllib.request.build_opener(*handlers).open(request, timeout=timeout)
+def fetch(server: str, path: str, context: ssl.SSLContext | None, **options: Any) -> tuple[int, bytes]:
+    """Send one request over a connection of its own. `options` and the result are those of `Api.fetch`."""
+    with closing(Api(server, context)) as api:
+        return api.fetch(path, **options)
 
 
-def fetch(server: str, path: str, context: ssl.SSLContext, timeout: float = RESPONSE_SECONDS) -> tuple[int, bytes]:
-    """GET a path of the API server. Return (0, reason) if it does not respond."""
+def error_message(code: int, body: bytes) -> str:
+    """Return the message of a Status response, or the start of any other body."""
     try:
-        with open_url(server + path, context, timeout) as response:
-            return int(response.status), response.read()
-    except urllib.error.HTTPError as error:
-        with error:
-            return error.code, error.read()
-    except (OSError, urllib.error.URLError) as error:
-        return 0, str(error).encode()
+        return str(orjson.loads(body)["message"])
+    except (ValueError, KeyError, TypeError):
+        return body.decode(errors="replace").strip()[:MAX_ERROR_CHARACTERS] or f"status {code}"
 
 
 def read_nodes(cluster: Cluster, data_dir: DataDir) -> list[Obj]:
     """Return all Nodes; on a joined machine only its own."""
-    with closing(ApiReader.of(cluster, data_dir)) as api:
+    with closing(Api.of(cluster, data_dir)) as api:
         return api.visible("/api/v1/nodes", cluster)
 
 
-class ApiReader:
+class Api:
     """Polls an API server over one connection, because repeated TLS handshakes would slow down a starting cluster."""
 
-    def __init__(self, server: str, context: ssl.SSLContext, others: Sequence[str] = ()) -> None:
-        """`others` are tried in turn when a server does not respond."""
+    def __init__(self, server: str, context: ssl.SSLContext | None, others: Sequence[str] = ()) -> None:
+        """`others` are tried in turn when a server does not respond. Without a `context`, it speaks plain HTTP."""
         self._servers = deque(dict.fromkeys((server, *others)))
         self._context = context
         self._connection = self._connect()
 
     @classmethod
-    def of(cls, cluster: Cluster, data_dir: DataDir) -> "ApiReader":
-        """Return a reader for this machine: of its own API server, or of any that a joined node knows."""
+    def of(cls, cluster: Cluster, data_dir: DataDir) -> "Api":
+        """Connect to this machine's own API server, or to any that a joined node knows."""
         others = remembered_servers(data_dir.agent(cluster.node_name) / MEMORY) if cluster.joined else ()
         return cls(cluster.server, admin_context(data_dir, cluster.user), others)
 
@@ -73,20 +72,34 @@ class ApiReader:
         """The URL of the server in use."""
         return self._servers[0]
 
-    def _connect(self) -> http.client.HTTPSConnection:
-        return http.client.HTTPSConnection(
-            urlsplit(self.server).netloc, timeout=RESPONSE_SECONDS, context=self._context
-        )
+    def _connect(self) -> http.client.HTTPConnection:
+        address = urlsplit(self.server).netloc
+        if self._context is None:
+            return http.client.HTTPConnection(address)
+        return http.client.HTTPSConnection(address, context=self._context)
 
-    def fetch(self, path: str, headers: Mapping[str, str] | None = None) -> tuple[int, bytes]:
-        """GET a path; (0, reason) when no server responds."""
+    def fetch(
+        self,
+        path: str,
+        headers: Mapping[str, str] | None = None,
+        body: bytes | BinaryIO | None = None,
+        *,
+        timeout: float = RESPONSE_SECONDS,
+    ) -> tuple[int, bytes]:
+        """GET a path, or POST `body` to it. Return the status and the body, or (0, reason) if no server responds.
+
+        `timeout` limits each wait for the network, not the whole request.
+        """
         reason = ""
         for _ in range(len(self._servers)):
             try:
-                self._connection.request("GET", path, headers=headers or {})
+                self._connection.timeout = timeout
+                if self._connection.sock is not None:
+                    self._connection.sock.settimeout(timeout)
+                self._connection.request("GET" if body is None else "POST", path, body, headers or {})
                 response = self._connection.getresponse()
                 return response.status, response.read()
-            except (OSError, http.client.HTTPException) as error:
+            except (OSError, ValueError, http.client.HTTPException) as error:
                 reason = reason or str(error)
                 self._connection.close()
                 self._servers.rotate(-1)

@@ -1,18 +1,17 @@
 """`windlass images`: what the user sees of nodes that take an archive, refuse it, or are not there."""
 
-import io
 import json
-import urllib.error
 from types import SimpleNamespace
 
 import pytest
 from click.testing import CliRunner
 
 from windlass.cli.local.datadir import DataDir
+from windlass_cluster.api import error_message
 from windlass_cluster.cluster import Cluster
 from windlass_cluster.commands import images
 from windlass_cluster.commands.images import human_size, rows_of
-from windlass_cluster.images.upload import ImagesError, error_message, read_import_result
+from windlass_cluster.images.upload import ImagesError
 
 NODES = {"items": [{"metadata": {"name": "n1"}}, {"metadata": {"name": "n2"}}]}
 IMAGES = {"items": [{"id": "sha256:0123456789abcdef", "names": ["app:1"], "sizeBytes": 1_980_000}]}
@@ -38,16 +37,14 @@ def run(tmp_path, monkeypatch):
 def nodes(monkeypatch):
     sent = {}
 
-    def open_url(request, context, timeout):
-        node = request.full_url.split("/")[6]
-        sent[node] = (request.data.read(), request.headers)
+    def fetch(_server, path, _context, *, headers, body, timeout):
+        node = path.split("/")[4]
+        sent[node] = (body.read(), headers)
         answer = nodes.answers.get(node, b'{}\n{"images": ["app:1"]}\n')
-        if isinstance(answer, Exception):
-            raise answer
-        return io.BytesIO(answer)
+        return answer if isinstance(answer, tuple) else (200, answer)
 
     nodes = SimpleNamespace(answers={}, sent=sent)
-    monkeypatch.setattr("windlass_cluster.images.upload.open_url", open_url)
+    monkeypatch.setattr("windlass_cluster.images.upload.fetch", fetch)
     return nodes
 
 
@@ -56,7 +53,7 @@ def test_every_node_gets_the_archive(run, nodes):
     assert done.exit_code == 0
     assert done.stdout == "n1: app:1\nn2: app:1\n"
     assert [body for body, _ in nodes.sent.values()] == [b"archive"] * 2
-    assert nodes.sent["n1"][1]["Content-length"] == "7"
+    assert nodes.sent["n1"][1]["Content-Length"] == "7"
 
 
 def test_one_node_only(run, nodes):
@@ -65,8 +62,7 @@ def test_one_node_only(run, nodes):
 
 
 def test_one_nodes_trouble_is_not_the_others(run, nodes):
-    refused = io.BytesIO(b'{"kind": "Status", "message": "no space left on the node\'s disk"}')
-    nodes.answers["n1"] = urllib.error.HTTPError("u", 507, "x", {}, refused)
+    nodes.answers["n1"] = (507, b'{"kind": "Status", "message": "no space left on the node\'s disk"}')
     done = run("import", run.archive)
     assert done.exit_code == 1
     assert done.stdout == "n2: app:1\n"
@@ -79,8 +75,8 @@ def test_one_nodes_trouble_is_not_the_others(run, nodes):
         (b'{"error": "not an image archive: invalid header"}\n', "not an image archive"),
         (b"{}\n", "closed before the import finished"),
         (b"not json\n", "cannot send the archive"),
-        (urllib.error.URLError("refused"), "refused"),
-        (BrokenPipeError(32, "Broken pipe"), "Broken pipe"),
+        (b"", "closed before the import finished"),
+        ((0, b"Broken pipe"), "cannot send the archive: Broken pipe"),
     ],
 )
 def test_what_a_node_says_is_shown(run, nodes, answer, message):
@@ -132,5 +128,3 @@ def test_small_parts():
     assert error_message(404, b'{"message": "gone"}') == "gone"
     assert error_message(500, b"") == "status 500"
     assert rows_of("n", [{"id": "x", "names": [], "sizeBytes": 1}]) == [("n", "<none>", "x", "1B")]
-    with pytest.raises(ImagesError):
-        read_import_result(io.BytesIO(b"").readline)

@@ -11,13 +11,13 @@ from datetime import UTC, datetime
 
 import click
 
-from windlass.apimachinery.meta import is_condition_true
+from windlass.apimachinery.meta import is_ready
 from windlass.apimachinery.types import Obj
 from windlass.cli.local.datadir import DataDir
 from windlass.cli.options import data_dir_option
 from windlass.client import Client, load_kubeconfig
 from windlass.errors import WindlassError
-from windlass_cluster.api import ApiReader, admin_context, read_nodes
+from windlass_cluster.api import Api, admin_context, read_nodes
 from windlass_cluster.cluster import Cluster
 from windlass_cluster.doctor import clocks, degradations, host, network
 from windlass_cluster.doctor.connectivity import check_connectivity
@@ -86,14 +86,14 @@ def _own_addresses(cluster: Cluster | None, nodes: Sequence[Obj]) -> set[str]:
 
 
 def _cluster(cluster: Cluster, data_dir: DataDir, nodes: Sequence[Obj]) -> Iterator[Finding]:
-    ready = [node for node in nodes if is_condition_true(node["status"].get("conditions"), "Ready")]
+    ready = [node for node in nodes if is_ready(node)]
     if nodes and len(ready) == len(nodes):
         yield Finding(Level.OK, "nodes", f"{len(ready)} Ready")
     else:
         detail = f"{len(ready)} of {len(nodes)} Nodes are Ready" if nodes else f"{cluster.server} lists no Node"
         yield Finding(Level.FAILED, "nodes", detail, f"run `windlass status`, and read the logs in {data_dir.logs}")
     if ready and not cluster.joined:
-        with closing(ApiReader.of(cluster, data_dir)) as api:
+        with closing(Api.of(cluster, data_dir)) as api:
             leases = api.visible(clocks.LEASES, cluster)
         yield clocks.check_clocks(leases, {node["metadata"]["name"] for node in ready}, datetime.now(UTC))
     for message in (*degradations.of_options(cluster), *degradations.of_nodes(nodes)):

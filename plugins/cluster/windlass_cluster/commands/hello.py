@@ -1,7 +1,6 @@
 """`windlass hello`: run the example that ships with the package on the local cluster."""
 
 import asyncio
-import http.client
 import os
 import shlex
 import time
@@ -16,7 +15,7 @@ from windlass.client import Client, load_kubeconfig
 from windlass.client.manifests import apply_manifests, raise_for_failures
 from windlass.client.rollout import wait_until_ready
 from windlass.errors import ConfigError, WindlassError
-from windlass_cluster.api import admin_context, open_url, read_nodes
+from windlass_cluster.api import admin_context, fetch, read_nodes
 from windlass_cluster.cluster import Cluster
 from windlass_cluster.images.busybox import ensure_busybox, usable_nodes
 
@@ -81,8 +80,5 @@ async def _responses(client: Client) -> str:
 def _get(address: str) -> str:
     """Return a pod's page, or '' if it does not respond."""
     host = f"[{address}]" if ":" in address else address
-    try:
-        with open_url(f"http://{host}:{PORT}/", None, 3) as response:
-            return str(response.read().decode(errors="replace"))
-    except (OSError, http.client.HTTPException):
-        return ""
+    code, body = fetch(f"http://{host}:{PORT}", "/", None)
+    return body.decode(errors="replace") if code == 200 else ""

@@ -7,18 +7,17 @@ from collections.abc import Sequence
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import Any
-from urllib.parse import quote
 
 import click
 
 from windlass.cli.local.datadir import DataDir
 from windlass.cli.options import data_dir_option
 from windlass.errors import ConfigError
-from windlass_cluster.api import admin_context, fetch
+from windlass_cluster.api import admin_context, error_message, fetch
 from windlass_cluster.cluster import Cluster
-from windlass_cluster.images.upload import ImagesError, error_message, send_archive
+from windlass_cluster.images.upload import ImagesError, images_path, send_archive
 
-AT_ONCE = 4
+CONCURRENT_UPLOADS = 4
 UNITS = ("B", "kB", "MB", "GB")
 
 node_option = click.option(
@@ -69,7 +68,7 @@ def import_archive(archive: Path, nodes: Sequence[str], data_dir: DataDir) -> No
     server, context = _connect(data_dir)
     chosen = _chosen_nodes(server, context, nodes)
 
-    def one(node: str) -> str | ImagesError:
+    def send(node: str) -> str | ImagesError:
         try:
             return ", ".join(send_archive(server, context, node, archive))
         except ImagesError as error:
@@ -77,15 +76,15 @@ def import_archive(archive: Path, nodes: Sequence[str], data_dir: DataDir) -> No
 
     click.echo(f"sending {human_size(archive.stat().st_size)} to {', '.join(chosen)}", err=True)
     failed = False
-    with ThreadPoolExecutor(AT_ONCE) as pool:
-        for node, outcome in zip(chosen, pool.map(one, chosen), strict=True):
+    with ThreadPoolExecutor(CONCURRENT_UPLOADS) as pool:
+        for node, outcome in zip(chosen, pool.map(send, chosen), strict=True):
             failed = failed or isinstance(outcome, ImagesError)
             click.echo(f"{node}: {outcome}", err=isinstance(outcome, ImagesError))
     sys.exit(1 if failed else 0)
 
 
 def human_size(size: int) -> str:
-    """Return a size as people read it, in powers of 1000 as Docker shows it."""
+    """Return a size in powers of 1000, such as 1.5MB."""
     value, unit = float(size), UNITS[0]
     for unit in UNITS:  # noqa: B007 - the last unit is used after the loop
         if value < 1000:
@@ -112,7 +111,7 @@ def list_images(nodes: Sequence[str], data_dir: DataDir) -> None:
     rows = [("NODE", "IMAGE", "ID", "SIZE")]
     failed = False
     for node in _chosen_nodes(server, context, nodes):
-        code, body = fetch(server, f"/api/v1/nodes/{quote(node, safe='')}/proxy/images", context, timeout=30)
+        code, body = fetch(server, images_path(node), context, timeout=30)
         if code != 200:
             failed = True
             click.echo(f"{node}: {error_message(code, body)}", err=True)

@@ -9,7 +9,7 @@ from windlass.cli import running_plugins
 from windlass.cli.local.datadir import DataDir
 from windlass.cli.options import data_dir_option
 from windlass.plugin.reports.comparing import mark_stale
-from windlass_cluster.api import REPORTS, ApiReader
+from windlass_cluster.api import REPORTS, Api
 from windlass_cluster.cluster import Cluster
 from windlass_cluster.commands.starting import report_ingress
 from windlass_cluster.doctor.degradations import lost_address, report_degradations
@@ -41,7 +41,7 @@ def status(data_dir: DataDir) -> None:
     if not well:
         click.echo(lost_address(cluster) or "Run `windlass up` to start the stopped processes")
     else:
-        api = ApiReader.of(cluster, data_dir)
+        api = Api.of(cluster, data_dir)
         code, body = api.fetch("/readyz?verbose")
         _report_api(api.server, code, body)
         well = report_nodes(cluster, api, [member.name for member in found]) and code == 200

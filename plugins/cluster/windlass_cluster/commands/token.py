@@ -1,14 +1,13 @@
 """`windlass token`: bootstrap tokens for joining machines, and API tokens for scripts."""
 
-import base64
-import re
 from collections.abc import Awaitable, Callable
+from contextlib import suppress
 from datetime import UTC, datetime, timedelta
 from typing import Any, TypeVar
 
 import click
-import yaml
 
+from windlass.apimachinery import durations
 from windlass.apis.resources import CONFIGMAPS, SECRETS
 from windlass.auth.authn.bootstrap_tokens import (
     NAMESPACE,
@@ -27,10 +26,9 @@ from windlass_cluster.cluster import SERVICE_CIDRS, Cluster
 from windlass_cluster.commands.token_env import env
 from windlass_cluster.hosts.addresses import CLUSTER_CIDR
 from windlass_cluster.joining import control_plane_keys, network_choice
+from windlass_cluster.joining.bootstrap import INFO_NAME, INFO_NAMESPACE, cluster_info
 
 T = TypeVar("T")
-DURATION = re.compile(r"(?:(\d+)h)?(?:(\d+)m)?(?:(\d+)s)?")
-INFO_NAMESPACE, INFO_NAME = "kube-public", "cluster-info"
 
 
 class Duration(click.ParamType):  # type: ignore[type-arg]  # generic in newer versions only
@@ -40,13 +38,12 @@ class Duration(click.ParamType):  # type: ignore[type-arg]  # generic in newer v
 
     def convert(self, value: Any, param: click.Parameter | None, ctx: click.Context | None) -> timedelta:
         """Return the duration."""
-        if isinstance(value, timedelta) or value == "0":
-            return value if isinstance(value, timedelta) else timedelta(0)
-        found = DURATION.fullmatch(value)
-        if found is None or not any(found.groups()):
-            self.fail(f"{value!r}: expected a duration such as 24h or 1h30m, or 0 for no expiry", param, ctx)
-        hours, minutes, seconds = (int(part or 0) for part in found.groups())
-        return timedelta(hours=hours, minutes=minutes, seconds=seconds)
+        if isinstance(value, timedelta):
+            return value
+        with suppress(ValueError, OverflowError):
+            if (seconds := durations.parse(value)) >= 0:
+                return timedelta(seconds=seconds)
+        self.fail(f"{value!r}: expected a duration such as 24h or 1h30m, or 0 for no expiry", param, ctx)
 
 
 @click.group()
@@ -87,7 +84,7 @@ def create(ttl: timedelta | None, description: str, data_dir: DataDir, *, contro
         )
     if control_plane:
         control_plane_keys.check_shareable(cluster)
-    made, ttl = new_token(), timedelta(hours=2 if control_plane else 24) if ttl is None else ttl
+    secret_token, ttl = new_token(), timedelta(hours=2 if control_plane else 24) if ttl is None else ttl
     expires = datetime.now(UTC) + ttl if ttl else None
     network = network_choice.describe_network(cluster, data_dir)
 
@@ -98,7 +95,7 @@ def create(ttl: timedelta | None, description: str, data_dir: DataDir, *, contro
             await client.create(CONFIGMAPS, info, INFO_NAMESPACE)
         except AlreadyExistsError:
             await client.patch(CONFIGMAPS, INFO_NAME, {"data": info["data"]}, INFO_NAMESPACE)
-        stored = await client.create(SECRETS, token_secret(made, expires, description), NAMESPACE)
+        stored = await client.create(SECRETS, token_secret(secret_token, expires, description), NAMESPACE)
         if network.sections:
             await client.create(SECRETS, network_choice.settings_secret(network.sections, stored), NAMESPACE)
         if not control_plane:
@@ -108,25 +105,16 @@ def create(ttl: timedelta | None, description: str, data_dir: DataDir, *, contro
         return f" --control-plane --certificate-key {key}"
 
     options = _with_client(data_dir, work)
-    click.echo(join_command(cluster, made, (data_dir.pki / "ca.crt").read_bytes()) + options)
+    click.echo(join_command(cluster, secret_token, (data_dir.pki / "ca.crt").read_bytes()) + options)
 
 
-def cluster_info(server: str, authority: bytes) -> dict[str, Any]:
-    """Return the ConfigMap that publishes the CA to joining machines, in kubeadm's format. Pure."""
-    known = {"server": server, "certificate-authority-data": base64.b64encode(authority).decode()}
-    kubeconfig = {"apiVersion": "v1", "kind": "Config", "clusters": [{"name": "", "cluster": known}]}
-    metadata = {"name": INFO_NAME, "namespace": INFO_NAMESPACE}
-    data = {"kubeconfig": yaml.safe_dump(kubeconfig)}
-    return {"apiVersion": "v1", "kind": "ConfigMap", "metadata": metadata, "data": data}
-
-
-def join_command(cluster: Cluster, made: str, authority: bytes) -> str:
+def join_command(cluster: Cluster, secret_token: str, authority: bytes) -> str:
     """Return the command to run on the joining machine."""
     is_default = cluster.cluster_cidrs == (CLUSTER_CIDR,)  # as on a control plane that has joined
     ranges = "".join(f" --cluster-cidr {one}" for one in cluster.cluster_cidrs if not is_default)
     if cluster.service_cidrs != SERVICE_CIDRS:
         ranges += "".join(f" --service-cidr {one}" for one in cluster.service_cidrs)
-    return f"windlass join {cluster.server} --token {made} --ca-cert-hash {certificate_key_hash(authority)}{ranges}"
+    return f"windlass join {cluster.server} --token {secret_token} --ca-cert-hash {certificate_key_hash(authority)}{ranges}"
 
 
 @token.command("list")

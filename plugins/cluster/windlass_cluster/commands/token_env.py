@@ -12,6 +12,7 @@ import click
 from windlass.cli.connection import Connection, Seconds, connection_options
 from windlass.cli.sudo import as_owner_of, home_directory, sudo_user
 from windlass.errors import ConfigError
+from windlass.files import write_atomically
 
 if TYPE_CHECKING:
     from windlass.client.client import Client
@@ -78,10 +79,7 @@ def _save_authority(pem: str) -> str:
     path = Path(cache, "windlass", f"ca-{hashlib.sha256(pem.encode()).hexdigest()[:16]}.crt").absolute()
     try:
         with as_owner_of(path):
-            path.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
-            temporary = path.with_suffix(f".{os.getpid()}")
-            temporary.write_bytes(pem.encode())
-            temporary.replace(path)
+            write_atomically(path, pem, mode=0o644)
     except OSError as error:
         raise ConfigError(
             f"cannot write {path}: {error.strerror}; set XDG_CACHE_HOME to a writable directory"

@@ -8,7 +8,7 @@ import shlex
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 
-from windlass.apimachinery.meta import is_condition_true
+from windlass.apimachinery.meta import is_ready
 from windlass.apimachinery.types import Obj
 from windlass.apis.resources import NAMESPACES, PODS, SERVICEACCOUNTS, SERVICES
 from windlass.client import Client
@@ -51,11 +51,11 @@ async def check_connectivity(client: Client, nodes: Sequence[str]) -> list[Findi
         ports = {"selector": {"role": "server"}, "ports": [{"port": 80, "targetPort": PORT}]}
         service = await client.create(SERVICES, {"metadata": {"name": "server"}, "spec": ports}, namespace)
         servers = [await client.create(PODS, _pod("server", node, SERVER), namespace) for node in nodes]
-        servers = [await _wait(client, server, _is_ready) for server in servers]
+        servers = [await _wait(client, server, is_ready) for server in servers]
         probes = plan_probes(servers, service)
         script = RETRY + "".join(f"try {number} {probe.command} &\n" for number, probe in enumerate(probes)) + "wait"
         pod = await client.create(PODS, _pod("client", nodes[0], script), namespace)
-        await _wait(client, pod, lambda status: status.get("phase") == "Succeeded")
+        await _wait(client, pod, lambda one: one.get("status", {}).get("phase") == "Succeeded")
         log = await client.raw("GET", f"/api/v1/namespaces/{namespace}/pods/{pod['metadata']['name']}/log")
         return read_results(probes, log.body.decode(errors="replace"))
     finally:
@@ -116,14 +116,11 @@ def _pod(role: str, node: str, script: str) -> Obj:
     return {"metadata": {"generateName": f"{role}-", "labels": {"role": role}}, "spec": spec}
 
 
-def _is_ready(status: Obj) -> bool:
-    return is_condition_true(status.get("conditions"), "Ready")
-
-
 async def _wait(client: Client, pod: Obj, done: Callable[[Obj], bool]) -> Obj:
-    """Return the pod once its status satisfies `done`. Raises WindlassError with the pod's reason."""
+    """Return the pod once it satisfies `done`. Raises WindlassError with the pod's reason."""
     deadline = asyncio.get_running_loop().time() + START_SECONDS
-    while not done(status := pod.get("status", {})):
+    while not done(pod):
+        status = pod.get("status", {})
         if status.get("phase") == "Failed" or asyncio.get_running_loop().time() > deadline:
             raise WindlassError(
                 f"the test pod on {pod['spec']['nodeName']} is {status.get('phase')}: {_reason(status)}"

@@ -5,12 +5,12 @@ from collections.abc import Sequence
 import orjson
 
 from windlass.apimachinery.types import Obj
-from windlass_cluster.api import ApiReader
+from windlass_cluster.api import Api
 from windlass_cluster.cluster import Cluster
 from windlass_cluster.output import report
 
 
-def report_nodes(cluster: Cluster, api: ApiReader, local: Sequence[str]) -> bool:
+def report_nodes(cluster: Cluster, api: Api, local: Sequence[str]) -> bool:
     """Print a line for every Node, this machine's first. Return whether all of this machine's are Ready."""
     code, body = api.fetch("/api/v1/nodes")
     nodes = {node["metadata"]["name"]: node for node in orjson.loads(body)["items"]} if code == 200 else {}

@@ -11,12 +11,12 @@ import tempfile
 from collections.abc import Iterable, Mapping
 from pathlib import Path
 
-from windlass.apimachinery.meta import is_condition_true
+from windlass.apimachinery.meta import is_ready
 from windlass.apimachinery.types import Obj
 from windlass.errors import ConfigError
-from windlass_cluster.api import fetch
+from windlass_cluster.api import error_message, fetch
 from windlass_cluster.hosts.host_network import find_program
-from windlass_cluster.images.upload import send_archive
+from windlass_cluster.images.upload import images_path, send_archive
 
 IMAGE = "busybox:local"
 ARCHITECTURE = {"x86_64": "amd64", "aarch64": "arm64"}.get(platform.machine(), platform.machine())
@@ -32,8 +32,7 @@ def usable_nodes(nodes: Iterable[Obj]) -> list[str]:
     return [
         node["metadata"]["name"]
         for node in nodes
-        if is_condition_true(node["status"].get("conditions"), "Ready")
-        and node["status"]["nodeInfo"]["architecture"] == ARCHITECTURE
+        if is_ready(node) and node["status"]["nodeInfo"]["architecture"] == ARCHITECTURE
     ]
 
 
@@ -50,9 +49,9 @@ def ensure_busybox(server: str, context: ssl.SSLContext, nodes: Iterable[str]) -
 
 
 def _has_image(server: str, context: ssl.SSLContext, node: str) -> bool:
-    code, body = fetch(server, f"/api/v1/nodes/{node}/proxy/images", context, timeout=60)
+    code, body = fetch(server, images_path(node), context, timeout=60)
     if code != 200:
-        raise ConfigError(f"cannot list the images of node {node}: {body.decode(errors='replace')}")
+        raise ConfigError(f"cannot list the images of node {node}: {error_message(code, body)}")
     names = {name for item in json.loads(body)["items"] for name in item["names"]}
     return not names.isdisjoint((IMAGE, f"docker.io/library/{IMAGE}"))
 

@@ -16,7 +16,7 @@ from typing import Any
 from windlass.auth.ingress import INGRESS_NODE_ROLE, INGRESS_USER
 from windlass.cli.local.datadir import DataDir
 from windlass.errors import ConfigError, WindlassError
-from windlass_cluster.api import ApiReader
+from windlass_cluster.api import Api
 from windlass_cluster.cluster import LOOPBACK, Cluster
 from windlass_cluster.hosts import host_network
 from windlass_cluster.lifecycle.members import Member, members
@@ -171,7 +171,7 @@ def _state(data_dir: DataDir, member: Member) -> dict[str, Any]:
 
 def _why_forbidden(cluster: Cluster, data_dir: DataDir) -> str:
     """Return what to do if the API server denies the controller's requests, else ''."""
-    with closing(ApiReader.of(cluster, data_dir)) as api:
+    with closing(Api.of(cluster, data_dir)) as api:
         code, _ = api.fetch("/apis/networking.k8s.io/v1/ingressclasses", {"Impersonate-User": INGRESS_USER})
     if code != 403:
         return ""

@@ -9,7 +9,7 @@ from datetime import UTC, datetime
 
 from windlass.cli.local.datadir import DataDir
 from windlass.errors import WindlassError
-from windlass_cluster.api import ApiReader
+from windlass_cluster.api import Api
 from windlass_cluster.cluster import Cluster, renew_node_certificate
 from windlass_cluster.expiry import check_node_certificate
 from windlass_cluster.hosts import simulated
@@ -85,7 +85,7 @@ def start_agent(cluster: Cluster, data_dir: DataDir, member: Member, processes: 
 
 def wait_alive(cluster: Cluster, data_dir: DataDir, member: Member, processes: ProcessTable, since: datetime) -> None:
     """Wait until the Node accepts pods and its agent has renewed its Lease after `since`. Raises NotReadyError."""
-    with closing(ApiReader.of(cluster, data_dir)) as api:
+    with closing(Api.of(cluster, data_dir)) as api:
         wait_for_node(api, member.name, since, processes, member.process)
         wait_untainted(api, member.name)
 

@@ -9,7 +9,7 @@ import orjson
 
 from windlass.clock import parse_rfc3339
 from windlass.errors import WindlassError
-from windlass_cluster.api import REPORTS, ApiReader
+from windlass_cluster.api import REPORTS, Api
 from windlass_cluster.output import progress, warn
 from windlass_cluster.processes import ProcessTable
 
@@ -29,7 +29,7 @@ class NotReadyError(WindlassError):
 class LeaseRenewal:
     """Detects that a Lease was renewed after `since`, also if its holder's clock differs or the clock was set."""
 
-    def __init__(self, api: ApiReader, path: str, since: datetime) -> None:
+    def __init__(self, api: Api, path: str, since: datetime) -> None:
         self._api, self._path, self._since = api, path, since
         self._first_seen = ""
 
@@ -42,7 +42,7 @@ class LeaseRenewal:
         return renewed != self._first_seen or self._since <= parse_rfc3339(renewed) <= datetime.now(UTC)
 
 
-def wait_for_node(api: ApiReader, node: str, since: datetime, processes: ProcessTable, name: str) -> None:
+def wait_for_node(api: Api, node: str, since: datetime, processes: ProcessTable, name: str) -> None:
     """Wait until a Node is Ready and its agent has renewed its Lease after `since`. Raises NotReadyError."""
     lease = LeaseRenewal(api, f"/apis/coordination.k8s.io/v1/namespaces/kube-node-lease/leases/{node}", since)
 
@@ -62,7 +62,7 @@ def wait_for_node(api: ApiReader, node: str, since: datetime, processes: Process
     wait_until(is_alive, processes, name, problem, goal=goal)
 
 
-def wait_untainted(api: ApiReader, node: str) -> None:
+def wait_untainted(api: Api, node: str) -> None:
     """Wait until the manager has removed the readiness taints of a Ready Node. Only warns if it does not."""
     began, announced = time.monotonic(), False
     while key := _readiness_taint(api, node):
@@ -79,19 +79,19 @@ def wait_untainted(api: ApiReader, node: str) -> None:
         time.sleep(POLL_SECONDS if waited < OTHER_CONTROLLER_SECONDS else SLOW_POLL_SECONDS)
 
 
-def _readiness_taint(api: ApiReader, node: str) -> str:
+def _readiness_taint(api: Api, node: str) -> str:
     taints = api.get(f"/api/v1/nodes/{node}").get("spec", {}).get("taints") or ()
     return next((one["key"] for one in taints if one["key"] in READINESS_TAINTS), "")
 
 
-def _is_disabled(api: ApiReader, controller: str) -> bool:
+def _is_disabled(api: Api, controller: str) -> bool:
     """Return whether managers have reported their plugins, and none runs a controller. A joined node cannot tell."""
     specs = (report["spec"] for report in api.get(REPORTS).get("items", ()))
     plugins = [plugin for spec in specs if spec["process"] == "manager" for plugin in spec.get("plugins") or ()]
     return bool(plugins) and not any(controller in plugin.get("drivers", ()) for plugin in plugins)
 
 
-def wait_for_api(api: ApiReader, processes: ProcessTable) -> None:
+def wait_for_api(api: Api, processes: ProcessTable) -> None:
     """Wait until this machine's API server is ready. Raises NotReadyError."""
     wait_until(
         lambda: api.fetch("/readyz")[0] == 200,
@@ -102,7 +102,7 @@ def wait_for_api(api: ApiReader, processes: ProcessTable) -> None:
     )
 
 
-def why_api_not_ready(api: ApiReader) -> str:
+def why_api_not_ready(api: Api) -> str:
     """Return the failed checks of an API server that responds, or its TLS error. Otherwise return ''."""
     code, body = api.fetch("/readyz")
     if code == 0 and b"CERTIFICATE" in body:
@@ -111,7 +111,7 @@ def why_api_not_ready(api: ApiReader) -> str:
     return "; ".join(line.removeprefix("[-]") for line in lines if line.startswith("[-]"))
 
 
-def _readiness(api: ApiReader, node: str) -> dict[str, Any]:
+def _readiness(api: Api, node: str) -> dict[str, Any]:
     """Return a Node's condition Ready, {} when there is none."""
     conditions = api.get(f"/api/v1/nodes/{node}").get("status", {}).get("conditions", [])
     return next((one for one in conditions if one["type"] == "Ready"), {})

@@ -5,7 +5,7 @@ from datetime import UTC, datetime
 
 from windlass.cli.local.datadir import DataDir
 from windlass.errors import WindlassError
-from windlass_cluster.api import ApiReader
+from windlass_cluster.api import Api
 from windlass_cluster.cluster import Cluster
 from windlass_cluster.lifecycle.ingress import end_controller, ingress_process, start_ingress, wait_for_ingress
 from windlass_cluster.lifecycle.members import Member, members, start_agent, wait_alive
@@ -54,7 +54,7 @@ def _restart_controller(cluster: Cluster, data_dir: DataDir, member: Member, pro
 
 
 def _start(cluster: Cluster, data_dir: DataDir, processes: ProcessTable, name: str) -> None:
-    api, since = ApiReader.of(cluster, data_dir), datetime.now(UTC)
+    api, since = Api.of(cluster, data_dir), datetime.now(UTC)
     if name == "apiserver":
         start_apiserver(cluster, data_dir, processes)
         wait_for_api(api, processes)

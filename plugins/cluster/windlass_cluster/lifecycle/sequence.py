@@ -1,6 +1,5 @@
 """Start and stop the processes of a local cluster, in order."""
 
-import json
 from collections.abc import Collection
 from contextlib import suppress
 from dataclasses import replace
@@ -9,7 +8,7 @@ from datetime import UTC, datetime
 from windlass.cli.local.datadir import DataDir
 from windlass.errors import ConfigError, WindlassError
 from windlass.serving import handover
-from windlass_cluster.api import ApiReader, admin_context, fetch
+from windlass_cluster.api import Api, read_nodes
 from windlass_cluster.cluster import LOOPBACK, Cluster
 from windlass_cluster.hosts import host_network, simulated
 from windlass_cluster.lifecycle.ingress import (
@@ -130,7 +129,7 @@ def _start(cluster: Cluster, data_dir: DataDir, processes: ProcessTable, running
     found = members(cluster, data_dir)
     for member in found:
         start_agent(cluster, data_dir, member, processes)
-    api = ApiReader(cluster.server, admin_context(data_dir))
+    api = Api.of(cluster, data_dir)
     wait_for_api(api, processes)
     wait_until(lambda: api.fetch(MANAGER_LEASE)[0] == 200, processes, "manager", goal=lambda: "elect a leader")
     for member in found:
@@ -187,9 +186,7 @@ def start_manager(cluster: Cluster, data_dir: DataDir, processes: ProcessTable) 
 
 def _route_pods(cluster: Cluster, data_dir: DataDir, underlay: simulated.Underlay) -> None:
     """Let this machine, and so the API server's proxy, reach the pods of every host."""
-    code, body = fetch(cluster.server, "/api/v1/nodes", admin_context(data_dir))
-    items = json.loads(body)["items"] if code == 200 else []
-    ranges = {item["metadata"]["name"]: item["spec"].get("podCIDRs") or () for item in items}
+    ranges = {node["metadata"]["name"]: node["spec"].get("podCIDRs") or () for node in read_nodes(cluster, data_dir)}
     for host in underlay.hosts(cluster.nodes):
         for cidr in ranges.get(host.name, ()):
             if ":" not in cidr and not simulated.route_pods(underlay, host, cidr):

@@ -1,12 +1,12 @@
 """Holds the listening sockets of a process from a release that leaves no keeper, so that its upgrade refuses no client."""
 
-import ctypes
 import os
 import socket
 from collections.abc import Iterator
 from contextlib import ExitStack, suppress
 from pathlib import Path
 
+from windlass.libc import libc
 from windlass.serving.handover import leave_keeper
 from windlass_cluster.processes.records import ProcessRecord
 
@@ -25,7 +25,7 @@ def hold_sockets(record: ProcessRecord | None, port: int, keeper: Path) -> None:
 
 
 def _copy_sockets(pid: int) -> Iterator[socket.socket]:
-    libc, handle = ctypes.CDLL(None), os.pidfd_open(pid)
+    handle = os.pidfd_open(pid)
     try:
         for path in Path(f"/proc/{pid}/fd").iterdir():
             if (descriptor := libc.syscall(PIDFD_GETFD, handle, int(path.name), 0)) < 0:

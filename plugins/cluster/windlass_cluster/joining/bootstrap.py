@@ -1,0 +1,158 @@
+"""The requests of a machine that joins, and the ConfigMap by which it verifies the cluster.
+
+The machine first reads the CA from a server that it cannot trust yet, and compares it with the hash in the join command.
+Only then does it send the token.
+"""
+
+import base64
+import json
+import socket
+import ssl
+from collections.abc import Mapping
+from contextlib import suppress
+from dataclasses import dataclass
+from typing import Any
+from urllib.parse import quote, urlsplit
+
+import yaml
+
+from windlass.auth.authn.bootstrap_tokens import NAMESPACE
+from windlass.auth.kubeconfig import write_kubeconfig
+from windlass.auth.pki import certificate_key_hash, signing_request
+from windlass.certificates import write_private
+from windlass.cli.local.datadir import DataDir
+from windlass.errors import ConfigError, WindlassError
+from windlass_cluster.api import error_message, fetch
+from windlass_cluster.cluster import Cluster
+
+TIMEOUT_SECONDS = 15.0
+INFO_NAMESPACE, INFO_NAME = "kube-public", "cluster-info"
+INFO_PATH = f"/api/v1/namespaces/{INFO_NAMESPACE}/configmaps/{INFO_NAME}"
+JOIN_PATH = "/apis/windlass.dev/v1/nodejoins"
+FIXES = {
+    404: "; create the token with --control-plane",
+    409: "; choose another name with --node-name, or delete that Node",
+}
+"""What to do about a status code."""
+
+
+class JoinError(WindlassError):
+    """The cluster rejected this machine, or is not the expected cluster."""
+
+
+def cluster_info(server: str, authority: bytes) -> dict[str, Any]:
+    """Return the ConfigMap that publishes the CA to joining machines, in kubeadm's format. Pure."""
+    known = {"server": server, "certificate-authority-data": base64.b64encode(authority).decode()}
+    kubeconfig = {"apiVersion": "v1", "kind": "Config", "clusters": [{"name": "", "cluster": known}]}
+    metadata = {"name": INFO_NAME, "namespace": INFO_NAMESPACE}
+    data = {"kubeconfig": yaml.safe_dump(kubeconfig)}
+    return {"apiVersion": "v1", "kind": "ConfigMap", "metadata": metadata, "data": data}
+
+
+def server_url(server: str) -> str:
+    """Return the URL for an address with or without a scheme and a port. Raises ConfigError."""
+    with suppress(ValueError):  # raised for an invalid port
+        parts = urlsplit(server if "://" in server else f"https://{server}")
+        if parts.scheme == "https" and parts.hostname and not parts.path.strip("/"):
+            return f"https://{parts.netloc if parts.port else f'{parts.netloc}:6443'}"
+    raise ConfigError(f"{server}: expected the API server's address, such as https://192.0.2.1:6443")
+
+
+@dataclass(frozen=True, slots=True)
+class Joining:
+    """The arguments that `windlass token create` printed. The methods that send requests raise JoinError."""
+
+    server: str
+    token: str
+    ca_hash: str
+
+    def is_trusted_by(self, data_dir: DataDir) -> bool:
+        """Return whether the data directory has the CA of the cluster to join."""
+        with suppress(OSError, ValueError):
+            return certificate_key_hash((data_dir.pki / "ca.crt").read_bytes()) == self.ca_hash
+        return False
+
+    def own_address(self) -> str:
+        """Return the address from which this machine reaches the API server."""
+        parts = urlsplit(self.server)
+        try:
+            with socket.create_connection((parts.hostname, parts.port), TIMEOUT_SECONDS) as connection:
+                return str(connection.getsockname()[0])
+        except OSError as error:
+            raise JoinError(f"cannot connect to {self.server}: {error.strerror or error}") from error
+
+    def read_info(self) -> dict[str, str]:
+        """Return the data of `cluster-info`, from the verified server."""
+        return dict(self._request(INFO_PATH, _trusting(self._read_authority()))["data"])
+
+    def read_secret(self, prefix: str, fixes: Mapping[int, str] | None = None) -> dict[str, Any]:
+        """Return a Secret that belongs to the token."""
+        path = f"/api/v1/namespaces/{NAMESPACE}/secrets/{prefix}{quote(self.token.partition('.')[0], safe='')}"
+        return self._request(path, _trusting(self._read_authority()), with_token=True, fixes=fixes)
+
+    def become_node(self, cluster: Cluster, data_dir: DataDir) -> None:
+        """Fetch the cluster's CA and this node's certificate. A failed attempt leaves only the key."""
+        authority = self._read_authority()
+        user = f"node-{cluster.node_name}"
+        request = base64.b64encode(signing_request(data_dir.pki, user)).decode()
+        body = {
+            "apiVersion": "windlass.dev/v1",
+            "kind": "NodeJoin",
+            "metadata": {"name": cluster.node_name},
+            "spec": {"request": request, "addresses": [cluster.node_ip]},
+        }
+        response = self._request(JOIN_PATH, _trusting(authority), body, with_token=True, fixes=FIXES)
+        write_private(data_dir.pki / "ca.crt", authority)
+        write_private(data_dir.pki / f"{user}.crt", base64.b64decode(response["status"]["certificate"]))
+        write_kubeconfig(
+            data_dir.kubeconfig(user),
+            server=self.server,
+            ca=data_dir.pki / "ca.crt",
+            certificate=data_dir.pki / f"{user}.crt",
+            key=data_dir.pki / f"{user}.key",
+        )
+
+    def _read_authority(self) -> bytes:
+        """Return the cluster's CA, after checking it against `--ca-cert-hash`."""
+        unverified = ssl.create_default_context()
+        unverified.check_hostname = False
+        unverified.verify_mode = ssl.CERT_NONE
+        info = self._request(INFO_PATH, unverified)
+        try:
+            (known,) = yaml.safe_load(info["data"]["kubeconfig"])["clusters"]
+            authority = base64.b64decode(known["cluster"]["certificate-authority-data"])
+            found = certificate_key_hash(authority)
+        except (KeyError, TypeError, ValueError, yaml.YAMLError) as error:
+            raise JoinError(
+                f"{self.server} returned no valid CA certificate in its cluster-info ConfigMap: {error}"
+            ) from error
+        if found != self.ca_hash:
+            raise JoinError(f"{self.server} does not match --ca-cert-hash: its CA has the hash {found}")
+        return authority
+
+    def _request(
+        self,
+        path: str,
+        context: ssl.SSLContext,
+        body: dict[str, Any] | None = None,
+        *,
+        with_token: bool = False,
+        fixes: Mapping[int, str] | None = None,
+    ) -> dict[str, Any]:
+        """Send a request. Pass `with_token` only once the server is verified."""
+        headers = {"Content-Type": "application/json", "Authorization": f"Bearer {self.token}"} if with_token else {}
+        data = json.dumps(body).encode() if body else None
+        code, response = fetch(self.server, path, context, headers=headers, body=data, timeout=TIMEOUT_SECONDS)
+        if code == 0:
+            raise JoinError(f"{self.server}{path}: {response.decode()}")
+        if code not in (200, 201):
+            fix = (fixes or {}).get(code, "")
+            raise JoinError(f"{self.server} rejected the request: {error_message(code, response)}{fix}")
+        try:
+            return dict(json.loads(response))
+        except (ValueError, TypeError) as error:
+            raise JoinError(f"{self.server}{path} returned no JSON object: {error}") from error
+
+
+def _trusting(authority: bytes) -> ssl.SSLContext:
+    return ssl.create_default_context(cadata=authority.decode("ascii"))

@@ -262,6 +262,22 @@ def register_container_listeners() -> Sequence[DriverRegistration]:
 
 
 @hookspec
+def register_prerequisites() -> Sequence[DriverRegistration]:
+    """Return builders of `Prerequisites`: what this plugin's drivers need from a machine. Runs in the `windlass` command.
+
+    Each is named after its driver: `runtimes/NAME`, `network_drivers/NAME` or `stores/SCHEME`. `build(config)` receives
+    the plugin's section plus:
+
+    - `node_name`, and `simulated`: whether the node is a host of `up --nodes`, in a network namespace of its own.
+    - `state_dir` and `run_dir`: for a daemon's data and its sockets. They exist once the daemon starts.
+    - `thorough`: true in `windlass doctor`. Leave slow checks out otherwise, because every `up` waits for them.
+    - `url` and `data_dir`, as for `register_stores`.
+
+    Built-in: `windlass_runtime.docker.plugin`, `windlass.store.plugin`.
+    """
+
+
+@hookspec
 def register_commands() -> "Sequence[click.Command]":
     """Return click commands for `windlass`. See docs/plugins.md for their options and for names that are taken.
 

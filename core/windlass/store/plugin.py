@@ -1,11 +1,13 @@
 """Register the built-in stores, through the same hook as third-party stores."""
 
 from collections.abc import Mapping, Sequence
+from functools import partial
 from pathlib import Path
 from typing import Any
 
 from windlass.errors import ConfigError
 from windlass.plugin.hookspecs import hookimpl
+from windlass.plugin.interfaces.prerequisites import Prerequisites
 from windlass.plugin.registration import DriverRegistration
 from windlass.store.config import SECTION, StoresSchema
 from windlass.store.interface import Store
@@ -27,15 +29,27 @@ def _sqlite(config: Mapping[str, Any]) -> Store:
 
 def _zookeeper(config: Mapping[str, Any]) -> Store:
     from windlass.store.zookeeper import ZooKeeperStore  # noqa: PLC0415
-    from windlass.store.zookeeper.settings import ZooKeeperSettings  # noqa: PLC0415
     from windlass.store.zookeeper.url import parse_url  # noqa: PLC0415
 
     hosts, credentials = parse_url(config["url"], Path(config["data_dir"]))
+    return ZooKeeperStore(hosts, credentials, settings=_zookeeper_settings(config))
+
+
+def _zookeeper_settings(config: Mapping[str, Any]) -> Any:
+    from windlass.store.zookeeper.settings import ZooKeeperSettings  # noqa: PLC0415
+
     try:
-        settings = ZooKeeperSettings(**config.get("zookeeper", {}))
+        return ZooKeeperSettings(**config.get("zookeeper", {}))
     except TypeError as error:
         raise ConfigError(f"invalid settings for the zookeeper store: {error}") from error
-    return ZooKeeperStore(hosts, credentials, settings=settings)
+
+
+def _zookeeper_prerequisites(config: Mapping[str, Any]) -> Prerequisites:
+    from windlass.store.zookeeper.prerequisites import check_ensemble  # noqa: PLC0415
+
+    return Prerequisites(
+        partial(check_ensemble, config["url"], _zookeeper_settings(config), thorough=config["thorough"])
+    )
 
 
 @hookimpl
@@ -46,6 +60,12 @@ def register_stores() -> Sequence[DriverRegistration]:
         DriverRegistration("sqlite", _sqlite, "a SQLite file on this machine"),
         DriverRegistration("zookeeper", _zookeeper, "replicated: zookeeper://[user:password@]host:port,.../chroot"),
     )
+
+
+@hookimpl
+def register_prerequisites() -> Sequence[DriverRegistration]:
+    """Register the check of the ensemble."""
+    return [DriverRegistration("stores/zookeeper", _zookeeper_prerequisites)]
 
 
 @hookimpl

@@ -8,10 +8,11 @@ import pytest
 from windlass.cli.local.datadir import DataDir
 from windlass.errors import ConfigError
 from windlass_cluster.cluster import Cluster
-from windlass_cluster.doctor.degradations import of_nodes, of_options
+from windlass_cluster.doctor.degradations import note_auto_warning, of_nodes, of_options
 from windlass_cluster.hosts import host_network
 from windlass_cluster.hosts.addresses import UsedNetwork
 from windlass_cluster.planning import ranges
+from windlass_cluster.planning.drivers import Drivers
 from windlass_cluster.planning.preflight import default_node_name
 
 DEFAULT = Cluster("sqlite", "docker", 6443, "n1", "127.0.0.1", "", service_cidrs=(), auto_node_ip=True)
@@ -112,6 +113,11 @@ def test_the_default_node_name_is_valid_for_any_host_name(monkeypatch, host, nam
     assert default_node_name() == name
 
 
+def degradations(cluster, data_dir):
+    note_auto_warning(cluster, data_dir, Drivers.recall(data_dir))
+    return list(of_options(cluster, data_dir))
+
+
 @pytest.mark.parametrize(
     ("options", "uid", "consequence"),
     [
@@ -121,15 +127,15 @@ def test_the_default_node_name_is_valid_for_any_host_name(monkeypatch, host, nam
         ({"auto_node_ip": False}, 0, "pods cannot reach the API server"),
     ],
 )
-def test_a_degraded_start_names_the_consequence_and_the_fix(monkeypatch, options, uid, consequence):
+def test_a_degraded_start_names_the_consequence_and_the_fix(monkeypatch, tmp_path, options, uid, consequence):
     monkeypatch.setattr("os.geteuid", lambda: uid)
-    (message,) = of_options(replace(DEFAULT, **options))
+    (message,) = degradations(replace(DEFAULT, **options), DataDir(tmp_path))
     assert consequence in message
     assert "`windlass up" in message
 
 
-def test_a_runtime_that_the_user_chose_is_no_degradation():
-    assert list(of_options(replace(DEFAULT, runtime="hollow"))) == []
+def test_a_runtime_that_the_user_chose_is_no_degradation(tmp_path):
+    assert degradations(replace(DEFAULT, runtime="hollow"), DataDir(tmp_path)) == []
 
 
 def test_nodes_that_share_a_degraded_condition_get_one_line():

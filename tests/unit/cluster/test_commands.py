@@ -15,6 +15,7 @@ from windlass.errors import ConfigError, PluginError, WindlassError
 from windlass_cluster.cluster import Cluster, issue_identities
 from windlass_cluster.commands.up import _report_orphaned_nodes, up
 from windlass_cluster.lifecycle import members
+from windlass_cluster.planning.drivers import Drivers
 from windlass_cluster.processes import ProcessTable
 
 
@@ -44,7 +45,10 @@ def test_an_agent_that_does_not_clean_up_is_told_like_others(tmp_path, monkeypat
 
     monkeypatch.setattr(members.subprocess, "run", hang)
     cluster = Cluster("sqlite", "hollow", 6443, "n1", "127.0.0.1", "10.244.0.0/24")
-    (problem,) = members.remove_members(cluster, DataDir(tmp_path), None)
+    data_dir = DataDir(tmp_path)
+    (problem,) = members.remove_members(
+        cluster, data_dir, ProcessTable(data_dir.run, data_dir.logs), Drivers.recall(data_dir)
+    )
     assert problem == "the host agent of n1 did not clean up within 300 s"
 
 
@@ -152,7 +156,7 @@ def test_what_a_failed_start_left_is_the_next_downs(tmp_path, monkeypatch):
     """The agent may have started pods before another part failed."""
     data_dir = DataDir(tmp_path / "d")
 
-    def start(_cluster, _data_dir, processes, _running):
+    def start(_cluster, _data_dir, processes, _drivers, _running):
         for name in ("apiserver", "hostagent"):
             processes.start(name, ["sleep", "60"])
         raise WindlassError("the manager is not up")

@@ -17,6 +17,7 @@ from windlass.errors import ConfigError, StoreUnavailableError
 from windlass.store.marker import StoreMarker
 from windlass_cluster.cluster import Cluster, issue_identities
 from windlass_cluster.commands import down, status, up
+from windlass_cluster.planning.drivers import Drivers
 from windlass_cluster.processes import ProcessTable
 from windlass_cluster.store import preflight
 
@@ -95,22 +96,26 @@ def test_up_accepts_the_store_of_a_plugin(tmp_path, monkeypatch):
     assert started == ["shelf://a/b"], result.output
 
 
+def check_store(data_dir, url):
+    preflight.check_store(data_dir, Cluster(url, "hollow", 7443, "n1", "127.0.0.1", ""), Drivers.recall(data_dir))
+
+
 def test_an_unreachable_ensemble_is_reported_at_once_and_fatal_if_it_is_new(data_dir, monkeypatch, capsys):
-    monkeypatch.setattr(preflight, "NEW_ENSEMBLE_SECONDS", -1)
+    monkeypatch.setattr(preflight, "NEW_STORE_SECONDS", -1)
     with socket.socket() as closed:
         closed.bind(("127.0.0.1", 0))
         server = f"127.0.0.1:{closed.getsockname()[1]}"
         with pytest.raises(StoreUnavailableError, match=rf"at {server} \(Connection refused\); start ZooKeeper"):
-            preflight.check_store(data_dir, f"zookeeper://me:secret@{server}")
+            check_store(data_dir, f"zookeeper://me:secret@{server}")
         StoreMarker(data_dir.root, f"zookeeper://{server}").set()
-        preflight.check_store(data_dir, f"zookeeper://{server}")
+        check_store(data_dir, f"zookeeper://{server}")
     assert capsys.readouterr().err.count("Waiting for ZooKeeper: no ZooKeeper server is reachable") == 2
 
 
 @pytest.mark.parametrize("servers", ["host:port", "host:99999", "a..b:1"])
 def test_a_malformed_server_is_rejected(data_dir, servers):
     with pytest.raises(ConfigError, match="expected host:port"):
-        preflight.check_store(data_dir, f"zookeeper://{servers}")
+        check_store(data_dir, f"zookeeper://{servers}")
 
 
 def test_status_shows_failed_checks_and_warnings(capsys):

@@ -12,14 +12,16 @@ import pytest
 
 from windlass.cli.local.datadir import DataDir
 from windlass.errors import ConfigError
+from windlass.plugin.interfaces.prerequisites import Level
 from windlass_cluster.cluster import Cluster
 from windlass_cluster.commands import doctor
 from windlass_cluster.doctor import clocks, host, network
 from windlass_cluster.doctor.connectivity import plan_probes, read_results
-from windlass_cluster.doctor.finding import Level
+from windlass_cluster.doctor.drivers import check_drivers
 from windlass_cluster.hosts import host_network
 from windlass_cluster.hosts.addresses import UsedNetwork
 from windlass_cluster.images import busybox
+from windlass_cluster.planning.drivers import Drivers
 
 CLUSTER = Cluster("sqlite", "docker", 6443, "n1", "10.243.0.1", "10.244.0.0/24", auto_node_ip=True)
 
@@ -37,10 +39,10 @@ def test_a_missing_cgroup_controller_is_named(tmp_path):
     assert "cgroup_enable=memory`" in finding.fix
 
 
-@pytest.mark.parametrize(("required", "level"), [(True, Level.FAILED), (False, Level.WARNING)])
-def test_an_absent_docker_daemon_fails_only_a_cluster_that_uses_it(monkeypatch, tmp_path, required, level):
+@pytest.mark.parametrize(("cluster", "level"), [(CLUSTER, Level.FAILED), (None, Level.WARNING)])
+def test_an_absent_docker_daemon_fails_only_a_cluster_that_uses_it(monkeypatch, tmp_path, cluster, level):
     monkeypatch.setenv("DOCKER_HOST", f"unix://{tmp_path}/none.sock")
-    finding = host.check_docker_daemon(required=required)
+    (finding,) = check_drivers(cluster, Drivers.recall(DataDir(tmp_path), thorough=True))
     assert finding.level is level
     assert "systemctl start docker" in finding.fix
 

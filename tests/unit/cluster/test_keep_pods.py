@@ -40,7 +40,7 @@ class Machine:
 def machine(tmp_path, monkeypatch):
     made = Machine(tmp_path / "d")
     monkeypatch.setattr(sequence, "_start", made.start)
-    monkeypatch.setattr(up, "_check_hosts", lambda *_: None)
+    monkeypatch.setattr(up.simulated, "check_possible", lambda *_: None)
     monkeypatch.setattr(up.simulated, "used_ranges", list)
     for module in (sequence, down):
         monkeypatch.setattr(module, "remove_members", made.remove_members)

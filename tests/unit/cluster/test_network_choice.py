@@ -18,6 +18,7 @@ from windlass_cluster.joining.network_choice import (
     read_settings,
     settings_secret,
 )
+from windlass_cluster.planning.drivers import Drivers
 from windlass_cluster.planning.plugins import load_checked_plugins
 
 PLUGIN = """
@@ -101,4 +102,4 @@ def test_the_machines_own_file_overrides_single_inherited_keys(tmp_path, monkeyp
 def test_a_machine_without_the_cni_plugins_is_told_the_package(tmp_path):
     plugins = load_checked_plugins(None, {"windlass-network-cni": {"bin_dirs": [str(tmp_path)]}})
     with pytest.raises(ConfigError, match=r"network driver cni: .* package containernetworking-plugins"):
-        check_network_host(cni_cluster(), plugins)
+        check_network_host(cni_cluster(), Drivers(plugins, DataDir(tmp_path)))

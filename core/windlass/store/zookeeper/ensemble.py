@@ -95,7 +95,9 @@ class ZooKeeperStore:
         self._connecting = parts.connection
         try:
             await parts.connection.open()
-            parts.connection.offset = await open_tree(parts.connection, parts.paths)
+            parts.connection.offset = await open_tree(
+                parts.connection, parts.paths, self._hosts, self._credentials, self._settings
+            )
             await parts.log.open()
         except KazooException as error:
             await parts.connection.close()

@@ -19,8 +19,9 @@ from windlass.logs import silenced
 from windlass.plugin.loading.manager import PluginManager
 from windlass.plugin.loading.records import PluginState
 from windlass_cluster.cluster import LOOPBACK, Cluster
-from windlass_cluster.lifecycle.members import members
+from windlass_cluster.lifecycle.members import members, runtime_endpoint
 from windlass_cluster.planning import command_lines
+from windlass_cluster.planning.drivers import Drivers
 from windlass_cluster.planning.plugins import load_checked_plugins
 
 URL_PASSWORD = re.compile(r"(://[^/:@]*:)[^/@]*@")
@@ -41,7 +42,7 @@ def show(data_dir: DataDir, config_path: Path | None) -> None:
     """
     path, cluster = recall_plugins(data_dir, config_path), Cluster.load(data_dir)
     plugins = load_checked_plugins(path)
-    planned = _planned_options(cluster, data_dir) if cluster else {name: {} for name in PROCESS_SECTIONS}
+    planned = _planned_options(cluster, data_dir, plugins) if cluster else {name: {} for name in PROCESS_SECTIONS}
     with silenced():
         commands, settings = process_commands(plugins), _plugin_settings(plugins)
     shown = {name: _effective(commands[name], options, path) for name, options in planned.items() if name in commands}
@@ -49,12 +50,12 @@ def show(data_dir: DataDir, config_path: Path | None) -> None:
     click.echo(tomli_w.dumps(_plain({**shown, "plugins": settings})), nl=False)
 
 
-def _planned_options(cluster: Cluster, data_dir: DataDir) -> dict[str, command_lines.Options]:
+def _planned_options(cluster: Cluster, data_dir: DataDir, plugins: PluginManager) -> dict[str, command_lines.Options]:
     """Return the options of each process. Of simulated hosts, the first one is shown."""
     member = members(cluster, data_dir)[0]
-    agent = {
-        "hostagent": member.options(cluster, data_dir) | command_lines.agent_options(cluster, data_dir, member.name)
-    }
+    endpoint = runtime_endpoint(cluster, member, Drivers(plugins, data_dir))
+    running = command_lines.agent_options(cluster, data_dir, member.name, endpoint)
+    agent = {"hostagent": member.options(cluster, data_dir) | running}
     if cluster.joined:
         return agent
     addresses = dict.fromkeys((cluster.address, cluster.own_address, *(() if cluster.nodes else (LOOPBACK,))))

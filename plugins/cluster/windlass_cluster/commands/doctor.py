@@ -17,13 +17,15 @@ from windlass.cli.local.datadir import DataDir
 from windlass.cli.options import data_dir_option
 from windlass.client import Client, load_kubeconfig
 from windlass.errors import WindlassError
+from windlass.plugin.interfaces.prerequisites import Finding, Level
 from windlass_cluster.api import Api, admin_context, read_nodes
 from windlass_cluster.cluster import Cluster
 from windlass_cluster.doctor import clocks, degradations, host, network
 from windlass_cluster.doctor.connectivity import check_connectivity
-from windlass_cluster.doctor.finding import Finding, Level
+from windlass_cluster.doctor.drivers import check_drivers
 from windlass_cluster.expiry import describe_expiry
 from windlass_cluster.images.busybox import ensure_busybox, usable_nodes
+from windlass_cluster.planning.drivers import Drivers
 from windlass_cluster.processes import ProcessTable
 
 MAX_PROBED_NODES = 10
@@ -38,9 +40,14 @@ def doctor(data_dir: DataDir) -> None:
     """
     failed = False
     for finding in _findings(data_dir):
-        click.echo(str(finding))
+        click.echo(_format(finding))
         failed = failed or finding.level is Level.FAILED
     sys.exit(1 if failed else 0)
+
+
+def _format(finding: Finding) -> str:
+    line = f"{finding.level:<9}{finding.check:<15} {finding.detail}"
+    return f"{line}\n{'':<25}fix: {finding.fix}" if finding.fix else line
 
 
 def _findings(data_dir: DataDir) -> Iterator[Finding]:
@@ -51,6 +58,7 @@ def _findings(data_dir: DataDir) -> Iterator[Finding]:
         yield Finding(Level.SKIPPED, "machine", "the hollow runtime only simulates containers")
     else:
         yield from _machine(cluster, data_dir, running, nodes)
+    yield from check_drivers(cluster, Drivers.recall(data_dir, thorough=True))
     if cluster is not None:
         expiry = describe_expiry(cluster, data_dir)
         level = Level.FAILED if expiry.expired else Level.WARNING if expiry.advice else Level.OK
@@ -66,8 +74,6 @@ def _machine(
 ) -> Iterator[Finding]:
     yield host.check_kernel()
     yield host.check_cgroups()
-    if cluster is None or (cluster.runtime == "docker" and not cluster.nodes):
-        yield host.check_docker_daemon(required=cluster is not None)
     yield network.check_nftables()
     yield network.check_firewall()
     yield network.check_ranges(cluster, _own_addresses(cluster, nodes))
@@ -96,7 +102,7 @@ def _cluster(cluster: Cluster, data_dir: DataDir, nodes: Sequence[Obj]) -> Itera
         with closing(Api.of(cluster, data_dir)) as api:
             leases = api.visible(clocks.LEASES, cluster)
         yield clocks.check_clocks(leases, {node["metadata"]["name"] for node in ready}, datetime.now(UTC))
-    for message in (*degradations.of_options(cluster), *degradations.of_nodes(nodes)):
+    for message in (*degradations.of_options(cluster, data_dir), *degradations.of_nodes(nodes)):
         yield Finding(Level.WARNING, "degraded", message)
     if cluster.joined:
         yield Finding(Level.SKIPPED, "pods", "run `windlass doctor` on the control plane's machine to test pods")

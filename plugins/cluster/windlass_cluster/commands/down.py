@@ -19,6 +19,7 @@ from windlass_cluster.lifecycle.sequence import (
     stop_keeping_pods,
     was_started,
 )
+from windlass_cluster.planning.drivers import Drivers
 from windlass_cluster.processes import ProcessTable
 
 POD_GRACE_SECONDS = 30.0
@@ -115,12 +116,13 @@ def _stop_all(
     try:
         if cluster is not None:
             for member in members(cluster, data_dir):
-                processes.end(member.process, GRACE_SECONDS)  # the record stays until all is clean: see below
+                processes.end(member.process, GRACE_SECONDS)  # its record stays until the cleanup succeeds
             if started and grace:
                 click.echo(f"Waiting up to {grace:g} s for pods to terminate (--grace)")
             if started:
-                problems += remove_members(cluster, data_dir, processes, grace_seconds=grace, force=force)
-            if force or not problems:  # else the next `down` has something to clean
+                drivers = Drivers.recall(data_dir)
+                problems += remove_members(cluster, data_dir, processes, drivers, grace_seconds=grace, force=force)
+            if force or not problems:  # otherwise the records make the next `down` try again
                 for member in members(cluster, data_dir):
                     stop_agent(member, processes)
     finally:

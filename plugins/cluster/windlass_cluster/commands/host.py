@@ -11,6 +11,7 @@ from windlass_cluster.cluster import Cluster
 from windlass_cluster.hosts import simulated
 from windlass_cluster.lifecycle.ingress import ingress_process, remove_ingress, start_ingress, wait_for_ingress
 from windlass_cluster.lifecycle.members import Member, clean_member, members, start_agent, stop_agent, wait_alive
+from windlass_cluster.planning.drivers import Drivers
 from windlass_cluster.processes import ProcessTable
 
 
@@ -45,9 +46,9 @@ def list_hosts(data_dir: DataDir) -> None:
     for member in members(_cluster(data_dir), data_dir):
         record = processes.get(member.process)
         state = "running" if record is not None and record.running else "stopped"
-        cable = "connected" if member.host and simulated.is_connected(member.host) else "cut off"
+        link = "connected" if member.host and simulated.is_connected(member.host) else "cut off"
         namespace = member.host.namespace if member.host else ""
-        click.echo(f"{member.name:<10}{member.ip:<16}{state:<9}{cable:<11}{namespace}")
+        click.echo(f"{member.name:<10}{member.ip:<16}{state:<9}{link:<11}{namespace}")
 
 
 @host.command()
@@ -60,7 +61,7 @@ def stop(name: str, data_dir: DataDir) -> None:
     remove_ingress(cluster, data_dir, member, processes)
     stop_agent(member, processes)
     simulated.connect(found, connected=False)
-    clean_member(cluster, data_dir, member, processes)
+    clean_member(cluster, data_dir, member, processes, Drivers.recall(data_dir))
     click.echo(f"{name} is off")
 
 
@@ -72,7 +73,7 @@ def start(name: str, data_dir: DataDir) -> None:
     cluster, member, _ = _find(data_dir, name)
     processes = ProcessTable(data_dir.run, data_dir.logs)
     since = datetime.now(UTC)
-    start_agent(cluster, data_dir, member, processes)
+    start_agent(cluster, data_dir, member, processes, Drivers.recall(data_dir))
     wait_alive(cluster, data_dir, member, processes, since)
     processes.keep_running(*(one for one in processes.running() if one.endswith(f"-{name}")))
     if cluster.ingress:

@@ -24,7 +24,7 @@ from windlass_cluster.commands.starting import (
     with_file_choices,
 )
 from windlass_cluster.commands.up import changed_options, start
-from windlass_cluster.doctor.degradations import report_degradations
+from windlass_cluster.doctor.degradations import note_auto_warning, report_degradations
 from windlass_cluster.expiry import describe_expiry
 from windlass_cluster.joining import control_plane_keys
 from windlass_cluster.joining.bootstrap import FIXES, JoinError, Joining, server_url
@@ -38,11 +38,10 @@ from windlass_cluster.joining.network_choice import (
 )
 from windlass_cluster.lifecycle.members import GRACE_SECONDS, run_joined
 from windlass_cluster.lifecycle.sequence import sync_ingress
+from windlass_cluster.planning.drivers import Drivers
 from windlass_cluster.planning.plugins import check_drivers, load_checked_plugins
 from windlass_cluster.planning.preflight import (
     AUTO,
-    check_docker,
-    choose_runtime,
     default_node_name,
 )
 from windlass_cluster.planning.ranges import check_node_ip
@@ -73,7 +72,7 @@ CHANGEABLE = frozenset({"joined", "node_ip", "config", "plugins_dirs", "max_pods
     "--runtime",
     default="auto",
     show_default=True,
-    help="auto, or the name of an installed runtime: docker, process, ...",
+    help="auto, or the name of an installed runtime. `windlass plugins list` shows them.",
 )
 @click.option(
     "--cluster-cidr", multiple=True, help="The cluster's pod CIDR range, if not the default. Repeat for dual stack."
@@ -114,29 +113,30 @@ def join(context: click.Context, /, data_dir: DataDir, *, foreground: bool, no_r
                 f"{data_dir.root} belongs to another cluster or node; remove it with `windlass down --purge`"
             )
         options = with_file_choices(context)
-        network, sections = _take_network(joining, options, known, data_dir)
-        plugins = load_checked_plugins(given["config_path"], sections)
+        network, sections = _inherit_network(joining, options, known, data_dir)
+        drivers = Drivers(load_checked_plugins(given["config_path"], sections), data_dir)
         inherited = str(data_dir.inherited.absolute()) if sections else ""
         cluster = replace(
-            _plan(options, joining), network=network, inherited=inherited, ingress=known.ingress if known else ""
+            _plan(options, joining, drivers),
+            network=network,
+            inherited=inherited,
+            ingress=known.ingress if known else "",
         )
-        check_drivers(plugins, {"runtime": cluster.runtime, "network": cluster.network})
-        check_network_host(cluster, plugins)
+        check_drivers(drivers.plugins, {"runtime": cluster.runtime, "network": cluster.network})
+        check_network_host(cluster, drivers)
         check_node_ip(cluster.node_ip)
-        if cluster.runtime == "docker":
-            check_docker()
+        drivers.require(f"runtimes/{cluster.runtime}", cluster)
         if given["control_plane"]:
-            cluster = _join_control_plane(
-                joining, given["certificate_key"], cluster, data_dir, processes, sections=sections
-            )
+            known, cluster = _prepare_control_plane(joining, given["certificate_key"], cluster, data_dir, sections)
+            start(known, cluster, data_dir, processes, drivers)
         else:
-            _join_as_node(joining, cluster, data_dir, processes, sections)
+            _join_as_node(joining, cluster, data_dir, processes, drivers, sections)
         role = " as a control plane" * given["control_plane"]
         click.echo(f"{cluster.node_name} has joined {joining.server}{role} and is Ready, runtime {cluster.runtime}")
         report_degradations(cluster, data_dir)
 
 
-def _take_network(
+def _inherit_network(
     joining: Joining, options: dict[str, Any], known: Cluster | None, data_dir: DataDir
 ) -> tuple[str, Sections]:
     """Return this machine's network driver, and the sections that it inherits. Changes nothing."""
@@ -190,7 +190,7 @@ def _check_same_node(cluster: Cluster, data_dir: DataDir) -> Cluster | None:
 
 
 def _join_as_node(
-    joining: Joining, cluster: Cluster, data_dir: DataDir, processes: ProcessTable, sections: Sections
+    joining: Joining, cluster: Cluster, data_dir: DataDir, processes: ProcessTable, drivers: Drivers, sections: Sections
 ) -> None:
     known = _check_same_node(cluster, data_dir)
     data_dir.prepare()
@@ -205,14 +205,15 @@ def _join_as_node(
             processes.end(name, GRACE_SECONDS)
     _keep_inherited(data_dir, sections)
     cluster.save(data_dir)
-    run_joined(cluster, data_dir, processes)
+    note_auto_warning(cluster, data_dir, drivers)
+    run_joined(cluster, data_dir, processes, drivers)
     sync_ingress(cluster, cluster.ingress, data_dir, processes)
 
 
-def _join_control_plane(
-    joining: Joining, key: str, node: Cluster, data_dir: DataDir, processes: ProcessTable, *, sections: Sections
-) -> Cluster:
-    """Fetch the keys and start a control plane. From then on the machine is like the one that ran `windlass up`."""
+def _prepare_control_plane(
+    joining: Joining, key: str, node: Cluster, data_dir: DataDir, sections: Sections
+) -> tuple[Cluster | None, Cluster]:
+    """Fetch the keys, after which the machine is like the one that ran `windlass up`. Return its old and new options."""
     known = Cluster.load(data_dir)
     if known is not None and known.joined:
         raise ConfigError(f"{data_dir.root} is a node without a control plane; remove it from the cluster first")
@@ -225,16 +226,15 @@ def _join_control_plane(
     if known is None:
         joining.become_node(cluster, data_dir)  # reserves the name and the address
     _keep_inherited(data_dir, sections)
-    start(known, cluster, data_dir, processes)
-    return cluster
+    return known, cluster
 
 
-def _plan(options: dict[str, Any], joining: Joining) -> Cluster:
+def _plan(options: dict[str, Any], joining: Joining, drivers: Drivers) -> Cluster:
     config_path = options["config_path"]
     return Cluster(
         store="",
         port=0,
-        runtime=choose_runtime(options["runtime"]),
+        runtime=drivers.choose_runtime(options["runtime"]),
         node_name=options["node_name"],
         node_ip=joining.own_address() if options["node_ip"] in ("", AUTO) else options["node_ip"],
         pod_cidr=options.get("pod_cidr", ""),

@@ -10,10 +10,12 @@ from windlass.cli.options import config_option, data_dir_option
 from windlass.errors import ConfigError
 from windlass_cluster.cluster import Cluster, issue_identities
 from windlass_cluster.commands.up import changed_options, plan_cluster, start, up
-from windlass_cluster.doctor.degradations import report_degradations
+from windlass_cluster.doctor.degradations import note_auto_warning, report_degradations
 from windlass_cluster.lifecycle.rolling_restart import restart_processes
 from windlass_cluster.lifecycle.sequence import process_names
 from windlass_cluster.planning.command_lines import arguments
+from windlass_cluster.planning.drivers import Drivers
+from windlass_cluster.planning.plugins import load_checked_plugins
 from windlass_cluster.processes import ProcessTable
 from windlass_cluster.processes.environment import running_environment, settings_in
 
@@ -28,30 +30,34 @@ def restart(names: tuple[str, ...], data_dir: DataDir, config_path: Path | None)
     """Restart Windlass's processes on this machine, one at a time. Pods keep running.
 
     This applies a changed configuration file, a new plugin or a new release. The file and the plugins are checked
-    first. Without a PROCESS, all that `windlass status` lists are restarted.
+    first. Without a PROCESS, all are restarted. The daemon of a runtime keeps running.
     """
     known, processes = Cluster.load(data_dir), ProcessTable(data_dir.run, data_dir.logs)
     if known is None or not (processes.running() or processes.supervisor_pid()) or data_dir.pods_kept.exists():
         raise ConfigError(f"no cluster is running in {data_dir.root}; start it with `windlass up`")
-    for name, value in settings_in(running_environment(processes)).items():
+    environment = running_environment(processes)
+    for name, value in settings_in(environment).items():
         os.environ.setdefault(name, value)  # this shell may lack the store's credentials
     own = process_names(known, data_dir)
     if unknown := sorted(set(names) - set(own)):
         raise ConfigError(f"no process named {unknown[0]}; choose from {', '.join(own)}")
     with up.make_context("up", arguments({"data_dir": data_dir.root, "config": config_path})) as context:
-        cluster = plan_cluster(context, known, processes)
+        drivers = Drivers(load_checked_plugins(context.params["config_path"]), data_dir)
+        if (variable := drivers.of_runtime(known).endpoint_variable) in environment:
+            os.environ.setdefault(variable, environment[variable])
+        cluster = plan_cluster(context, known, processes, drivers)
     if fixed := sorted(changed_options(known, cluster) - CHANGEABLE):
         raise ConfigError(
             f"the configuration changes {', '.join(fixed)}, which a restart cannot do; run `windlass down` and `windlass up`"
         )
-    if (
-        cluster.node_ip != known.node_ip
-    ):  # a cluster of release 0.1.0 gets its private address, in all processes at once
-        start(known, cluster, data_dir, processes)
+    if cluster.node_ip != known.node_ip:
+        # A cluster of release 0.1.0 gets its private address, in all processes at once.
+        start(known, cluster, data_dir, processes, drivers)
     else:
         if not cluster.joined:
             issue_identities(data_dir, cluster)
         cluster.save(data_dir)
-        restart_processes(cluster, data_dir, processes, [name for name in own if name in names or not names])
+        note_auto_warning(cluster, data_dir, drivers)
+        restart_processes(cluster, data_dir, processes, drivers, [name for name in own if name in names or not names])
     processes.keep_running()
     report_degradations(cluster, data_dir)

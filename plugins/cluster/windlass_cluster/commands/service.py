@@ -15,6 +15,7 @@ from windlass.errors import ConfigError, WindlassError
 from windlass_cluster.cluster import Cluster
 from windlass_cluster.lifecycle.sequence import stop_keeping_pods
 from windlass_cluster.planning.command_lines import WINDLASS
+from windlass_cluster.planning.drivers import Drivers, drivers_of
 from windlass_cluster.processes import ProcessTable
 from windlass_cluster.processes.environment import running_environment, settings_in
 
@@ -24,8 +25,8 @@ MARK = "# Written by `windlass service install`. Put changes in a drop-in: syste
 UNIT = """{mark} {name}
 [Unit]
 Description=Windlass
-Wants=network-online.target{docker}
-After=network-online.target{docker}
+Wants=network-online.target{units}
+After=network-online.target{units}
 RequiresMountsFor={data_dir}
 StartLimitIntervalSec=0
 
@@ -83,8 +84,9 @@ def install(name: str, data_dir: DataDir, *, print_only: bool) -> None:
     processes = ProcessTable(data_dir.run, data_dir.logs)
     before = running_environment(processes)
     # A PATH from sudo may lack the programs that the cluster has found.
-    settings = settings_in({**before, **os.environ, **{key: before[key] for key in before.keys() & {"PATH"}}})
-    text = unit_text(name, cluster, data_dir, settings.pop("DOCKER_HOST", ""))
+    environment = {**before, **os.environ, **{key: before[key] for key in before.keys() & {"PATH"}}}
+    settings = settings_in(environment)
+    text = unit_text(name, cluster, data_dir, environment)
     lines = _environment_lines(settings)
     if print_only:
         click.echo(text, nl=False)
@@ -137,18 +139,22 @@ def uninstall(name: str, data_dir: DataDir) -> None:
     click.echo(f"{path} is removed. Pods keep running: `windlass up` adopts them, `windlass down` stops them")
 
 
-def unit_text(name: str, cluster: Cluster, data_dir: DataDir, docker_host: str = "") -> str:
+def unit_text(name: str, cluster: Cluster, data_dir: DataDir, environment: Mapping[str, str]) -> str:
     """Return the unit file. Raises ConfigError for a path that a unit cannot express."""
     if re.search(r"""["'\\$]""", WINDLASS[0]):
         raise ConfigError(f"systemd cannot run {WINDLASS[0]}; install Windlass in a path without quotes, \\ or $")
+    drivers = Drivers.recall(data_dir)
+    units = [unit for one in drivers_of(cluster) for unit in drivers.of(one, cluster).systemd_units]
+    variable = drivers.of_runtime(cluster).endpoint_variable
+    endpoint = environment.get(variable, "")
     return UNIT.format(
         mark=MARK,
         name=name,
-        docker=" docker.service" if cluster.runtime == "docker" and not cluster.nodes else "",
+        units="".join(f" {unit}" for unit in units),
         data_dir=_quoted(str(data_dir.root)),
         start=_command(data_dir, "up", "--foreground"),
         reload=_command(data_dir, "builtin:restart"),  # a plugin may have a command `restart`
-        environment=f"Environment={_quoted(f'DOCKER_HOST={docker_host}')}\n" if docker_host else "",
+        environment=f"Environment={_quoted(f'{variable}={endpoint}')}\n" if endpoint else "",
         environment_file=_environment_file(name),
     )
 

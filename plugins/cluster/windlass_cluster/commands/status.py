@@ -15,6 +15,7 @@ from windlass_cluster.commands.starting import report_ingress
 from windlass_cluster.doctor.degradations import lost_address, report_degradations
 from windlass_cluster.doctor.node_states import report_nodes
 from windlass_cluster.expiry import describe_expiry
+from windlass_cluster.lifecycle.daemons import daemon_names
 from windlass_cluster.lifecycle.members import members
 from windlass_cluster.lifecycle.sequence import process_names, recover_records
 from windlass_cluster.processes import ProcessTable
@@ -35,23 +36,23 @@ def status(data_dir: DataDir) -> None:
     processes = ProcessTable(data_dir.run, data_dir.logs)
     recover_records(data_dir, processes)
     found = members(cluster, data_dir)
-    well = _report_processes(process_names(cluster, data_dir), processes)
+    is_healthy = _report_processes([*process_names(cluster, data_dir), *daemon_names(processes)], processes)
     expiry = describe_expiry(cluster, data_dir)
     click.echo(f"certificates: {expiry.detail}" + (f"; {expiry.advice}" if expiry.advice else ""))
-    if not well:
+    if not is_healthy:
         click.echo(lost_address(cluster) or "Run `windlass up` to start the stopped processes")
     else:
         api = Api.of(cluster, data_dir)
         code, body = api.fetch("/readyz?verbose")
         _report_api(api.server, code, body)
-        well = report_nodes(cluster, api, [member.name for member in found]) and code == 200
+        is_healthy = report_nodes(cluster, api, [member.name for member in found]) and code == 200
         reports = mark_stale(api.visible(REPORTS, cluster), api.visible("/api/v1/nodes", cluster))
         for process, instances, text in running_plugins.rows(reports, wide=False):
             click.echo(f"plugins of {process} {instances}: {text}")
         running_plugins.warn_about_findings(reports)
         report_degradations(cluster, data_dir)
     serves = report_ingress(cluster, data_dir)
-    sys.exit(0 if well and serves else 1)
+    sys.exit(0 if is_healthy and serves else 1)
 
 
 def _report_processes(names: Sequence[str], processes: ProcessTable) -> bool:

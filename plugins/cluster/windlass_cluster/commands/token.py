@@ -1,7 +1,6 @@
 """`windlass token`: bootstrap tokens for joining machines, and API tokens for scripts."""
 
 from collections.abc import Awaitable, Callable
-from contextlib import suppress
 from datetime import UTC, datetime, timedelta
 from typing import Any, TypeVar
 
@@ -40,10 +39,13 @@ class Duration(click.ParamType):  # type: ignore[type-arg]  # generic in newer v
         """Return the duration."""
         if isinstance(value, timedelta):
             return value
-        with suppress(ValueError, OverflowError):
-            if (seconds := durations.parse(value)) >= 0:
-                return timedelta(seconds=seconds)
-        self.fail(f"{value!r}: expected a duration such as 24h or 1h30m, or 0 for no expiry", param, ctx)
+        try:
+            duration = timedelta(seconds=durations.parse(value))
+        except (ValueError, OverflowError):
+            duration = None
+        if duration is None or duration < timedelta(0):
+            self.fail(f"{value!r}: expected a duration such as 24h or 1h30m, or 0 for no expiry", param, ctx)
+        return duration
 
 
 @click.group()

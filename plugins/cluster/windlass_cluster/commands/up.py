@@ -24,11 +24,11 @@ from windlass_cluster.commands.starting import (
     supervision_options,
     with_file_choices,
 )
-from windlass_cluster.doctor.degradations import lost_address, report_degradations
+from windlass_cluster.doctor.degradations import lost_address, note_auto_warning, report_degradations
 from windlass_cluster.hosts import simulated
 from windlass_cluster.hosts.addresses import SERVICE_CIDR
 from windlass_cluster.joining.network_choice import check_network_host
-from windlass_cluster.lifecycle import host_docker
+from windlass_cluster.lifecycle.daemons import daemon_names
 from windlass_cluster.lifecycle.ingress import DEFAULT_PORTS, check_ingress
 from windlass_cluster.lifecycle.members import members, run_joined
 from windlass_cluster.lifecycle.sequence import (
@@ -38,11 +38,10 @@ from windlass_cluster.lifecycle.sequence import (
     sync_ingress,
     was_started,
 )
+from windlass_cluster.planning.drivers import Drivers
 from windlass_cluster.planning.plugins import check_drivers, load_checked_plugins
 from windlass_cluster.planning.preflight import (
     AUTO,
-    check_docker,
-    choose_runtime,
     default_node_name,
 )
 from windlass_cluster.planning.ranges import check_node_ip, plan_addresses
@@ -52,7 +51,7 @@ from windlass_cluster.store.preflight import check_store
 CHANGEABLE_WITH_PODS = frozenset({"config", "plugins_dirs", "store", "max_pods"})
 
 
-def _as_before(context: click.Context, data_dir: DataDir) -> None:
+def _recall_options(context: click.Context, data_dir: DataDir) -> None:
     """Default the options to those that the cluster in this data directory was last started with."""
     known = Cluster.load(data_dir)
     if known is None:
@@ -87,7 +86,7 @@ def _as_before(context: click.Context, data_dir: DataDir) -> None:
     "--runtime",
     default="auto",
     show_default=True,
-    help="auto, or the name of an installed runtime: docker, process, hollow, ...",
+    help="auto, or the name of an installed runtime. `windlass plugins list` shows them.",
 )
 @click.option("--network", default="bridge", show_default=True, help="Name of an installed network driver, or none.")
 @click.option("--port", default=6443, show_default=True, type=click.IntRange(1, 65535), help="Port of the API server.")
@@ -126,7 +125,7 @@ def _as_before(context: click.Context, data_dir: DataDir) -> None:
     metavar="HTTP:HTTPS",
     callback=check_ports,
     help=f"Serve Ingresses on every address of this machine, at these ports ({DEFAULT_PORTS} when none are given). "
-    "Needs nginx. Also works on a running cluster.",
+    "Also works on a running cluster.",
 )
 @click.option("--no-ingress", is_flag=True, help="Stop serving Ingresses on this machine.")
 @click.option(
@@ -136,7 +135,7 @@ def _as_before(context: click.Context, data_dir: DataDir) -> None:
     metavar="NAME",
     help="Another DNS name or IP address for the API server's certificate, such as a load balancer's. Repeatable.",
 )
-@partial(data_dir_option, on_choice=_as_before)
+@partial(data_dir_option, on_choice=_recall_options)
 @config_option
 @supervision_options
 @click.pass_context
@@ -150,11 +149,12 @@ def up(context: click.Context, /, data_dir: DataDir, *, foreground: bool, no_res
     recover_records(data_dir, ProcessTable(data_dir.run, data_dir.logs))
     with supervised(data_dir, foreground=foreground, no_restart=no_restart) as processes:
         began, known = time.monotonic(), Cluster.load(data_dir)
-        cluster = plan_cluster(context, known, processes)
-        check_ingress(cluster, known, data_dir)
+        drivers = Drivers(load_checked_plugins(context.params["config_path"]), data_dir)
+        cluster = plan_cluster(context, known, processes, drivers)
+        check_ingress(cluster, known, data_dir, drivers)
         data_dir.prepare()
         _reject_other_options(known, cluster, data_dir, processes)
-        start(known, cluster, data_dir, processes)
+        start(known, cluster, data_dir, processes, drivers)
         if cluster.joined:
             click.echo(f"{cluster.node_name} is Ready in the cluster at {cluster.joined}")
             report_ingress(cluster, data_dir)
@@ -171,10 +171,10 @@ def up(context: click.Context, /, data_dir: DataDir, *, foreground: bool, no_res
         click.echo(f"export KUBECONFIG={shlex.quote(str(data_dir.kubeconfig('admin')))}")
 
 
-def plan_cluster(context: click.Context, known: Cluster | None, processes: ProcessTable) -> Cluster:
+def plan_cluster(context: click.Context, known: Cluster | None, processes: ProcessTable, drivers: Drivers) -> Cluster:
     """Return the cluster that a context of `up` describes, after checking it. Changes nothing. Raises WindlassError."""
     config_path, data_dir = context.params["config_path"], context.params["data_dir"]
-    plugins, config = load_checked_plugins(config_path), str(config_path.resolve()) if config_path else ""
+    config = str(config_path.resolve()) if config_path else ""
     options = with_file_choices(context)
     if options["no_ingress"]:
         if context.get_parameter_source("ingress") is ParameterSource.COMMANDLINE:
@@ -192,7 +192,7 @@ def plan_cluster(context: click.Context, known: Cluster | None, processes: Proce
             name: options[name]
             for name in ("store", "port", "node_name", "pod_cidr", "nodes", "network", "max_pods", "ingress")
         },
-        runtime=choose_runtime(options["runtime"]),
+        runtime=drivers.choose_runtime(options["runtime"]),
         node_ip=LOOPBACK if auto_node_ip else options["node_ip"],
         config=config,
         cluster_cidrs=options.get("cluster_cidr") or _configured_pod_ranges(config_path),
@@ -202,38 +202,41 @@ def plan_cluster(context: click.Context, known: Cluster | None, processes: Proce
         inherited=known.inherited if known else "",
         auto_runtime=known.auto_runtime if known and remembered else options["runtime"] == AUTO,
     )
-    check_drivers(plugins, {"runtime": wanted.runtime, "network": wanted.network})
-    check_network_host(wanted, plugins)
-    check_store_url(plugins, wanted.store)
-    _check_hosts(wanted, data_dir)
+    check_drivers(drivers.plugins, {"runtime": wanted.runtime, "network": wanted.network})
+    check_store_url(drivers.plugins, wanted.store)
+    if wanted.nodes:
+        simulated.check_possible(wanted.nodes)
     cluster = plan_addresses(wanted, known, data_dir, started=was_started(data_dir, processes))
-    _check_machine(cluster, processes)
-    check_store(data_dir, cluster.store)
+    _check_machine(cluster, data_dir, processes, drivers)
+    check_store(data_dir, cluster, drivers)
     return cluster
 
 
-def start(known: Cluster | None, cluster: Cluster, data_dir: DataDir, processes: ProcessTable) -> None:
+def start(
+    known: Cluster | None, cluster: Cluster, data_dir: DataDir, processes: ProcessTable, drivers: Drivers
+) -> None:
     """Record the cluster and start what does not run. `known` is the cluster as it was last started."""
+    note_auto_warning(cluster, data_dir, drivers)
     if cluster.joined:
         cluster.save(data_dir)
-        run_joined(cluster, data_dir, processes)
+        run_joined(cluster, data_dir, processes, drivers)
     else:
         if known is not None and was_started(data_dir, processes) and known.node_ip != cluster.node_ip:
             release_node_address(known, data_dir, processes)
         issue_identities(data_dir, cluster)
         cluster.save(data_dir)
-        start_cluster(cluster, data_dir, processes)
+        start_cluster(cluster, data_dir, processes, drivers)
     sync_ingress(cluster, known.ingress if known else "", data_dir, processes)
 
 
-def _check_machine(cluster: Cluster, processes: ProcessTable) -> None:
-    """Reject a Node address or a Docker daemon that this machine does not have."""
-    if cluster.nodes:
-        return
-    if not cluster.auto_node_ip:
+def _check_machine(cluster: Cluster, data_dir: DataDir, processes: ProcessTable, drivers: Drivers) -> None:
+    """Reject a Node address that this machine does not have, and drivers that cannot work on it."""
+    if not cluster.nodes and not cluster.auto_node_ip:
         check_node_ip(cluster.node_ip)
-    if cluster.runtime == "docker" and "hostagent" not in processes.running():
-        check_docker()
+    check_network_host(cluster, drivers)
+    # A running agent outlives an outage of its runtime, which must not prevent `windlass restart` either.
+    if processes.running().isdisjoint(member.process for member in members(cluster, data_dir)):
+        drivers.require(f"runtimes/{cluster.runtime}", cluster)
 
 
 def _report_orphaned_nodes(former: Cluster | None, cluster: Cluster, data_dir: DataDir) -> None:
@@ -244,13 +247,6 @@ def _report_orphaned_nodes(former: Cluster | None, cluster: Cluster, data_dir: D
             click.echo(
                 f"node {name} no longer has a host; run `kubectl delete node {name}` so that its pods are rescheduled"
             )
-
-
-def _check_hosts(cluster: Cluster, data_dir: DataDir) -> None:
-    if cluster.nodes:
-        simulated.check_possible(cluster.nodes)
-        if cluster.runtime == "docker":
-            host_docker.check_possible(data_dir)
 
 
 def _configured_pod_ranges(config_path: Path | None) -> tuple[str, ...]:
@@ -270,7 +266,7 @@ def _reject_other_options(known: Cluster | None, cluster: Cluster, data_dir: Dat
                 f"pods were kept in {data_dir.root}, so only --config, --plugins-dir, --store, --ingress and --max-pods "
                 "may change; stop the pods first with `windlass down`"
             )
-        running -= {host_docker.process_name(member.host) for member in members(known, data_dir) if member.host}
+        running -= set(daemon_names(processes))
     if running and changed <= {"config", "plugins_dirs"}:
         raise ConfigError(
             "the cluster is running with another configuration; pass the same options to `windlass restart`"

@@ -5,7 +5,7 @@ from datetime import datetime
 
 from windlass.apimachinery.types import Obj
 from windlass.clock import parse_rfc3339
-from windlass_cluster.doctor.finding import Finding, Level
+from windlass.plugin.interfaces.prerequisites import Finding, Level
 
 LEASES = "/apis/coordination.k8s.io/v1/namespaces/kube-node-lease/leases"
 TOLERANCE_SECONDS = 60

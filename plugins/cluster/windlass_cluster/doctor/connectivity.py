@@ -13,7 +13,7 @@ from windlass.apimachinery.types import Obj
 from windlass.apis.resources import NAMESPACES, PODS, SERVICEACCOUNTS, SERVICES
 from windlass.client import Client
 from windlass.errors import WindlassError
-from windlass_cluster.doctor.finding import Finding, Level
+from windlass.plugin.interfaces.prerequisites import Finding, Level
 from windlass_cluster.images.busybox import IMAGE
 
 PORT = 8080

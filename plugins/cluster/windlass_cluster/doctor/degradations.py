@@ -5,24 +5,22 @@ from collections.abc import Iterator, Sequence
 
 from windlass.apimachinery.types import Obj
 from windlass.cli.local.datadir import DataDir
+from windlass.files import write_atomically
 from windlass_cluster.api import read_nodes
 from windlass_cluster.cluster import Cluster
 from windlass_cluster.expiry import REJOIN
 from windlass_cluster.hosts.host_network import is_local_address
 from windlass_cluster.output import warn
+from windlass_cluster.planning.drivers import Drivers
 from windlass_cluster.planning.preflight import is_loopback
 
-FALLBACK_RUNTIMES = {
-    "hollow": "no Docker daemon responded and this user is not root, so the hollow runtime was chosen: containers are "
-    "only simulated. Run `windlass up` as root",
-    "process": "no Docker daemon responded, so the process runtime was chosen: it cannot pull images and runs only "
-    "those of `windlass images import`. Start Docker, then run `windlass down` and `windlass up --runtime docker`",
-}
+AUTO_WARNING = "auto-warning"
+"""The file in `run` with the runtime's `auto_warning`, so that `windlass status` need not load any plugin."""
 
 
 def report_degradations(cluster: Cluster, data_dir: DataDir) -> None:
     """Print a warning for each degradation."""
-    for message in (*of_options(cluster), *of_nodes(read_nodes(cluster, data_dir))):
+    for message in (*of_options(cluster, data_dir), *of_nodes(read_nodes(cluster, data_dir))):
         warn(message)
 
 
@@ -34,12 +32,20 @@ def lost_address(cluster: Cluster) -> str:
     return f"this machine no longer has the Node address {cluster.node_ip}. To use its new one, {fix}"
 
 
-def of_options(cluster: Cluster) -> Iterator[str]:
+def note_auto_warning(cluster: Cluster, data_dir: DataDir, drivers: Drivers) -> None:
+    """Record what `of_options` is to report about a runtime that `auto` chose."""
+    if cluster.auto_runtime and (warning := drivers.of_runtime(cluster).auto_warning):
+        write_atomically(data_dir.run / AUTO_WARNING, warning)
+    else:
+        (data_dir.run / AUTO_WARNING).unlink(missing_ok=True)
+
+
+def of_options(cluster: Cluster, data_dir: DataDir) -> Iterator[str]:
     """Describe what the cluster lacks because of its runtime and its Node address."""
     if problem := lost_address(cluster):
         yield problem
-    if cluster.auto_runtime and cluster.runtime in FALLBACK_RUNTIMES:
-        yield FALLBACK_RUNTIMES[cluster.runtime]
+    if (note := data_dir.run / AUTO_WARNING).exists():
+        yield note.read_text()
     if not cluster.has_pod_network or cluster.nodes:
         return
     if os.geteuid() != 0:

@@ -1,20 +1,14 @@
-"""Checks of the machine: kernel, cgroups, Docker and disk. They change nothing, and need no running cluster."""
+"""Checks of the machine: kernel, cgroups and disk. They change nothing, and need no running cluster."""
 
-import http.client
-import json
 import os
 import platform
 import re
 import shutil
-import socket
 import subprocess
 from pathlib import Path
-from typing import Any
 
-from windlass.errors import ConfigError
-from windlass_cluster.doctor.finding import Finding, Level
+from windlass.plugin.interfaces.prerequisites import Finding, Level
 from windlass_cluster.hosts.host_network import find_program
-from windlass_cluster.planning.preflight import check_docker, docker_host
 
 MIN_KERNEL = (5, 3)
 """The first release with pidfd_open, by which Windlass tracks its processes."""
@@ -67,37 +61,6 @@ def check_cgroups(root: Path = CGROUP_ROOT) -> Finding:
         options = " ".join(f"cgroup_enable={name}" for name in missing)
         return Finding(Level.WARNING, "cgroups", detail, f"add `{options}` to the kernel command line and reboot")
     return Finding(Level.OK, "cgroups", f"cgroup v{version} with {', '.join(CONTROLLERS)}")
-
-
-def check_docker_daemon(*, required: bool) -> Finding:
-    """Check that the local daemon responds and runs as root. `required`: the cluster uses the docker runtime."""
-    problem = Level.FAILED if required else Level.WARNING
-    try:
-        check_docker()
-        info = _docker_info()
-    except (ConfigError, OSError, ValueError, http.client.HTTPException) as error:
-        detail, _, fix = str(error).partition("; ")
-        return Finding(problem, "docker", detail, fix or "check the daemon with `docker info`")
-    if "name=rootless" in info.get("SecurityOptions", ()):
-        fix = "use the system's daemon (unset DOCKER_HOST), or use --runtime process"
-        return Finding(problem, "docker", "the daemon is rootless, so its containers cannot join the pod network", fix)
-    if not info:
-        return Finding(Level.SKIPPED, "docker", f"{docker_host()} is not a Unix socket")
-    return Finding(Level.OK, "docker", f"Docker {info.get('ServerVersion')}, cgroup driver {info.get('CgroupDriver')}")
-
-
-def _docker_info() -> dict[str, Any]:
-    if not docker_host().startswith("unix://"):
-        return {}
-    connection = http.client.HTTPConnection("localhost")
-    with socket.socket(socket.AF_UNIX) as connection.sock:
-        connection.sock.settimeout(COMMAND_SECONDS)
-        connection.sock.connect(docker_host().removeprefix("unix://"))
-        connection.request("GET", "/info")
-        with connection.getresponse() as response:
-            if response.status != 200:
-                raise ConfigError(f"the Docker daemon responds to /info with status {response.status}")
-            return dict(json.load(response))
 
 
 def check_disk(data_dir: Path) -> Finding:

@@ -4,8 +4,8 @@ import os
 from collections.abc import Collection
 
 from windlass.errors import ConfigError
+from windlass.plugin.interfaces.prerequisites import Finding, Level
 from windlass_cluster.cluster import LOOPBACK, Cluster
-from windlass_cluster.doctor.finding import Finding, Level
 from windlass_cluster.doctor.host import run_program
 from windlass_cluster.hosts import addresses, host_network
 

@@ -87,8 +87,8 @@ def cluster_tag(data_dir: DataDir) -> str:
 
 
 def runtime_dir(data_dir: DataDir) -> Path:
-    """Return the directory of the daemons' sockets. It is short, because a socket's path is limited to 107 bytes."""
-    return Path("/run") / f"windlass-{cluster_tag(data_dir)}"
+    """Return the directory of the daemons' sockets. Root's is short, because a socket's path is limited to 107 bytes."""
+    return Path("/run") / f"windlass-{cluster_tag(data_dir)}" if os.geteuid() == 0 else data_dir.run / "daemons"
 
 
 def choose_network(tag: str, used: Iterable[str]) -> ipaddress.IPv4Network:

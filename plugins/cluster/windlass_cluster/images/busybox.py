@@ -53,11 +53,11 @@ def _has_image(server: str, context: ssl.SSLContext, node: str) -> bool:
     if code != 200:
         raise ConfigError(f"cannot list the images of node {node}: {error_message(code, body)}")
     names = {name for item in json.loads(body)["items"] for name in item["names"]}
-    return not names.isdisjoint((IMAGE, f"docker.io/library/{IMAGE}"))
+    return not names.isdisjoint((IMAGE, f"docker.io/library/{IMAGE}"))  # some runtimes list the normalized name
 
 
 def busybox_archive() -> bytes:
-    """Return the image in the format of `docker save`. Raises ConfigError if the machine has no static busybox."""
+    """Return the image as an archive for `send_archive`. Raises ConfigError if the machine has no static busybox."""
     layer = _layer()
     config = {
         "architecture": ARCHITECTURE,

@@ -1,4 +1,4 @@
-"""How a joining machine learns the cluster's network driver and its settings, without which its pods would reach nobody.
+"""How a joining machine learns the cluster's network driver and its settings, without which its pods could not reach other nodes.
 
 `windlass token create` writes the driver's name into the ConfigMap `cluster-info`, which anyone can read. The driver's
 section of the configuration may have credentials, so it goes into a Secret that only the token can read.
@@ -21,6 +21,7 @@ from windlass.plugin import hookspecs
 from windlass.plugin.interfaces.runtime import HostChecking
 from windlass.plugin.loading.manager import PluginManager
 from windlass_cluster.cluster import Cluster
+from windlass_cluster.planning.drivers import Drivers
 from windlass_cluster.planning.plugins import load_checked_plugins
 
 DRIVER, SOURCE, SECTION = "network-driver", "network-driver-source", "network-driver-section"
@@ -93,12 +94,17 @@ def choose_network(info: Mapping[str, str], configured: str, plugins: PluginMana
     return wanted
 
 
-def check_network_host(cluster: Cluster, plugins: PluginManager) -> None:
+def check_network_host(cluster: Cluster, drivers: Drivers) -> None:
     """Raise ConfigError if the network driver reports that this machine lacks something."""
-    if not cluster.has_pod_network or cluster.network == DEFAULT:
-        return  # `bridge` has no check, and its imports are slow
+    if not cluster.has_pod_network:
+        return
+    drivers.require(f"network_drivers/{cluster.network}", cluster)
+    if cluster.network == DEFAULT:
+        return  # `bridge` has no `check_host`, and its imports are slow
     with silenced():
-        driver = plugins.driver(hookspecs.register_network_drivers, cluster.network, {"node_name": cluster.node_name})
+        driver = drivers.plugins.driver(
+            hookspecs.register_network_drivers, cluster.network, {"node_name": cluster.node_name}
+        )
         problem = asyncio.run(driver.check_host()) if isinstance(driver, HostChecking) else ""
     if problem:
         raise ConfigError(f"network driver {cluster.network}: {problem}")

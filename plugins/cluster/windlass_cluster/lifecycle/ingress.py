@@ -1,6 +1,6 @@
-"""The ingress of `windlass up --ingress`: a controller and its nginx on each node of this machine.
+"""The ingress of `windlass up --ingress`: a controller and its proxy on each node of this machine.
 
-nginx outlives its controller, as pods outlive their agent. Only `windlass ingress --cleanup` stops it.
+The proxy outlives its controller, as pods outlive their agent. Only `windlass ingress --cleanup` stops it.
 """
 
 import json
@@ -22,15 +22,15 @@ from windlass_cluster.hosts import host_network
 from windlass_cluster.lifecycle.members import Member, members
 from windlass_cluster.lifecycle.ready import NotReadyError, log_tail, wait_until
 from windlass_cluster.planning.command_lines import WINDLASS, arguments
-from windlass_cluster.processes import ProcessTable, clean_environment
+from windlass_cluster.planning.drivers import INGRESS, Drivers
+from windlass_cluster.processes import ProcessRecord, ProcessTable, clean_environment
 
 PROCESS = "ingress"
 DEFAULT_PORTS = "80:443"
 GRACE_SECONDS = 15
 CLEANUP_SECONDS = 120
 STATE = "state.json"
-"""The controller's state. The file exists while nginx may run."""
-KEEP_NGINX = "--keep-nginx"
+"""The controller's state. The file exists while the proxy may run."""
 
 
 def ingress_process(member: Member) -> str:
@@ -38,16 +38,13 @@ def ingress_process(member: Member) -> str:
     return PROCESS if member.host is None or member.name == "node1" else f"{PROCESS}-{member.name}"
 
 
-def check_ingress(cluster: Cluster, known: Cluster | None, data_dir: DataDir) -> None:
+def check_ingress(cluster: Cluster, known: Cluster | None, data_dir: DataDir, drivers: Drivers) -> None:
     """Raise ConfigError if the ingress cannot be turned on, or moved to other ports. Changes nothing."""
     if not cluster.ingress:
         return
     serving = known is not None and known.ingress and _state_file(data_dir, members(known, data_dir)[0]).exists()
-    if not serving and host_network.find_program("nginx") is None:
-        raise ConfigError(
-            "--ingress needs nginx, which is not installed. On Debian and Ubuntu, install nginx-light and "
-            "libnginx-mod-http-lua, and free port 80 with `systemctl disable --now nginx`. Or pass --no-ingress"
-        )
+    if not serving:
+        drivers.require(INGRESS, cluster)
     if known is not None and known.ingress == cluster.ingress:
         return  # a cluster that served on its Node address alone may share the ports with other servers
     own = _ports(known) if known is not None and serving else ()
@@ -69,26 +66,26 @@ def start_ingress(cluster: Cluster, data_dir: DataDir, member: Member, processes
 
 
 def wait_for_ingress(cluster: Cluster, data_dir: DataDir, member: Member, processes: ProcessTable) -> None:
-    """Wait until a node's controller has configured nginx. Raises NotReadyError."""
+    """Wait until a node's controller has configured the proxy. Raises NotReadyError."""
     name = ingress_process(member)
 
     def has_reported() -> bool:
         record = processes.get(name)
-        return record is not None and (
-            KEEP_NGINX not in record.command or _state(data_dir, member).get("pid") == record.pid
-        )
+        return record is not None and (not _keeps_proxy(record) or _state(data_dir, member).get("pid") == record.pid)
 
-    wait_until(has_reported, processes, name, lambda: _why_forbidden(cluster, data_dir), goal=lambda: "configure nginx")
+    wait_until(
+        has_reported, processes, name, lambda: _why_forbidden(cluster, data_dir), goal=lambda: "configure the proxy"
+    )
     if problem := _state(data_dir, member).get("problem"):
         raise NotReadyError(f"{name}: {problem}; {log_tail(processes, name)}")
 
 
 def end_controller(data_dir: DataDir, member: Member, processes: ProcessTable) -> None:
-    """Stop a node's controller and leave its nginx running. The record stays."""
+    """Stop a node's controller and leave its proxy running. The record stays."""
     name = ingress_process(member)
     record = processes.get(name)
-    # The controller of an earlier release stops nginx on SIGTERM. Its nginx can be adopted if it has this directory.
-    if record and KEEP_NGINX not in record.command and (data_dir.root / name / "nginx/passwords").is_dir():
+    # The controller of an earlier release stops the proxy on SIGTERM. Its proxy can be adopted if it has this directory.
+    if record and not _keeps_proxy(record) and any((data_dir.root / name).glob("*/passwords")):
         _state_file(data_dir, member).touch(0o600)
         processes.release(name)
         if record.running:
@@ -97,13 +94,13 @@ def end_controller(data_dir: DataDir, member: Member, processes: ProcessTable) -
 
 
 def stop_controller(data_dir: DataDir, member: Member, processes: ProcessTable) -> None:
-    """Stop a node's controller, delete its record, and leave its nginx running."""
+    """Stop a node's controller, delete its record, and leave its proxy running."""
     end_controller(data_dir, member, processes)
     processes.stop(ingress_process(member), GRACE_SECONDS)
 
 
 def remove_ingress(cluster: Cluster, data_dir: DataDir, member: Member, processes: ProcessTable) -> None:
-    """Stop a node's controller and nginx, and undo its changes to the host. Raises WindlassError."""
+    """Stop a node's controller and the proxy, and undo its changes to the host. Raises WindlassError."""
     stop_controller(data_dir, member, processes)
     if not _state_file(data_dir, member).exists():
         return
@@ -139,6 +136,11 @@ def ingress_warnings(cluster: Cluster, data_dir: DataDir) -> Iterator[str]:
             yield f"{ingress_process(member)}: {problem}"
 
 
+def _keeps_proxy(record: ProcessRecord) -> bool:
+    """Return whether a controller leaves its proxy running, as all after release 0.1.0 do. The option has two names."""
+    return any(word.startswith("--keep-") for word in record.command)
+
+
 def _ports(cluster: Cluster) -> tuple[int, int]:
     http, https = (cluster.ingress or DEFAULT_PORTS).split(":")
     return int(http), int(https)
@@ -156,7 +158,7 @@ def _command(cluster: Cluster, data_dir: DataDir, member: Member) -> list[str]:
         "ipv6": any(":" in one for one in (member.ip, *cluster.service_cidrs)),
         "open_firewall": os.geteuid() == 0 and cluster.runtime != "hollow",
     }
-    return [*WINDLASS, PROCESS, KEEP_NGINX, *arguments(options)]
+    return [*WINDLASS, PROCESS, "--keep-proxy", *arguments(options)]
 
 
 def _state_file(data_dir: DataDir, member: Member) -> Path:

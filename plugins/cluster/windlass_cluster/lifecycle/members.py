@@ -1,5 +1,6 @@
 """The host agents of a cluster on this machine: one beside the control plane, or one on each host."""
 
+import os
 import subprocess
 from collections.abc import Sequence
 from concurrent.futures import ThreadPoolExecutor
@@ -14,7 +15,7 @@ from windlass_cluster.cluster import Cluster, renew_node_certificate
 from windlass_cluster.expiry import check_node_certificate
 from windlass_cluster.hosts import simulated
 from windlass_cluster.hosts.simulated import Host
-from windlass_cluster.lifecycle import host_docker
+from windlass_cluster.lifecycle.daemons import start_daemon, stop_daemons
 from windlass_cluster.lifecycle.ready import wait_for_node, wait_untainted
 from windlass_cluster.output import progress, warn
 from windlass_cluster.planning.command_lines import (
@@ -25,10 +26,12 @@ from windlass_cluster.planning.command_lines import (
     command_line,
     node_options,
 )
+from windlass_cluster.planning.drivers import Drivers
 from windlass_cluster.processes import ProcessTable, clean_environment
 
 GRACE_SECONDS = 20
 CLEANUP_SECONDS = 300
+"""For removing a full node's containers, after their grace period."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -62,8 +65,22 @@ def members(cluster: Cluster, data_dir: DataDir) -> list[Member]:
     return [Member(host.name, host.ip, host=host) for host in underlay.hosts(cluster.nodes)]
 
 
-def start_agent(cluster: Cluster, data_dir: DataDir, member: Member, processes: ProcessTable) -> None:
-    """Start an agent and its Docker daemon, unless the agent runs. Raises HostError and NotReadyError."""
+def runtime_endpoint(cluster: Cluster, member: Member, drivers: Drivers) -> str:
+    """Return the address of a node's runtime, or '' if that is left to the runtime."""
+    needs = drivers.of_runtime(cluster, member.name)
+    return needs.daemon.endpoint if needs.daemon else os.environ.get(needs.endpoint_variable, "")
+
+
+def _start_daemon(
+    cluster: Cluster, data_dir: DataDir, member: Member, processes: ProcessTable, drivers: Drivers
+) -> None:
+    if daemon := drivers.of_runtime(cluster, member.name).daemon:
+        start_daemon(daemon, cluster, data_dir, member.name, member.host, processes)
+
+
+def start_agent(cluster: Cluster, data_dir: DataDir, member: Member, processes: ProcessTable, drivers: Drivers) -> None:
+    """Start a runtime's daemon and its agent, unless they run. Raises HostError and NotReadyError."""
+    _start_daemon(cluster, data_dir, member, processes, drivers)
     known = processes.get(member.process)
     if known is not None and known.running:
         return
@@ -72,11 +89,9 @@ def start_agent(cluster: Cluster, data_dir: DataDir, member: Member, processes: 
             renew_node_certificate(data_dir, cluster, member.name)
         except OSError as error:  # on a full disk, it is the agent that frees space
             warn(f"node {member.name} keeps its previous certificate: {error}")
-    endpoint = ""
     if member.host is not None:
         simulated.connect(member.host, connected=True)
-        if cluster.runtime == "docker":
-            endpoint = host_docker.start(data_dir, member.host, processes)
+    endpoint = runtime_endpoint(cluster, member, drivers)
     options = member.options(cluster, data_dir) | agent_options(cluster, data_dir, member.name, endpoint)
     processes.start(
         member.process, member.inside(command_line("hostagent", options, cluster.config)), cluster.environment
@@ -90,12 +105,12 @@ def wait_alive(cluster: Cluster, data_dir: DataDir, member: Member, processes: P
         wait_untainted(api, member.name)
 
 
-def run_joined(cluster: Cluster, data_dir: DataDir, processes: ProcessTable) -> None:
+def run_joined(cluster: Cluster, data_dir: DataDir, processes: ProcessTable, drivers: Drivers) -> None:
     """Start the agent of a machine that has joined a cluster elsewhere, and wait for its Node. Raises WindlassError."""
     check_node_certificate(cluster, data_dir)
     (member,) = members(cluster, data_dir)
     since, was_running = datetime.now(UTC), member.process in processes.running()
-    start_agent(cluster, data_dir, member, processes)
+    start_agent(cluster, data_dir, member, processes, drivers)
     try:
         wait_alive(cluster, data_dir, member, processes, since)
     except WindlassError:
@@ -111,20 +126,25 @@ def stop_agent(member: Member, processes: ProcessTable) -> None:
 
 
 def clean_member(
-    cluster: Cluster, data_dir: DataDir, member: Member, processes: ProcessTable, *, grace_seconds: float = 0.0
+    cluster: Cluster,
+    data_dir: DataDir,
+    member: Member,
+    processes: ProcessTable,
+    drivers: Drivers,
+    *,
+    grace_seconds: float = 0.0,
 ) -> None:
-    """Remove the pods and the network of a stopped agent, and its Docker daemon. Raises WindlassError.
+    """Remove the pods and the network of a stopped agent, and stop its runtime's daemon. Raises WindlassError.
 
     Each pod gets its own grace period, limited to `grace_seconds`. The pods that this limit affects are reported.
     """
     if member.host is not None and not member.host.exists:
         return
-    if member.host is not None and cluster.runtime == "docker":
-        host_docker.start(data_dir, member.host, processes)  # only the daemon can remove its containers
     options = {"cleanup": True, "cleanup_grace": str(grace_seconds), "config": cluster.config}
     command = member.inside([*WINDLASS, "hostagent", *arguments(options | member.options(cluster, data_dir))])
     environment = clean_environment(cluster.environment)
     try:
+        _start_daemon(cluster, data_dir, member, processes, drivers)  # only the daemon can remove its containers
         result = subprocess.run(  # noqa: S603 - our own command
             command,
             capture_output=True,
@@ -136,17 +156,23 @@ def clean_member(
     except subprocess.TimeoutExpired as error:
         raise WindlassError(f"the host agent of {member.name} did not clean up within {error.timeout:g} s") from error
     finally:
-        if member.host is not None and cluster.runtime == "docker":
-            host_docker.stop(data_dir, member.host, processes)
+        stop_daemons(cluster, data_dir, member.name, processes)
     if result.returncode != 0:
-        _, ended, words = f"\n{result.stderr.strip()}".rpartition("\nwindlass: ")
-        raise WindlassError(words if ended else f"the host agent of {member.name} could not clean up:{words[-2000:]}")
-    for cut_short in result.stdout.splitlines():
-        progress(f"{member.name}: {cut_short}")
+        _, is_own_error, text = f"\n{result.stderr.strip()}".rpartition("\nwindlass: ")
+        crash = f"the host agent of {member.name} could not clean up:{text[-2000:]}"
+        raise WindlassError(text if is_own_error else crash)
+    for killed_early in result.stdout.splitlines():
+        progress(f"{member.name}: {killed_early}")
 
 
 def remove_members(
-    cluster: Cluster, data_dir: DataDir, processes: ProcessTable, *, grace_seconds: float = 0.0, force: bool = False
+    cluster: Cluster,
+    data_dir: DataDir,
+    processes: ProcessTable,
+    drivers: Drivers,
+    *,
+    grace_seconds: float = 0.0,
+    force: bool = False,
 ) -> list[str]:
     """Clean up the stopped members concurrently and remove the hosts. Continues after errors, and returns them.
 
@@ -155,7 +181,7 @@ def remove_members(
 
     def clean(member: Member) -> list[str]:
         try:
-            clean_member(cluster, data_dir, member, processes, grace_seconds=grace_seconds)
+            clean_member(cluster, data_dir, member, processes, drivers, grace_seconds=grace_seconds)
         except (WindlassError, OSError) as error:
             return [str(error)]
         return []

@@ -12,13 +12,16 @@ from windlass_cluster.lifecycle.members import Member, members, start_agent, wai
 from windlass_cluster.lifecycle.ready import LeaseRenewal, wait_for_api, wait_until
 from windlass_cluster.lifecycle.sequence import GRACE_SECONDS, MANAGER_LEASE, start_apiserver, start_manager
 from windlass_cluster.output import report
+from windlass_cluster.planning.drivers import Drivers
 from windlass_cluster.processes import ProcessTable
 from windlass_cluster.processes.sockets import hold_sockets
 
 DNS_PORT = 53
 
 
-def restart_processes(cluster: Cluster, data_dir: DataDir, processes: ProcessTable, names: Sequence[str]) -> None:
+def restart_processes(
+    cluster: Cluster, data_dir: DataDir, processes: ProcessTable, drivers: Drivers, names: Sequence[str]
+) -> None:
     """Restart each process and wait until it is ready before the next. Raises WindlassError at the first that fails."""
     controllers = {ingress_process(member): member for member in members(cluster, data_dir)}
     for name in names:
@@ -28,7 +31,7 @@ def restart_processes(cluster: Cluster, data_dir: DataDir, processes: ProcessTab
             else:
                 _hold_sockets(cluster, data_dir, processes, name)
                 processes.end(name, GRACE_SECONDS)
-                _start(cluster, data_dir, processes, name)
+                _start(cluster, data_dir, processes, drivers, name)
         except WindlassError as error:
             raise WindlassError(
                 f"{error}\nPods keep running, and no later process was restarted. "
@@ -53,7 +56,7 @@ def _restart_controller(cluster: Cluster, data_dir: DataDir, member: Member, pro
     wait_for_ingress(cluster, data_dir, member, processes)
 
 
-def _start(cluster: Cluster, data_dir: DataDir, processes: ProcessTable, name: str) -> None:
+def _start(cluster: Cluster, data_dir: DataDir, processes: ProcessTable, drivers: Drivers, name: str) -> None:
     api, since = Api.of(cluster, data_dir), datetime.now(UTC)
     if name == "apiserver":
         start_apiserver(cluster, data_dir, processes)
@@ -63,5 +66,5 @@ def _start(cluster: Cluster, data_dir: DataDir, processes: ProcessTable, name: s
         wait_until(LeaseRenewal(api, MANAGER_LEASE, since).has_happened, processes, name, goal=lambda: "elect a leader")
     else:
         (member,) = (one for one in members(cluster, data_dir) if one.process == name)
-        start_agent(cluster, data_dir, member, processes)
+        start_agent(cluster, data_dir, member, processes, drivers)
         wait_alive(cluster, data_dir, member, processes, since)

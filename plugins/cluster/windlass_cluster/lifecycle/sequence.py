@@ -11,6 +11,7 @@ from windlass.serving import handover
 from windlass_cluster.api import Api, read_nodes
 from windlass_cluster.cluster import LOOPBACK, Cluster
 from windlass_cluster.hosts import host_network, simulated
+from windlass_cluster.lifecycle.daemons import daemon_names
 from windlass_cluster.lifecycle.ingress import (
     ingress_process,
     remove_ingress,
@@ -22,9 +23,11 @@ from windlass_cluster.lifecycle.members import members, remove_members, start_ag
 from windlass_cluster.lifecycle.ready import wait_for_api, wait_until
 from windlass_cluster.output import report, warn
 from windlass_cluster.planning.command_lines import apiserver_options, command_line, manager_options
+from windlass_cluster.planning.drivers import Drivers
 from windlass_cluster.processes import ProcessTable
 
 GRACE_SECONDS = 20
+"""Longer than the API server takes to drain its connections."""
 ROLLBACK_GRACE_SECONDS = 5
 WILDCARDS = ("0.0.0.0", "::")  # noqa: S104 - recognized, not bound
 MANAGER_LEASE = "/apis/coordination.k8s.io/v1/namespaces/kube-system/leases/windlass-manager"
@@ -53,13 +56,13 @@ def recover_records(data_dir: DataDir, processes: ProcessTable) -> None:
         data_dir.pods_kept.touch(0o600)  # containers may have outlived the processes
 
 
-def start_cluster(cluster: Cluster, data_dir: DataDir, processes: ProcessTable) -> None:
+def start_cluster(cluster: Cluster, data_dir: DataDir, processes: ProcessTable, drivers: Drivers) -> None:
     """Start what does not run and wait until it is ready. On WindlassError, stop what this call has started."""
     running = processes.running()
     try:
-        _start(cluster, data_dir, processes, running)
+        _start(cluster, data_dir, processes, drivers, running)
     except WindlassError:
-        _roll_back(cluster, data_dir, processes, running)
+        _roll_back(cluster, data_dir, processes, drivers, running)
         raise
     data_dir.pods_kept.unlink(missing_ok=True)
 
@@ -95,7 +98,7 @@ def _sync_ingress(cluster: Cluster, data_dir: DataDir, processes: ProcessTable, 
 
 
 def stop_keeping_pods(cluster: Cluster, data_dir: DataDir, processes: ProcessTable) -> None:
-    """Stop Windlass's own processes. Containers, nginx, DNS, networks, hosts and their Docker daemons stay."""
+    """Stop Windlass's own processes. Containers, the ingress, DNS, networks, hosts and runtimes' daemons stay."""
     data_dir.pods_kept.touch(0o600)
     processes.stop("manager", GRACE_SECONDS)
     for member in members(cluster, data_dir):
@@ -115,7 +118,9 @@ def release_node_address(cluster: Cluster, data_dir: DataDir, processes: Process
         host_network.remove_node_address(cluster.node_ip)
 
 
-def _start(cluster: Cluster, data_dir: DataDir, processes: ProcessTable, running: Collection[str]) -> None:
+def _start(
+    cluster: Cluster, data_dir: DataDir, processes: ProcessTable, drivers: Drivers, running: Collection[str]
+) -> None:
     began = datetime.now(UTC)
     underlay = cluster.underlay_of(simulated.cluster_tag(data_dir))
     if underlay is not None:
@@ -127,8 +132,9 @@ def _start(cluster: Cluster, data_dir: DataDir, processes: ProcessTable, running
         start_apiserver(cluster, data_dir, processes)
     start_manager(cluster, data_dir, processes)
     found = members(cluster, data_dir)
+    # Nothing waits for the API server yet: the processes import their modules at the same time, and retry until it responds.
     for member in found:
-        start_agent(cluster, data_dir, member, processes)
+        start_agent(cluster, data_dir, member, processes, drivers)
     api = Api.of(cluster, data_dir)
     wait_for_api(api, processes)
     wait_until(lambda: api.fetch(MANAGER_LEASE)[0] == 200, processes, "manager", goal=lambda: "elect a leader")
@@ -196,7 +202,9 @@ def _route_pods(cluster: Cluster, data_dir: DataDir, underlay: simulated.Underla
                 )
 
 
-def _roll_back(cluster: Cluster, data_dir: DataDir, processes: ProcessTable, running: Collection[str]) -> None:
+def _roll_back(
+    cluster: Cluster, data_dir: DataDir, processes: ProcessTable, drivers: Drivers, running: Collection[str]
+) -> None:
     """Stop what was started, and remove hosts if nothing ran before. An agent's record stays, so that `down` cleans up."""
     agents = [member.process for member in members(cluster, data_dir)]
     for name in ("manager", *agents):
@@ -205,6 +213,8 @@ def _roll_back(cluster: Cluster, data_dir: DataDir, processes: ProcessTable, run
     if "apiserver" not in running:
         stop_apiserver(data_dir, processes, ROLLBACK_GRACE_SECONDS)
     if cluster.nodes and not running and not data_dir.pods_kept.exists():
-        remove_members(cluster, data_dir, processes, force=True)
+        remove_members(cluster, data_dir, processes, drivers, force=True)
+    for name in set(daemon_names(processes)).difference(running):
+        processes.stop(name, ROLLBACK_GRACE_SECONDS)
     if cluster.has_private_address and not was_started(data_dir, processes):
         host_network.remove_node_address(cluster.node_ip)

@@ -1,6 +1,5 @@
 """The command lines of a local cluster's processes, and how they combine with the configuration file."""
 
-import os
 import sys
 from collections.abc import Mapping, Sequence
 from pathlib import Path
@@ -79,7 +78,7 @@ def node_options(cluster: Cluster, data_dir: DataDir, name: str, address: str, p
 
 
 def agent_options(cluster: Cluster, data_dir: DataDir, name: str, endpoint: str = "") -> Options:
-    """Return the options of a running agent, beside `node_options`. `endpoint` is a simulated host's Docker daemon."""
+    """Return the options of a running agent, beside `node_options`. `endpoint` is the address of its runtime's daemon."""
     user = f"node-{name}"
     return {
         "kubeconfig": data_dir.kubeconfig(user),
@@ -88,5 +87,5 @@ def agent_options(cluster: Cluster, data_dir: DataDir, name: str, endpoint: str 
         "client_ca": data_dir.pki / "ca.crt",
         "port_fallback": not (cluster.nodes or cluster.joined),
         "max_pods": cluster.max_pods,
-        "runtime_endpoint": endpoint or (os.environ.get("DOCKER_HOST") if cluster.runtime == "docker" else ""),
+        "runtime_endpoint": endpoint,
     }

@@ -148,6 +148,15 @@ def spawn(command: Sequence[str], environment: Mapping[str, str], log_path: Path
         )
 
 
+def _is_named_process(name: str, command: Sequence[str], known: ProcessRecord | None) -> bool:
+    """Return whether a command is the process of that name, and not a child that has inherited its log."""
+    if name.partition("-")[0] in SERVERS:
+        return "windlass.cli" in command
+    if known is not None:  # a daemon. On a simulated host, its recorded command starts with nsenter.
+        return list(known.command[-len(command) :]) == list(command)
+    return name.startswith(f"{Path(command[0]).name}-")
+
+
 class Records:
     """The records and logs of one data directory. `unsaved` names the records that this object could not write."""
 
@@ -219,8 +228,9 @@ class Records:
                 if os.getsid(pid) != pid or (log := (directory / "fd/1").readlink()).parent != log_dir:
                     continue
                 command = [os.fsdecode(part) for part in (directory / "cmdline").read_bytes().split(b"\0")[:-1]]
-                if ("windlass.cli" in command and log.name.startswith(SERVERS)) or command[:1] == ["dockerd"]:
-                    known = self._read(log.stem) or ProcessRecord(log.stem, 0, 0, command=command)
+                known = self._read(log.stem)
+                if command and _is_named_process(log.stem, command, known):
+                    known = known or ProcessRecord(log.stem, 0, 0, command=command)
                     found[log.stem] = replace(known, pid=pid, start_ticks=_start_ticks(pid), boot_id=_boot_id())
         return found
 

@@ -1,18 +1,18 @@
 """Check the store before `windlass up` starts any process."""
 
-import socket
 import time
 
 from windlass.cli.local.datadir import DataDir
 from windlass.errors import StoreUnavailableError
+from windlass.plugin.interfaces.prerequisites import Level
 from windlass.store.marker import StoreMarker
 from windlass_cluster.cluster import Cluster
 from windlass_cluster.output import progress
+from windlass_cluster.planning.drivers import Drivers, report_findings, store_driver
 
-CONNECT_SECONDS = 2.0
 RETRY_SECONDS = 0.25
-NEW_ENSEMBLE_SECONDS = 10.0
-"""How long to wait for an ensemble that this data directory has never used: it may be starting, or misspelt."""
+NEW_STORE_SECONDS = 10.0
+"""How long to wait for a store that this data directory has never used: it may be starting, or misspelt."""
 
 
 def store_marker(data_dir: DataDir, url: str) -> StoreMarker:
@@ -25,33 +25,18 @@ def store_marker(data_dir: DataDir, url: str) -> StoreMarker:
     return StoreMarker(data_dir.root, url)
 
 
-def check_store(data_dir: DataDir, url: str) -> None:
-    """Reject a lost SQLite file and report an unreachable ensemble. The API server checks the rest when it starts."""
-    marker = store_marker(data_dir, url)
+def check_store(data_dir: DataDir, cluster: Cluster, drivers: Drivers) -> None:
+    """Reject a lost SQLite file and report a store whose checks fail. The API server checks the rest when it starts."""
+    marker = store_marker(data_dir, cluster.store)
     marker.check_file()
-    if url.partition("://")[0] != "zookeeper":
+    deadline, name = time.monotonic() + NEW_STORE_SECONDS, store_driver(cluster)
+    findings = drivers.check(name, cluster)
+    if not (problem := report_findings(findings)):
         return
-    deadline = time.monotonic() + NEW_ENSEMBLE_SECONDS
-    if not (problem := _why_unreachable(url)):
-        return
-    progress(f"Waiting for ZooKeeper: {problem}")
-    while problem and not marker.is_set:  # after a reboot, a known ensemble gets the API server's whole start timeout
+    first = next(one for one in findings if one.level is Level.FAILED)
+    progress(f"Waiting for {first.check}: {first.detail}")
+    while problem and not marker.is_set:  # after a reboot, a known store gets the API server's whole start timeout
         if time.monotonic() > deadline:
-            raise StoreUnavailableError(f"{problem}; start ZooKeeper, or correct --store")
+            raise StoreUnavailableError(problem)
         time.sleep(RETRY_SECONDS)
-        problem = _why_unreachable(url)
-
-
-def _why_unreachable(url: str) -> str:
-    """Return '' if any server accepts a connection."""
-    from windlass.store.zookeeper.url import server_addresses  # noqa: PLC0415 - imports kazoo
-
-    failures = []
-    for host, port in server_addresses(url):
-        try:
-            socket.create_connection((host, port), timeout=CONNECT_SECONDS).close()
-        except OSError as error:
-            failures.append(f"{host}:{port} ({error.strerror or error})")
-        else:
-            return ""
-    return f"no ZooKeeper server is reachable at {', '.join(failures)}"
+        problem = report_findings(drivers.check(name, cluster))

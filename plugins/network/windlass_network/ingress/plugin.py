@@ -1,14 +1,16 @@
 """Registration of `windlass ingress`."""
 
 import asyncio
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from pathlib import Path
 from typing import Any
 
 import click
 
-from windlass import hookimpl
+from windlass import DriverRegistration, hookimpl
 from windlass.logs import configure_logging
+from windlass.plugin.hostnet.tools import find_tool
+from windlass.plugin.interfaces.prerequisites import Finding, Level, Prerequisites
 
 windlass_hookspec_versions = (1,)
 PORT = click.IntRange(1, 65535)
@@ -33,7 +35,9 @@ PORT = click.IntRange(1, 65535)
 @click.option("--nginx", default="nginx", show_default=True, help="Name or path of the nginx executable.")
 @click.option("--as", "as_user", default="", help="User to impersonate in requests to the API server.")
 @click.option("--open-firewall", is_flag=True, help="Accept connections to both ports in iptables and firewalld.")
-@click.option("--keep-nginx", is_flag=True, help="Leave nginx running at exit. The next controller adopts it.")
+@click.option(
+    "--keep-nginx", "--keep-proxy", is_flag=True, help="Leave nginx running at exit. The next controller adopts it."
+)
 @click.option("--cleanup", is_flag=True, help="Stop the nginx that --keep-nginx has left running, and exit.")
 @click.option(
     "--log-level", default="info", show_default=True, type=click.Choice(["debug", "info", "warning", "error"])
@@ -44,6 +48,23 @@ def ingress(log_level: str, *, cleanup: bool, **options: Any) -> None:
 
     configure_logging(log_level)
     asyncio.run((clean_up if cleanup else serve)(IngressOptions(**options)))
+
+
+def _check_nginx() -> Iterator[Finding]:
+    if path := find_tool("nginx"):
+        yield Finding(Level.OK, "nginx", path)
+        return
+    fix = (
+        "on Debian and Ubuntu, install nginx-light and libnginx-mod-http-lua, and free port 80 with "
+        "`systemctl disable --now nginx`. Or pass --no-ingress"
+    )
+    yield Finding(Level.FAILED, "nginx", "--ingress needs nginx, which is not installed", fix)
+
+
+@hookimpl
+def register_prerequisites() -> Sequence[DriverRegistration]:
+    """Register the check for `windlass up --ingress`."""
+    return [DriverRegistration("commands/ingress", lambda _config: Prerequisites(_check_nginx))]
 
 
 @hookimpl

@@ -50,6 +50,18 @@ def register_runtimes() -> Sequence[DriverRegistration]:
     return [DriverRegistration("docker", _build, "Containers on a local Docker daemon")]
 
 
+def _prerequisites(config: Mapping[str, Any]) -> Any:
+    from windlass_runtime.docker.prerequisites import build  # noqa: PLC0415 - only commands need it
+
+    return build(config)
+
+
+@hookimpl
+def register_prerequisites() -> Sequence[DriverRegistration]:
+    """Register the checks of the daemon, and the daemons of simulated hosts."""
+    return [DriverRegistration("runtimes/docker", _prerequisites)]
+
+
 @hookimpl
 def register_config_schema() -> Mapping[str, Any]:
     """Register the schema of the plugin's section."""

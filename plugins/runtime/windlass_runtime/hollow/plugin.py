@@ -6,6 +6,7 @@ from typing import Any
 from marshmallow import Schema, fields
 
 from windlass import DriverRegistration, hookimpl
+from windlass.plugin.interfaces.prerequisites import Prerequisites
 
 windlass_hookspec_versions = (1,)
 
@@ -60,6 +61,17 @@ def _build(config: Mapping[str, Any]) -> Any:
 def register_runtimes() -> Sequence[DriverRegistration]:
     """Register the hollow runtime."""
     return [DriverRegistration("hollow", _build, "simulates containers, with configurable failures and delays")]
+
+
+@hookimpl
+def register_prerequisites() -> Sequence[DriverRegistration]:
+    """Make this the runtime that `auto` chooses when no other can run."""
+    warning = (
+        "no Docker daemon responded and this user is not root, so the hollow runtime was chosen: containers are "
+        "only simulated. Run `windlass up` as root"
+    )
+    prerequisites = Prerequisites(auto_priority=lambda: 10, auto_warning=warning)
+    return [DriverRegistration("runtimes/hollow", lambda _config: prerequisites)]
 
 
 @hookimpl

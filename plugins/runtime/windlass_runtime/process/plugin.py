@@ -1,11 +1,13 @@
 """Registration of the process runtime."""
 
+import os
 from collections.abc import Mapping, Sequence
 from typing import Any
 
 from marshmallow import Schema, fields, validate
 
 from windlass import DriverRegistration, hookimpl
+from windlass.plugin.interfaces.prerequisites import Prerequisites
 
 windlass_hookspec_versions = (1,)
 
@@ -50,6 +52,17 @@ def _build(config: Mapping[str, Any]) -> Any:
 def register_runtimes() -> Sequence[DriverRegistration]:
     """Register the process runtime."""
     return [DriverRegistration("process", _build, "Linux namespaces without a daemon, or plain processes without root")]
+
+
+@hookimpl
+def register_prerequisites() -> Sequence[DriverRegistration]:
+    """Make this the runtime that `auto` chooses for root on a machine without Docker."""
+    warning = (
+        "no Docker daemon responded, so the process runtime was chosen: it cannot pull images and runs only "
+        "those of `windlass images import`. Start Docker, then run `windlass down` and `windlass up --runtime docker`"
+    )
+    prerequisites = Prerequisites(auto_priority=lambda: 20 if os.geteuid() == 0 else 0, auto_warning=warning)
+    return [DriverRegistration("runtimes/process", lambda _config: prerequisites)]
 
 
 @hookimpl

@@ -1,0 +1,179 @@
+"""Query the installed drivers for their `Prerequisites`, so that the cluster manager need not know any of them."""
+
+from collections.abc import Callable, Iterable
+from dataclasses import replace
+from functools import partial
+from typing import Any, TypeVar
+
+from windlass.cli.local.datadir import DataDir
+from windlass.cli.local.recall import recall_plugins
+from windlass.config import PluginsConfig, load_config
+from windlass.errors import ConfigError, PluginError, WindlassError
+from windlass.logs import silenced
+from windlass.plugin import hookspecs
+from windlass.plugin.interfaces.prerequisites import Finding, Level, Prerequisites
+from windlass.plugin.isolation.startup import call_with_deadline
+from windlass.plugin.loading.manager import PluginManager
+from windlass_cluster.cluster import Cluster
+from windlass_cluster.hosts.simulated import runtime_dir
+from windlass_cluster.output import warn
+from windlass_cluster.planning.preflight import AUTO
+
+T = TypeVar("T")
+INGRESS = "commands/ingress"
+
+
+class Drivers:
+    """The prerequisites that the plugins have registered, by names such as `runtimes/process`.
+
+    A plugin that raises or hangs gets a FAILED finding. That stops an `up` that needs it, but neither `down` nor `doctor`.
+    """
+
+    def __init__(self, plugins: PluginManager, data_dir: DataDir, *, thorough: bool = False) -> None:
+        self.plugins = plugins
+        self._data_dir, self._thorough = data_dir, thorough
+        with silenced():
+            registered = plugins.drivers(hookspecs.register_prerequisites)
+            runtimes = plugins.drivers(hookspecs.register_runtimes)
+        owners = {f"runtimes/{name}": owned.owner for name, owned in runtimes.items()}
+        # A runtime that is disabled, or replaced under the same name, takes its prerequisites with it.
+        self._registered = {
+            name: owned
+            for name, owned in registered.items()
+            if not name.startswith("runtimes/") or owners.get(name) == owned.owner
+        }
+
+    @property
+    def runtimes(self) -> list[str]:
+        """The runtimes that have prerequisites."""
+        return [name for name in self._registered if name.startswith("runtimes/")]
+
+    @classmethod
+    def recall(cls, data_dir: DataDir, *, thorough: bool = False) -> "Drivers":
+        """Load the plugins of the cluster in a data directory, whatever is wrong with them or their configuration."""
+        config = PluginsConfig()
+        try:
+            config = load_config(recall_plugins(data_dir)).plugins
+        except ConfigError as error:
+            warn(f"{error}; continuing with the default configuration")
+        plugins = PluginManager(replace(config, on_contract_error="skip"))
+        with silenced():
+            plugins.load()
+        return cls(plugins, data_dir, thorough=thorough)
+
+    def of(self, name: str, cluster: Cluster | None, node: str = "") -> Prerequisites:
+        """Return a driver's prerequisites for a node, by default the first. Empty ones if it has registered none."""
+        if name not in self._registered:
+            return Prerequisites()
+        owned = self._registered[name]
+
+        def build() -> Prerequisites:
+            built = owned.value.build({**self.plugins.section(owned.owner), **self._config(name, cluster, node)})
+            if not isinstance(built, Prerequisites):
+                raise TypeError(f"expected Prerequisites, found {type(built).__name__}")
+            return built
+
+        try:
+            return self._call(name, build)
+        except (ConfigError, PluginError) as error:
+            return Prerequisites(partial(_failure, name, error))
+
+    def of_runtime(self, cluster: Cluster, node: str = "") -> Prerequisites:
+        """Return the prerequisites of a cluster's runtime."""
+        return self.of(f"runtimes/{cluster.runtime}", cluster, node)
+
+    def check(self, name: str, cluster: Cluster | None) -> list[Finding]:
+        """Run a driver's checks. A ConfigError that they raise is passed on, except in a thorough check."""
+        if name not in self._registered:
+            return []
+        check = self.of(name, cluster).check
+        try:
+            return self._call(name, lambda: [replace(one, level=Level(one.level)) for one in check()])
+        except (ConfigError, PluginError) as error:
+            if isinstance(error, ConfigError) and not self._thorough:
+                raise
+            return _failure(name, error)
+
+    def require(self, name: str, cluster: Cluster) -> None:
+        """Run a driver's checks and print their warnings. Raises ConfigError if one fails."""
+        if problem := report_findings(self.check(name, cluster)):
+            raise ConfigError(problem)
+
+    def choose_runtime(self, requested: str) -> str:
+        """Resolve `auto` to the runtime with the highest priority on this machine. Raises ConfigError."""
+        if requested != AUTO:
+            return requested
+        best, highest = "", 0
+        for name in self.runtimes:
+            try:
+                priority = self._call(name, partial(_priority_of, self.of(name, None)))
+            except PluginError as error:
+                warn(str(error))
+                continue
+            if priority > highest:
+                best, highest = name.removeprefix("runtimes/"), priority
+        if not best:
+            raise ConfigError("no installed runtime can be chosen automatically on this machine; pass --runtime")
+        return best
+
+    def _config(self, name: str, cluster: Cluster | None, node: str) -> dict[str, Any]:
+        node = node or (cluster.identities()[0][0] if cluster else "node")
+        return {
+            "node_name": node,
+            "simulated": bool(cluster and cluster.nodes),
+            "state_dir": str(self._data_dir.root / name.partition("/")[2] / node),
+            "run_dir": str(runtime_dir(self._data_dir) / node),
+            "thorough": self._thorough,
+            "url": cluster.store if cluster else "",
+            "data_dir": str(self._data_dir.root),
+        }
+
+    def _call(self, name: str, function: Callable[[], T]) -> T:
+        record = self.plugins.records[self._registered[name].owner]
+        try:
+            return call_with_deadline(function, record.deadline(self.plugins.config.deadline_seconds))
+        except ConfigError:
+            raise
+        except (Exception, SystemExit) as error:
+            raise PluginError(
+                f"{record.title}: the prerequisites of {name}: {type(error).__name__}: {error}"
+            ) from error
+
+
+def drivers_of(cluster: Cluster) -> list[str]:
+    """Return the names of the drivers that a cluster uses on this machine."""
+    names = [f"runtimes/{cluster.runtime}"]
+    if cluster.has_pod_network:
+        names.append(f"network_drivers/{cluster.network}")
+    if cluster.store:
+        names.append(store_driver(cluster))
+    return [*names, INGRESS] if cluster.ingress else names
+
+
+def store_driver(cluster: Cluster) -> str:
+    """Return the name of a cluster's store."""
+    return f"stores/{cluster.store.partition('://')[0]}"
+
+
+def describe(finding: Finding) -> str:
+    """Return a problem and its fix as one message."""
+    return f"{finding.detail}; {finding.fix}" if finding.fix else finding.detail
+
+
+def report_findings(findings: Iterable[Finding]) -> str:
+    """Print the warnings, and return the failures as one message, or ''."""
+    failures = []
+    for finding in findings:
+        if finding.level is Level.WARNING:
+            warn(describe(finding))
+        elif finding.level is Level.FAILED:
+            failures.append(describe(finding))
+    return "\n".join(failures)
+
+
+def _priority_of(prerequisites: Prerequisites) -> int:
+    return int(prerequisites.auto_priority())
+
+
+def _failure(name: str, error: WindlassError) -> list[Finding]:
+    return [Finding(Level.FAILED, name.partition("/")[2], str(error))]

@@ -1,0 +1,126 @@
+"""What the docker runtime needs: the machine's daemon, or on a simulated host a daemon of its own."""
+
+import os
+import shutil
+import socket
+from collections.abc import Iterator, Mapping
+from contextlib import closing
+from functools import partial
+from ipaddress import ip_address
+from pathlib import Path
+from typing import Any
+from urllib.parse import urlsplit
+
+from windlass.plugin.interfaces.prerequisites import Daemon, Finding, Level, Prerequisites
+
+CHECK = "docker"
+VARIABLE = "DOCKER_HOST"
+DEFAULT_ENDPOINT = "unix:///var/run/docker.sock"
+ANY_API_VERSION = "1.41"
+AUTO_PRIORITY = 30
+CONNECT_SECONDS, INFO_SECONDS = 1, 30
+MOUNT_OPTION_SYNTAX = frozenset(',"\\')
+"""dockerd puts its data directory into overlayfs' options without escaping these."""
+
+
+def build(config: Mapping[str, Any]) -> Prerequisites:
+    """Return the prerequisites of one node."""
+    endpoint = os.environ.get(VARIABLE) or config.get("endpoint") or DEFAULT_ENDPOINT
+    if config["simulated"]:
+        state_dir = Path(config["state_dir"])
+        daemon = _private_daemon(state_dir, Path(config["run_dir"]))
+        return Prerequisites(partial(_check_dockerd, state_dir), daemon=daemon)
+    return Prerequisites(
+        partial(_check_daemon, endpoint, thorough=config["thorough"]),
+        systemd_units=("docker.service",),
+        endpoint_variable=VARIABLE,
+        auto_priority=lambda: AUTO_PRIORITY if _may_respond(endpoint) else 0,
+    )
+
+
+def _may_respond(endpoint: str) -> bool:
+    """Return whether the socket accepts a connection. A daemon at another kind of address is assumed to.
+
+    This does not use the SDK, whose import alone would add about 80 ms of CPU time to every `windlass up`.
+    """
+    if not endpoint.startswith("unix://"):
+        return True
+    with socket.socket(socket.AF_UNIX) as probe:
+        probe.settimeout(CONNECT_SECONDS)
+        try:
+            probe.connect(endpoint.removeprefix("unix://"))
+        except OSError:
+            return False
+    return True
+
+
+def _is_local(endpoint: str) -> bool:
+    try:
+        host = urlsplit(endpoint).hostname or ""
+        return endpoint.startswith("unix://") or host == "localhost" or ip_address(host).is_loopback
+    except ValueError:
+        return False
+
+
+def _check_daemon(endpoint: str, *, thorough: bool) -> Iterator[Finding]:
+    if not _is_local(endpoint):
+        detail = f"the Docker daemon at {endpoint} is on another machine, and a node needs a local one"
+        yield Finding(Level.FAILED, CHECK, detail, f"unset {VARIABLE}, or use --runtime process")
+    elif not _may_respond(endpoint):
+        fix = "start it (`systemctl start docker`), or use --runtime process"
+        yield Finding(Level.FAILED, CHECK, f"no Docker daemon responds at {endpoint}", fix)
+    elif thorough:
+        yield _inspect(endpoint)
+
+
+def _inspect(endpoint: str) -> Finding:
+    from docker import APIClient  # noqa: PLC0415 - see `_may_respond`
+    from docker.errors import DockerException  # noqa: PLC0415
+
+    try:
+        # Left to find the version itself, the client would send a request through the shell's proxy, if there is one.
+        with closing(APIClient(endpoint, ANY_API_VERSION, INFO_SECONDS)) as first:
+            first.trust_env = False
+            version = first.version(api_version=False)["ApiVersion"]
+        with closing(APIClient(endpoint, version, INFO_SECONDS)) as client:
+            client.trust_env = False
+            info = client.info()
+    except (DockerException, OSError, KeyError) as error:
+        return Finding(Level.FAILED, CHECK, f"{endpoint}: {error}", "check the daemon with `docker info`")
+    if "name=rootless" in (info.get("SecurityOptions") or ()):
+        fix = f"use the system's daemon (unset {VARIABLE}), or use --runtime process"
+        return Finding(
+            Level.FAILED, CHECK, "the daemon is rootless, so its containers cannot join the pod network", fix
+        )
+    return Finding(Level.OK, CHECK, f"Docker {info.get('ServerVersion')}, cgroup driver {info.get('CgroupDriver')}")
+
+
+def _check_dockerd(state_dir: Path) -> Iterator[Finding]:
+    if found := sorted(MOUNT_OPTION_SYNTAX.intersection(str(state_dir))):
+        detail = f"dockerd cannot keep images in a path with {found[0]!r}"
+        yield Finding(Level.FAILED, CHECK, detail, "use another --data-dir")
+    if shutil.which("dockerd") is None:
+        detail = "--runtime docker with --nodes starts a dockerd for each host, but dockerd is not installed"
+        yield Finding(Level.FAILED, CHECK, detail, "install Docker, or use --runtime process")
+
+
+def _private_daemon(state_dir: Path, run_dir: Path) -> Daemon:
+    config, endpoint = run_dir / "daemon.json", f"unix://{run_dir / 'docker.sock'}"
+    namespace = f"{run_dir.parent.name}-{run_dir.name}"  # the daemons may share the machine's containerd
+    command = [
+        "dockerd",
+        f"--config-file={config}",
+        f"--data-root={state_dir}",
+        f"--exec-root={run_dir / 'exec'}",
+        f"--pidfile={run_dir / 'docker.pid'}",
+        f"--host={endpoint}",
+        f"--containerd-namespace={namespace}",
+        f"--containerd-plugins-namespace={namespace}-plugins",
+        "--bridge=none",
+        # Pods do not use Docker's networks. With the defaults, the daemon would find the machine's firewalld on the system
+        # bus and rewrite the rules of the machine's own Docker.
+        "--iptables=false",
+        "--ip6tables=false",
+        "--ip-forward=false",
+    ]
+    return Daemon("dockerd", command, endpoint, {config: "{}"})  # empty, to ignore the machine's own configuration

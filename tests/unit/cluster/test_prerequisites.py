@@ -1,0 +1,112 @@
+"""A third-party runtime gets the first-run help of a built-in one, and cannot take the commands away."""
+
+import socket
+import sys
+
+import pytest
+from click.testing import CliRunner
+
+from windlass.cli.local.datadir import DataDir
+from windlass.cli.main import cli
+from windlass.config import PLUGINS_VARIABLE
+from windlass.plugin.interfaces.prerequisites import Daemon
+from windlass_cluster.cluster import Cluster
+from windlass_cluster.commands import service
+from windlass_cluster.lifecycle import daemons, sequence
+from windlass_cluster.processes import ProcessTable
+
+PLUGIN = """
+from windlass import DriverRegistration, hookimpl
+from windlass.plugin.interfaces.prerequisites import Finding, Level, Prerequisites
+
+@hookimpl
+def register_runtimes():
+    return [DriverRegistration({name!r}, lambda config: None, replaces={replaces!r})]
+
+@hookimpl
+def register_prerequisites():
+    return [DriverRegistration("runtimes/mine", lambda config: {prerequisites})]
+"""
+FAILS = 'Prerequisites(lambda: [Finding(Level.FAILED, "mine", "no socket for " + config["node_name"], "install it")])'
+CLUSTER = Cluster("sqlite", "mine", 7443, "n1", "127.0.0.1", "", network="none", plugins_dirs="")
+
+
+@pytest.fixture
+def data_dir(tmp_path):
+    return DataDir(tmp_path / "d")
+
+
+@pytest.fixture
+def install(tmp_path, monkeypatch):
+    def install(prerequisites, name="mine", replaces=()):
+        (tmp_path / "mine.py").write_text(PLUGIN.format(name=name, replaces=replaces, prerequisites=prerequisites))
+
+    monkeypatch.setenv(PLUGINS_VARIABLE, str(tmp_path))
+    monkeypatch.setattr("windlass.plugin.loading.discovery.probe_import", lambda *_, **__: None)
+    monkeypatch.setattr(sequence, "_start", lambda *_: None)
+    return install
+
+
+def windlass(data_dir, *arguments):
+    result = CliRunner().invoke(cli, [*arguments, "--data-dir", str(data_dir.root)])
+    return f"{result.output}{result.exception or ''}"
+
+
+def test_a_failed_check_stops_up_and_is_shown_by_doctor(install, data_dir):
+    install(FAILS)
+    output = windlass(data_dir, "up", "--runtime", "mine", "--network", "none", "--node-name", "n1")
+    assert (output, data_dir.root.exists()) == ("no socket for n1; install it", False)
+    data_dir.prepare()
+    CLUSTER.save(data_dir)
+    assert "FAILED   mine            no socket for n1\n" in windlass(data_dir, "doctor")
+
+
+def test_auto_chooses_the_highest_priority_and_reports_its_warning(install, data_dir):
+    install('Prerequisites(auto_priority=lambda: 40, auto_warning="mine is slow")')
+    output = windlass(data_dir, "up", "--network", "none", "--no-restart")
+    assert ("runtime mine" in output, "warning: mine is slow" in output) == (True, True)
+    assert "mine is slow" not in windlass(data_dir, "up", "--runtime", "mine", "--no-restart")
+
+
+def test_a_replacement_does_not_inherit_the_checks_of_a_built_in_runtime(install, data_dir, monkeypatch):
+    install(FAILS, name="docker", replaces="docker")
+    monkeypatch.setenv("DOCKER_HOST", f"unix://{data_dir.root}/none.sock")
+    assert "is ready" in windlass(data_dir, "up", "--runtime", "docker", "--network", "none", "--no-restart")
+
+
+def test_the_unit_has_the_runtimes_units_and_endpoint(install, data_dir):
+    install('Prerequisites(systemd_units=["mine.service"], endpoint_variable="MINE")')
+    lines = service.unit_text("windlass.service", CLUSTER, data_dir, {"MINE": "unix:///m"}).splitlines()
+    assert {"After=network-online.target mine.service", "Environment=MINE=unix:///m"} <= set(lines)
+
+
+@pytest.mark.parametrize("broken", ["1 / 0", "None", "Prerequisites(lambda: [1])", "Prerequisites(exit)", ")"])
+def test_a_broken_plugin_leaves_doctor_status_and_down(install, data_dir, broken):
+    install(broken)
+    data_dir.prepare()
+    CLUSTER.save(data_dir)
+    findings = windlass(data_dir, "doctor").splitlines()
+    assert any(line.startswith(("FAILED   mine", "warning  plugins")) and "mine" in line for line in findings)
+    assert "no cluster is running" in "".join(findings)
+    assert "Run `windlass up`" in windlass(data_dir, "status")
+    assert windlass(data_dir, "down") == "Windlass is down\n"
+
+
+def test_a_daemon_is_awaited_found_without_its_record_and_stopped(data_dir, tmp_path, monkeypatch):
+    monkeypatch.setattr(daemons, "runtime_dir", lambda _: tmp_path / "run")
+    with socket.create_server(("127.0.0.1", 0)) as free:
+        port = free.getsockname()[1]
+    program = f"import signal, socket; server = socket.create_server(('127.0.0.1', {port})); signal.pause()"
+    script, name = tmp_path / "run/n1/daemon.py", sys.executable.rpartition("/")[2]
+    daemon = Daemon(name, [sys.executable, "-S", str(script)], f"tcp://127.0.0.1:{port}", {script: program})
+    data_dir.prepare()
+    processes = ProcessTable(data_dir.run, data_dir.logs)
+    try:
+        daemons.start_daemon(daemon, CLUSTER, data_dir, "n1", None, processes)
+        socket.create_connection(("127.0.0.1", port)).close()
+        record = processes.get(f"{name}-n1")
+        (data_dir.run / f"{name}-n1.json").unlink()
+        assert daemons.daemon_names(processes) == [record.name]
+    finally:
+        daemons.stop_daemons(CLUSTER, data_dir, "n1", processes)
+    assert (record.running, (tmp_path / "run").exists(), (data_dir.root / "mine/n1").is_dir()) == (False, False, True)

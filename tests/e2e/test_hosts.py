@@ -18,7 +18,7 @@ from windlass.auth.pki import CertificateAuthority, CertificateRequest
 from windlass.cli.local.datadir import DataDir
 from windlass.testing.ports import free_ports
 from windlass_cluster.cluster import Cluster
-from windlass_cluster.hosts.simulated import Host, cluster_tag, make_hosts, runtime_dir
+from windlass_cluster.hosts.simulated import Host, cluster_tag, create_hosts, runtime_dir
 
 pytestmark = [pytest.mark.root, pytest.mark.busybox]
 NODES = ("node1", "node2", "node3")
@@ -343,7 +343,7 @@ def machine(hosts):
     data_dir = DataDir(hosts.cluster.data_dir)
     underlay = Cluster.load(data_dir).underlay_of(cluster_tag(data_dir))
     found = Host("laptop", str(underlay.network[200]), f"wl{underlay.tag}-laptop", f"wl{underlay.tag}x")
-    make_hosts(underlay, [found])
+    create_hosts(underlay, [found])
     yield found
     subprocess.run(["ip", "link", "delete", found.link], check=True)
     subprocess.run(["ip", "netns", "delete", found.namespace], check=True)

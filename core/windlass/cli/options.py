@@ -15,7 +15,7 @@ F = TypeVar("F", bound=Callable[..., Any])
 
 
 def data_dir_option(function: F, on_choice: Callable[[click.Context, DataDir], None] | None = None) -> F:
-    """Add `--data-dir`, given to the command as a DataDir. `on_choice` hears of it before the other options are read."""
+    """Add `--data-dir`, given to the command as a DataDir. `on_choice` is called before the other options are read."""
 
     def choose(context: click.Context, _param: click.Parameter, value: Path) -> DataDir:
         data_dir = DataDir(value.resolve())

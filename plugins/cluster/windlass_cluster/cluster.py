@@ -30,16 +30,17 @@ API_HOSTS = (
 SERVICE_CIDRS = (SERVICE_CIDR,)
 LOOPBACK = "127.0.0.1"
 FORMAT_VERSION = 1
-"""Of the data directory. Release 0.1.0 wrote version 1 without recording it."""
+"""The version of the data directory's format. Release 0.1.0 wrote version 1 without recording it."""
 
 
 @dataclass(frozen=True, slots=True)
 class Cluster:
-    """The choices of `windlass up`. `nodes` above 0: that many hosts on the range `underlay`, named node1 and so on.
+    """The options of `windlass up` or `join`. Fields that are not compared may change while the cluster runs.
 
+    `nodes`: the number of simulated hosts on the range `underlay`, named node1 and so on; 0 if this machine is the node.
     `ingress`: the ports of HTTP and HTTPS, as in 80:443; '' for none.
-    `joined`: the API server's URL where `windlass join` made this machine a node of a cluster elsewhere.
-    `plugins_dirs`: those of `--plugins-dir`, written as PATH is.
+    `joined`: the API server's URL, if `windlass join` added this machine to a cluster elsewhere.
+    `plugins_dirs`: those of `--plugins-dir`, separated as in PATH.
     `auto_node_ip`: `up` chose `node_ip`, because no `--node-ip` was given.
     `tls_sans`: more names and addresses for the API server's certificate.
     `auto_runtime`: `up` chose `runtime`, because no `--runtime` was given.
@@ -123,12 +124,12 @@ class Cluster:
         return [(host.name, host.ip) for host in hosts] or [(self.node_name, self.node_ip)]
 
     def save(self, data_dir: DataDir) -> None:
-        """Keep it in the data directory."""
+        """Write it to the data directory."""
         write_private(data_dir.cluster_file, json.dumps({"version": FORMAT_VERSION, **asdict(self)}).encode())
 
     @classmethod
     def load(cls, data_dir: DataDir) -> "Cluster | None":
-        """Read it back; None when there is no cluster here. Raises ConfigError."""
+        """Read it from a data directory; None if that has no cluster. Raises ConfigError."""
         try:
             known = json.loads(data_dir.cluster_file.read_text())
             if (version := known.pop("version", 1)) > FORMAT_VERSION:
@@ -180,9 +181,9 @@ def issue_identities(data_dir: DataDir, cluster: Cluster) -> None:
     authority.revalidate()
     nodes = cluster.identities()
     own = cluster.own_address
-    inside = [str(ipaddress.ip_network(cidr)[1]) for cidr in cluster.service_cidrs]
+    service_ips = [str(ipaddress.ip_network(cidr)[1]) for cidr in cluster.service_cidrs]
     authority.issue(
-        "apiserver", CertificateRequest("kube-apiserver", hosts=(*API_HOSTS, *inside, own, *cluster.tls_sans))
+        "apiserver", CertificateRequest("kube-apiserver", hosts=(*API_HOSTS, *service_ips, own, *cluster.tls_sans))
     )
     authority.issue("manager-server", CertificateRequest("windlass-manager", hosts=(own,)))
     authority.issue("apiserver-kubelet-client", CertificateRequest("system:apiserver", ("system:masters",)))

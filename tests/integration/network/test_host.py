@@ -17,7 +17,7 @@ from windlass.plugin.interfaces.policy import PolicyState
 from windlass.plugin.interfaces.proxy import NodeProxyConfig, ServiceState
 from windlass.testing.conformance.proxy import endpoint, endpoint_slice, keyed, service
 from windlass.testing.netns import NetworkNamespaces
-from windlass_cluster.hosts.simulated import Underlay, make_hosts, remove_hosts
+from windlass_cluster.hosts.simulated import Underlay, create_hosts, remove_hosts
 from windlass_network.bridge.driver import BridgeDriver
 from windlass_network.nftables.driver import NftablesProxy
 from windlass_network.nftables.nft import Nft
@@ -352,7 +352,7 @@ def test_simulated_hosts_pass_the_machines_firewall(tmp_path):
         one, two = (f"/run/netns/{host.namespace}" for host in hosts)
         with entered(lab.host):
             try:
-                assert make_hosts(underlay, hosts) == []
+                assert create_hosts(underlay, hosts) == []
                 lab.listen(two)
                 assert connect(one, hosts[1].ip) == connect(one, underlay.address) == "open"
             finally:

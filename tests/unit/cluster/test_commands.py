@@ -24,7 +24,7 @@ def test_version():
 
 
 @pytest.mark.parametrize("store", ["etcd://x", "zookeeper://", "../x"])
-def test_up_refuses_an_unknown_store_before_anything_is_made(store, tmp_path):
+def test_up_rejects_an_unknown_store_before_anything_is_created(store, tmp_path):
     result = CliRunner().invoke(cli, ["up", "--store", store, "--data-dir", str(tmp_path / "d")])
     assert result.exit_code == 2
     assert "sqlite, memory or zookeeper://" in result.output
@@ -32,14 +32,14 @@ def test_up_refuses_an_unknown_store_before_anything_is_made(store, tmp_path):
 
 
 @pytest.mark.parametrize("server", ["http://192.0.2.1", "192.0.2.1:99999", "192.0.2.1:x", "[::1", "192.0.2.1/api"])
-def test_join_refuses_what_is_no_api_server(server, tmp_path):
+def test_join_rejects_an_invalid_server(server, tmp_path):
     options = ["--token", "t", "--ca-cert-hash", "h", "--data-dir", str(tmp_path / "d")]
     result = CliRunner().invoke(cli, ["join", server, *options])
     assert isinstance(result.exception, ConfigError)
     assert "expected the API server's address" in str(result.exception)
 
 
-def test_an_agent_that_does_not_clean_up_is_told_like_others(tmp_path, monkeypatch):
+def test_an_agent_that_hangs_in_cleanup_is_reported(tmp_path, monkeypatch):
     def hang(command, *, timeout, **_options):
         raise subprocess.TimeoutExpired(command, timeout)
 
@@ -52,7 +52,7 @@ def test_an_agent_that_does_not_clean_up_is_told_like_others(tmp_path, monkeypat
     assert problem == "the host agent of n1 did not clean up within 300 s"
 
 
-def test_kubeconfig_without_a_cluster_says_what_to_do(tmp_path):
+def test_kubeconfig_without_a_cluster_names_the_fix(tmp_path):
     result = CliRunner().invoke(cli, ["kubeconfig", "--data-dir", str(tmp_path)])
     assert isinstance(result.exception, ConfigError)
     assert "windlass up" in str(result.exception)
@@ -83,7 +83,7 @@ def test_status_without_a_cluster_exits_1(tmp_path):
     assert (result.exit_code, "windlass up" in result.output) == (1, True)
 
 
-def test_status_says_how_to_start_what_has_ended(tmp_path):
+def test_status_explains_how_to_start_stopped_processes(tmp_path):
     Cluster("sqlite", "hollow", 6443, "n", "127.0.0.1", "").save(DataDir(tmp_path))
     result = CliRunner().invoke(cli, ["status", "--data-dir", str(tmp_path)])
     assert result.exit_code == 1
@@ -91,7 +91,7 @@ def test_status_says_how_to_start_what_has_ended(tmp_path):
     assert result.output.endswith("Run `windlass up` to start the stopped processes\n")
 
 
-def test_up_refuses_a_runtime_that_is_not_installed_before_anything_is_made(tmp_path):
+def test_up_rejects_a_runtime_that_is_not_installed_before_anything_is_created(tmp_path):
     result = CliRunner().invoke(cli, ["up", "--runtime", "nosuch", "--data-dir", str(tmp_path / "d")])
     assert isinstance(result.exception, PluginError)
     assert "choose from auto, docker, hollow, process" in str(result.exception)
@@ -108,7 +108,7 @@ def test_up_refuses_a_runtime_that_is_not_installed_before_anything_is_made(tmp_
         (["--service-cidr", "10.96.0.1/12"], "has host bits set"),
     ],
 )
-def test_up_refuses_ranges_that_cannot_live_together_before_anything_is_made(tmp_path, options, why):
+def test_up_rejects_conflicting_ranges_before_anything_is_created(tmp_path, options, why):
     """K83."""
     result = CliRunner().invoke(cli, ["up", "--runtime", "hollow", *options, "--data-dir", str(tmp_path / "d")])
     assert isinstance(result.exception, ConfigError)
@@ -116,7 +116,7 @@ def test_up_refuses_ranges_that_cannot_live_together_before_anything_is_made(tmp
     assert not (tmp_path / "d").exists()
 
 
-def test_the_api_answers_for_its_service_in_both_families(tmp_path):
+def test_the_api_certificate_names_its_service_in_both_families(tmp_path):
     data_dir = DataDir(tmp_path / "d")
     data_dir.prepare()
     ranges = ("10.50.0.0/16", "fd00:50::/108")
@@ -211,7 +211,7 @@ def test_purge_leaves_a_mount_point_empty(tmp_path, monkeypatch):
 
 
 @pytest.mark.parametrize("ports", ["80", "80:x", "0:443", "80:70000"])
-def test_up_refuses_ingress_ports_that_are_none(ports, tmp_path):
+def test_up_rejects_invalid_ingress_ports(ports, tmp_path):
     result = CliRunner().invoke(cli, ["up", "--ingress", ports, "--data-dir", str(tmp_path / "d")])
     assert (result.exit_code, "such as 80:443" in result.output) == (2, True)
 

@@ -46,7 +46,7 @@ def data_dir(tmp_path, monkeypatch):
     return made
 
 
-def test_purge_when_the_release_recorded_its_own_files_as_foreign(data_dir):
+def test_purge_when_the_release_recorded_its_own_files_as_preexisting(data_dir):
     (data_dir.root / "notes.txt").touch()
     names = [path.name for path in data_dir.root.iterdir() if path != data_dir.run]
     (data_dir.root / "foreign.json").write_text(json.dumps(names))

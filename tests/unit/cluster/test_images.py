@@ -1,4 +1,4 @@
-"""`windlass images`: what the user sees of nodes that take an archive, refuse it, or are not there."""
+"""`windlass images`: the output for nodes that accept an archive, reject it, or do not exist."""
 
 import json
 from types import SimpleNamespace
@@ -61,7 +61,7 @@ def test_one_node_only(run, nodes):
     assert list(nodes.sent) == ["n2"]
 
 
-def test_one_nodes_trouble_is_not_the_others(run, nodes):
+def test_a_failed_node_does_not_affect_the_others(run, nodes):
     nodes.answers["n1"] = (507, b'{"kind": "Status", "message": "no space left on the node\'s disk"}')
     done = run("import", run.archive)
     assert done.exit_code == 1
@@ -79,7 +79,7 @@ def test_one_nodes_trouble_is_not_the_others(run, nodes):
         ((0, b"Broken pipe"), "cannot send the archive: Broken pipe"),
     ],
 )
-def test_what_a_node_says_is_shown(run, nodes, answer, message):
+def test_a_nodes_error_is_shown(run, nodes, answer, message):
     nodes.answers["n1"] = answer
     done = run("import", run.archive, "--node", "n1")
     assert done.exit_code == 1
@@ -103,7 +103,7 @@ def test_without_a_cluster(tmp_path):
     assert "windlass up" in str(done.exception)
 
 
-def test_a_cluster_without_nodes_and_one_that_does_not_answer(run):
+def test_a_cluster_without_nodes_and_one_that_does_not_respond(run):
     run.answers["/api/v1/nodes"] = (200, b'{"items": []}')
     assert str(run("list").exception) == "the cluster has no nodes"
     run.answers["/api/v1/nodes"] = (0, b"connection refused")

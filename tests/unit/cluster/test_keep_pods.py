@@ -70,7 +70,7 @@ def test_a_later_down_cleans_up(machine):
 
 
 @pytest.mark.parametrize("option", [("--nodes", "2"), ("--runtime", "process"), ("--network", "none")])
-def test_up_refuses_options_that_would_lose_track_of_the_pods(machine, option):
+def test_up_rejects_options_that_would_lose_track_of_the_pods(machine, option):
     machine.windlass("down", "--keep-pods")
     assert "pods were kept" in str(machine.windlass("up", *option).exception)
     assert machine.windlass("up").exit_code == 0

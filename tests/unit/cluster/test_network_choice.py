@@ -99,7 +99,7 @@ def test_the_machines_own_file_overrides_single_inherited_keys(tmp_path, monkeyp
     assert load_config(tmp_path / "windlass.toml").plugins.config == {"net": {"mtu": 1200, "mode": "host-gw"}}
 
 
-def test_a_machine_without_the_cni_plugins_is_told_the_package(tmp_path):
+def test_missing_cni_plugins_name_their_package(tmp_path):
     plugins = load_checked_plugins(None, {"windlass-network-cni": {"bin_dirs": [str(tmp_path)]}})
     with pytest.raises(ConfigError, match=r"network driver cni: .* package containernetworking-plugins"):
         check_network_host(cni_cluster(), Drivers(plugins, DataDir(tmp_path)))

@@ -38,7 +38,7 @@ def test_install_writes_enables_and_starts_the_unit_and_uninstall_removes_it(run
 
 
 @pytest.mark.parametrize("command", ["install", "uninstall"])
-def test_a_unit_that_somebody_else_wrote_is_left_alone(run, tmp_path, command):
+def test_a_third_party_unit_is_left_alone(run, tmp_path, command):
     (tmp_path / "windlass.service").write_text("[Unit]\n")
     assert "was not written by" in str(run(command).exception)
     assert ((tmp_path / "windlass.service").read_text(), run.calls) == ("[Unit]\n", [])

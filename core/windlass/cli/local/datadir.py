@@ -6,7 +6,7 @@ from dataclasses import dataclass
 from fnmatch import fnmatchcase
 from pathlib import Path
 
-FOREIGN = "foreign.json"
+PREEXISTING = "foreign.json"
 """Lists the entries that a directory had before it became a data directory."""
 CORE_ENTRIES = frozenset({"cluster.json", "pki", "logs", "agent"})
 """A directory with all of these is a data directory, even without `run`."""
@@ -95,21 +95,21 @@ class DataDir:
 
     def prepare(self) -> None:
         """Create the directories, accessible only to their owner. The first call records the entries that already exist."""
-        if self.root.is_dir() and not self.run.exists() and not (self.root / FOREIGN).exists():
+        if self.root.is_dir() and not self.run.exists() and not (self.root / PREEXISTING).exists():
             names = [entry.name for entry in self.root.iterdir()]
             if not CORE_ENTRIES.issubset(names):
-                (self.root / FOREIGN).touch(0o600)
-                (self.root / FOREIGN).write_text(json.dumps(names))
+                (self.root / PREEXISTING).touch(0o600)
+                (self.root / PREEXISTING).write_text(json.dumps(names))
         for directory in (self.root, self.pki, self.logs, self.run, self.root / "agent"):
             directory.mkdir(mode=0o700, parents=True, exist_ok=True)
             directory.chmod(0o700)
 
     def own_entries(self) -> list[Path]:
         """Return the entries created since the first `prepare`. The record of pre-existing entries comes last."""
-        note = self.root / FOREIGN
-        foreign = json.loads(note.read_text()) if note.exists() else []
-        if CORE_ENTRIES.issubset(foreign):  # release 0.1.0 recorded the cluster's own files after `run` was deleted
-            foreign = [name for name in foreign if not any(fnmatchcase(name, own) for own in OWN_ENTRIES)]
+        note = self.root / PREEXISTING
+        preexisting = json.loads(note.read_text()) if note.exists() else []
+        if CORE_ENTRIES.issubset(preexisting):  # release 0.1.0 recorded the cluster's own files after `run` was deleted
+            preexisting = [name for name in preexisting if not any(fnmatchcase(name, own) for own in OWN_ENTRIES)]
         return sorted(
-            (entry for entry in self.root.iterdir() if entry.name not in foreign), key=lambda entry: entry == note
+            (entry for entry in self.root.iterdir() if entry.name not in preexisting), key=lambda entry: entry == note
         )

@@ -29,6 +29,7 @@ from windlass_cluster.planning.drivers import Drivers
 from windlass_cluster.processes import ProcessTable
 
 MAX_PROBED_NODES = 10
+"""Each probed node gets a pod and, the first time, the image."""
 
 
 @click.command()

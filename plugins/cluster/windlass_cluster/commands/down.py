@@ -112,7 +112,7 @@ def _stop_all(
     """Stop the cluster's processes, and remove pods, networks and hosts. Raises WindlassError after trying every step."""
     started = was_started(data_dir, processes)
     problems = _remove_ingresses(cluster, data_dir, processes)
-    processes.stop("manager", GRACE_SECONDS)
+    processes.stop("manager", GRACE_SECONDS)  # before the agents, so that it does not react to their absence
     try:
         if cluster is not None:
             for member in members(cluster, data_dir):

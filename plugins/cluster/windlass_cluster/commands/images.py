@@ -18,6 +18,7 @@ from windlass_cluster.cluster import Cluster
 from windlass_cluster.images.upload import ImagesError, images_path, send_archive
 
 CONCURRENT_UPLOADS = 4
+"""All uploads pass through the API server."""
 UNITS = ("B", "kB", "MB", "GB")
 
 node_option = click.option(

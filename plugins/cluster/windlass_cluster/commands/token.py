@@ -20,6 +20,7 @@ from windlass.auth.pki import certificate_key_hash
 from windlass.cli.connection import connect
 from windlass.cli.local.datadir import DataDir
 from windlass.cli.options import data_dir_option
+from windlass.client import Client
 from windlass.errors import AlreadyExistsError, ConfigError
 from windlass_cluster.cluster import SERVICE_CIDRS, Cluster
 from windlass_cluster.commands.token_env import env
@@ -56,7 +57,7 @@ def token() -> None:
 token.add_command(env)
 
 
-def _with_client(data_dir: DataDir, work: Callable[[Any], Awaitable[T]]) -> T:
+def _with_client(data_dir: DataDir, work: Callable[[Client], Awaitable[T]]) -> T:
     """Run with an administrator's client. Raises ConfigError if there is no cluster."""
     return connect(data_dir, data_dir.kubeconfig("admin")).run(work)
 
@@ -90,7 +91,7 @@ def create(ttl: timedelta | None, description: str, data_dir: DataDir, *, contro
     expires = datetime.now(UTC) + ttl if ttl else None
     network = network_choice.describe_network(cluster, data_dir)
 
-    async def work(client: Any) -> str:
+    async def work(client: Client) -> str:
         info = cluster_info(cluster.server, (data_dir.pki / "ca.crt").read_bytes())
         info["data"] |= network.info
         try:
@@ -124,7 +125,7 @@ def join_command(cluster: Cluster, secret_token: str, authority: bytes) -> str:
 def list_tokens(data_dir: DataDir) -> None:
     """List the bootstrap tokens, without their secrets."""
 
-    async def work(client: Any) -> list[dict[str, Any]]:
+    async def work(client: Client) -> list[dict[str, Any]]:
         items: list[dict[str, Any]] = (await client.list(SECRETS, NAMESPACE))["items"]
         return [one for one in items if one.get("type") == SECRET_TYPE]
 
@@ -142,7 +143,7 @@ def list_tokens(data_dir: DataDir) -> None:
 def delete(identifier: str, data_dir: DataDir) -> None:
     """Delete a bootstrap token by its ID. Machines that joined with it are not affected."""
 
-    async def work(client: Any) -> None:
+    async def work(client: Client) -> None:
         await client.delete(SECRETS, SECRET_PREFIX + identifier.partition(".")[0], NAMESPACE)
 
     _with_client(data_dir, work)

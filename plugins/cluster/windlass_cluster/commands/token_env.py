@@ -18,6 +18,7 @@ if TYPE_CHECKING:
     from windlass.client.client import Client
 
 MIN_SECONDS = 600
+"""The shortest lifetime that a TokenRequest accepts."""
 ADMIN_NAMESPACE, ADMIN_NAME = "kube-system", "windlass-admin"
 ADMIN_ACCOUNT = f"""\
 apiVersion: v1

@@ -9,6 +9,7 @@ from windlass.plugin.interfaces.prerequisites import Finding, Level
 
 LEASES = "/apis/coordination.k8s.io/v1/namespaces/kube-node-lease/leases"
 TOLERANCE_SECONDS = 60
+"""The clock skew that tokens allow."""
 
 
 def check_clocks(leases: Iterable[Obj], ready: Collection[str], now: datetime) -> Finding:

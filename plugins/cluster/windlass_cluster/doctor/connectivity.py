@@ -18,6 +18,7 @@ from windlass_cluster.images.busybox import IMAGE
 
 PORT = 8080
 START_SECONDS = 180
+"""Generous, because a loaded node is slow but not broken."""
 POLL_SECONDS = 0.25
 SERVER = f"echo up > /tmp/index.html; trap 'exit 0' TERM; httpd -f -p {PORT} -h /tmp & wait"
 RETRY = """try() {

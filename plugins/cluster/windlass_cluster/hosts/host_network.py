@@ -20,6 +20,7 @@ from windlass_cluster.hosts.addresses import UsedNetwork
 
 NODE_LINK = "windlass-node"
 RESOLVER_FILES = (Path("/etc/resolv.conf"), Path("/run/systemd/resolve/resolv.conf"))
+"""With systemd-resolved, the first names only the local stub, and the second the real servers."""
 SYSTEM_PATH = ("/usr/local/sbin", "/usr/sbin", "/sbin", "/usr/bin", "/bin")
 COMMAND_SECONDS = 30
 

@@ -25,6 +25,7 @@ NETNS_DIR = Path("/run/netns")
 NEEDED = ("ip", "nsenter")
 POOL = ipaddress.IPv4Network("10.88.0.0/16")
 MAX_HOSTS = 250
+"""The underlay is a /24."""
 COMMAND_SECONDS = 30
 
 
@@ -120,7 +121,7 @@ def check_possible(count: int) -> None:
         raise ConfigError(f"--nodes {count}: the maximum is {MAX_HOSTS}")
 
 
-def make_hosts(underlay: Underlay, hosts: Sequence[Host]) -> list[str]:
+def create_hosts(underlay: Underlay, hosts: Sequence[Host]) -> list[str]:
     """Create the bridge and the missing hosts, and open this machine's firewall for them. Raises HostError.
 
     Return advice for each firewall that could not be opened.
@@ -133,11 +134,11 @@ def make_hosts(underlay: Underlay, hosts: Sequence[Host]) -> list[str]:
         _ip("link", "set", underlay.bridge, "up")
     for host in hosts:
         if not host.exists:
-            _make_host(underlay, host)
+            _create_host(underlay, host)
     return open_firewall(ClusterTraffic(underlay.bridge))
 
 
-def _make_host(underlay: Underlay, host: Host) -> None:
+def _create_host(underlay: Underlay, host: Host) -> None:
     _remove_link(host.link)
     _ip("netns", "add", host.namespace)
     try:

@@ -21,6 +21,7 @@ from windlass_cluster.images.upload import images_path, send_archive
 IMAGE = "busybox:local"
 ARCHITECTURE = {"x86_64": "amd64", "aarch64": "arm64"}.get(platform.machine(), platform.machine())
 ELF_HEADERS_BYTES = 4096
+"""The name of the loader follows the program headers, in the file's first page."""
 ACCOUNTS = {
     "etc/passwd": b"root:x:0:0:root:/root:/bin/sh\nnobody:x:65534:65534:nobody:/:/bin/false\n",
     "etc/group": b"root:x:0:\nnogroup:x:65534:\n",

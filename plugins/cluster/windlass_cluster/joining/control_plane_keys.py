@@ -1,4 +1,4 @@
-"""Hands the cluster's keys and store credentials to another control-plane machine.
+"""Pass the cluster's keys and store credentials to another control-plane machine.
 
 They travel in a Secret that the bootstrap token may read, and that is deleted with the token. It is encrypted with a
 random key that appears only in the join command, so neither the token nor access to the store reveals them.

@@ -1,7 +1,7 @@
 """How a joining machine learns the cluster's network driver and its settings, without which its pods could not reach other nodes.
 
 `windlass token create` writes the driver's name into the ConfigMap `cluster-info`, which anyone can read. The driver's
-section of the configuration may have credentials, so it goes into a Secret that only the token can read.
+section of the configuration may have credentials, so it is stored in a Secret that only the token can read.
 """
 
 import asyncio

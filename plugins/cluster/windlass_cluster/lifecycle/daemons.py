@@ -1,4 +1,4 @@
-"""Start and stop the daemon that a node's runtime needs. Stopping needs no plugin, which may be gone by then."""
+"""Start and stop the daemon that a node's runtime needs. Stopping needs no plugin, which may have been uninstalled."""
 
 import shutil
 import socket

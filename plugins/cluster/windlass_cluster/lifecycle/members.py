@@ -138,7 +138,8 @@ def clean_member(
 
     Each pod gets its own grace period, limited to `grace_seconds`. The pods that this limit affects are reported.
     """
-    if member.host is not None and not member.host.exists:
+    if member.host is not None and not member.host.exists:  # as after a reboot, which leaves only the records
+        stop_daemons(cluster, data_dir, member.name, processes)
         return
     options = {"cleanup": True, "cleanup_grace": str(grace_seconds), "config": cluster.config}
     command = member.inside([*WINDLASS, "hostagent", *arguments(options | member.options(cluster, data_dir))])

@@ -14,6 +14,7 @@ from windlass_cluster.output import progress, warn
 from windlass_cluster.processes import ProcessTable
 
 POLL_SECONDS, SLOW_POLL_SECONDS = 0.05, 0.25
+"""Fast at first, because a normal start takes about a second. A slow start needs the CPU more than the polls do."""
 START_SECONDS, PROBLEM_SECONDS, QUIET_SECONDS = 300, 55, 5
 TAINT_SECONDS = 60
 TAINT_CONTROLLER = "controllers/nodelifecycle"
@@ -85,7 +86,7 @@ def _readiness_taint(api: Api, node: str) -> str:
 
 
 def _is_disabled(api: Api, controller: str) -> bool:
-    """Return whether managers have reported their plugins, and none runs a controller. A joined node cannot tell."""
+    """Return whether the managers report that none runs a controller. A joined node cannot read the reports."""
     specs = (report["spec"] for report in api.get(REPORTS).get("items", ()))
     plugins = [plugin for spec in specs if spec["process"] == "manager" for plugin in spec.get("plugins") or ()]
     return bool(plugins) and not any(controller in plugin.get("drivers", ()) for plugin in plugins)

@@ -29,6 +29,7 @@ from windlass_cluster.processes import ProcessTable
 GRACE_SECONDS = 20
 """Longer than the API server takes to drain its connections."""
 ROLLBACK_GRACE_SECONDS = 5
+"""Short, because these processes never became ready and the user is waiting for the error."""
 WILDCARDS = ("0.0.0.0", "::")  # noqa: S104 - recognized, not bound
 MANAGER_LEASE = "/apis/coordination.k8s.io/v1/namespaces/kube-system/leases/windlass-manager"
 
@@ -100,7 +101,7 @@ def _sync_ingress(cluster: Cluster, data_dir: DataDir, processes: ProcessTable, 
 def stop_keeping_pods(cluster: Cluster, data_dir: DataDir, processes: ProcessTable) -> None:
     """Stop Windlass's own processes. Containers, the ingress, DNS, networks, hosts and runtimes' daemons stay."""
     data_dir.pods_kept.touch(0o600)
-    processes.stop("manager", GRACE_SECONDS)
+    processes.stop("manager", GRACE_SECONDS)  # first, so that it does not react to the agents' absence
     for member in members(cluster, data_dir):
         stop_controller(data_dir, member, processes)
         stop_agent(member, processes)
@@ -124,7 +125,7 @@ def _start(
     began = datetime.now(UTC)
     underlay = cluster.underlay_of(simulated.cluster_tag(data_dir))
     if underlay is not None:
-        for advice in simulated.make_hosts(underlay, underlay.hosts(cluster.nodes)):
+        for advice in simulated.create_hosts(underlay, underlay.hosts(cluster.nodes)):
             warn(advice)
     if cluster.has_private_address:
         host_network.add_node_address(cluster.node_ip)
@@ -178,7 +179,7 @@ def start_apiserver(cluster: Cluster, data_dir: DataDir, processes: ProcessTable
 
 
 def stop_apiserver(data_dir: DataDir, processes: ProcessTable, grace_seconds: float = GRACE_SECONDS) -> None:
-    """Stop the API server for good: its ports are closed, and not held for a next one."""
+    """Stop the API server and close its ports, which a restart would keep open."""
     with handover.dismissing(data_dir.api_keeper):
         processes.stop("apiserver", grace_seconds)
     handover.dismiss(data_dir.api_keeper)  # a server that was still starting may have left another

@@ -7,7 +7,7 @@ from typing import Any, TypeVar
 
 from windlass.cli.local.datadir import DataDir
 from windlass.cli.local.recall import recall_plugins
-from windlass.config import PluginsConfig, load_config
+from windlass.config import load_config
 from windlass.errors import ConfigError, PluginError, WindlassError
 from windlass.logs import silenced
 from windlass.plugin import hookspecs
@@ -51,11 +51,11 @@ class Drivers:
     @classmethod
     def recall(cls, data_dir: DataDir, *, thorough: bool = False) -> "Drivers":
         """Load the plugins of the cluster in a data directory, whatever is wrong with them or their configuration."""
-        config = PluginsConfig()
         try:
             config = load_config(recall_plugins(data_dir)).plugins
         except ConfigError as error:
             warn(f"{error}; continuing with the default configuration")
+            config = load_config(None, {}).plugins
         plugins = PluginManager(replace(config, on_contract_error="skip"))
         with silenced():
             plugins.load()

@@ -43,7 +43,7 @@ def in_foreground(processes: ProcessTable, stop_command: Sequence[str]) -> Itera
 
 def _wait(processes: ProcessTable) -> None:
     """Feed systemd's watchdog while the supervisor responds. Connecting kills one that hangs."""
-    # systemd asks for a notification within half of its timeout.
+    # systemd expects a notification within half of its timeout.
     seconds = min(CHECK_SECONDS, int(os.environ.get("WATCHDOG_USEC") or 0) / 3e6 or CHECK_SECONDS)
     while True:
         processes.disconnect()

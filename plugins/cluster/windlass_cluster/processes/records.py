@@ -31,7 +31,7 @@ OPTIONAL_KEYS = {
 
 
 def check_python() -> None:
-    """Raise ConfigError for a Python that was built for kernels too old to start and end processes safely."""
+    """Raise ConfigError for a Python that was built for kernels too old to start and stop processes safely."""
     if not hasattr(os, "pidfd_open"):
         raise ConfigError(
             f"{sys.executable} was built without os.pidfd_open, which is common with conda; create the virtual "
@@ -99,7 +99,7 @@ class ProcessRecord:
 
     @property
     def running(self) -> bool:
-        """Whether that very process still runs. Release 0.1.0 recorded no boot id."""
+        """Whether the recorded process still runs. Release 0.1.0 recorded no boot id."""
         return self.start_ticks != 0 and self.boot_id in ("", _boot_id()) and _start_ticks(self.pid) == self.start_ticks
 
     def stop(self, grace_seconds: float) -> bool:
@@ -111,12 +111,12 @@ class ProcessRecord:
         except ProcessLookupError:
             return True
         try:
-            return _end(handle, grace_seconds)
+            return _terminate(handle, grace_seconds)
         finally:
             os.close(handle)
 
 
-def _end(handle: int, grace_seconds: float) -> bool:
+def _terminate(handle: int, grace_seconds: float) -> bool:
     for number, seconds in ((signal.SIGTERM, grace_seconds), (signal.SIGKILL, 10.0)):
         try:
             signal.pidfd_send_signal(handle, number)

@@ -1,4 +1,4 @@
-"""Holds the listening sockets of a process from a release that leaves no keeper, so that its upgrade refuses no client."""
+"""Keep the listening sockets of an earlier release's process open, so that clients can connect during its upgrade."""
 
 import os
 import socket

@@ -36,6 +36,7 @@ CLEAN_EXIT_DELAY_SECONDS = 5.0
 CLEAN_EXIT = "exited with code 0"
 HUNG = f"was killed because it hung for {HUNG_SECONDS:g} s"
 FIRST_CONNECTION_SECONDS = 120.0
+"""How long a new supervisor waits for the command that started it, which may be slow or have been killed."""
 
 
 @dataclass(slots=True)

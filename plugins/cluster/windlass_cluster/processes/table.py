@@ -56,7 +56,7 @@ class ProcessTable(Records):
             control.request("release", name=name)
 
     def end(self, name: str, grace_seconds: float) -> None:
-        """Stop a recorded process; its record stays."""
+        """Stop a recorded process and keep its record, which shows that `down` has something to clean up."""
         self.release(name)
         if record := self.get(name):
             record.stop(grace_seconds)

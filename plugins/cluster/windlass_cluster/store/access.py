@@ -58,7 +58,7 @@ class StoreAccess:
             raise ConfigError(f"no cluster in {self.data_dir.root}; specify the store with --store")
 
     def run(self, work: Callable[[Store], Awaitable[T]], *, verify: bool = True) -> T:
-        """Open the store as the API server does, work, and close it. Without `verify`, a damaged file is opened too."""
+        """Open the store as the API server does, and call `work`. Without `verify`, a damaged file is opened too."""
         plugins = PluginManager(load_config(self.config).plugins)
         plugins.load()
         plugins.check()

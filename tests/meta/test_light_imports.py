@@ -18,6 +18,10 @@ CASES = {
     "arbiter": ("import windlass.apiserver.server", f"{HEAVY} structlog windlass.apiserver.app"),
     "manager": ("import windlass.manager.main", "docker requests pyroute2 kazoo falcon uvicorn cryptography rich"),
     "hostagent": ("import windlass_hostagent.main", "docker requests pyroute2 numpy kazoo cryptography rich"),
+    "status": (
+        "import click; from windlass.cli.main import cli; cli.get_command(click.Context(cli), 'status')",
+        "docker aiohttp kazoo yaml structlog prometheus_client marshmallow",
+    ),
     "command": ("import windlass.cli.main", HEAVY),
 }
 

@@ -7,7 +7,6 @@ from pathlib import Path
 from typing import Any, ClassVar
 
 from windlass.auth.ingress import INGRESS_USER
-from windlass.auth.kubeconfig import write_kubeconfig
 from windlass.auth.pki import CertificateAuthority, CertificateRequest, issue_front_proxy
 from windlass.auth.service_accounts.keys import load_or_create
 from windlass.certificates import LIFETIME_SECONDS, replace_certificate, write_private
@@ -176,6 +175,8 @@ def renew_node_certificate(data_dir: DataDir, cluster: Cluster, node: str) -> No
 
 def issue_identities(data_dir: DataDir, cluster: Cluster) -> None:
     """Create the CA, and the certificates and kubeconfigs of this machine's processes."""
+    from windlass.auth.kubeconfig import write_kubeconfig  # noqa: PLC0415 - `windlass status` starts faster without yaml
+
     seconds = certificate_seconds(cluster)
     authority = CertificateAuthority(data_dir.pki, lifetime_seconds=seconds)
     authority.revalidate()

@@ -2,6 +2,7 @@
 
 import os
 from collections.abc import Iterator, Sequence
+from typing import TYPE_CHECKING
 
 from windlass.apimachinery.types import Obj
 from windlass.cli.local.datadir import DataDir
@@ -11,8 +12,10 @@ from windlass_cluster.cluster import Cluster
 from windlass_cluster.expiry import REJOIN
 from windlass_cluster.hosts.host_network import is_local_address
 from windlass_cluster.output import warn
-from windlass_cluster.planning.drivers import Drivers
 from windlass_cluster.planning.preflight import is_loopback
+
+if TYPE_CHECKING:  # `windlass status` imports this module, and loads no plugins
+    from windlass_cluster.planning.drivers import Drivers
 
 AUTO_WARNING = "auto-warning"
 """The file in `run` with the runtime's `auto_warning`, so that `windlass status` need not load any plugin."""
@@ -32,7 +35,7 @@ def lost_address(cluster: Cluster) -> str:
     return f"this machine no longer has the Node address {cluster.node_ip}. To use its new one, {fix}"
 
 
-def note_auto_warning(cluster: Cluster, data_dir: DataDir, drivers: Drivers) -> None:
+def note_auto_warning(cluster: Cluster, data_dir: DataDir, drivers: "Drivers") -> None:
     """Record what `of_options` is to report about a runtime that `auto` chose."""
     if cluster.auto_runtime and (warning := drivers.of_runtime(cluster).auto_warning):
         write_atomically(data_dir.run / AUTO_WARNING, warning)

@@ -11,7 +11,7 @@ import subprocess
 from collections.abc import Iterator
 from contextlib import closing, suppress
 from pathlib import Path
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from windlass.auth.ingress import INGRESS_NODE_ROLE, INGRESS_USER
 from windlass.cli.local.datadir import DataDir
@@ -22,8 +22,10 @@ from windlass_cluster.hosts import host_network
 from windlass_cluster.lifecycle.members import Member, members
 from windlass_cluster.lifecycle.ready import NotReadyError, log_tail, wait_until
 from windlass_cluster.planning.command_lines import WINDLASS, arguments
-from windlass_cluster.planning.drivers import INGRESS, Drivers
 from windlass_cluster.processes import ProcessRecord, ProcessTable, clean_environment
+
+if TYPE_CHECKING:  # `windlass status` imports this module, and loads no plugins
+    from windlass_cluster.planning.drivers import Drivers
 
 PROCESS = "ingress"
 DEFAULT_PORTS = "80:443"
@@ -38,13 +40,13 @@ def ingress_process(member: Member) -> str:
     return PROCESS if member.host is None or member.name == "node1" else f"{PROCESS}-{member.name}"
 
 
-def check_ingress(cluster: Cluster, known: Cluster | None, data_dir: DataDir, drivers: Drivers) -> None:
+def check_ingress(cluster: Cluster, known: Cluster | None, data_dir: DataDir, drivers: "Drivers") -> None:
     """Raise ConfigError if the ingress cannot be turned on, or moved to other ports. Changes nothing."""
     if not cluster.ingress:
         return
     serving = known is not None and known.ingress and _state_file(data_dir, members(known, data_dir)[0]).exists()
     if not serving:
-        drivers.require(INGRESS, cluster)
+        drivers.require(f"commands/{PROCESS}", cluster)
     if known is not None and known.ingress == cluster.ingress:
         return  # a cluster that served on its Node address alone may share the ports with other servers
     own = _ports(known) if known is not None and serving else ()

@@ -7,6 +7,7 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing
 from dataclasses import dataclass
 from datetime import UTC, datetime
+from typing import TYPE_CHECKING
 
 from windlass.cli.local.datadir import DataDir
 from windlass.errors import WindlassError
@@ -26,8 +27,10 @@ from windlass_cluster.planning.command_lines import (
     command_line,
     node_options,
 )
-from windlass_cluster.planning.drivers import Drivers
 from windlass_cluster.processes import ProcessTable, clean_environment
+
+if TYPE_CHECKING:  # `windlass status` imports this module, and loads no plugins
+    from windlass_cluster.planning.drivers import Drivers
 
 GRACE_SECONDS = 20
 CLEANUP_SECONDS = 300
@@ -65,20 +68,22 @@ def members(cluster: Cluster, data_dir: DataDir) -> list[Member]:
     return [Member(host.name, host.ip, host=host) for host in underlay.hosts(cluster.nodes)]
 
 
-def runtime_endpoint(cluster: Cluster, member: Member, drivers: Drivers) -> str:
+def runtime_endpoint(cluster: Cluster, member: Member, drivers: "Drivers") -> str:
     """Return the address of a node's runtime, or '' if that is left to the runtime."""
     needs = drivers.of_runtime(cluster, member.name)
     return needs.daemon.endpoint if needs.daemon else os.environ.get(needs.endpoint_variable, "")
 
 
 def _start_daemon(
-    cluster: Cluster, data_dir: DataDir, member: Member, processes: ProcessTable, drivers: Drivers
+    cluster: Cluster, data_dir: DataDir, member: Member, processes: ProcessTable, drivers: "Drivers"
 ) -> None:
     if daemon := drivers.of_runtime(cluster, member.name).daemon:
         start_daemon(daemon, cluster, data_dir, member.name, member.host, processes)
 
 
-def start_agent(cluster: Cluster, data_dir: DataDir, member: Member, processes: ProcessTable, drivers: Drivers) -> None:
+def start_agent(
+    cluster: Cluster, data_dir: DataDir, member: Member, processes: ProcessTable, drivers: "Drivers"
+) -> None:
     """Start a runtime's daemon and its agent, unless they run. Raises HostError and NotReadyError."""
     _start_daemon(cluster, data_dir, member, processes, drivers)
     known = processes.get(member.process)
@@ -105,7 +110,7 @@ def wait_alive(cluster: Cluster, data_dir: DataDir, member: Member, processes: P
         wait_untainted(api, member.name)
 
 
-def run_joined(cluster: Cluster, data_dir: DataDir, processes: ProcessTable, drivers: Drivers) -> None:
+def run_joined(cluster: Cluster, data_dir: DataDir, processes: ProcessTable, drivers: "Drivers") -> None:
     """Start the agent of a machine that has joined a cluster elsewhere, and wait for its Node. Raises WindlassError."""
     check_node_certificate(cluster, data_dir)
     (member,) = members(cluster, data_dir)
@@ -130,7 +135,7 @@ def clean_member(
     data_dir: DataDir,
     member: Member,
     processes: ProcessTable,
-    drivers: Drivers,
+    drivers: "Drivers",
     *,
     grace_seconds: float = 0.0,
 ) -> None:
@@ -170,7 +175,7 @@ def remove_members(
     cluster: Cluster,
     data_dir: DataDir,
     processes: ProcessTable,
-    drivers: Drivers,
+    drivers: "Drivers",
     *,
     grace_seconds: float = 0.0,
     force: bool = False,

@@ -4,6 +4,7 @@ from collections.abc import Collection
 from contextlib import suppress
 from dataclasses import replace
 from datetime import UTC, datetime
+from typing import TYPE_CHECKING
 
 from windlass.cli.local.datadir import DataDir
 from windlass.errors import ConfigError, WindlassError
@@ -23,8 +24,10 @@ from windlass_cluster.lifecycle.members import members, remove_members, start_ag
 from windlass_cluster.lifecycle.ready import wait_for_api, wait_until
 from windlass_cluster.output import report, warn
 from windlass_cluster.planning.command_lines import apiserver_options, command_line, manager_options
-from windlass_cluster.planning.drivers import Drivers
 from windlass_cluster.processes import ProcessTable
+
+if TYPE_CHECKING:  # `windlass status` imports this module, and loads no plugins
+    from windlass_cluster.planning.drivers import Drivers
 
 GRACE_SECONDS = 20
 """Longer than the API server takes to drain its connections."""
@@ -57,7 +60,7 @@ def recover_records(data_dir: DataDir, processes: ProcessTable) -> None:
         data_dir.pods_kept.touch(0o600)  # containers may have outlived the processes
 
 
-def start_cluster(cluster: Cluster, data_dir: DataDir, processes: ProcessTable, drivers: Drivers) -> None:
+def start_cluster(cluster: Cluster, data_dir: DataDir, processes: ProcessTable, drivers: "Drivers") -> None:
     """Start what does not run and wait until it is ready. On WindlassError, stop what this call has started."""
     running = processes.running()
     try:
@@ -120,7 +123,7 @@ def release_node_address(cluster: Cluster, data_dir: DataDir, processes: Process
 
 
 def _start(
-    cluster: Cluster, data_dir: DataDir, processes: ProcessTable, drivers: Drivers, running: Collection[str]
+    cluster: Cluster, data_dir: DataDir, processes: ProcessTable, drivers: "Drivers", running: Collection[str]
 ) -> None:
     began = datetime.now(UTC)
     underlay = cluster.underlay_of(simulated.cluster_tag(data_dir))
@@ -204,7 +207,7 @@ def _route_pods(cluster: Cluster, data_dir: DataDir, underlay: simulated.Underla
 
 
 def _roll_back(
-    cluster: Cluster, data_dir: DataDir, processes: ProcessTable, drivers: Drivers, running: Collection[str]
+    cluster: Cluster, data_dir: DataDir, processes: ProcessTable, drivers: "Drivers", running: Collection[str]
 ) -> None:
     """Stop what was started, and remove hosts if nothing ran before. An agent's record stays, so that `down` cleans up."""
     agents = [member.process for member in members(cluster, data_dir)]

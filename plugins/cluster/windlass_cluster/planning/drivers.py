@@ -20,7 +20,6 @@ from windlass_cluster.output import warn
 from windlass_cluster.planning.preflight import AUTO
 
 T = TypeVar("T")
-INGRESS = "commands/ingress"
 
 
 class Drivers:
@@ -147,7 +146,7 @@ def drivers_of(cluster: Cluster) -> list[str]:
         names.append(f"network_drivers/{cluster.network}")
     if cluster.store:
         names.append(store_driver(cluster))
-    return [*names, INGRESS] if cluster.ingress else names
+    return [*names, "commands/ingress"] if cluster.ingress else names
 
 
 def store_driver(cluster: Cluster) -> str:

@@ -5,6 +5,7 @@ import os
 import signal
 import socket
 import stat
+import subprocess
 import sys
 import time
 from dataclasses import replace
@@ -151,6 +152,19 @@ def test_a_supervisor_of_an_earlier_release_is_replaced(table):
     assert (table.supervisor_pid() != old, record.running) == (True, True)
     record.stop(10)
     wait_until(lambda: table.get("a").restarts == 1)
+
+
+def test_an_earlier_supervisor_stays_while_its_foreground_command_waits_for_it(table):
+    table.start("a", SLEEPER)
+    table.keep_running()
+    old, table._control.revision = table.supervisor_pid(), 1
+    program = f"import os; os.pidfd_open({old}); print(flush=True); input()"
+    command = [sys.executable, "-S", "-c", program, "--foreground"]
+    with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE) as foreground:
+        foreground.stdout.readline()
+        table.start("b", SLEEPER)
+        foreground.communicate(b"\n")
+    assert table.supervisor_pid() == old
 
 
 def test_a_process_that_hangs_is_killed_after_logging_its_stack(table, monkeypatch):

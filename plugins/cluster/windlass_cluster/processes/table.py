@@ -94,7 +94,7 @@ class ProcessTable(Records):
         control = self._connected()
         if control is None:
             return self._start_supervisor()
-        if control.revision < REVISION:
+        if control.revision < REVISION and not control.is_awaited_by_old_foreground():
             control.kill()
             self.disconnect()
             control = self._start_supervisor()

@@ -1,4 +1,4 @@
-"""The supervisor's module name up to commit 2965eb88. A cluster that was started then still runs it after a crash."""
+"""The supervisor's former module name. The shell that restarts a running cluster's supervisor may still have it."""
 
 import runpy
 

@@ -104,7 +104,7 @@ def test_an_owner_of_an_unwatched_kind_is_read_on_any_change_of_a_dependent(tmp_
 
 
 def test_a_dependent_that_is_not_in_the_graph_is_orphaned_too(tmp_path, monkeypatch):
-    take, held = Informer._take, []
+    take, held = Informer._handle_event, []
 
     def lag(informer, event):
         if informer.resource.plural == "secrets":
@@ -113,11 +113,11 @@ def test_a_dependent_that_is_not_in_the_graph_is_orphaned_too(tmp_path, monkeypa
             take(informer, event)
 
     async def catch_up(_client):
-        monkeypatch.setattr(Informer, "_take", take)
+        monkeypatch.setattr(Informer, "_handle_event", take)
         for late in held:
             take(*late)
 
-    monkeypatch.setattr(Informer, "_take", lag)
+    monkeypatch.setattr(Informer, "_handle_event", lag)
     with running(tmp_path, "garbagecollector") as cluster:
         (owner,) = cluster.apply("{apiVersion: v1, kind: ConfigMap, metadata: {name: owner}}")
         cluster.advance(10)

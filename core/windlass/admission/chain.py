@@ -17,15 +17,15 @@ class AdmissionChain:
 
     def __init__(self, plugins: Sequence[Plugin] = ()) -> None:
         self._plugins = tuple(plugins)
-        self._concerned = transient(lru_cache(KNOWN_RESOURCES)(self._find))
+        self._plugins_for = transient(lru_cache(KNOWN_RESOURCES)(self._find))
 
     def admitting(self, request: AdmissionRequest) -> Sequence[Plugin]:
         """Return the plugins that may change what is written."""
-        return self._concerned("admits", request.resource, request.group, request.subresource)
+        return self._plugins_for("admits", request.resource, request.group, request.subresource)
 
     def validating(self, request: AdmissionRequest) -> Sequence[Plugin]:
         """Return the plugins that may deny the write."""
-        return self._concerned("validates", request.resource, request.group, request.subresource)
+        return self._plugins_for("validates", request.resource, request.group, request.subresource)
 
     def connecting(self) -> Sequence[AdmissionPlugin]:
         """Return the built-in plugins that also validate CONNECT requests."""

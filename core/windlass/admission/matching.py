@@ -33,16 +33,16 @@ def matches_rule(rule: Part, request: AdmissionRequest, *, exact: bool) -> bool:
     """Return whether a rule names a write. Unless `exact`, any version of a resource that it names counts."""
     scope, names = rule.get("scope") or "*", rule.get("resourceNames")
     return (
-        _holds(rule.get("operations"), request.operation)
-        and _holds(rule.get("apiGroups"), request.group)
-        and (not exact or _holds(rule.get("apiVersions"), request.version))
+        _includes(rule.get("operations"), request.operation)
+        and _includes(rule.get("apiGroups"), request.group)
+        and (not exact or _includes(rule.get("apiVersions"), request.version))
         and any(_is_resource(one, request) for one in rule.get("resources") or ())
         and (scope == "*" or (scope == "Namespaced") == _is_namespaced(request))
         and (not names or request.name in names)
     )
 
 
-def _holds(listed: Iterable[str] | None, one: str) -> bool:
+def _includes(listed: Iterable[str] | None, one: str) -> bool:
     return any(item in ("*", one) for item in listed or ())
 
 
@@ -84,7 +84,7 @@ def _labels(obj: Part) -> Mapping[str, str]:
     return (obj.get("metadata") or {}).get("labels") or {}
 
 
-def described(request: AdmissionRequest) -> dict[str, Any]:
+def request_attributes(request: AdmissionRequest) -> dict[str, Any]:
     """Return what expressions and webhooks see of a write beside its objects."""
     kind = {"group": request.group, "version": request.version, "kind": request.kind}
     if (request.kind, request.subresource) == ("TokenRequest", "token"):
@@ -106,4 +106,4 @@ def variables(request: AdmissionRequest) -> dict[str, Any]:
     from windlass.admission.authorizer import authorizer_of  # noqa: PLC0415 - CEL is slow to import
 
     objects = {"object": request.obj, "oldObject": request.old, "namespaceObject": None}  # only policies get it
-    return {**objects, "request": described(request), "authorizer": authorizer_of(request)}
+    return {**objects, "request": request_attributes(request), "authorizer": authorizer_of(request)}

@@ -10,7 +10,7 @@ from windlass.clock import Clock
 from windlass.errors import ConfigError, UnusableStoreError
 from windlass.logs import get_logger
 from windlass.plugin.loading.manager import PluginManager
-from windlass.store.backup.transfer import check_whole
+from windlass.store.backup.transfer import check_restore_finished
 from windlass.store.config import SECTION
 from windlass.store.identity import Identity, claim
 from windlass.store.interface import Store
@@ -30,7 +30,7 @@ async def open_store(store: Store, options: ServerOptions) -> None:
     marker = StoreMarker(options.data_dir, options.store)
     marker.check_file()
     await store.start()
-    await check_whole(store)
+    await check_restore_finished(store)
     await marker.check_contents(store)
     await claim(store, await asyncio.to_thread(read_identity, options.data_dir / "pki"))
     marker.set()

@@ -28,12 +28,12 @@ def write_kubeconfig(path: Path, *, server: str, ca: Path, certificate: Path, ke
         "contexts": [{"name": "windlass", "context": {"cluster": "windlass", "user": user}}],
         "current-context": "windlass",
     }
-    if _holds(path, document):
+    if _contains(path, document):
         return
     write_private(path, yaml.safe_dump(document, sort_keys=False).encode())
 
 
-def _holds(path: Path, document: dict[str, Any]) -> bool:
+def _contains(path: Path, document: dict[str, Any]) -> bool:
     """Return whether a kubeconfig has the document's cluster and user."""
     try:
         found = yaml.safe_load(decode_text(path.read_bytes()))

@@ -72,7 +72,7 @@ class CertificateAuthority:
     def issue(self, name: str, request: CertificateRequest) -> tuple[Path, Path]:
         """Return the paths of NAME.crt and NAME.key. Issues them unless a matching pair exists."""
         certificate_path, key_path = self.directory / f"{name}.crt", self.directory / f"{name}.key"
-        if certificate_path.exists() and key_path.exists() and self._fits(certificate_path, request):
+        if certificate_path.exists() and key_path.exists() and self._is_reusable(certificate_path, request):
             return certificate_path, key_path
         certificate = self._sign(request, _private_key(key_path).public_key(), self._clock.now())
         write_private(certificate_path, certificate.public_bytes(serialization.Encoding.PEM))
@@ -237,7 +237,7 @@ class CertificateAuthority:
             builder = builder.add_extension(names, critical=False)
         return builder.sign(self._key, hashes.SHA256())
 
-    def _fits(self, path: Path, request: CertificateRequest) -> bool:
+    def _is_reusable(self, path: Path, request: CertificateRequest) -> bool:
         certificate = x509.load_pem_x509_certificate(path.read_bytes())
         if (
             read_validity(path).is_due(self._clock.now(), self._lifetime)

@@ -24,8 +24,8 @@ if TYPE_CHECKING:
     from windlass.store.cache.cached import CachedObject
     from windlass.store.cache.watchcache import KindCache, WatchCache
 
-OFTEN_READ = frozenset({"namespaces", "serviceaccounts", PRIORITYCLASSES.qualified})
-OFTEN_LISTED = frozenset({PRIORITYCLASSES.qualified, MUTATING, VALIDATING, BINDINGS})
+FREQUENTLY_READ = frozenset({"namespaces", "serviceaccounts", PRIORITYCLASSES.qualified})
+FREQUENTLY_LISTED = frozenset({PRIORITYCLASSES.qualified, MUTATING, VALIDATING, BINDINGS})
 """Small collections that admission lists for every write."""
 KNOWN_RESOURCES = 1024
 PARSE_COST = 20
@@ -46,7 +46,7 @@ def _bare(cached: "CachedObject") -> Mapping[str, Any]:
     return cached.bare
 
 
-class _ParsedWhenRead(Sequence[Mapping[str, Any]]):
+class _LazilyParsed(Sequence[Mapping[str, Any]]):
     """Cached objects that are parsed on access, because a search often stops at the first match."""
 
     def __init__(self, found: "Sequence[CachedObject]", parse: "Callable[[CachedObject], Mapping[str, Any]]") -> None:
@@ -57,7 +57,7 @@ class _ParsedWhenRead(Sequence[Mapping[str, Any]]):
 
     def __getitem__(self, index: Any) -> Any:
         if isinstance(index, slice):
-            return _ParsedWhenRead(self._found[index], self._parse)
+            return _LazilyParsed(self._found[index], self._parse)
         spend(PARSE_COST)
         return self._parse(self._found[index])
 
@@ -69,7 +69,7 @@ class CacheReader:
         self._cache = cache
         self._scheme = scheme
         self._cache_of = transient(lru_cache(KNOWN_RESOURCES)(self._find))
-        self._all_parsed = lru_cache(2 * len(OFTEN_LISTED))(_all_parsed)
+        self._all_parsed = lru_cache(2 * len(FREQUENTLY_LISTED))(_all_parsed)
 
     def _find(self, resource: str, _scheme_revision: int) -> "KindCache | None":
         kind = self._scheme.by_name.get(resource)
@@ -81,18 +81,18 @@ class CacheReader:
         cached = None if cache is None else cache.get(namespace, name)
         if cached is None:
             return None
-        return _parsed(cached) if resource in OFTEN_READ else cached.bare
+        return _parsed(cached) if resource in FREQUENTLY_READ else cached.bare
 
     def list(self, resource: str, namespace: str = "", field_selector: str = "") -> Sequence[Mapping[str, Any]]:
         """Return cached objects; '' means all namespaces."""
         cache = self._cache_of(resource, self._scheme.revision)
         if cache is None or not cache.changes:
             return ()
-        if resource in OFTEN_LISTED and not (namespace or field_selector):
+        if resource in FREQUENTLY_LISTED and not (namespace or field_selector):
             return self._all_parsed(cache, cache.changes)
         fields = parse_field_selector(field_selector) if field_selector else None
         found = on_loop(cache.select, namespace, None, fields) if len(cache) else ()
-        return _ParsedWhenRead(found, _parsed if resource in OFTEN_READ else _bare)
+        return _LazilyParsed(found, _parsed if resource in FREQUENTLY_READ else _bare)
 
     def changed(self, resource: str, since: int) -> tuple[int, Iterable[tuple[str, str]] | None]:
         """Return the number of changes so far, and the names of the objects changed after `since`. None means list again."""

@@ -19,7 +19,7 @@ from windlass.registry.backend import Backend
 from windlass.store.interface import Guard
 
 LEASES_PREFIX = "coordination.k8s.io/leases/"
-MAX_RENEWALS_MET = 5
+MAX_ATTEMPTS = 5
 COMMIT_SECONDS = Histogram(
     "windlass_store_commit_duration_seconds",
     "Time that the store takes for a write.",
@@ -90,16 +90,16 @@ class Commit(Protocol):
 
 async def fenced(backend: Backend, header: str, commit: Commit) -> int:
     """Run a commit under the fence of `header` ('' for none). Raises ConflictError when the leader has changed."""
-    began = time.perf_counter()
+    started = time.perf_counter()
     try:
         return await (_guarded(Fence(backend, header), commit) if header else commit(guard=None))
     finally:
-        COMMIT_SECONDS.observe(time.perf_counter() - began)
+        COMMIT_SECONDS.observe(time.perf_counter() - started)
 
 
 async def _guarded(fence: Fence, commit: Commit) -> int:
     failed = 0
-    for attempt in range(MAX_RENEWALS_MET):
+    for attempt in range(MAX_ATTEMPTS):
         guard = fence.cached_guard() if attempt < CACHED_ATTEMPTS else None
         if guard is None or guard.revision <= failed:
             guard = await fence.guard()

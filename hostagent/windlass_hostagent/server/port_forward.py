@@ -14,7 +14,7 @@ from windlass.serving.spdy.headers import HeaderBlockError
 from windlass.serving.spdy.session import (
     DataReceived,
     Event,
-    PeerLeaves,
+    GoAwayReceived,
     SpdySession,
     StreamOpened,
     StreamReset,
@@ -164,7 +164,7 @@ class SpdyForward:
                     await connection.put_end()
         elif isinstance(event, StreamReset):
             self._cancel(self._error_streams.get(event.stream_id, event.stream_id))
-        elif isinstance(event, PeerLeaves):
+        elif isinstance(event, GoAwayReceived):
             log.debug("port_forward_client_leaves")
 
     def _open_stream(self, event: StreamOpened, group: asyncio.TaskGroup) -> None:

@@ -4,7 +4,7 @@ import asyncio
 
 import pytest
 
-from windlass.admission.webhooks.caller import place_of
+from windlass.admission.webhooks.caller import webhook_url
 from windlass.admission.webhooks.review import WebhookError
 from windlass.apis.core.v1.serviceaccount import TOKEN_MOUNT_PATH
 
@@ -211,11 +211,11 @@ class Reader:
 
 def test_a_service_answers_by_its_endpoints_under_its_own_name():
     service = {"namespace": "default", "name": "hook", "path": "/x", "port": 443}
-    assert place_of({"service": service}, Reader()) == ("https://10.0.0.5:8443/x", "hook.default.svc")
+    assert webhook_url({"service": service}, Reader()) == ("https://10.0.0.5:8443/x", "hook.default.svc")
     with pytest.raises(WebhookError, match='service "other" not found'):
-        place_of({"service": {**service, "name": "other"}}, Reader())
+        webhook_url({"service": {**service, "name": "other"}}, Reader())
     with pytest.raises(WebhookError, match="has no port 1"):
-        place_of({"service": {**service, "port": 1}}, Reader())
+        webhook_url({"service": {**service, "port": 1}}, Reader())
 
 
 async def test_owners_that_a_webhook_names_are_not_stored(api, webhook, make):

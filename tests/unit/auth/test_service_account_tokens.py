@@ -14,7 +14,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from windlass.auth.authz.node_authorizer import NodeAuthorizer
-from windlass.auth.service_accounts.authenticator import MAX_REMEMBERED, ServiceAccountAuthenticator
+from windlass.auth.service_accounts.authenticator import MAX_CACHED, ServiceAccountAuthenticator
 from windlass.auth.service_accounts.keys import KEY_FILE, key_id_of, load_or_create
 from windlass.auth.service_accounts.tokens import ServiceAccountTokens
 from windlass.errors import ConfigError, UnauthorizedError, UnavailableError
@@ -214,9 +214,9 @@ def test_before_the_caches_are_filled_it_is_503_and_not_401(box):
 
 
 def test_what_is_remembered_is_bounded(box):
-    box.authenticator._verified.update({bytes([i % 256, i // 256]): {} for i in range(MAX_REMEMBERED)})
+    box.authenticator._verified.update({bytes([i % 256, i // 256]): {} for i in range(MAX_CACHED)})
     box.user(box.token())
-    assert len(box.authenticator._verified) == MAX_REMEMBERED
+    assert len(box.authenticator._verified) == MAX_CACHED
 
 
 def test_keys_are_made_once_private_and_read_again(tmp_path):

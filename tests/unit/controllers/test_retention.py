@@ -52,7 +52,7 @@ def test_events_expire_after_their_last_change_whatever_their_timestamps(tmp_pat
 
 
 def test_old_changes_leave_the_watch_history_except_for_the_newest(tmp_path, monkeypatch):
-    monkeypatch.setattr(kindcache, "AGELESS_CHANGES", 1)
+    monkeypatch.setattr(kindcache, "MIN_HISTORY_CHANGES", 1)
 
     def next_after(obj):
         async def watch(client):

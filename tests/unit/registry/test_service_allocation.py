@@ -24,7 +24,7 @@ from windlass.registry.backend import Backend, CacheReader
 from windlass.registry.generic.continuation import Snapshots
 from windlass.registry.options import Body, DeleteOptions, Patch, RequestContext, Target
 from windlass.registry.registry import Registry
-from windlass.registry.services.ranges import ServiceRanges, offered_addresses
+from windlass.registry.services.ranges import ServiceRanges, candidate_addresses
 from windlass.registry.services.reservations import ADDRESSES, NODE_PORTS, Owner, Reservations
 from windlass.store.cache.watchcache import WatchCache
 from windlass.store.memory import MemoryStore
@@ -390,7 +390,7 @@ def test_ranges():
     with pytest.raises(ValueError, match="at most one"):
         ServiceRanges.parse(["10.0.0.0/24", "10.1.0.0/24"])
     network = ServiceRanges.parse(["10.0.0.0/24"]).networks[0]
-    offered = list(offered_addresses(network, {"10.0.0.100"}))
+    offered = list(candidate_addresses(network, {"10.0.0.100"}))
     assert len(offered) == len(set(offered)) == 253
     assert all(int(one.rpartition(".")[2]) > 16 for one in offered[:200])
 

@@ -15,7 +15,7 @@ MAX_RESPONSE_BYTES = 3 << 20
 
 
 @lru_cache(maxsize=256)
-def _trust(bundle: str) -> ssl.SSLContext:
+def _tls_context(bundle: str) -> ssl.SSLContext:
     """Return what checks a server by these certificates (PEM in base64), by the system's without any. Raises WebhookError."""
     try:
         return ssl.create_default_context(cadata=base64.b64decode(bundle).decode() or None)
@@ -27,8 +27,8 @@ async def call_webhook(client: Part, body: bytes, seconds: float, reader: Object
     """Post a review and return the response body. Raises WebhookError on a timeout, an error status or an oversized body."""
     import aiohttp  # noqa: PLC0415 - a server without webhooks does without
 
-    url, hostname = place_of(client, reader)
-    tls = _trust(client.get("caBundle") or "")
+    url, hostname = webhook_url(client, reader)
+    tls = _tls_context(client.get("caBundle") or "")
     headers = {
         "Content-Type": "application/json",
         "Accept-Encoding": "identity",
@@ -56,7 +56,7 @@ async def call_webhook(client: Part, body: bytes, seconds: float, reader: Object
     return bytes(received)
 
 
-def place_of(client: Part, reader: ObjectReader) -> tuple[str, str | None]:
+def webhook_url(client: Part, reader: ObjectReader) -> tuple[str, str | None]:
     """Return the URL to post to, and the name that the server's certificate must have if it is not the URL's."""
     service = client.get("service")
     if service is None:

@@ -14,13 +14,13 @@ def _compiled(expression: str) -> Program:
     return compile_expression(expression, dict.fromkeys(VARIABLES, DYN))
 
 
-def first_failure(expressions: Sequence[str], seen: Mapping[str, Any]) -> str | bool | None:
+def first_failure(expressions: Sequence[str], variables: Mapping[str, Any]) -> str | bool | None:
     """Return False when some expression is false, else what went wrong with one, None when all are true."""
-    budget, trouble = Budget(), None
+    budget, failure = Budget(), None
     for expression in expressions:
         try:
-            if _compiled(expression).run(seen, budget) is not True:
+            if _compiled(expression).run(variables, budget) is not True:
                 return False
         except (EvaluationError, BudgetError) as error:
-            trouble = str(error)
-    return trouble
+            failure = str(error)
+    return failure

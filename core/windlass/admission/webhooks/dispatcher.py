@@ -8,7 +8,7 @@ import orjson
 
 from windlass.admission.matching import is_exempt, matches_rule, selects, variables
 from windlass.admission.webhooks.caller import call_webhook
-from windlass.admission.webhooks.review import Response, WebhookError, patched, question, read_response
+from windlass.admission.webhooks.review import Response, WebhookError, build_review, patched, read_response
 from windlass.aio.fairness import is_large, offload, offload_if_costly
 from windlass.apimachinery.meta import new_uid
 from windlass.apimachinery.status import from_status
@@ -32,19 +32,19 @@ class Webhooks:
         """
         if not request.reader.list(MUTATING):
             return False
-        curious: list[tuple[Part, bytes]] = []
+        reinvocable: list[tuple[Part, bytes]] = []
         changed = False
-        for webhook in _concerned(MUTATING, request):
-            if await _is_meant(webhook, request):
-                changed = await self._change(webhook, request) or changed
+        for webhook in _matching_webhooks(MUTATING, request):
+            if await _matches_conditions(webhook, request):
+                changed = await self._mutate(webhook, request) or changed
                 if webhook.get("reinvocationPolicy") == "IfNeeded":
-                    curious.append((webhook, _encoded(request)))
-        for webhook, left in curious:
-            if left != _encoded(request) and await _is_meant(webhook, request):
-                await self._change(webhook, request)
+                    reinvocable.append((webhook, _encoded(request)))
+        for webhook, after_call in reinvocable:
+            if after_call != _encoded(request) and await _matches_conditions(webhook, request):
+                await self._mutate(webhook, request)
         return changed
 
-    async def _change(self, webhook: Part, request: AdmissionRequest) -> bool:
+    async def _mutate(self, webhook: Part, request: AdmissionRequest) -> bool:
         response = await self._call(webhook, request)
         if response is None or not response.patch or request.obj is None:
             return False
@@ -60,10 +60,14 @@ class Webhooks:
         """Call the validating webhooks concurrently. Raises if one denies the write."""
         if not request.reader.list(VALIDATING):
             return
-        meant = [webhook for webhook in _concerned(VALIDATING, request) if await _is_meant(webhook, request)]
-        if meant:
+        matching = [
+            webhook
+            for webhook in _matching_webhooks(VALIDATING, request)
+            if await _matches_conditions(webhook, request)
+        ]
+        if matching:
             outcomes = await asyncio.gather(
-                *(self._call(webhook, request) for webhook in meant), return_exceptions=True
+                *(self._call(webhook, request) for webhook in matching), return_exceptions=True
             )
             for outcome in outcomes:
                 if isinstance(outcome, BaseException):
@@ -72,7 +76,7 @@ class Webhooks:
     async def _call(self, webhook: Part, request: AdmissionRequest) -> Response | None:
         """Call one webhook. Return None for a failure that its policy ignores. Raises if it denies the write."""
         uid = new_uid()
-        body = question(request, uid, webhook["admissionReviewVersions"])
+        body = build_review(request, uid, webhook["admissionReviewVersions"])
         try:
             response = read_response(
                 await call_webhook(webhook["clientConfig"], body, webhook["timeoutSeconds"], request.reader), uid
@@ -90,7 +94,7 @@ def _encoded(request: AdmissionRequest) -> bytes:
     return orjson.dumps(request.obj)
 
 
-def _concerned(resource: str, request: AdmissionRequest) -> Iterator[Part]:
+def _matching_webhooks(resource: str, request: AdmissionRequest) -> Iterator[Part]:
     """Yield the webhooks of all configurations, by name, whose rules and selectors mean the write."""
     if is_exempt(request):
         return
@@ -102,7 +106,7 @@ def _concerned(resource: str, request: AdmissionRequest) -> Iterator[Part]:
                 yield webhook
 
 
-async def _is_meant(webhook: Part, request: AdmissionRequest) -> bool:
+async def _matches_conditions(webhook: Part, request: AdmissionRequest) -> bool:
     """Evaluate the match conditions. A false one skips the webhook, and an error is handled by the failure policy."""
     conditions = webhook.get("matchConditions")
     if not conditions:

@@ -6,7 +6,7 @@ from typing import Any, NamedTuple
 
 import orjson
 
-from windlass.admission.matching import described
+from windlass.admission.matching import request_attributes
 from windlass.apimachinery.decoding.nulls import null_fields, with_nulls
 from windlass.apimachinery.patches.patch import apply_json_patch
 from windlass.apimachinery.types import Obj
@@ -30,7 +30,7 @@ class Response(NamedTuple):
     warnings: list[str]
 
 
-def question(request: AdmissionRequest, uid: str, versions: list[str]) -> bytes:
+def build_review(request: AdmissionRequest, uid: str, versions: list[str]) -> bytes:
     """Return the review that a webhook is sent, in the first version that both sides know."""
     version = next(one for one in versions if one in ("v1", "v1beta1"))
     options: Obj = {"apiVersion": "meta.k8s.io/v1", "kind": OPTIONS.get(request.operation, "CreateOptions")}
@@ -38,7 +38,7 @@ def question(request: AdmissionRequest, uid: str, versions: list[str]) -> bytes:
         options["dryRun"] = ["All"]
     review_request = {
         "uid": uid,
-        **described(request),
+        **request_attributes(request),
         "object": request.obj and with_nulls(request.obj),
         "oldObject": request.old and with_nulls(request.old),
         "options": None if request.operation == "CONNECT" else options,

@@ -109,7 +109,7 @@ class Batch:
         try:
             response = await self._subrequests.send(self._apply_request(path, result, is_new=before == {}))
         except ApiError as error:
-            if not (self._options.dry_run and await self._is_excused(result, error)):
+            if not (self._options.dry_run and await self._is_dry_run_artifact(result, error)):
                 raise
             result.action = "configured" if before else "created"
             return
@@ -133,7 +133,7 @@ class Batch:
         except ApiError as error:
             return {} if isinstance(error, NotFoundError) else None
 
-    async def _is_excused(self, result: Result, error: ApiError) -> bool:
+    async def _is_dry_run_artifact(self, result: Result, error: ApiError) -> bool:
         """Return whether an object failed only because this dry run did not store an earlier one."""
         manifest = result.manifest
         if dependency := dry_run.missing_dependency(error, result.namespace, self._results):

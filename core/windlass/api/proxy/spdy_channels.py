@@ -15,7 +15,7 @@ from windlass.apimachinery.channels import CLOSE, ERROR, OLD, RESIZE, STDERR, ST
 from windlass.logs import get_logger
 from windlass.serving.spdy.frames import FrameError, ResetCode
 from windlass.serving.spdy.headers import HeaderBlockError
-from windlass.serving.spdy.session import DataReceived, PeerLeaves, SpdySession, StreamOpened
+from windlass.serving.spdy.session import DataReceived, GoAwayReceived, SpdySession, StreamOpened
 from windlass.serving.spdy.upgrade import DRAIN
 from windlass.serving.websocket import INTERNAL_ERROR, NORMAL, Message, PeerGoneError, WebSocketPeer
 
@@ -114,7 +114,7 @@ class SpdyChannels:
             await self.close(INTERNAL_ERROR, str(error))
             return False
         for event in events:
-            if isinstance(event, PeerLeaves):
+            if isinstance(event, GoAwayReceived):
                 return False
             if isinstance(event, StreamOpened):
                 self._accept(event)

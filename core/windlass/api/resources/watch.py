@@ -36,7 +36,7 @@ from windlass.registry.registry import Registry
 from windlass.store.cache.watchcache import CachedObject, CacheEvent, SlowWatcherError, Watcher
 
 SEND_TIMEOUT_SECONDS = 30.0
-CROWD = 50
+BATCHING_MIN_WATCHES = 50
 PAUSE_PER_WATCH_SECONDS = 0.0001
 MAX_PAUSE_SECONDS = 0.1
 EAGER_WATCHES = 100
@@ -73,7 +73,9 @@ class WatchHandler:
     @property
     def pause_seconds(self) -> float:
         """How long a pump waits between two writes, so that events gather."""
-        return 0.0 if self.active < CROWD else min(self.active * PAUSE_PER_WATCH_SECONDS, MAX_PAUSE_SECONDS)
+        return (
+            0.0 if self.active < BATCHING_MIN_WATCHES else min(self.active * PAUSE_PER_WATCH_SECONDS, MAX_PAUSE_SECONDS)
+        )
 
     async def handle(self, request: ApiRequest, registry: Registry) -> Stream:
         """Check a watch request and return its stream. Raises 400, 404, 422, 504 before anything is sent."""

@@ -21,7 +21,7 @@ from windlass.api.http.response import Response, Stream
 from windlass.apimachinery.meta import get_condition, set_condition
 from windlass.apimachinery.types import Obj
 from windlass.apis.apiregistration.v1 import API_SERVICES, AVAILABLE, GROUP, is_valid_api_service
-from windlass.apiserver.controllers.bootstrap import keep_in_place
+from windlass.apiserver.controllers.bootstrap import ensure_object
 from windlass.clock import rfc3339
 from windlass.errors import ApiError, FieldError, NotFoundError, UnavailableError
 from windlass.logs import get_logger
@@ -88,7 +88,7 @@ class ApiServiceController:
         if data != present:
             metadata = {"name": name, "namespace": namespace}
             settings = {"apiVersion": "v1", "kind": "ConfigMap", "metadata": metadata, "data": data}
-            await keep_in_place(
+            await ensure_object(
                 self._backend.store, self._backend.clock, f"core/configmaps/{namespace}/{name}", settings
             )
 

@@ -13,11 +13,11 @@ from windlass.apis.snapshot import v1 as snapshot
 from windlass.apis.storage.v1.storage_class import IS_DEFAULT
 from windlass.auth.rbac.builders import store_key
 from windlass.auth.rbac.component_roles import component_policy
-from windlass.auth.rbac.defaults import default_policy, mended
+from windlass.auth.rbac.defaults import default_policy, repaired
 from windlass.clock import Clock, rfc3339
 from windlass.errors import KeyExistsError, RevisionMismatchError, StoreUnavailableError
 from windlass.logs import get_logger
-from windlass.store.backup.transfer import check_whole
+from windlass.store.backup.transfer import check_restore_finished
 from windlass.store.interface import SkipsUnreadable, Store
 
 SYSTEM_NAMESPACES = ("default", "kube-system", "kube-public", "kube-node-lease")
@@ -38,23 +38,23 @@ async def create_system_objects(store: Store, clock: Clock) -> None:
 
     Raises StoreUnavailableError, including while a restore is unfinished.
     """
-    await check_whole(store)
+    await check_restore_finished(store)
     # A class that an administrator has removed stays away: only a store without namespaces is new.
     if await store.get(FIRST_NAMESPACE) is None:
         await every(*(_create(store, clock, key, obj) for key, obj in _storage_classes()))
         initial = [*_system_objects(), *default_policy()]
         await every(*(_unless_unreadable(_create, store, clock, key, obj) for key, obj in initial))
         return
-    kept = [_unless_unreadable(keep_in_place, store, clock, key, obj) for key, obj in _system_objects()]
-    await every(*kept, *(_unless_unreadable(_keep_policy, store, clock, key, obj) for key, obj in default_policy()))
+    kept = [_unless_unreadable(ensure_object, store, clock, key, obj) for key, obj in _system_objects()]
+    await every(*kept, *(_unless_unreadable(_ensure_policy, store, clock, key, obj) for key, obj in default_policy()))
 
 
 async def create_component_roles(store: Store, clock: Clock) -> None:
     """Create or repair the roles, bindings and ConfigMap of Kubernetes' components. Raises StoreUnavailableError."""
-    await every(*(_unless_unreadable(_keep_policy, store, clock, store_key(obj), obj) for obj in component_policy()))
+    await every(*(_unless_unreadable(_ensure_policy, store, clock, store_key(obj), obj) for obj in component_policy()))
     metadata = {"name": TOKEN_TRACKING, "namespace": "kube-system"}
     tracking = {"apiVersion": "v1", "kind": "ConfigMap", "metadata": metadata, "data": {"since": "9999-01-01"}}
-    await _unless_unreadable(keep_in_place, store, clock, f"core/configmaps/kube-system/{TOKEN_TRACKING}", tracking)
+    await _unless_unreadable(ensure_object, store, clock, f"core/configmaps/kube-system/{TOKEN_TRACKING}", tracking)
 
 
 async def _unless_unreadable(
@@ -74,13 +74,13 @@ async def _unless_unreadable(
             raise
 
 
-async def keep_in_place(
+async def ensure_object(
     store: Store, clock: Clock, key: str, wanted: dict[str, Any], fields: tuple[str, ...] = OWNED_FIELDS
 ) -> str:
     """Create an object, or correct the fields that the API server owns. Return its uid."""
     stored = await store.get(key)
     if stored is None:
-        return await _create(store, clock, key, wanted) or await keep_in_place(store, clock, key, wanted, fields)
+        return await _create(store, clock, key, wanted) or await ensure_object(store, clock, key, wanted, fields)
     present: dict[str, Any] = orjson.loads(stored.value)
     owned = {part: wanted[part] for part in fields if part in wanted}
     if any(present.get(part) != value for part, value in owned.items()):
@@ -103,14 +103,14 @@ async def _create(store: Store, clock: Clock, key: str, wanted: dict[str, Any]) 
     return uid
 
 
-async def _keep_policy(store: Store, clock: Clock, key: str, default: dict[str, Any]) -> None:
+async def _ensure_policy(store: Store, clock: Clock, key: str, default: dict[str, Any]) -> None:
     """Create a default role or binding, or restore its missing rules and subjects."""
     stored = await store.get(key)
     if stored is None:
         await _create(store, clock, key, default)
         return
     current = envelope.parse(stored.value)
-    new = mended(current.obj, default)
+    new = repaired(current.obj, default)
     if new is None:
         return
     try:

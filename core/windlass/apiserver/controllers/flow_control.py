@@ -34,7 +34,8 @@ class FlowControlObjects:
             watchers = [kind_cache.watch(cache.revision) for kind_cache in (self._levels, self._schemas)]
             try:
                 await every(
-                    self._keep(LEVEL_KIND, LEVELS, dict), self._keep(SCHEMA_KIND, SCHEMAS, self._with_condition)
+                    self._reconcile(LEVEL_KIND, LEVELS, dict),
+                    self._reconcile(SCHEMA_KIND, SCHEMAS, self._with_condition),
                 )
                 with suppress(CompactedError):  # the cache lists the store again
                     await first(*(watcher.next_batch() for watcher in watchers))
@@ -42,7 +43,9 @@ class FlowControlObjects:
                 for watcher in watchers:
                     watcher.close()
 
-    async def _keep(self, kind: KindDefinition, defaults: Iterable[Obj], with_status: Callable[[Obj], Obj]) -> None:
+    async def _reconcile(
+        self, kind: KindDefinition, defaults: Iterable[Obj], with_status: Callable[[Obj], Obj]
+    ) -> None:
         missing = {obj["metadata"]["name"]: obj for obj in defaults}
         writes = []
         for cached in self._backend.cache.kind_cache(kind).select():

@@ -9,7 +9,7 @@ from collections import defaultdict
 from collections.abc import Sequence
 from typing import Any
 
-from windlass.apiserver.controllers.bootstrap import keep_in_place
+from windlass.apiserver.controllers.bootstrap import ensure_object
 from windlass.apiserver.controllers.server_leases import ServerLeases
 from windlass.errors import RevisionMismatchError, StoreUnavailableError, UnknownOutcomeError
 from windlass.logs import get_logger
@@ -94,7 +94,7 @@ class KubernetesService:
                     log.debug("changed_by_another_server", slice=cached.name)
 
     async def _ensure(self, key: str, wanted: dict[str, Any]) -> str:
-        return await keep_in_place(self._backend.store, self._backend.clock, key, wanted)
+        return await ensure_object(self._backend.store, self._backend.clock, key, wanted)
 
     def _service(self) -> dict[str, Any]:
         return {

@@ -5,7 +5,7 @@ from functools import partial
 
 from windlass.apis.windlass.names import report_name
 from windlass.apis.windlass.v1 import KINDS
-from windlass.apiserver.controllers.bootstrap import keep_in_place
+from windlass.apiserver.controllers.bootstrap import ensure_object
 from windlass.errors import RevisionMismatchError, StoreUnavailableError, UnknownOutcomeError
 from windlass.plugin.loading.manager import PluginManager
 from windlass.plugin.reports.publishing import CONTROL_PLANE, RENEW_SECONDS, build_report, publish_renewed
@@ -26,7 +26,7 @@ class PluginReports:
     async def publish(self) -> None:
         """Publish until cancelled. The report goes straight to the store, so that no broken plugin can hide it."""
         store, clock = self._backend.store, self._backend.clock
-        write = partial(keep_in_place, store, clock, self._key, fields=("spec",))
+        write = partial(ensure_object, store, clock, self._key, fields=("spec",))
         await publish_renewed(self._build, write, self._withdraw, clock)
 
     async def _withdraw(self) -> None:

@@ -14,8 +14,8 @@ from windlass.clock import parse_rfc3339
 from windlass.errors import StoreUnavailableError, UnknownOutcomeError
 from windlass.logs import get_logger
 from windlass.registry.backend import Backend
-from windlass.registry.services.allocation import holdings
-from windlass.registry.services.reservations import ADDRESSES, NODE_PORTS, Held, Owner, Reservations
+from windlass.registry.services.allocation import reservation_keys
+from windlass.registry.services.reservations import ADDRESSES, NODE_PORTS, Owner, Reservation, Reservations
 
 MIN_AGE_SECONDS = 300.0
 INTERVAL_SECONDS = 600.0
@@ -27,7 +27,7 @@ class ServiceRepair:
 
     def __init__(self, backend: Backend) -> None:
         self._backend = backend
-        self._sorts = {sort: Reservations(backend, sort) for sort in (ADDRESSES, NODE_PORTS)}
+        self._reservations = {resource: Reservations(backend, resource) for resource in (ADDRESSES, NODE_PORTS)}
 
     async def run(self) -> None:
         """Repair until cancelled."""
@@ -41,28 +41,28 @@ class ServiceRepair:
 
     async def once(self) -> tuple[int, int]:
         """Run one pass. Return how many reservations were released and how many were created."""
-        held = [one for sort in self._sorts.values() for one in await sort.all()]
+        held = [one for resource in self._reservations.values() for one in await resource.all()]
         freed = 0
         async for one in each(held, 30):
-            if self._is_old(one) and not await self._is_held(one):
-                freed += await self._sorts[one.resource].drop(one)
+            if self._is_old(one) and not await self._is_in_use(one):
+                freed += await self._reservations[one.resource].drop(one)
         made = await self._reserve_missing({(one.resource, one.value): one.owner for one in held})
         if freed or made:
             log.info("reservations_repaired", freed=freed, added=made)
         return freed, made
 
-    def _is_old(self, held: Held) -> bool:
-        age = self._backend.clock.now() - parse_rfc3339(held.made)
+    def _is_old(self, held: Reservation) -> bool:
+        age = self._backend.clock.now() - parse_rfc3339(held.created)
         return age.total_seconds() >= MIN_AGE_SECONDS
 
-    async def _is_held(self, held: Held) -> bool:
+    async def _is_in_use(self, held: Reservation) -> bool:
         """Return whether the owner uses the reservation, according to the cache or else the store."""
         owner = held.owner
         cached = self._backend.reader.get("services", owner.namespace, owner.name)
-        if cached is not None and _holds(cached, held):
+        if cached is not None and _uses(cached, held):
             return True
         stored = await self._backend.store.get(f"core/services/{owner.namespace}/{owner.name}")
-        return stored is not None and _holds(orjson.loads(stored.value), held)
+        return stored is not None and _uses(orjson.loads(stored.value), held)
 
     async def _reserve_missing(self, known: Mapping[tuple[str, str], Owner]) -> int:
         """Add the reservations that existing Services lack."""
@@ -70,15 +70,15 @@ class ServiceRepair:
         async for service in each(self._backend.reader.list("services"), 30):
             meta = service["metadata"]
             owner = Owner(meta["namespace"], meta["name"], meta["uid"])
-            for sort, value in holdings(service):
-                holder = known.get((sort, value))
+            for resource, value in reservation_keys(service):
+                holder = known.get((resource, value))
                 if holder is None:
-                    made += await self._sorts[sort].take(value, owner) is not None
+                    made += await self._reservations[resource].take(value, owner) is not None
                 elif holder.uid != owner.uid:
-                    log.warning("allocated_twice", what=sort, value=value, first=f"{holder.namespace}/{holder.name}",
+                    log.warning("allocated_twice", what=resource, value=value, first=f"{holder.namespace}/{holder.name}",
                                 second=f"{owner.namespace}/{owner.name}")  # fmt: skip
         return made
 
 
-def _holds(service: Mapping[str, Any], held: Held) -> bool:
-    return service["metadata"]["uid"] == held.owner.uid and (held.resource, held.value) in holdings(service)
+def _uses(service: Mapping[str, Any], held: Reservation) -> bool:
+    return service["metadata"]["uid"] == held.owner.uid and (held.resource, held.value) in reservation_keys(service)

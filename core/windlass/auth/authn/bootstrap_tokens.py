@@ -122,12 +122,14 @@ class BootstrapAuthorizer:
         """Authorize a request with a bootstrap token. Has no opinion on other requests."""
         if GROUP not in attributes.user.groups:
             return Decision(None)
-        asked = (attributes.group, attributes.resource) == JOINS and attributes.verb == "create"
+        is_join = (attributes.group, attributes.resource) == JOINS and attributes.verb == "create"
         identifier = attributes.user.name.removeprefix(USER_PREFIX)
         wanted = (attributes.verb, attributes.group, attributes.resource, attributes.subresource, attributes.namespace)
         is_own = attributes.name in (KEYS_PREFIX + identifier, NETWORK_PREFIX + identifier)
         return (
-            Decision(True) if asked or (is_own and wanted == ("get", "", "secrets", "", NAMESPACE)) else Decision(None)
+            Decision(True)
+            if is_join or (is_own and wanted == ("get", "", "secrets", "", NAMESPACE))
+            else Decision(None)
         )
 
     def rules(self, user: UserInfo, namespace: str, reader: ObjectReader) -> Rules:  # noqa: ARG002 - Protocol

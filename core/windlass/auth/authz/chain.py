@@ -15,14 +15,14 @@ from windlass.plugin.interfaces.authn import (
 
 
 class AuthorizerChain:
-    """Denies a request on which no authorizer has an opinion. `is_informed` returns whether the caches are synced."""
+    """Denies a request on which no authorizer has an opinion. `is_synced` returns whether the caches are synced."""
 
     def __init__(
-        self, authorizers: Sequence[Authorizer], reader: ObjectReader, is_informed: Callable[[], bool] = lambda: True
+        self, authorizers: Sequence[Authorizer], reader: ObjectReader, is_synced: Callable[[], bool] = lambda: True
     ) -> None:
         self._authorizers = tuple(authorizers)
         self._reader = reader
-        self._is_informed = is_informed
+        self._is_synced = is_synced
 
     def decide(self, attributes: Attributes) -> Decision:
         """Return the first opinion. If there is none, `allowed` is None and the reasons are combined.
@@ -40,7 +40,7 @@ class AuthorizerChain:
                 reasons.append(decision.reason)
             if allowed is False:
                 break
-        if not self._is_informed():
+        if not self._is_synced():
             raise UnavailableError("the API server is still loading its store and cannot authorize requests yet")
         return Decision(allowed, "; ".join(reasons))
 

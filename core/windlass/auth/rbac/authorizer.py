@@ -18,12 +18,12 @@ class RbacAuthorizer:
         """Allow a request that one of the user's roles allows. The reason names the binding, or a missing role."""
         self._follow(reader)
         name, missing = _name(attributes), ""
-        for role, yes in self._bindings.of(attributes.user, _namespace(attributes), reader):
+        for role, decision in self._bindings.of(attributes.user, _namespace(attributes), reader):
             rules = self._rules(role, reader)
             if rules is None:
                 missing = missing or f"RBAC: {_not_found(role)}"
             elif rules.allows(attributes, name):
-                return yes
+                return decision
         return Decision(None, missing)
 
     def rules(self, user: UserInfo, namespace: str, reader: ObjectReader) -> Rules:

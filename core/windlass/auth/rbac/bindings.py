@@ -18,7 +18,7 @@ class Grant(NamedTuple):
     """One subject's grant from one binding: the role, and the decision whose reason names the binding."""
 
     role: Name
-    yes: Decision
+    decision: Decision
 
 
 def changes_since(seen: dict[str, int], reader: ObjectReader) -> Iterator[tuple[str, Iterable[Name] | None]]:
@@ -85,14 +85,15 @@ class _Namespace:
         reference, keys = binding["roleRef"], self._subjects.setdefault(name, set())
         role = (self._name if reference["kind"] == "Role" else "", reference["name"])
         for subject in binding.get("subjects") or ():
-            kind, who = subject["kind"], subject["name"]
-            described = f'{kind} "{who}"'
+            kind, subject_name = subject["kind"], subject["name"]
+            described = f'{kind} "{subject_name}"'
             if kind == ACCOUNT:
-                home = subject.get("namespace") or self._name
-                kind, who, described = "User", f"{ACCOUNT_PREFIX}{home}:{who}", f'{kind} "{who}/{home}"'
-            keys.add((kind, who))
+                account_namespace = subject.get("namespace") or self._name
+                described = f'{kind} "{subject_name}/{account_namespace}"'
+                kind, subject_name = "User", f"{ACCOUNT_PREFIX}{account_namespace}:{subject_name}"
+            keys.add((kind, subject_name))
             grant = Grant(role, Decision(True, f"RBAC: allowed by {self._shown(name, reference)} to {described}"))
-            self._grants.setdefault((kind, who), {})[name] = grant
+            self._grants.setdefault((kind, subject_name), {})[name] = grant
 
     def _shown(self, name: str, role: Mapping[str, str]) -> str:
         binding = f'RoleBinding "{name}/{self._name}"' if self._name else f'ClusterRoleBinding "{name}"'

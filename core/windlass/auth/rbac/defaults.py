@@ -112,7 +112,7 @@ PARTS: Mapping[str, tuple[Sequence[Obj], Sequence[str]]] = {
     "system:aggregated-metrics-reader": ((rule(READ, "metrics.k8s.io", "nodes pods"),), ("view", "edit", "admin")),
 }
 """The roles that are aggregated into others: their rules, and the roles that aggregate them."""
-WHOLES = {"view": ("edit",), "edit": ("admin",), "admin": ()}
+AGGREGATED_ROLES = {"view": ("edit",), "edit": ("admin",), "admin": ()}
 """The aggregated roles, and the roles that aggregate them in turn."""
 SUBJECTS = {
     "cluster-admin": ("system:masters",),
@@ -130,12 +130,12 @@ def default_policy() -> Iterator[tuple[str, Obj]]:
     """Yield each object under its key in the store."""
     roles = [_role(name, rules) for name, rules in ROLES.items()]
     roles += [_role(name, rules, part_of) for name, (rules, part_of) in PARTS.items()]
-    for name, part_of in WHOLES.items():
+    for name, part_of in AGGREGATED_ROLES.items():
         selector = {"matchLabels": {f"{AGGREGATE}{name}": "true"}}
-        whole = _role(name, (), part_of) | {"aggregationRule": {"clusterRoleSelectors": [selector]}}
-        roles.append(whole | {"rules": aggregated_rules(whole, roles)})
-    card = rule(READ, "", "configmaps", "extension-apiserver-authentication")
-    roles.append(role("extension-apiserver-authentication-reader", [card], SYSTEM))
+        aggregate = _role(name, (), part_of) | {"aggregationRule": {"clusterRoleSelectors": [selector]}}
+        roles.append(aggregate | {"rules": aggregated_rules(aggregate, roles)})
+    read_settings = rule(READ, "", "configmaps", "extension-apiserver-authentication")
+    roles.append(role("extension-apiserver-authentication-reader", [read_settings], SYSTEM))
     bindings = [binding(name, [subject("Group", group) for group in groups]) for name, groups in SUBJECTS.items()]
     leases = rule(f"create delete patch {READ}", "coordination.k8s.io", "leases")
     roles.append(role(INGRESS_USER, [leases], "kube-public"))
@@ -146,11 +146,11 @@ def default_policy() -> Iterator[tuple[str, Obj]]:
 
 def _role(name: str, rules: Sequence[Obj], part_of: Sequence[str] = ()) -> Obj:
     built = role(name, rules)
-    built["metadata"]["labels"] |= {f"{AGGREGATE}{whole}": "true" for whole in part_of}
+    built["metadata"]["labels"] |= {f"{AGGREGATE}{aggregate}": "true" for aggregate in part_of}
     return built
 
 
-def mended(found: Obj, default: Obj) -> Obj | None:
+def repaired(found: Obj, default: Obj) -> Obj | None:
     """Return an object with the missing parts of its default restored, or None if it needs no change."""
     metadata = found["metadata"]
     if (metadata.get("annotations") or {}).get(AUTOUPDATE) == "false":

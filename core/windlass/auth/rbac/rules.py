@@ -43,14 +43,14 @@ class RuleSet:
                 self._resources.setdefault(resource, []).append(allowed)
             self._paths += [(path, verbs) for path in rule.get("nonResourceURLs") or ()]
 
-    def allows(self, asked: Attributes, name: str) -> bool:
+    def allows(self, request: Attributes, name: str) -> bool:
         """Return whether the rules allow a request. `name` is its object, or '' for a collection."""
-        if asked.resource:
-            resource = f"{asked.resource}/{asked.subresource}" if asked.subresource else asked.resource
-            found = self.verbs(asked.group, resource, name)
+        if request.resource:
+            resource = f"{request.resource}/{request.subresource}" if request.subresource else request.resource
+            found = self.verbs(request.group, resource, name)
         else:
-            found = self.path_verbs(asked.path)
-        return any(asked.verb in verbs or ALL in verbs for verbs in found)
+            found = self.path_verbs(request.path)
+        return any(request.verb in verbs or ALL in verbs for verbs in found)
 
     def verbs(self, group: str, resource: str, name: str | None) -> Iterator[frozenset[str]]:
         """Yield the verbs that are allowed on a named object of a resource such as `pods/log`. None means all objects."""
@@ -80,16 +80,16 @@ def missing(held: RuleSet, wanted: Iterable[Rule]) -> Iterator[Rule]:
         for group in groups:
             for resource in resources:
                 for name in names:
-                    verbs = _beyond(rule["verbs"], held.verbs(group, resource, name))
+                    verbs = _missing_verbs(rule["verbs"], held.verbs(group, resource, name))
                     if verbs:
                         named = {} if name is None else {"resourceNames": [name]}
                         yield {"apiGroups": [group], "resources": [resource], **named, "verbs": verbs}
         for path in paths:
-            for verb in _beyond(rule["verbs"], held.path_verbs(path)):
+            for verb in _missing_verbs(rule["verbs"], held.path_verbs(path)):
                 yield {"nonResourceURLs": [path], "verbs": [verb]}
 
 
-def _beyond(wanted: Sequence[str], held: Iterable[frozenset[str]]) -> list[str]:
+def _missing_verbs(wanted: Sequence[str], held: Iterable[frozenset[str]]) -> list[str]:
     """Return the verbs that none of the others has."""
     left = dict.fromkeys(wanted)
     for verbs in held:

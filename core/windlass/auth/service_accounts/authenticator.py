@@ -25,7 +25,7 @@ AUTHENTICATED = "system:authenticated"
 EXTRA = "authentication.kubernetes.io"
 BOUND = {"pod": "pods", "secret": "secrets", "node": "nodes"}
 INVALID_SINCE = "kubernetes.io/legacy-token-invalid-since"
-MAX_REMEMBERED = 4096
+MAX_CACHED = 4096
 
 
 class ServiceAccountAuthenticator:
@@ -52,8 +52,8 @@ class ServiceAccountAuthenticator:
         if claims["iss"] == LEGACY_ISSUER:
             return self._user(self._from_secret(claims, credentials.bearer_token), (self._tokens.issuer,))
         wanted = credentials.audiences or (self._tokens.issuer,)
-        good_for = tuple(audience for audience in _audiences(claims) if audience in wanted)
-        return self._user(claims, good_for)
+        valid_audiences = tuple(audience for audience in _audiences(claims) if audience in wanted)
+        return self._user(claims, valid_audiences)
 
     def _claims(self, token: str, audiences: Sequence[str]) -> Claims:
         digest = hashlib.sha256("\0".join((token, *audiences)).encode("utf-8", "surrogateescape")).digest()
@@ -63,7 +63,7 @@ class ServiceAccountAuthenticator:
             self._tokens.check_times(known)
             return known
         claims = self._verified[digest] = self._tokens.verify(token, audiences)
-        if len(self._verified) > MAX_REMEMBERED:
+        if len(self._verified) > MAX_CACHED:
             self._verified.popitem(last=False)
         return claims
 
@@ -82,7 +82,7 @@ class ServiceAccountAuthenticator:
             raise UnauthorizedError(f"the token's Secret has the label {INVALID_SINCE}: remove it to use the token")
         return {"sub": claims["sub"], CLAIMS: {"namespace": namespace, "serviceaccount": {"name": name, "uid": uid}}}
 
-    def _user(self, claims: Claims, good_for: Sequence[str]) -> UserInfo:
+    def _user(self, claims: Claims, valid_audiences: Sequence[str]) -> UserInfo:
         private = claims.get(CLAIMS)
         account = private.get("serviceaccount") if isinstance(private, dict) else None
         if not isinstance(private, dict) or not isinstance(account, dict):
@@ -97,7 +97,9 @@ class ServiceAccountAuthenticator:
             if isinstance(bound, dict) and not (key == "node" and "pod" in private):
                 self._check_live(resource, "" if key == "node" else namespace, bound)
         groups = (ALL_ACCOUNTS, f"{ALL_ACCOUNTS}:{namespace}", AUTHENTICATED)
-        return UserInfo(str(claims["sub"]), groups, str(account.get("uid") or ""), _extra(claims, private), good_for)
+        return UserInfo(
+            str(claims["sub"]), groups, str(account.get("uid") or ""), _extra(claims, private), valid_audiences
+        )
 
     def _find(self, resource: str, namespace: str, name: str) -> Mapping[str, Any]:
         obj = self._reader.get(resource, namespace, name)

@@ -18,26 +18,26 @@ from windlass.errors import InternalServerError
 from windlass.plugin.interfaces.authn import ObjectReader
 
 TIMEOUT_SECONDS = 30.0
-KEPT = 4096
-CHANGEABLE = ("labels", "annotations")
+MAX_CACHED = 4096
+MUTABLE_METADATA = ("labels", "annotations")
 """The metadata that a webhook may change."""
 
 
 class WebhookConversion:
     """Converts between one version and the stored one. Raises InternalServerError when the webhook does not do its part."""
 
-    def __init__(self, spec: Obj, shown: str, stored: str, reader: ObjectReader) -> None:
+    def __init__(self, spec: Obj, served: str, stored: str, reader: ObjectReader) -> None:
         webhook = spec["conversion"]["webhook"]
         self._client = webhook["clientConfig"]
         self._review = next((one for one in webhook["conversionReviewVersions"] if one in ("v1", "v1beta1")), "v1")
-        self._shown, self._stored = f"{spec['group']}/{shown}", f"{spec['group']}/{stored}"
+        self._served, self._stored = f"{spec['group']}/{served}", f"{spec['group']}/{stored}"
         self._kind = spec["names"]["kind"]
         self._reader = reader
-        self._known: dict[bytes, Obj] = {}
+        self._cache: dict[bytes, Obj] = {}
 
     def from_storage(self, obj: Obj) -> Obj:
         """Return a stored object as this version shows it."""
-        return self._converted(obj, self._shown)
+        return self._converted(obj, self._served)
 
     def to_storage(self, obj: Obj) -> Obj:
         """Return an object of this version as it is stored."""
@@ -45,24 +45,24 @@ class WebhookConversion:
 
     async def prepare(self, objects: Iterable[Obj], *, for_storage: bool = False) -> None:
         """Have objects converted. What is prepared stays until something else is awaited."""
-        wanted = self._stored if for_storage else self._shown
+        wanted = self._stored if for_storage else self._served
         review_request = {_key(obj, wanted): obj for obj in objects if obj["apiVersion"] != wanted}
-        missing = {key: obj for key, obj in review_request.items() if key not in self._known}
-        found = {key: self._known[key] for key in review_request if key in self._known}
+        missing = {key: obj for key, obj in review_request.items() if key not in self._cache}
+        found = {key: self._cache[key] for key in review_request if key in self._cache}
         if missing:
             found |= zip(missing, await self._convert(list(missing.values()), wanted), strict=True)
-        if len(self._known) > KEPT:
-            self._known.clear()
-        self._known |= found
+        if len(self._cache) > MAX_CACHED:
+            self._cache.clear()
+        self._cache |= found
 
     def _converted(self, obj: Obj, wanted: str) -> Obj:
         if obj["apiVersion"] == wanted:
             return obj
-        known = self._known.get(_key(obj, wanted))
+        known = self._cache.get(_key(obj, wanted))
         if known is None:
             raise InternalServerError(f"{self._kind} was not converted to {wanted}")
-        metadata = {key: value for key, value in obj["metadata"].items() if key not in CHANGEABLE}
-        changed = {key: known["metadata"][key] for key in CHANGEABLE if known["metadata"].get(key)}
+        metadata = {key: value for key, value in obj["metadata"].items() if key not in MUTABLE_METADATA}
+        changed = {key: known["metadata"][key] for key in MUTABLE_METADATA if known["metadata"].get(key)}
         return {**known, "metadata": {**metadata, **changed}}
 
     async def _convert(self, objects: Sequence[Obj], wanted: str) -> Sequence[Obj]:
@@ -70,7 +70,7 @@ class WebhookConversion:
         request = {"uid": uid, "desiredAPIVersion": wanted, "objects": objects}
         review = {"kind": "ConversionReview", "apiVersion": f"apiextensions.k8s.io/{self._review}", "request": request}
         try:
-            return _read(
+            return _parse_response(
                 await call_webhook(self._client, orjson.dumps(review), TIMEOUT_SECONDS, self._reader),
                 uid,
                 len(objects),
@@ -84,11 +84,11 @@ class WebhookConversion:
 def _key(obj: Obj, wanted: str) -> bytes:
     """Return the cache key of a conversion: the object without the metadata that webhooks cannot change."""
     metadata = obj["metadata"]
-    content = {**obj, "metadata": [metadata.get(key) for key in CHANGEABLE]}
+    content = {**obj, "metadata": [metadata.get(key) for key in MUTABLE_METADATA]}
     return orjson.dumps([wanted, content], option=orjson.OPT_SORT_KEYS)
 
 
-def _read(body: bytes, uid: str, count: int, wanted: str) -> Sequence[Obj]:
+def _parse_response(body: bytes, uid: str, count: int, wanted: str) -> Sequence[Obj]:
     """Parse a webhook's response. Raises WebhookError."""
     try:
         response: Mapping[str, Any] = orjson.loads(body)["response"]

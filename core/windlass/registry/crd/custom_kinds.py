@@ -28,7 +28,7 @@ BARRIER_SECONDS = 2.0
 log = get_logger(__name__)
 
 
-class _Known(NamedTuple):
+class _CompiledDefinition(NamedTuple):
     """A definition as it was looked at: what of it matters, encoded, and the kinds that it gave."""
 
     cached: CachedObject
@@ -50,7 +50,7 @@ class CustomKinds:
         self._definitions = cache.kind_cache(declared) if declared is not None else None
         self._seen = -1
         self._syncing = asyncio.Lock()
-        self._known: dict[str, _Known] = {}
+        self._known: dict[str, _CompiledDefinition] = {}
 
     async def find(self, group: str, version: str, plural: str) -> KindDefinition | None:
         """Return a custom kind. One that this server has not heard of may have been declared by another just now.
@@ -91,7 +91,7 @@ class CustomKinds:
             for name in self._known.keys() - present.keys():
                 kinds = self._known.pop(name).kinds
                 self._replace(kinds, [])
-                self._end(kinds)
+                self._close_watchers(kinds)
                 for kind in kinds:
                     self._on_deleted(kind)
                 await self._redefine(kinds)
@@ -104,26 +104,32 @@ class CustomKinds:
             self._seen = changes
 
     async def _sync_definition(self, cached: CachedObject) -> None:
-        known = self._known.get(cached.name, _Known(cached, b"", []))
+        known = self._known.get(cached.name, _CompiledDefinition(cached, b"", []))
         large = is_large(cached.encoded) or is_large(known.cached.encoded)
         signature, kinds, ends_watches = await offload(self._compile, cached, known, when=large)
         if signature != known.signature:
             kinds = self._replace(known.kinds, kinds)
             if ends_watches:
-                self._end(known.kinds)  # of every version, as in Kubernetes: each shows objects by the old definition
+                self._close_watchers(
+                    known.kinds
+                )  # of every version, as in Kubernetes: each shows objects by the old definition
             await self._redefine([*known.kinds, *kinds])
             if kinds and known.kinds and kinds[0].stored_defaults != known.kinds[0].stored_defaults:
                 self._cache.kind_cache(kinds[0]).forget_history(self._cache.revision)  # no event tells of it: list anew
-        self._known[cached.name] = _Known(cached, signature, kinds)
+        self._known[cached.name] = _CompiledDefinition(cached, signature, kinds)
 
-    def _compile(self, cached: CachedObject, known: _Known) -> tuple[bytes, list[KindDefinition], bool]:
+    def _compile(self, cached: CachedObject, known: _CompiledDefinition) -> tuple[bytes, list[KindDefinition], bool]:
         """Return a definition's signature, its kinds, and whether the watches of the known kinds must end."""
         definition = cached.bare
-        signature = _what_matters(definition)
+        signature = _signature(definition)
         if signature == known.signature:
             return signature, known.kinds, False
         kinds = [self._converting(kind, definition) for kind in _kinds_of(definition)]
-        return signature, kinds, bool(known.kinds) and _as_served(definition) != _as_served(known.cached.bare)
+        return (
+            signature,
+            kinds,
+            bool(known.kinds) and _watch_signature(definition) != _watch_signature(known.cached.bare),
+        )
 
     def _converting(self, kind: KindDefinition, definition: Obj) -> KindDefinition:
         """Return a kind as it is when the definition's webhook converts."""
@@ -131,28 +137,30 @@ class CustomKinds:
         if kind.from_storage is None or (spec.get("conversion") or {}).get("strategy") != "Webhook":
             return kind
         stored = next(version["name"] for version in spec["versions"] if version["storage"])
-        made = WebhookConversion(spec, kind.version, stored, self._reader)
-        return replace(kind, conversion=made, from_storage=made.from_storage, to_storage=made.to_storage)
+        conversion = WebhookConversion(spec, kind.version, stored, self._reader)
+        return replace(
+            kind, conversion=conversion, from_storage=conversion.from_storage, to_storage=conversion.to_storage
+        )
 
     def _replace(self, old: list[KindDefinition], new: list[KindDefinition]) -> list[KindDefinition]:
         """Put kinds in the place of others; return those that found one."""
         for kind in old:
             self._scheme.remove(kind)
-        placed = []
+        added = []
         for kind in new:
             try:
                 self._scheme.add(kind)
             except PluginError as error:
                 log.warning("custom_kind_not_served", reason=str(error))
                 continue
-            placed.append(kind)
-        return placed
+            added.append(kind)
+        return added
 
     async def _redefine(self, kinds: list[KindDefinition]) -> None:
         for prefix in {kind.storage_prefix for kind in kinds}:
             await self._cache.redefine(prefix)
 
-    def _end(self, kinds: list[KindDefinition]) -> None:
+    def _close_watchers(self, kinds: list[KindDefinition]) -> None:
         for kind in kinds[:1]:
             self._cache.kind_cache(kind).close_watchers()
 
@@ -166,12 +174,12 @@ def _kinds_of(definition: Obj) -> list[KindDefinition]:
         return []
 
 
-def _as_served(definition: Obj) -> tuple[object, ...]:
+def _watch_signature(definition: Obj) -> tuple[object, ...]:
     """Return what no watch outlasts. Deletion is not among it: watchers are to see the objects go."""
     return definition["spec"], (definition.get("status") or {}).get("acceptedNames"), is_established(definition)
 
 
-def _what_matters(definition: Obj) -> bytes:
+def _signature(definition: Obj) -> bytes:
     """Return what the served kinds depend on, encoded."""
     status = definition.get("status") or {}
     is_terminating = bool(definition["metadata"].get("deletionTimestamp"))

@@ -61,7 +61,7 @@ SnapshotKey = tuple[str, str, str, str, int]
 
 
 @dataclass(slots=True)
-class _Kept:
+class _Snapshot:
     """A whole list at one revision. `readers` have received its first page and not yet its last."""
 
     items: "Sequence[CachedObject]"
@@ -74,26 +74,28 @@ class Snapshots:
 
     def __init__(self, clock: Clock) -> None:
         self._clock = clock
-        self._kept: OrderedDict[SnapshotKey, _Kept] = OrderedDict()
+        self._snapshots: OrderedDict[SnapshotKey, _Snapshot] = OrderedDict()
 
     def keep(self, key: SnapshotKey, items: "Sequence[CachedObject]") -> None:
         """Keep a list for its later pages."""
-        readers = self._kept.pop(key).readers if key in self._kept else 0
-        self._kept[key] = _Kept(items, self._clock.monotonic() + SNAPSHOT_SECONDS, readers + 1)
+        readers = self._snapshots.pop(key).readers if key in self._snapshots else 0
+        self._snapshots[key] = _Snapshot(items, self._clock.monotonic() + SNAPSHOT_SECONDS, readers + 1)
         self._evict()
 
     def find(self, key: SnapshotKey) -> "Sequence[CachedObject] | None":
         """Return a list, or None if it is no longer kept."""
         self._evict()
-        return self._kept[key].items if key in self._kept else None
+        return self._snapshots[key].items if key in self._snapshots else None
 
     def finish(self, key: SnapshotKey) -> None:
         """Note that a client has received the last page of a kept list."""
-        self._kept[key].readers = max(0, self._kept[key].readers - 1)
-        for finished in [key for key, kept in self._kept.items() if not kept.readers][:-MAX_FINISHED]:
-            del self._kept[finished]
+        self._snapshots[key].readers = max(0, self._snapshots[key].readers - 1)
+        for finished in [key for key, kept in self._snapshots.items() if not kept.readers][:-MAX_FINISHED]:
+            del self._snapshots[finished]
 
     def _evict(self) -> None:
         now = self._clock.monotonic()
-        while self._kept and (len(self._kept) > MAX_SNAPSHOTS or next(iter(self._kept.values())).expires <= now):
-            self._kept.popitem(last=False)
+        while self._snapshots and (
+            len(self._snapshots) > MAX_SNAPSHOTS or next(iter(self._snapshots.values())).expires <= now
+        ):
+            self._snapshots.popitem(last=False)

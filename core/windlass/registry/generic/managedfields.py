@@ -90,8 +90,8 @@ def _same_fields(before: list[Entry], after: list[Entry]) -> bool:
     if len(before) != len(after) or any(old is not new for old, new in zip(before[:-1], after[:-1], strict=True)):
         return False
     old, new = before[-1], after[-1]
-    timeless = {**old, "time": ""} == {**new, "time": ""}
-    return timeless and new["fieldsV1"] is old["fieldsV1"] and len(old.get("time", "")) == len(new["time"])
+    same_except_time = {**old, "time": ""} == {**new, "time": ""}
+    return same_except_time and new["fieldsV1"] is old["fieldsV1"] and len(old.get("time", "")) == len(new["time"])
 
 
 def _created(shape: FieldsShape, new: Obj, writer: Writer, base: list[Entry], now: str) -> bytes:

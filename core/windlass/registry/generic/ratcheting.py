@@ -63,7 +63,7 @@ def new_schema_errors(
     return _without(_checked(kind, errors), obj, inherited) or _without(_decoded(kind, obj)[1], obj, inherited)
 
 
-def as_written_today(kind: KindDefinition, stored: Obj, trusted: Any = None) -> Obj:
+def with_current_defaults(kind: KindDefinition, stored: Obj, trusted: Any = None) -> Obj:
     """Return a copy of a stored object with the current defaults, which an unchanged update of it would get."""
     if kind.third_party:
         obj = decode_update(kind.schema, stored, stored).obj

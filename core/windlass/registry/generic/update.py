@@ -35,7 +35,7 @@ from windlass.registry.generic.objectmeta import (
     validate_deletion_fields,
     validate_metadata_update,
 )
-from windlass.registry.generic.ratcheting import as_written_today, new_errors, new_schema_errors
+from windlass.registry.generic.ratcheting import new_errors, new_schema_errors, with_current_defaults
 from windlass.registry.generic.status import status_only
 from windlass.registry.options import Body, RequestContext, Target, Written
 from windlass.registry.quota.charging import charged
@@ -140,7 +140,7 @@ def _in_normal_form(target: Target, current: Current, proposed: Obj) -> Current:
     keeps_spec = proposed.get("spec") == spec
     if (keeps_spec and target.subresource == "status") or not struct_of(target.kind.schema):
         return current
-    normal = as_written_today(target.kind, current.obj, spec if keeps_spec else None)
+    normal = with_current_defaults(target.kind, current.obj, spec if keeps_spec else None)
     return replace(current, stored=current.stored.with_obj(normal))
 
 
@@ -228,7 +228,9 @@ def _strategy_errors(backend: Backend, target: Target, new: Obj, old: Obj) -> li
         found = new_errors(backend, target.kind, new, old, strategy.unsettled(found, new, old))
     changes = _forbidden_changes(target, new, old)
     if changes and not target.kind.custom:  # a default that the stored object lacks is no change
-        changes = _forbidden_changes(target, as_written_today(target.kind, new), as_written_today(target.kind, old))
+        changes = _forbidden_changes(
+            target, with_current_defaults(target.kind, new), with_current_defaults(target.kind, old)
+        )
     return [*found, *changes]
 
 

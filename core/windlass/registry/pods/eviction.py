@@ -36,7 +36,7 @@ from windlass.rules.disruption_budgets import DISRUPTION_ALLOWED, SYNC_FAILED, c
 
 EVICTION_VERSIONS = ("policy/v1", "policy/v1beta1", "")
 MAX_DISRUPTED_PODS = 2000
-SETTLE_SECONDS = 10
+RETRY_AFTER_SECONDS = 10
 IGNORED_PHASES = frozenset({"Pending", "Succeeded", "Failed"})
 VIOLATES = "Cannot evict pod as it would violate the pod's disruption budget."
 TOO_MANY_BUDGETS = "This pod has more than one PodDisruptionBudget, which the eviction subresource does not support."
@@ -55,16 +55,16 @@ async def _evict(backend: Backend, context: RequestContext, target: Target, opti
     current = await load(backend, target, fresh=True)
     if current is None:
         raise not_found(target.kind, target.name)
-    budget = await _budget_of(backend, current.obj) if is_guarded(current.obj) else None
+    budget = await _budget_of(backend, current.obj) if is_subject_to_budget(current.obj) else None
     if budget is None:
         return await _delete(backend, context, target, options)
     if can_evict_unready(budget, current.obj):
-        return await _delete_as_seen(backend, context, target, options, (current.obj, budget))
-    await _take_from(backend, context, budget, target.name)
+        return await _delete_if_unchanged(backend, context, target, options, (current.obj, budget))
+    await _decrement_budget(backend, context, budget, target.name)
     return await _delete(backend, context, target, options)
 
 
-def is_guarded(pod: Mapping[str, Any]) -> bool:
+def is_subject_to_budget(pod: Mapping[str, Any]) -> bool:
     """Return whether a budget may object: a pod that has not begun, has ended or is going is no loss."""
     phase = (pod.get("status") or {}).get("phase") or "Pending"
     return phase not in IGNORED_PHASES and not pod["metadata"].get("deletionTimestamp")
@@ -91,7 +91,7 @@ def can_evict_unready(budget: Mapping[str, Any], pod: Mapping[str, Any]) -> bool
     return 0 < desired <= int(status.get("currentHealthy") or 0)
 
 
-async def _delete_as_seen(
+async def _delete_if_unchanged(
     backend: Backend, context: RequestContext, target: Target, options: DeleteOptions,
     seen: tuple[Mapping[str, Any], Mapping[str, Any]],
 ) -> Written:  # fmt: skip
@@ -103,7 +103,7 @@ async def _delete_as_seen(
     except ConflictError:
         if options.resource_version:
             raise
-        raise _still_processed(budget["metadata"]["name"]) from None
+        raise _still_processing_error(budget["metadata"]["name"]) from None
 
 
 async def _delete(backend: Backend, context: RequestContext, target: Target, options: DeleteOptions) -> Written:
@@ -118,7 +118,9 @@ async def _delete(backend: Backend, context: RequestContext, target: Target, opt
     return await delete(backend, context, target, options, mark=mark)
 
 
-async def _take_from(backend: Backend, context: RequestContext, budget: Mapping[str, Any], pod_name: str) -> None:
+async def _decrement_budget(
+    backend: Backend, context: RequestContext, budget: Mapping[str, Any], pod_name: str
+) -> None:
     """Take one disruption off the budget; a dry run only looks."""
     kind = backend.scheme.by_resource(*PODDISRUPTIONBUDGETS[:3])
     assert kind is not None
@@ -126,23 +128,23 @@ async def _take_from(backend: Backend, context: RequestContext, budget: Mapping[
     where = Target(kind, metadata["namespace"], metadata["name"], "status")
     now = rfc3339(backend.clock.now())
     try:
-        await modify(backend, context, where, lambda old: (taken(kind, old, pod_name, now), []))
+        await modify(backend, context, where, lambda old: (decremented(kind, old, pod_name, now), []))
     except NotFoundError:
         return  # a budget that has gone forbids nothing
 
 
-def taken(kind: KindDefinition, budget: Obj, pod_name: str, now: str) -> Obj:
+def decremented(kind: KindDefinition, budget: Obj, pod_name: str, now: str) -> Obj:
     """Return the budget with one disruption less, used by a pod. Raises 429 or 403 when it has none to give."""
     metadata, status = budget["metadata"], dict(budget.get("status") or {})
     if int(status.get("observedGeneration") or 0) < int(metadata.get("generation") or 0):
-        raise _still_processed(metadata["name"])
+        raise _still_processing_error(metadata["name"])
     disrupted = dict(status.get("disruptedPods") or {})
     if len(disrupted) > MAX_DISRUPTED_PODS:
         why = "DisruptedPods map too big - too many evictions not confirmed by PDB controller"
         raise forbidden(kind, metadata["name"], why)
     allowed = int(status.get("disruptionsAllowed") or 0)
     if allowed <= 0:
-        raise _exhausted(metadata["name"], status)
+        raise _exhausted_error(metadata["name"], status)
     status["disruptionsAllowed"] = allowed - 1
     status["disruptedPods"] = {**disrupted, pod_name: now}
     if allowed == 1:
@@ -150,21 +152,23 @@ def taken(kind: KindDefinition, budget: Obj, pod_name: str, now: str) -> Obj:
     return {**budget, "status": status}
 
 
-def _exhausted(name: str, status: Mapping[str, Any]) -> ApiError:
+def _exhausted_error(name: str, status: Mapping[str, Any]) -> ApiError:
     condition = find_condition(status.get("conditions"), DISRUPTION_ALLOWED) or {}
     if condition.get("status") == "False" and condition.get("reason") == SYNC_FAILED:
         why = f"does not allow evicting pods currently because it failed sync: {condition.get('message')}"
     else:
         desired, healthy = status.get("desiredHealthy") or 0, status.get("currentHealthy") or 0
         why = f"needs {desired} healthy pods and has {healthy} currently"
-    return _too_many(f"The disruption budget {name} {why}", 0)
+    return _too_many_requests(f"The disruption budget {name} {why}", 0)
 
 
-def _still_processed(name: str) -> ApiError:
-    return _too_many(f"The disruption budget {name} is still being processed by the server.", SETTLE_SECONDS)
+def _still_processing_error(name: str) -> ApiError:
+    return _too_many_requests(
+        f"The disruption budget {name} is still being processed by the server.", RETRY_AFTER_SECONDS
+    )
 
 
-def _too_many(why: str, retry_after_seconds: int) -> ApiError:
+def _too_many_requests(why: str, retry_after_seconds: int) -> ApiError:
     cause = FieldError("", why, "DisruptionBudget")
     details = ErrorDetails(causes=(cause,), retry_after_seconds=retry_after_seconds)
     return TooManyRequestsError(VIOLATES, details=details)

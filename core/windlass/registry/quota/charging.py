@@ -38,12 +38,12 @@ def charged(
 
     A commit with an unknown outcome keeps its charge: the quota controller knows when it sees the object, or never does.
     """
-    sort = (target.kind.group, target.kind.plural)
-    names = _quotas(backend, target) if old is None or sort in GROWING else []
+    group_resource = (target.kind.group, target.kind.plural)
+    names = _quotas(backend, target) if old is None or group_resource in GROWING else []
     if not names:
         return nullcontext()
     charges = _Charges(
-        backend, context, target, ChargeRequest(sort, new, old, backend.clock.now(), secrets.token_hex(3))
+        backend, context, target, ChargeRequest(group_resource, new, old, backend.clock.now(), secrets.token_hex(3))
     )
     return _charged(charges, names)
 
@@ -116,10 +116,10 @@ class _Charges:
 
     async def _change(self, name: str, change: Any) -> None:
         """Update a quota, retrying on conflicts. A write is only rejected on data read from the store."""
-        place = Target(self._kind, self._target.namespace, name)
+        quota_target = Target(self._kind, self._target.namespace, name)
         fresh = False
         for _ in range(MAX_ATTEMPTS):
-            current = await self._load(place, fresh=fresh)
+            current = await self._load(quota_target, fresh=fresh)
             if current is None:
                 return
             try:
@@ -140,17 +140,17 @@ class _Charges:
             if not self._context.dry_run:
                 revision = int(Written(written).obj["metadata"]["resourceVersion"])
                 stored = current.stored.with_obj(with_revision(new, revision))
-                self._backend.quotas.written[place.namespace, place.name] = (stored, revision)
+                self._backend.quotas.written[quota_target.namespace, quota_target.name] = (stored, revision)
             return
         raise conflict(self._kind, name)
 
-    async def _load(self, place: Target, *, fresh: bool) -> Current | None:
+    async def _load(self, quota_target: Target, *, fresh: bool) -> Current | None:
         """Return the quota as this server wrote it last, unless the cache has a newer one."""
-        current = await load(self._backend, place, fresh=fresh)
-        known = self._backend.quotas.written.get((place.namespace, place.name))
+        current = await load(self._backend, quota_target, fresh=fresh)
+        known = self._backend.quotas.written.get((quota_target.namespace, quota_target.name))
         if known is None or fresh:
             return current
         if current is None or current.revision >= known[1]:
-            del self._backend.quotas.written[place.namespace, place.name]
+            del self._backend.quotas.written[quota_target.namespace, quota_target.name]
             return current
         return Current(*known, fresh=False)

@@ -30,7 +30,7 @@ async def check_escalation(backend: Backend, user: UserInfo, target: Target, *, 
     """Raise 403 if a write grants permissions that its user lacks, and 404 for a binding to a missing role."""
     if backend.access is None or target.kind.group not in (rbac.GROUP, certificates.GROUP):
         return
-    if old is not None and _substance(new) == _substance(old):
+    if old is not None and _without_gc_metadata(new) == _without_gc_metadata(old):
         return
     writer = _Writer(backend.access, user, target)
     if target.kind.group == certificates.GROUP:
@@ -46,7 +46,7 @@ async def check_escalation(backend: Backend, user: UserInfo, target: Target, *, 
         )
 
 
-def _substance(obj: Obj) -> Obj:
+def _without_gc_metadata(obj: Obj) -> Obj:
     return {**obj, "metadata": {key: value for key, value in obj["metadata"].items() if key not in GC_METADATA}}
 
 
@@ -92,13 +92,13 @@ class _Writer:
         if aggregates and any(missing(held, EVERYTHING)):
             raise self._forbidden("must have cluster-admin privileges to use the aggregationRule")
         try:
-            beyond = sorted({compact(rule) for rule in missing(held, rules)})
+            not_held = sorted({compact(rule) for rule in missing(held, rules)})
         except TooManyCombinationsError:
             raise self._forbidden(
                 f"its rules name more than {MAX_COMBINATIONS} combinations of groups, resources and names; split it into several roles"
             ) from None
-        if beyond:
-            who, listed = f'user "{self._user.name}" (groups={quoted(self._user.groups)})', "\n".join(beyond)
+        if not_held:
+            who, listed = f'user "{self._user.name}" (groups={quoted(self._user.groups)})', "\n".join(not_held)
             raise self._forbidden(f"{who} is attempting to grant RBAC permissions not currently held:\n{listed}")
 
     def check_signer(self, new: Obj, old: Obj) -> None:

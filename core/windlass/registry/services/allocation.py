@@ -19,22 +19,22 @@ from windlass.registry.services.ranges import (
 from windlass.registry.services.ranges import (
     Network,
     ServiceRanges,
+    candidate_addresses,
+    candidate_node_ports,
     family_of,
     is_usable,
-    offered_addresses,
-    offered_node_ports,
 )
-from windlass.registry.services.reservations import ADDRESSES, NODE_PORTS, Held, Owner, Reservations
+from windlass.registry.services.reservations import ADDRESSES, NODE_PORTS, Owner, Reservation, Reservations
 
 HEADLESS = "None"
 BALANCER = "LoadBalancer"
-PORTED_TYPES = ("NodePort", BALANCER)
+NODE_PORT_TYPES = ("NodePort", BALANCER)
 ADDRESS_FIELDS = ("clusterIPs", "ipFamilies", "ipFamilyPolicy")
 ADDRESS_TAKEN = "provided IP is already allocated"
 PORT_TAKEN = "provided port is already allocated"
 log = get_logger(__name__)
 
-Holding = tuple[str, str]
+ReservationKey = tuple[str, str]
 """A sort of reservation (`clusterips`, `nodeports`) and the value."""
 
 
@@ -43,7 +43,7 @@ def is_service(kind: KindDefinition) -> bool:
     return kind.kind == "Service" and not kind.group
 
 
-def holdings(service: Mapping[str, Any] | None) -> set[Holding]:
+def reservation_keys(service: Mapping[str, Any] | None) -> set[ReservationKey]:
     """Return the addresses and ports that a Service uses. Pure."""
     spec = (service or {}).get("spec") or {}
     if spec.get("type") == "ExternalName":
@@ -66,7 +66,9 @@ def allocated(
     """
     if not is_service(kind) or not backend.service_cidrs:
         return nullcontext()
-    return _allocated(_Allocation(backend, kind, new or old or {}, holdings(old), dry_run=context.dry_run), new, old)
+    return _allocated(
+        _Allocation(backend, kind, new or old or {}, reservation_keys(old), dry_run=context.dry_run), new, old
+    )
 
 
 @asynccontextmanager
@@ -74,14 +76,14 @@ async def _allocated(allocation: "_Allocation", new: Obj | None, old: Obj | None
     try:
         if new is not None:
             await allocation.fill(new, old)
-        leaving = await allocation.leaving(holdings(new))
+        unused = await allocation.unused(reservation_keys(new))
         yield
     except UnknownOutcomeError:
         raise
     except Exception:
         await allocation.free(allocation.fresh.values())
         raise
-    await allocation.free(leaving)
+    await allocation.free(unused)
 
 
 class _Allocation:
@@ -93,16 +95,16 @@ class _Allocation:
     """
 
     def __init__(
-        self, backend: Backend, kind: KindDefinition, service: Obj, kept: set[Holding], *, dry_run: bool
+        self, backend: Backend, kind: KindDefinition, service: Obj, kept: set[ReservationKey], *, dry_run: bool
     ) -> None:
         meta = service["metadata"]
         self._kind = kind
         self._owner = Owner(meta.get("namespace", ""), meta.get("name", ""), meta["uid"])
-        self._stores = {sort: Reservations(backend, sort) for sort in (ADDRESSES, NODE_PORTS)}
+        self._stores = {resource: Reservations(backend, resource) for resource in (ADDRESSES, NODE_PORTS)}
         self._ranges = ServiceRanges.parse(backend.service_cidrs)
         self._kept = kept
         self._dry_run = dry_run
-        self.fresh: dict[Holding, Held] = {}
+        self.fresh: dict[ReservationKey, Reservation] = {}
 
     async def fill(self, service: Obj, old: Obj | None) -> None:
         """Set clusterIP(s), node ports and the health check's port where the type has them."""
@@ -110,13 +112,13 @@ class _Allocation:
         if spec.get("type") == "ExternalName":
             return
         before = (old or {}).get("spec") or {}
-        is_settled = all(spec.get(name) and spec[name] == before.get(name) for name in ADDRESS_FIELDS)
-        is_settled = is_settled and bool(spec.get("selector")) == bool(before.get("selector"))
-        if spec.get("clusterIP") != HEADLESS and not is_settled:
+        is_unchanged = all(spec.get(name) and spec[name] == before.get(name) for name in ADDRESS_FIELDS)
+        is_unchanged = is_unchanged and bool(spec.get("selector")) == bool(before.get("selector"))
+        if spec.get("clusterIP") != HEADLESS and not is_unchanged:
             await self._fill_addresses(spec)
-        elif spec.get("selector") and not is_settled:
+        elif spec.get("selector") and not is_unchanged:
             spec["ipFamilies"] = self._families(spec, [])
-        if spec.get("type") in PORTED_TYPES:
+        if spec.get("type") in NODE_PORT_TYPES:
             await self._fill_ports(spec)
 
     async def _fill_addresses(self, spec: Obj) -> None:
@@ -126,7 +128,7 @@ class _Allocation:
         families = self._families(spec, requested)
         networks = filter(None, map(self._ranges.of_family, families[len(requested) :]))
         requested += [
-            await self._take_any(ADDRESSES, offered_addresses(one, self._taken(ADDRESSES))) for one in networks
+            await self._take_any(ADDRESSES, candidate_addresses(one, self._taken(ADDRESSES))) for one in networks
         ]
         spec["clusterIP"], spec["clusterIPs"], spec["ipFamilies"] = requested[0], requested, families
 
@@ -170,7 +172,7 @@ class _Allocation:
         if spec.get("allocateLoadBalancerNodePorts", True) is not False or spec.get("type") != BALANCER:
             for one in ports:
                 if not one.get("nodePort"):
-                    one["nodePort"] = _sibling(ports, one) or await self._take_any_port()
+                    one["nodePort"] = _shared_node_port(ports, one) or await self._take_any_port()
         if spec.get("type") != BALANCER or spec.get("externalTrafficPolicy") != "Local":
             return
         if spec.get("healthCheckNodePort"):
@@ -189,55 +191,59 @@ class _Allocation:
             raise self._invalid(invalid_field(path, number, PORT_TAKEN))
 
     async def _take_any_port(self) -> int:
-        return int(await self._take_any(NODE_PORTS, offered_node_ports(self._taken(NODE_PORTS))))
+        return int(await self._take_any(NODE_PORTS, candidate_node_ports(self._taken(NODE_PORTS))))
 
-    def _taken(self, sort: str) -> Collection[str]:
-        return self._stores[sort].taken()
+    def _taken(self, resource: str) -> Collection[str]:
+        return self._stores[resource].taken()
 
-    async def _reserve_requested(self, sort: str, value: str) -> bool:
+    async def _reserve_requested(self, resource: str, value: str) -> bool:
         """Reserve a specific value. Return False if another Service has it."""
-        while (sort, value) not in self.fresh and not await self._take(sort, value):
-            held = await self._stores[sort].find(value)
-            if held is not None and held.owner.uid != self._owner.uid:
+        while (resource, value) not in self.fresh and not await self._take(resource, value):
+            reservation = await self._stores[resource].find(value)
+            if reservation is not None and reservation.owner.uid != self._owner.uid:
                 return False
-            if held is not None and (self._dry_run or await self._stores[sort].renew(held)):
+            if reservation is not None and (self._dry_run or await self._stores[resource].renew(reservation)):
                 return True
         return True
 
-    async def _take(self, sort: str, value: str) -> bool:
+    async def _take(self, resource: str, value: str) -> bool:
         """Reserve a free value; a dry run only looks."""
         if self._dry_run:
-            return await self._stores[sort].find(value) is None
-        held = await self._stores[sort].take(value, self._owner)
-        if held is not None:
-            self.fresh[sort, value] = held
-        return held is not None
+            return await self._stores[resource].find(value) is None
+        reservation = await self._stores[resource].take(value, self._owner)
+        if reservation is not None:
+            self.fresh[resource, value] = reservation
+        return reservation is not None
 
-    async def _take_any(self, sort: str, offered: Iterable[str]) -> str:
+    async def _take_any(self, resource: str, offered: Iterable[str]) -> str:
         for value in offered:
-            if await self._take(sort, value):
+            if await self._take(resource, value):
                 return value
-        what = "a serviceIP" if sort == ADDRESSES else "a nodePort"
+        what = "a serviceIP" if resource == ADDRESSES else "a nodePort"
         raise InternalServerError(f"Internal error occurred: failed to allocate {what}: range is full")
 
-    async def leaving(self, staying: Collection[Holding]) -> list[Held]:
+    async def unused(self, in_use: Collection[ReservationKey]) -> list[Reservation]:
         """Return the reservations that the Service will need no more, as they are before the commit."""
-        gone = () if self._dry_run else sorted(self._kept.difference(staying))
-        found = [await self._stores[sort].find(value) for sort, value in gone]
-        return [held for held in found if held is not None and held.owner.uid == self._owner.uid]
+        gone = () if self._dry_run else sorted(self._kept.difference(in_use))
+        found = [await self._stores[resource].find(value) for resource, value in gone]
+        return [
+            reservation for reservation in found if reservation is not None and reservation.owner.uid == self._owner.uid
+        ]
 
-    async def free(self, what: Iterable[Held]) -> None:
+    async def free(self, what: Iterable[Reservation]) -> None:
         """Release the reservations that no other write has renewed. The repair controller releases those that fail now."""
-        for held in what:
+        for reservation in what:
             try:
-                await self._stores[held.resource].drop(held)
+                await self._stores[reservation.resource].drop(reservation)
             except (StoreUnavailableError, UnknownOutcomeError) as error:
-                log.warning("reservation_not_freed", what=held.resource, value=held.value, error=str(error))
+                log.warning(
+                    "reservation_not_freed", what=reservation.resource, value=reservation.value, error=str(error)
+                )
 
     def _invalid(self, cause: FieldError) -> Exception:
         return invalid(self._kind, self._owner.name, [cause])
 
 
-def _sibling(ports: list[Obj], one: Obj) -> int | None:
+def _shared_node_port(ports: list[Obj], one: Obj) -> int | None:
     """Return the node port of the same port number under another protocol: both have one, as in Kubernetes."""
     return next((other["nodePort"] for other in ports if other["port"] == one["port"] and other.get("nodePort")), None)

@@ -12,7 +12,7 @@ from typing import TypeAlias
 
 Network: TypeAlias = ipaddress.IPv4Network | ipaddress.IPv6Network
 NODE_PORTS = range(30_000, 32_768)
-ATTEMPTS = 16
+RANDOM_ATTEMPTS = 16
 
 
 @dataclass(frozen=True, slots=True)
@@ -56,31 +56,31 @@ def is_usable(network: Network, address: str) -> bool:
     return int(ipaddress.ip_address(address)) in usable(network)
 
 
-def offered_addresses(network: Network, taken: Collection[str]) -> Iterator[str]:
+def candidate_addresses(network: Network, taken: Collection[str]) -> Iterator[str]:
     """Yield free addresses to try, at random: behind the front first, then the front; each at most once."""
     numbers = usable(network)
-    front = min(max(16, len(numbers) // 16), 256) if len(numbers) > 16 else 0
-    make = type(network.network_address)
-    for part in (numbers[front:], numbers[:front]):
-        yield from (text for number in _shuffled(part) if (text := str(make(number))) not in taken)
+    static_band = min(max(16, len(numbers) // 16), 256) if len(numbers) > 16 else 0
+    address_type = type(network.network_address)
+    for part in (numbers[static_band:], numbers[:static_band]):
+        yield from (text for number in _shuffled(part) if (text := str(address_type(number))) not in taken)
 
 
-def offered_node_ports(taken: Collection[str]) -> Iterator[str]:
-    """Yield free node ports to try, as `offered_addresses` does."""
+def candidate_node_ports(taken: Collection[str]) -> Iterator[str]:
+    """Yield free node ports to try, as `candidate_addresses` does."""
     for part in (NODE_PORTS[86:], NODE_PORTS[:86]):
         yield from (str(number) for number in _shuffled(part) if str(number) not in taken)
 
 
 def _shuffled(numbers: range) -> Iterator[int]:
     """Yield every number once, beginning with some dice so that large ranges need not be shuffled."""
-    dice = random.SystemRandom()
+    generator = random.SystemRandom()
     tried: set[int] = set()
-    for _ in range(min(ATTEMPTS, len(numbers))):
-        number = dice.choice(numbers)
+    for _ in range(min(RANDOM_ATTEMPTS, len(numbers))):
+        number = generator.choice(numbers)
         if number not in tried:
             tried.add(number)
             yield number
-    start = dice.randrange(len(numbers)) if numbers else 0
+    start = generator.randrange(len(numbers)) if numbers else 0
     for offset in range(len(numbers)):
         number = numbers[(start + offset) % len(numbers)]
         if number not in tried:

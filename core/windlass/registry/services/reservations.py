@@ -30,13 +30,13 @@ class Owner:
 
 
 @dataclass(frozen=True, slots=True)
-class Held:
+class Reservation:
     """A reservation as stored."""
 
     resource: str
     value: str
     owner: Owner
-    made: str
+    created: str
     revision: int
 
 
@@ -45,18 +45,18 @@ def key_of(resource: str, value: str) -> str:
     return f"{GROUP}/{resource}/_/{value}"
 
 
-def encode_reservation(value: str, owner: Owner, made: str) -> bytes:
+def encode_reservation(value: str, owner: Owner, created: str) -> bytes:
     """Encode; in the shape of an object, as everything in the store is."""
-    who = {"namespace": owner.namespace, "name": owner.name, "uid": owner.uid}
-    return orjson.dumps({"metadata": {"name": value, "creationTimestamp": made}, "owner": who})
+    reference = {"namespace": owner.namespace, "name": owner.name, "uid": owner.uid}
+    return orjson.dumps({"metadata": {"name": value, "creationTimestamp": created}, "owner": reference})
 
 
-def decode_reservation(resource: str, stored: Stored) -> Held:
+def decode_reservation(resource: str, stored: Stored) -> Reservation:
     """Decode what the store has."""
     obj: dict[str, Any] = orjson.loads(stored.value)
-    who = obj["owner"]
-    owner = Owner(who["namespace"], who["name"], who["uid"])
-    return Held(resource, obj["metadata"]["name"], owner, obj["metadata"]["creationTimestamp"], stored.revision)
+    reference = obj["owner"]
+    owner = Owner(reference["namespace"], reference["name"], reference["uid"])
+    return Reservation(resource, obj["metadata"]["name"], owner, obj["metadata"]["creationTimestamp"], stored.revision)
 
 
 class Reservations:
@@ -66,43 +66,45 @@ class Reservations:
         self._backend = backend
         self.resource = resource
 
-    async def find(self, value: str) -> Held | None:
+    async def find(self, value: str) -> Reservation | None:
         """Return the reservation of a value, or None if the value is free."""
         stored = await self._backend.store.get(key_of(self.resource, value))
         return decode_reservation(self.resource, stored) if stored else None
 
-    async def take(self, value: str, owner: Owner) -> Held | None:
+    async def take(self, value: str, owner: Owner) -> Reservation | None:
         """Reserve a free value. None when it is held, be it by the owner."""
-        made = rfc3339(self._backend.clock.now())
+        created = rfc3339(self._backend.clock.now())
         try:
             revision = await self._backend.store.create(
-                key_of(self.resource, value), encode_reservation(value, owner, made)
+                key_of(self.resource, value), encode_reservation(value, owner, created)
             )
         except KeyExistsError:
             return None
-        return Held(self.resource, value, owner, made, revision)
+        return Reservation(self.resource, value, owner, created, revision)
 
-    async def renew(self, held: Held) -> bool:
+    async def renew(self, reservation: Reservation) -> bool:
         """Rewrite a reservation, so that a release of its old revision fails. Return False if it has changed meanwhile."""
-        made = rfc3339(self._backend.clock.now())
-        value = encode_reservation(held.value, held.owner, made)
+        created = rfc3339(self._backend.clock.now())
+        value = encode_reservation(reservation.value, reservation.owner, created)
         try:
-            await self._backend.store.update(key_of(self.resource, held.value), value, revision=held.revision)
+            await self._backend.store.update(
+                key_of(self.resource, reservation.value), value, revision=reservation.revision
+            )
         except RevisionMismatchError:
             return False
         return True
 
-    async def drop(self, held: Held) -> bool:
+    async def drop(self, reservation: Reservation) -> bool:
         """Free a reservation as it was read. False when it has changed since."""
         try:
-            await self._backend.store.delete(key_of(self.resource, held.value), revision=held.revision)
+            await self._backend.store.delete(key_of(self.resource, reservation.value), revision=reservation.revision)
         except RevisionMismatchError:
             return False
         return True
 
-    async def all(self) -> list[Held]:
+    async def all(self) -> list[Reservation]:
         """Return every reservation."""
-        prefix, found, after = f"{GROUP}/{self.resource}/", list[Held](), ""
+        prefix, found, after = f"{GROUP}/{self.resource}/", list[Reservation](), ""
         while True:
             page = await self._backend.store.list(prefix, limit=500, after=after)
             found += [decode_reservation(self.resource, stored) for stored in page.items]

@@ -73,7 +73,7 @@ class Frame:
         )
 
 
-_ABOUT_A_STREAM = frozenset(
+_STREAM_FRAME_TYPES = frozenset(
     {FrameType.SYN_STREAM, FrameType.SYN_REPLY, FrameType.RST_STREAM, FrameType.HEADERS, FrameType.WINDOW_UPDATE}
 )
 
@@ -114,7 +114,7 @@ def _frame(first: int, flags: int, payload: bytes) -> Frame:
     if not first & CONTROL_BIT:
         return Frame(0, flags, first & ID_MASK, payload)
     kind, stream_id = first & 0xFFFF, 0
-    if kind in _ABOUT_A_STREAM:
+    if kind in _STREAM_FRAME_TYPES:
         if len(payload) < 4:
             raise FrameError(f"a control frame of type {kind} is too short")
         stream_id = struct.unpack_from(">I", payload)[0] & ID_MASK

@@ -45,11 +45,11 @@ class StreamReset:
 
 
 @dataclass(frozen=True, slots=True)
-class PeerLeaves:
+class GoAwayReceived:
     """The peer opens no more streams."""
 
 
-Event = StreamOpened | DataReceived | StreamReset | PeerLeaves
+Event = StreamOpened | DataReceived | StreamReset | GoAwayReceived
 
 
 @dataclass(slots=True)
@@ -74,7 +74,7 @@ class SpdySession:
         """Take the peer's bytes and return what happened. Raises FrameError or HeaderBlockError: end the session then."""
         events: list[Event] = []
         for frame in self._frames.feed(data):
-            event = self._take(frame)
+            event = self._handle_frame(frame)
             if event is not None:
                 events.append(event)
         return events
@@ -118,30 +118,30 @@ class SpdySession:
         """Notify the peer that the session is ending."""
         self._out += frames.goaway(self._last_id, status)
 
-    def _take(self, frame: Frame) -> Event | None:
+    def _handle_frame(self, frame: Frame) -> Event | None:
         if frame.type == 0:
-            return self._take_data(frame)
+            return self._handle_data(frame)
         if frame.type == FrameType.SYN_STREAM:
-            return self._take_syn_stream(frame)
+            return self._handle_syn_stream(frame)
         if frame.type == FrameType.RST_STREAM:
             return StreamReset(frame.stream_id) if self._streams.pop(frame.stream_id, None) else None
         if frame.type == FrameType.PING:
-            self._answer_ping(frame)
+            self._handle_ping(frame)
         elif frame.type == FrameType.HEADERS:
             self._reader.unpack(frame.payload)  # keeps the compression in step; nobody wants what it says
         elif frame.type == FrameType.GOAWAY:
-            return PeerLeaves()
+            return GoAwayReceived()
         # SETTINGS, WINDOW_UPDATE, answers to streams that nobody opened, and unknown types: nothing to do
         return None
 
-    def _answer_ping(self, frame: Frame) -> None:
+    def _handle_ping(self, frame: Frame) -> None:
         if len(frame.payload) != 4:
             raise FrameError("a PING frame has no valid ID")
         (number,) = struct.unpack(">I", frame.payload)
         if number % 2:
             self._out += frames.ping(number)
 
-    def _take_data(self, frame: Frame) -> Event | None:
+    def _handle_data(self, frame: Frame) -> Event | None:
         stream = self._streams.get(frame.stream_id)
         if stream is None or not stream.receives:
             if frame.stream_id > self._last_id or frame.stream_id % 2 == 0:
@@ -152,7 +152,7 @@ class SpdySession:
             self._forget_if_done(frame.stream_id, stream)
         return DataReceived(frame.stream_id, frame.payload, frame.fin)
 
-    def _take_syn_stream(self, frame: Frame) -> Event | None:
+    def _handle_syn_stream(self, frame: Frame) -> Event | None:
         headers = self._reader.unpack(frame.payload[6:])
         stream_id = frame.stream_id
         if stream_id % 2 == 0 or stream_id <= self._last_id:

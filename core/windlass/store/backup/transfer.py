@@ -31,7 +31,7 @@ from windlass.store.interface import (
 )
 
 PAGE = 500
-AT_ONCE = 64
+BATCH_SIZE = 64
 MAX_ATTEMPTS = 3
 HEADROOM = 1 << 30
 """The least that a restore adds to the highest known revision, in case the clock is behind."""
@@ -117,13 +117,13 @@ async def restore(store: Store, file: IO[bytes], *, force: bool = False, clock: 
         await store.discard_unreadable()
     file.seek(0)
     records = iter(BackupReader(file))
-    while part := await asyncio.to_thread(_take, records):
+    while part := await asyncio.to_thread(_next_batch, records):
         await _apply(store, part)
     await store.delete(UNFINISHED, revision=mark)
     return summary
 
 
-async def check_whole(store: Store) -> None:
+async def check_restore_finished(store: Store) -> None:
     """Raise StoreUnavailableError while a restore into the store has not succeeded."""
     if await store.get(UNFINISHED) is not None:
         raise StoreUnavailableError(
@@ -143,7 +143,7 @@ async def _clear(store: Store) -> None:
     after, more = "", True
     while more:
         page = await store.list("", limit=PAGE, after=after)
-        for some in _parts([one for one in page.items if one.key != UNFINISHED]):
+        for some in _batches([one for one in page.items if one.key != UNFINISHED]):
             await every(*(_delete(store, one.key, one.revision) for one in some))
         more, after = page.more, page.items[-1].key if page.items else after
 
@@ -155,8 +155,8 @@ async def _delete(store: Store, key: str, revision: int) -> None:
         raise BackupError(f"{key} changed while the store was being replaced: stop the API servers first") from None
 
 
-def _take(records: Iterator[Record]) -> list[Record]:
-    return list(islice(records, AT_ONCE))
+def _next_batch(records: Iterator[Record]) -> list[Record]:
+    return list(islice(records, BATCH_SIZE))
 
 
 async def _apply(store: Store, records: list[Record]) -> None:
@@ -177,6 +177,6 @@ async def _change(store: Store, record: Record) -> None:
         await store.delete(record.key, revision=known.revision)
 
 
-def _parts(items: list[Stored]) -> Iterator[list[Stored]]:
-    for start in range(0, len(items), AT_ONCE):
-        yield items[start : start + AT_ONCE]
+def _batches(items: list[Stored]) -> Iterator[list[Stored]]:
+    for start in range(0, len(items), BATCH_SIZE):
+        yield items[start : start + BATCH_SIZE]

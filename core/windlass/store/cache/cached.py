@@ -120,11 +120,11 @@ def from_store(kinds: Sequence[KindDefinition], value: bytes, revision: int, cre
     return CachedObject(Draft(obj, selectable(kinds, obj), managed), revision, create_revision)
 
 
-class _Shared:
-    """Interns equal mappings. `make` derives the shared one from the first, and at most `most` are kept."""
+class _Interner:
+    """Interns equal mappings. `create` derives the shared one from the first, and at most `max_size` are kept."""
 
-    def __init__(self, make: Callable[[Mapping[str, str]], Mapping[str, str]], most: int) -> None:
-        self._make, self._most = make, most
+    def __init__(self, create: Callable[[Mapping[str, str]], Mapping[str, str]], max_size: int) -> None:
+        self._create, self._max_size = create, max_size
         self._known: dict[tuple[str, ...], Mapping[str, str]] = {}
         transient(self)
 
@@ -135,16 +135,16 @@ class _Shared:
         key = (*pairs, *pairs.values())
         shared = self._known.get(key)
         if shared is None:
-            shared = self._make(pairs)
-            if len(self._known) >= self._most:
+            shared = self._create(pairs)
+            if len(self._known) >= self._max_size:
                 self._known.clear()
             if len("".join(key)) <= SHARED_LENGTH:
                 self._known[key] = shared
         return shared
 
 
-_LABELS = _Shared(lambda pairs: {_interned(name): _interned(value) for name, value in pairs.items()}, 256)
-_FIELDS = _Shared(lambda pairs: {name: value for name, value in pairs.items() if value}, 50_000)
+_LABELS = _Interner(lambda pairs: {_interned(name): _interned(value) for name, value in pairs.items()}, 256)
+_FIELDS = _Interner(lambda pairs: {name: value for name, value in pairs.items() if value}, 50_000)
 
 
 def _interned(text: str) -> str:

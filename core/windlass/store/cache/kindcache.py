@@ -15,7 +15,7 @@ from windlass.store.cache.watcher import Watcher
 
 HISTORY_CHANGES = 8192
 HISTORY_BYTES = 32 << 20
-AGELESS_CHANGES = 100
+MIN_HISTORY_CHANGES = 100
 """So many changes stay however old they are, as in Kubernetes: a client without bookmarks can resume on a quiet kind."""
 NOTHING: Mapping[str, str] = {}
 _NAMES = ("metadata.name", "metadata.namespace")
@@ -192,7 +192,7 @@ class KindCache:
         """Start a watcher with every change after `since`. Raises CompactedError when history begins later."""
         if since < self._history_start:
             raise CompactedError(f"history begins after revision {self._history_start}")
-        watcher = Watcher(namespace, labels, fields, self._forget)
+        watcher = Watcher(namespace, labels, fields, self._remove_watcher)
         start = bisect.bisect_right(self._history, since, key=lambda change: change.revision)
         watcher.replay(islice(self._history, start, None), self._events_of)
         key = watcher.index_key
@@ -217,9 +217,9 @@ class KindCache:
         else:
             self.put(position, new)
         change = CacheChange(old, new, revision)
-        self._remember(change)
+        self._record_change(change)
         events = ChangeEvents(change)
-        for watcher in self._concerned(change):
+        for watcher in self._watchers_for(change):
             watcher.offer(events)
 
     def put(self, position: str, new: CachedObject) -> None:
@@ -266,7 +266,7 @@ class KindCache:
 
     def expire_history(self, revision: int) -> None:
         """Discard the changes up to a revision, except for the newest few."""
-        while len(self._history) > AGELESS_CHANGES and self._history[0].revision <= revision:
+        while len(self._history) > MIN_HISTORY_CHANGES and self._history[0].revision <= revision:
             self._drop_oldest_change()
 
     @property
@@ -295,17 +295,17 @@ class KindCache:
         if not self._namespaces[old.namespace]:
             del self._namespaces[old.namespace]
 
-    def _concerned(self, change: CacheChange) -> list[Watcher]:
-        concerned = list(self._watchers)
+    def _watchers_for(self, change: CacheChange) -> list[Watcher]:
+        watchers = list(self._watchers)
         if self._indexed_watchers:
             pairs = {
                 pair for cached in (change.old, change.new) if cached is not None for pair in cached.fields.items()
             }
             for pair in pairs & self._indexed_watchers.keys():
-                concerned += self._indexed_watchers[pair]
-        return concerned
+                watchers += self._indexed_watchers[pair]
+        return watchers
 
-    def _remember(self, change: CacheChange) -> None:
+    def _record_change(self, change: CacheChange) -> None:
         self._history.append(change)
         self._history_bytes += change.size
         while len(self._history) > HISTORY_CHANGES or (self._history_bytes > HISTORY_BYTES and len(self._history) > 1):
@@ -317,7 +317,7 @@ class KindCache:
         self._history_bytes -= dropped.size
         self._history_start = dropped.revision
 
-    def _forget(self, watcher: Watcher) -> None:
+    def _remove_watcher(self, watcher: Watcher) -> None:
         self._watchers.discard(watcher)
         key = watcher.index_key
         if key is not None and key in self._indexed_watchers:

@@ -264,10 +264,10 @@ class WatchCache:
         try:
             return split_key(key)
         except ValueError:
-            self._note_bad(key, "its key is not group/plural/namespace/name")
+            self._record_bad_value(key, "its key is not group/plural/namespace/name")
             return None
 
-    def _note_bad(self, key: str, error: str) -> None:
+    def _record_bad_value(self, key: str, error: str) -> None:
         self.bad_values[key] += 1
         log.warning("bad_value_in_store", key=key, error=error)
 
@@ -278,7 +278,7 @@ class WatchCache:
                 return from_store(self._kinds_of(prefix), value, revision, create_revision)
             return CachedObject(draft, revision, create_revision)
         except (ValueError, KeyError, TypeError, AttributeError) as error:
-            self._note_bad(key, str(error))
+            self._record_bad_value(key, str(error))
             return None
 
     def _advance(self, revision: int) -> None:

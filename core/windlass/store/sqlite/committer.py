@@ -52,7 +52,7 @@ class Committer:
         self._loop = asyncio.get_running_loop()
         self._on_commit = on_commit
         self._shared = shared
-        self._of_this_turn: list[_Commit] = []
+        self._pending: list[_Commit] = []
         self._queue: queue.SimpleQueue[_Commit | None] = queue.SimpleQueue()
         self._since_compaction = 0
         self._period = (time.monotonic(), last_revision(self._connection))
@@ -63,22 +63,22 @@ class Committer:
 
     def commit(self, operation: Request) -> Awaitable[int]:
         """Run an operation in the next group; return its revision (0 for what changes no key) when it is durable."""
-        if not self._of_this_turn:
-            self._loop.call_soon(self._hand_over)
+        if not self._pending:
+            self._loop.call_soon(self._enqueue_pending)
         future: asyncio.Future[int] = self._loop.create_future()
-        self._of_this_turn.append(_Commit(operation, future))
+        self._pending.append(_Commit(operation, future))
         return future
 
     async def close(self) -> None:
         """Finish what is queued and end the thread."""
-        self._hand_over()
+        self._enqueue_pending()
         self._queue.put(None)
         await asyncio.to_thread(self._thread.join)
 
-    def _hand_over(self) -> None:
-        for commit in self._of_this_turn:
+    def _enqueue_pending(self) -> None:
+        for commit in self._pending:
             self._queue.put(commit)
-        self._of_this_turn.clear()
+        self._pending.clear()
 
     def _work(self) -> None:
         ended = False
@@ -86,7 +86,7 @@ class Committer:
             group, ended = self._next_group()
             if group:
                 outcomes = self._run(group)
-                self._loop.call_soon_threadsafe(self._settle, group, outcomes)
+                self._loop.call_soon_threadsafe(self._complete, group, outcomes)
                 self._checkpoint_if_due(outcomes)
         self._connection.close()
 
@@ -145,7 +145,7 @@ class Committer:
         except sqlite3.Error as error:
             log.warning("sqlite_checkpoint_failed", error=str(error))  # the log still has it all
 
-    def _settle(self, group: list[_Commit], outcomes: Sequence[Outcome]) -> None:
+    def _complete(self, group: list[_Commit], outcomes: Sequence[Outcome]) -> None:
         self._on_commit([outcome for outcome in outcomes if isinstance(outcome, Change)])
         for commit, outcome in zip(group, outcomes, strict=True):
             if commit.future.done():

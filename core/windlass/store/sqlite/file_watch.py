@@ -16,8 +16,8 @@ log = get_logger(__name__)
 class FileWatch:
     """Calls back on the event loop after writes to a file. Without inotify it reports that and never calls back."""
 
-    def __init__(self, path: Path, on_ring: Callable[[], None]) -> None:
-        self._on_ring = on_ring
+    def __init__(self, path: Path, on_write: Callable[[], None]) -> None:
+        self._on_write = on_write
         self._loop = asyncio.get_running_loop()
         try:
             self._descriptor = int(libc.inotify_init1(os.O_NONBLOCK | os.O_CLOEXEC))
@@ -25,7 +25,7 @@ class FileWatch:
         except AttributeError:
             self._descriptor, watched = -1, False
         if watched:
-            self._loop.add_reader(self._descriptor, self._ring)
+            self._loop.add_reader(self._descriptor, self._on_readable)
         else:
             log.warning("no_file_notification", path=str(path), error=os.strerror(ctypes.get_errno()))
 
@@ -36,6 +36,6 @@ class FileWatch:
             os.close(self._descriptor)
             self._descriptor = -1
 
-    def _ring(self) -> None:
+    def _on_readable(self) -> None:
         os.read(self._descriptor, 4096)
-        self._on_ring()
+        self._on_write()

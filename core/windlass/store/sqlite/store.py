@@ -22,7 +22,7 @@ RECENT_CHANGES = 2_000
 READ_CHANGES = 1_000
 POLL_DELAYS_SECONDS = (0.001, 0.002, 0.004, 0.01, 0.02, 0.05)
 """Pauses after which to look for a commit whose write was noticed: it shows only after its fsync."""
-SAFETY_SECONDS = 1.0
+FALLBACK_POLL_SECONDS = 1.0
 T = TypeVar("T")
 log = get_logger(__name__)
 
@@ -49,9 +49,9 @@ class SqliteStore:
         self._revision = 0
         self._changed = asyncio.Event()
         self._closed = False
-        self._stirred = asyncio.Event()
+        self._file_written = asyncio.Event()
         self._file_watch: FileWatch | None = None
-        self._looking: asyncio.Task[None] | None = None
+        self._poller: asyncio.Task[None] | None = None
 
     @property
     def known_revision(self) -> int | None:
@@ -67,17 +67,17 @@ class SqliteStore:
         self._revision = self._recent_start = await self._read(database.last_revision)
         self._committer = Committer(self._path, self._committed, shared=self._shared)
         if self._shared:
-            self._file_watch = FileWatch(self._path.with_name(f"{self._path.name}-wal"), self._stirred.set)
-            self._looking = asyncio.create_task(self._follow_other_writers())
+            self._file_watch = FileWatch(self._path.with_name(f"{self._path.name}-wal"), self._file_written.set)
+            self._poller = asyncio.create_task(self._follow_other_writers())
 
     async def close(self) -> None:
         """Finish commits, end watches, close the file."""
         self._closed = True
         self._wake()
-        if self._file_watch is not None and self._looking is not None:
+        if self._file_watch is not None and self._poller is not None:
             self._file_watch.close()
-            self._looking.cancel()
-            await asyncio.wait((self._looking,))
+            self._poller.cancel()
+            await asyncio.wait((self._poller,))
         if self._committer is not None:
             committer, self._committer = self._committer, None
             await committer.close()
@@ -213,11 +213,11 @@ class SqliteStore:
         while True:
             delays: Sequence[float] = POLL_DELAYS_SECONDS
             try:
-                async with asyncio.timeout(SAFETY_SECONDS):
-                    await self._stirred.wait()
+                async with asyncio.timeout(FALLBACK_POLL_SECONDS):
+                    await self._file_written.wait()
             except TimeoutError:
                 delays = (0.0,)
-            self._stirred.clear()
+            self._file_written.clear()
             try:
                 for pause in delays:
                     await self._poll()

@@ -36,7 +36,7 @@ from windlass.store.zookeeper.reply import ReplyLostError
 from windlass.store.zookeeper.versions import Known, Versions
 
 SEQUENTIAL = 2
-SEAL_AGAIN = 64
+SEAL_RETRY_ENTRIES = 64
 log = get_logger(__name__)
 
 
@@ -50,7 +50,7 @@ class _Plan:
 
 
 @dataclass(slots=True)
-class _Doubt:
+class _CommitState:
     """Whether a multi() is under way whose outcome is not known."""
 
     in_doubt: bool = False
@@ -156,7 +156,7 @@ class Committer:
         return known
 
     async def _commit(self, plan: Callable[[str, str], _Plan], guard: Guard | None, value: bytes) -> int:
-        state = _Doubt()
+        state = _CommitState()
 
         async def until_settled() -> int:
             revision = None
@@ -173,7 +173,7 @@ class Committer:
             raise StoreUnavailableError(problem) from None
 
     async def _try(
-        self, plan: Callable[[str, str], _Plan], guard: Guard | None, value: bytes, state: _Doubt
+        self, plan: Callable[[str, str], _Plan], guard: Guard | None, value: bytes, state: _CommitState
     ) -> int | None:
         """Try once, and determine the outcome if the reply is lost. Return None if it certainly failed and can be retried."""
         commit_id = f"{self._prefix}-{next(self._numbers)}"
@@ -248,7 +248,7 @@ class Committer:
         self._versions.note_entry(entry, revision, segment)
         self._on_commit(segment, sequence, entry, revision)
         full = sequence - self._segment_entries + 1
-        if full >= 0 and full % SEAL_AGAIN == 0:
+        if full >= 0 and full % SEAL_RETRY_ENTRIES == 0:
             try:
                 await self._log.seal(segment)
             except StoreUnavailableError as error:

@@ -40,7 +40,7 @@ class Connection:
         self._zxid = 0
         self._online = asyncio.Event()
         self._closed = False
-        self._keeper: asyncio.Task[None] | None = None
+        self._reconnect_task: asyncio.Task[None] | None = None
         self._failure = ""
 
     @property
@@ -50,7 +50,7 @@ class Connection:
 
     async def open(self) -> None:
         """Connect. Raises StoreUnavailableError if no server responds before the commit deadline."""
-        self._keeper = asyncio.create_task(self._keep())
+        self._reconnect_task = asyncio.create_task(self._stay_connected())
         try:
             async with asyncio.timeout(self._settings.commit_timeout_seconds):
                 await self._online.wait()
@@ -68,9 +68,9 @@ class Connection:
         """End the session."""
         self._closed = True
         self._online.set()
-        if self._keeper is not None:
-            self._keeper.cancel()
-            await asyncio.wait((self._keeper,))
+        if self._reconnect_task is not None:
+            self._reconnect_task.cancel()
+            await asyncio.wait((self._reconnect_task,))
         if self._wire is not None:
             self._wire.close()
             await asyncio.wait((self._wire.ended,), timeout=CLOSE_SECONDS)
@@ -103,14 +103,14 @@ class Connection:
                 f"ZooKeeper did not respond within {self._settings.read_timeout_seconds:g} s"
             ) from None
 
-    async def _keep(self) -> None:
+    async def _stay_connected(self) -> None:
         """Keep a connection to any server that responds, until cancelled."""
         failures = 0
         while True:
             for host, port in random.sample(self._servers, len(self._servers)):
                 wire = await self._connect(host, port)
                 if wire is not None:
-                    await self._attend(wire)
+                    await self._monitor(wire)
                     failures = 0
             await asyncio.sleep(RETRY_SECONDS[min(failures, len(RETRY_SECONDS) - 1)])
             failures += 1
@@ -119,18 +119,18 @@ class Connection:
         """Begin a session with a server; None when it does not want to or takes too long."""
         wire = Wire(lambda: self.offset)
         seconds = self._settings.session_timeout_seconds
-        greeted = False
+        has_session = False
         try:
             async with asyncio.timeout(seconds / len(self._servers)):
                 await asyncio.get_running_loop().create_connection(lambda: wire, host, port, ssl=self._tls)
-                await wire.greet(seconds, self._credentials, self._zxid)
-                greeted = True
+                await wire.open_session(seconds, self._credentials, self._zxid)
+                has_session = True
         except (OSError, StoreUnavailableError) as error:
             self._log_failure(f"{host}:{port}: {str(error) or type(error).__name__}")
         finally:
-            if not greeted:
+            if not has_session:
                 wire.abort()
-        return wire if greeted else None
+        return wire if has_session else None
 
     def _log_failure(self, failure: str) -> None:
         """Log why there is no connection, once."""
@@ -138,28 +138,28 @@ class Connection:
             log.info("zookeeper_server_unavailable", error=failure)
         self._failure = failure
 
-    async def _attend(self, wire: Wire) -> None:
+    async def _monitor(self, wire: Wire) -> None:
         """Use a connection until it closes, and close it if the server stops responding.
 
         It counts checks instead of time, so that a stall of this process is not blamed on the server.
         """
         self._wire = wire
-        wire.ended.add_done_callback(self._note_lost)
+        wire.ended.add_done_callback(self._on_disconnect)
         self._online.set()
         log.info("zookeeper_session", state="CONNECTED")
         silent = 0
         while silent < SILENT_CHECKS and not wire.ended.done():
-            wire.heard = False
+            wire.has_received = False
             wire.ping()
             await asyncio.wait((wire.ended,), timeout=self._settings.session_timeout_seconds / (SILENT_CHECKS + 2))
-            silent = 0 if wire.heard else silent + 1
+            silent = 0 if wire.has_received else silent + 1
         if not wire.ended.done():
             log.warning("zookeeper_silent")
             wire.abort()
             await wire.ended
         self._zxid = max(self._zxid, wire.zxid)
 
-    def _note_lost(self, _ended: "asyncio.Future[None]") -> None:
+    def _on_disconnect(self, _ended: "asyncio.Future[None]") -> None:
         if not self._closed:
             self._online.clear()
             log.info("zookeeper_session", state="SUSPENDED")

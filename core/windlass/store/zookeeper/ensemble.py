@@ -80,7 +80,7 @@ class ZooKeeperStore:
             self._settings = replace(self._settings, session_timeout_seconds=session_seconds)
         self._parts: _Parts | None = None
         self._connecting: Connection | None = None
-        self._housekeeping: asyncio.Task[None] | None = None
+        self._trim_task: asyncio.Task[None] | None = None
 
     @property
     def known_revision(self) -> int | None:
@@ -112,16 +112,16 @@ class ZooKeeperStore:
                 hint="any client that can reach the ensemble can read and write the cluster's data",
             )
         self._parts = parts
-        self._housekeeping = asyncio.create_task(self._trim_when_rolled(parts))
+        self._trim_task = asyncio.create_task(self._trim_when_rolled(parts))
 
     async def close(self) -> None:
         """End watches and the session."""
         parts, self._parts = self._parts, None
         if parts is None:
             return
-        if self._housekeeping is not None:
-            self._housekeeping.cancel()
-            await asyncio.wait((self._housekeeping,))
+        if self._trim_task is not None:
+            self._trim_task.cancel()
+            await asyncio.wait((self._trim_task,))
         for follower in parts.followers:
             follower.stop()
         await parts.connection.close()

@@ -23,9 +23,9 @@ from windlass.store.zookeeper.reply import Reply
 
 WINDOW = 128
 RETRY_SECONDS = 0.05
-LINGER_SECONDS = 0.01
+POLL_SECONDS = 0.01
 """How often a follower that receives only local commits checks for other servers' commits, unless a watch fires."""
-OFFERED = 8192
+MAX_OFFERED = 8192
 log = get_logger(__name__)
 
 
@@ -64,7 +64,7 @@ class Follower:
     def offer(self, segment: int, sequence: int, entry: EntryNode, revision: int) -> None:
         """Pass on an entry that this process committed. If the buffer is full, it is read from ZooKeeper instead."""
         place = Place(segment, sequence)
-        if entry.blob or place < self._place or len(self._offered) >= OFFERED:
+        if entry.blob or place < self._place or len(self._offered) >= MAX_OFFERED:
             return
         self._offered[place] = entry, revision
         self._newest_offered = revision
@@ -119,7 +119,7 @@ class Follower:
             return None
         self._wake.clear()
         try:
-            async with asyncio.timeout(LINGER_SECONDS):
+            async with asyncio.timeout(POLL_SECONDS):
                 await self._wake.wait()
         except TimeoutError:
             self._must_read = True
@@ -196,7 +196,7 @@ class Follower:
         self._window = max(2, self._window // 2)
         if self._sealed:
             return await self._next_segment()
-        watcher = partial(self._note_appeared, self._place)
+        watcher = partial(self._on_entry_created, self._place)
         stat = await self._connection.call(Exists(self._paths.entry(*self._place), watcher))
         self._idle = stat is None
         return [Progress(self._revision)] if self._idle else []
@@ -211,7 +211,7 @@ class Follower:
         self._revision = max(self._revision, int(stat.czxid))
         return [Progress(self._revision)]
 
-    def _note_appeared(self, place: Place) -> None:
+    def _on_entry_created(self, place: Place) -> None:
         """Look at what has appeared, unless it was our own and has been taken already."""
         if place >= self._place:
             self._must_read = True

@@ -38,15 +38,15 @@ class Trimmer:
         numbers = await self._log.segments()
         stats = await self._connection.replies([Exists(self._paths.segment(number), None) for number in numbers])
         newer = 0
-        doomed: list[tuple[int, int]] = []
+        expired: list[tuple[int, int]] = []
         for number, reply in reversed(list(zip(numbers, stats, strict=True))):
             stat = reply.get()
             if stat is None:
                 continue
             if number <= numbers[-1] - KEPT_SEGMENTS and newer >= keep:
-                doomed.append((number, stat.version))
+                expired.append((number, stat.version))
             newer += entry_count(stat)
-        for number, version in reversed(doomed):
+        for number, version in reversed(expired):
             await self._drop(number, version)
 
     async def _drop(self, segment: int, version: int) -> None:
@@ -58,8 +58,8 @@ class Trimmer:
         if children.error is None:
             for names in _batches(sorted(children.value)):
                 await self._drop_entries([f"{path}/{name}" for name in names])
-        (gone,) = await self._connection.replies([Delete(path, -1)])
-        _tolerate(gone)
+        (deleted,) = await self._connection.replies([Delete(path, -1)])
+        _tolerate(deleted)
         log.info("zookeeper_segment_trimmed", segment=segment)
 
     async def _drop_entries(self, paths: Sequence[str]) -> None:
@@ -92,8 +92,8 @@ class Trimmer:
                 blobs.discard(node.blob)
         elif not isinstance(reply.error, NoNodeError):
             reply.get()
-        for gone in await self._connection.replies([Delete(self._paths.blob(blob), -1) for blob in blobs]):
-            _tolerate(gone)
+        for deleted in await self._connection.replies([Delete(self._paths.blob(blob), -1) for blob in blobs]):
+            _tolerate(deleted)
 
 
 def _entry(reply: Reply) -> EntryNode | None:

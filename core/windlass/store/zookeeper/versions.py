@@ -12,7 +12,7 @@ from windlass.store.zookeeper.changelog import ChangeLog
 from windlass.store.zookeeper.connection import Connection
 from windlass.store.zookeeper.layout import EntryNode, MalformedZnodeError, Paths, decode_object
 
-REMEMBERED = 100_000
+MAX_CACHED = 100_000
 
 
 @dataclass(frozen=True, slots=True)
@@ -87,5 +87,5 @@ class Versions:
     def _remember(self, key: str, known: Known) -> None:
         self._known[key] = Known(known.revision, known.version, known.create_revision, known.segment, known.blob)
         self._known.move_to_end(key)
-        if len(self._known) > REMEMBERED:
+        if len(self._known) > MAX_CACHED:
             self._known.popitem(last=False)

@@ -22,7 +22,7 @@ REPLY = struct.Struct("!iqi")
 """xid, zxid, error."""
 EVENT_XID, PING_XID, AUTH_XID, HELLO_XID = -1, -2, -4, 0
 MAX_XID = 2**31 - 1
-FRAMES_TOGETHER = 16
+MAX_BATCH_FRAMES = 16
 """A batch of this size is sent at once, so that the server works while the rest is prepared."""
 log = get_logger(__name__)
 
@@ -44,11 +44,11 @@ class Wire(asyncio.Protocol):
         self._watchers: defaultdict[str, set[Callable[[], None]]] = defaultdict(set)
         self._xid = 0
         self.zxid = 0
-        self.heard = False
+        self.has_received = False
         """Whether any data has arrived since this flag was last cleared."""
         self.ended: asyncio.Future[None] = self._loop.create_future()
 
-    async def greet(self, session_seconds: float, credentials: str, zxid: int) -> None:
+    async def open_session(self, session_seconds: float, credentials: str, zxid: int) -> None:
         """Begin a session with a server that knows at least `zxid`. Raises StoreUnavailableError."""
         hello = Connect(0, zxid, int(session_seconds * 1000), 0, bytes(16), False)
         reply = self._submit(HELLO_XID, hello)
@@ -88,7 +88,7 @@ class Wire(asyncio.Protocol):
         if not self._unsent:
             self._loop.call_soon(self._flush)
         self._unsent.append(frame)
-        if len(self._unsent) >= FRAMES_TOGETHER:
+        if len(self._unsent) >= MAX_BATCH_FRAMES:
             self._flush()
 
     def _flush(self) -> None:
@@ -110,7 +110,7 @@ class Wire(asyncio.Protocol):
 
     def data_received(self, data: bytes) -> None:
         """See `asyncio.Protocol`. Take every frame that is complete."""
-        self.heard = True
+        self.has_received = True
         received = self._received
         received += data
         start, size = 0, len(received)
@@ -118,7 +118,7 @@ class Wire(asyncio.Protocol):
             end = start + LENGTH.size + int(LENGTH.unpack_from(received, start)[0])
             if end > size:
                 break
-            self._take(bytes(received[start + LENGTH.size : end]))
+            self._handle_frame(bytes(received[start + LENGTH.size : end]))
             start = end
         del received[:start]
 
@@ -126,13 +126,13 @@ class Wire(asyncio.Protocol):
         """See `asyncio.Protocol`."""
         self.ended.set_result(None)
         while self._pending:
-            _settle(self._pending.popleft()[2], Reply(None, self.zxid, ConnectionLoss()))
+            _resolve(self._pending.popleft()[2], Reply(None, self.zxid, ConnectionLoss()))
         for path in list(self._watchers):
             self._notify(path)
 
-    def _take(self, frame: bytes) -> None:
+    def _handle_frame(self, frame: bytes) -> None:
         if self._pending and self._pending[0][0] == HELLO_XID:
-            _settle(self._pending.popleft()[2], Reply(Connect.deserialize(frame, 0)[0], 0, None))
+            _resolve(self._pending.popleft()[2], Reply(Connect.deserialize(frame, 0)[0], 0, None))
             return
         xid, zxid, code = REPLY.unpack_from(frame)
         if xid == EVENT_XID:
@@ -157,13 +157,13 @@ class Wire(asyncio.Protocol):
             self._watchers[request.path].add(watcher)
         offset = self._offset()
         reply = Reply(value, self.zxid, error)
-        _settle(future, reply.shifted(offset) if offset else reply)
+        _resolve(future, reply.shifted(offset) if offset else reply)
 
     def _notify(self, path: str) -> None:
         for watcher in self._watchers.pop(path, ()):
             watcher()
 
 
-def _settle(future: "asyncio.Future[Reply]", reply: Reply) -> None:
+def _resolve(future: "asyncio.Future[Reply]", reply: Reply) -> None:
     if not future.done():  # else whoever asked has given up
         future.set_result(reply)

@@ -6,7 +6,7 @@ from windlass.apimachinery.decoding.decode import decode
 from windlass.apis.rbac.v1 import KINDS
 from windlass.auth.rbac.builders import AUTOUPDATE, account, store_key
 from windlass.auth.rbac.component_roles import component_policy
-from windlass.auth.rbac.defaults import default_policy, mended
+from windlass.auth.rbac.defaults import default_policy, repaired
 from windlass.auth.rbac.rules import RuleSet
 from windlass.rules.role_aggregation import aggregated_rules
 
@@ -42,35 +42,35 @@ def test_the_controller_finds_nothing_to_do():
 
 def test_what_was_taken_away_comes_back_and_what_was_added_stays():
     default = POLICY["rbac.authorization.k8s.io/clusterroles/_/system:basic-user"]
-    assert mended(copy.deepcopy(default), default) is None
+    assert repaired(copy.deepcopy(default), default) is None
     extra = {"apiGroups": [""], "resources": ["pods"], "verbs": ["get"]}
     changed = {**default, "rules": [default["rules"][0], extra]}
-    found = mended(changed, default)
+    found = repaired(changed, default)
     assert found["rules"][:2] == changed["rules"]
     assert [rule["resources"] for rule in found["rules"][2:]] == [
         ["selfsubjectaccessreviews"],
         ["selfsubjectrulesreviews"],
     ]
-    assert mended(found, default) is None
+    assert repaired(found, default) is None
     kept = {**changed, "metadata": {**default["metadata"], "annotations": {AUTOUPDATE: "false"}}}
-    assert mended(kept, default) is None
+    assert repaired(kept, default) is None
 
 
 def test_subjects_and_labels_come_back():
     default = POLICY["rbac.authorization.k8s.io/clusterrolebindings/_/system:public-info-viewer"]
     ours = {"kind": "User", "name": "ann"}
-    found = mended({**default, "metadata": {"name": "x", "labels": {"a": "b"}}, "subjects": [ours]}, default)
+    found = repaired({**default, "metadata": {"name": "x", "labels": {"a": "b"}}, "subjects": [ours]}, default)
     assert found["subjects"] == [ours, *default["subjects"]]
     assert found["metadata"]["labels"] == {"a": "b", "kubernetes.io/bootstrapping": "rbac-defaults"}
 
 
 def test_a_whole_keeps_the_rules_that_its_controller_gave_it():
-    assert mended({**ROLES["view"], "rules": []}, ROLES["view"]) is None
+    assert repaired({**ROLES["view"], "rules": []}, ROLES["view"]) is None
 
 
 def test_every_binding_has_its_role_and_no_default_needs_repair():
     for key, obj in POLICY.items():
-        assert mended(copy.deepcopy(obj), obj) is None, key
+        assert repaired(copy.deepcopy(obj), obj) is None, key
         if "roleRef" in obj:
             metadata = {**obj["metadata"], "name": obj["roleRef"]["name"]}
             assert store_key({"kind": obj["roleRef"]["kind"], "metadata": metadata}) in POLICY
@@ -79,10 +79,10 @@ def test_every_binding_has_its_role_and_no_default_needs_repair():
 def test_a_users_binding_with_a_default_name_keeps_its_role():
     default = POLICY["rbac.authorization.k8s.io/clusterrolebindings/_/system:kube-dns"]
     theirs = {**default, "metadata": {"name": "system:kube-dns"}, "roleRef": {**default["roleRef"], "name": "view"}}
-    assert mended(theirs, default) is None
+    assert repaired(theirs, default) is None
 
 
 def test_an_account_of_another_namespace_does_not_replace_the_default_subject():
     default = POLICY["rbac.authorization.k8s.io/clusterrolebindings/_/system:kube-dns"]
     other = {**account("kube-dns"), "namespace": "dns"}
-    assert mended({**default, "subjects": [other]}, default)["subjects"] == [other, account("kube-dns")]
+    assert repaired({**default, "subjects": [other]}, default)["subjects"] == [other, account("kube-dns")]

@@ -10,7 +10,7 @@ from tests.support.pods import build_pod, ready_condition
 from windlass.apis.scheme import builtin_scheme
 from windlass.clock import rfc3339
 from windlass.errors import TooManyRequestsError
-from windlass.registry.pods.eviction import taken
+from windlass.registry.pods.eviction import decremented
 from windlass_controllers.disruption.plan import failed_status, needs_scale, plan_budget
 from windlass_controllers.pods import pod_count
 
@@ -100,7 +100,7 @@ def test_a_lagging_controller_never_allows_too_many_evictions(count, least, step
             if standing:
                 name = real[standing[0]]["metadata"]["name"]
                 try:
-                    current = taken(KIND, current, name, rfc3339(NOW))
+                    current = decremented(KIND, current, name, rfc3339(NOW))
                 except TooManyRequestsError:
                     continue
                 real[standing[0]] = pod(name, deleting=True)

@@ -10,7 +10,7 @@ from hypothesis import strategies as st
 from windlass.serving.spdy import frames
 from windlass.serving.spdy.frames import FrameError, FrameReader, FrameType, ResetCode
 from windlass.serving.spdy.headers import DICTIONARY, HeaderBlockError, HeaderReader, HeaderWriter
-from windlass.serving.spdy.session import DataReceived, PeerLeaves, SpdySession, StreamOpened, StreamReset
+from windlass.serving.spdy.session import DataReceived, GoAwayReceived, SpdySession, StreamOpened, StreamReset
 
 DATA_HEADERS = {"streamtype": "data", "port": "8080", "requestid": "0"}
 
@@ -156,7 +156,7 @@ def test_resets_and_goodbyes(client, session):
     assert session.receive(frames.data(1, b"late")) == []
     session.reset(3, ResetCode.REFUSED_STREAM)
     assert session.to_send() == frames.rst_stream(3, ResetCode.REFUSED_STREAM)
-    assert session.receive(frames.rst_stream(3, ResetCode.CANCEL) + frames.goaway(0)) == [PeerLeaves()]
+    assert session.receive(frames.rst_stream(3, ResetCode.CANCEL) + frames.goaway(0)) == [GoAwayReceived()]
 
 
 def test_settings_headers_and_unknown_frames_change_nothing(client, session):

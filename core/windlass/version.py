@@ -1,3 +1,49 @@
-"""The version of Windlass."""
+"""The version of Windlass, and the commit that it was built from.
 
-__version__ = "0.1.0"
+`setup.py` runs this file, so it imports nothing of Windlass.
+"""
+
+from contextlib import suppress
+from functools import cache
+from pathlib import Path
+
+__version__ = "0.2.0"
+
+COMMIT_FILE = "commit.txt"
+"""Written beside this module when a distribution is built."""
+COMMIT_LENGTH = 12
+
+
+@cache
+def commit() -> str:
+    """Return the abbreviated commit of this checkout or build, or '' if it is unknown.
+
+    It is cached, so that a running process keeps reporting its own after a `git pull`.
+    """
+    package = Path(__file__).resolve().parent
+    with suppress(OSError, ValueError):
+        if package.parent.name == "core" and (git := package.parents[1] / ".git").exists():
+            return _head(git)[:COMMIT_LENGTH]
+        return (package / COMMIT_FILE).read_text().strip()
+    return ""
+
+
+def describe(version: str, built_from: str) -> str:
+    """Return a version with its commit, such as `0.2.0 (commit 0123456789ab)`."""
+    return f"{version} (commit {built_from})" if built_from else version
+
+
+def _head(git: Path) -> str:
+    """Read Git's files: its command is slow to start, and rejects another user's checkout under sudo."""
+    if git.is_file():  # a worktree or a submodule
+        git = git.parent / git.read_text().removeprefix("gitdir:").strip()
+    head = (git / "HEAD").read_text().strip()
+    if not head.startswith("ref: "):
+        return head
+    reference = head.removeprefix("ref: ")
+    if (git / "commondir").exists():
+        git /= (git / "commondir").read_text().strip()
+    if (git / reference).exists():
+        return (git / reference).read_text().strip()
+    packed = (line.partition(" ") for line in (git / "packed-refs").read_text().splitlines())
+    return next((found for found, _, name in packed if name == reference), "")

@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, Any
 
 import click
 
+from windlass.cli.commands.version import version
 from windlass.cli.terminal import filtered_output, unfiltered_output
 from windlass.errors import WindlassError
 from windlass.gc_tuning import seldom_collecting
@@ -90,7 +91,16 @@ class WindlassGroup(click.Group):
         return found
 
 
+def _print_version(context: click.Context, _option: click.Parameter, is_given: bool) -> None:  # noqa: FBT001
+    if is_given and not context.resilient_parsing:
+        context.invoke(version)
+        context.exit()
+
+
 @click.command(cls=WindlassGroup, context_settings={"help_option_names": ["-h", "--help"]})
+@click.option(
+    "--version", is_flag=True, is_eager=True, expose_value=False, callback=_print_version, help="Print the version."
+)
 def cli() -> None:
     """Run containers on many machines from Kubernetes manifests."""
 

@@ -16,11 +16,14 @@ from windlass.cli.local.datadir import DataDir
 from windlass.cli.local.recall import recorded_options
 from windlass.errors import ApiError, ForbiddenError, WindlassError
 from windlass.plugin.reports.comparing import compare_reports, is_stale, mark_stale, shortened
+from windlass.version import describe
 
 if TYPE_CHECKING:
     from windlass.client.client import Client
 
 RESPONSE_SECONDS = 5.0
+OLD_KUBELET_VERSION = "v1.32.0"
+"""What the agents of 0.1.0 report. Later ones append `+windlass.VERSION`."""
 CHOSEN = ("stores/", "runtimes/", "network_drivers/", "service_proxies/", "policy_drivers/", "dns_drivers/")
 """The built-in drivers that a summary names, because they are chosen from several."""
 
@@ -48,8 +51,21 @@ async def _read(client: "Client", node: str = "") -> list[Obj]:
             return mark_stale([await client.get(PLUGINREPORTS, node)], [await client.get(NODES, node)])
         reports: list[Obj] = (await client.list(PLUGINREPORTS))["items"]
         with suppress(ForbiddenError):
-            reports = mark_stale(reports, (await client.list(NODES))["items"])
+            nodes = (await client.list(NODES))["items"]
+            reports = mark_stale(reports, nodes)
+            _warn_about_old_nodes(nodes, reports)
         return reports
+
+
+def _warn_about_old_nodes(nodes: Sequence[Obj], reports: Sequence[Obj]) -> None:
+    """Name the nodes of release 0.1.0 that publish no report, and so would be missing from the comparison."""
+    old = {
+        node["metadata"]["name"]
+        for node in nodes
+        if node.get("status", {}).get("nodeInfo", {}).get("kubeletVersion") == OLD_KUBELET_VERSION
+    }
+    if unreported := sorted(old - {one["metadata"]["name"] for one in reports}):
+        click.echo(f"warning: the Windlass version differs: 0.1.0 on {shortened(unreported)}", err=True)
 
 
 def _one_line(text: str) -> str:
@@ -59,7 +75,7 @@ def _one_line(text: str) -> str:
 def summary(report: Obj, *, wide: bool = False) -> str:
     """Return a process's version, third-party plugins and chosen drivers, or with `wide` all of its registrations."""
     plugins = report["spec"].get("plugins") or ()
-    parts = [f"windlass {report['spec']['version']}"]
+    parts = ["windlass " + describe(report["spec"]["version"], report["spec"].get("commit", ""))]
     for one in (one for one in plugins if one.get("distribution")):
         version = "" if one.get("version", "-") == "-" else f" {one['version']}"
         parts.append(one["name"] + version + ("" if one["state"] == "loaded" else f" ({one['state']})"))

@@ -7,11 +7,12 @@ from pathlib import Path
 from typing import Any
 
 from windlass.plugin.hostfs.files import read_or_empty
+from windlass.version import __version__
 from windlass_hostagent.pods.context import NodeCapacity
 from windlass_hostagent.stats.sample import parse_meminfo
 
 MAX_PODS = 110
-KUBELET_VERSION = "v1.32.0"
+KUBELET_VERSION = f"v1.32.0+windlass.{__version__}"
 
 
 def read_capacity(data_dir: Path, max_pods: int = MAX_PODS) -> NodeCapacity:

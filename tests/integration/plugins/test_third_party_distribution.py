@@ -81,8 +81,10 @@ def wheels(tmp_path_factory, build_wheels):
     house = root / "windlass"
     for name in SOURCES:
         shutil.copytree(ROOT / name, house / name, ignore=shutil.ignore_patterns("__pycache__", "*.egg-info"))
-    for name in ("pyproject.toml", "README.md", "LICENSE"):
+    for name in ("pyproject.toml", "setup.py", "README.md", "LICENSE"):
         shutil.copy(ROOT / name, house / name)
+    (house / ".git").mkdir()
+    (house / ".git/HEAD").write_text("0123456789abcdef" * 2)
     example = root / "example"
     shutil.copytree(EXAMPLE, example, ignore=shutil.ignore_patterns("__pycache__", "*.egg-info", "build"))
     return {wheel.name.partition("-")[0]: wheel for wheel in build_wheels(house, example)}
@@ -99,7 +101,7 @@ def fresh(tmp_path_factory, wheels):
 def test_it_is_the_wheel_that_is_used(fresh):
     place = fresh.python("-c", "import windlass, windlass_hostagent; print(windlass.__file__)").stdout
     assert place.startswith(str(fresh.root))
-    assert fresh.windlass("version").stdout.startswith("windlass ")
+    assert fresh.windlass("version").stdout.endswith(" (commit 0123456789ab)\n")
     states = {name: plugin["status"]["state"] for name, plugin in fresh.plugins().items()}
     assert len(states) >= 10
     assert set(states.values()) == {"loaded"}

@@ -11,6 +11,7 @@ from windlass.cli.main import cli
 from windlass.commands import plugin_options
 from windlass.errors import ForbiddenError, InvalidError, PluginError
 from windlass.plugin.reports import compare_reports
+from windlass.version import __version__, commit, describe
 
 GREETER = """
 import asyncio
@@ -119,12 +120,17 @@ class TestWithOneNode:
 
     def test_plugins_list_shows_the_nodes_and_their_differences(self, windlass_cluster, tmp_path):
         spec = windlass_cluster.wait_for("pluginreports", "node1")["spec"]
+        old = {"metadata": {"name": "old"}, "status": {"nodeInfo": {"kubeletVersion": "v1.32.0"}}}
+        windlass_cluster.apply({"apiVersion": "v1", "kind": "Node", **old})
         extra = plugin("gpus", distribution="gpus", version="2\nb")
         other = report("node2", *spec["plugins"], extra, version=spec["version"])
         windlass_cluster.run(lambda client: client.create(PLUGINREPORTS, other))
         options = ["--data-dir", str(tmp_path), "--kubeconfig", str(windlass_cluster.kubeconfig)]
         result = CliRunner().invoke(cli, ["plugins", "list", *options], catch_exceptions=False)
         assert f"windlass {spec['version']}, gpus 2 b, runtimes/hollow" in result.stdout
+        assert spec.get("commit", "") == commit()
+        assert f"windlass {describe(__version__, commit())}, runtimes/hollow" in result.stdout
+        assert "warning: the Windlass version differs: 0.1.0 on old\n" in result.stderr
         assert "warning: plugin gpus differs: not installed on node1; loaded on node2" in result.stderr
 
     def test_the_report_of_a_silent_node_is_shown_as_stale(self, windlass_cluster, tmp_path):
@@ -158,3 +164,11 @@ class TestWithOneNode:
 def test_a_command_with_a_client_must_be_async():
     with pytest.raises(PluginError, match="must be `async def`"):
         plugin_options("any")(lambda client: None)
+
+
+def test_commits_are_compared_where_they_are_known():
+    reports = [report(name) for name in ("a", "b", "unknown")]
+    reports[0]["spec"]["commit"] = reports[1]["spec"]["commit"] = "111"
+    assert compare_reports(reports) == []
+    reports[1]["spec"]["commit"] = "222"
+    assert [one.describe() for one in compare_reports(reports)] == ["the Windlass commit differs: 111 on a; 222 on b"]

@@ -32,6 +32,7 @@ class PluginReportSpec(ObjectSchema):
     process = Str("One of apiserver, manager and hostagent.", required=True)
     instance = Str("Name of the agent's node, or host and port of another process.", required=True)
     version = Str("Version of Windlass.", required=True)
+    commit = Str("Abbreviated Git commit of Windlass, if it is known.")
     renew_time = Time("Time of the last renewal. Agents do not renew their reports.")
     plugins = ListOf("Every plugin that the process has found.", ReportedPlugin)
 

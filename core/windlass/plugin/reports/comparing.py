@@ -57,7 +57,7 @@ def compare_reports(reports: Iterable[Obj]) -> list[Finding]:
     stale = {one["metadata"]["name"]: "stale (the node does not respond)" for one in reports if is_stale(one)}
     plugins = {name: {one["name"]: one for one in spec.get("plugins") or ()} for name, spec in specs.items()}
     failures = [_finding("the plugin report", stale, is_failure=True)] if stale else []
-    compared = [_finding("the Windlass version", {name: spec["version"] for name, spec in specs.items()})]
+    compared = [_release(specs)]
     for plugin in sorted(set[str]().union(*plugins.values())):
         found = {name: its[plugin] for name, its in plugins.items() if plugin in its}
         if errors := {name: error for name, one in found.items() if (error := _error(one))}:
@@ -71,6 +71,13 @@ def compare_reports(reports: Iterable[Obj]) -> list[Finding]:
     for process in sorted({spec["process"] for spec in specs.values()}):
         compared += _drivers({name: plugins[name] for name, spec in specs.items() if spec["process"] == process})
     return [*failures, *(one for one in compared if len(one.values) > 1)]
+
+
+def _release(specs: Mapping[str, Obj]) -> Finding:
+    """Compare the versions of Windlass or, if they are equal, the commits that are known."""
+    versions = _finding("the Windlass version", {name: spec["version"] for name, spec in specs.items()})
+    commits = {name: spec["commit"] for name, spec in specs.items() if spec.get("commit")}
+    return versions if len(versions.values) > 1 else _finding("the Windlass commit", commits)
 
 
 def _error(plugin: Obj) -> str:

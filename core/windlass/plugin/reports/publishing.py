@@ -19,7 +19,7 @@ from windlass.errors import NotFoundError, WindlassError
 from windlass.logs import get_logger
 from windlass.plugin.loading.manager import PluginManager
 from windlass.plugin.loading.records import PluginRecord
-from windlass.version import __version__
+from windlass.version import __version__, commit
 
 if TYPE_CHECKING:
     from windlass.client.client import Client
@@ -46,11 +46,12 @@ def build_report(plugins: PluginManager, process: str, instance: str) -> Obj:
         if next((name for name, groups in CONTROL_PLANE.items() if group in groups), AGENT) == process:
             drivers.setdefault(plugin, []).append(driver)
     entries = [_entry(record, drivers.get(name, [])) for name, record in sorted(plugins.records.items())]
+    release = {"version": __version__} | ({"commit": commit()} if commit() else {})
     return {
         "apiVersion": PLUGINREPORTS.api_version,
         "kind": "PluginReport",
         "metadata": {"name": report_name(process, instance)},
-        "spec": {"process": process, "instance": instance, "version": __version__, "plugins": entries},
+        "spec": {"process": process, "instance": instance, **release, "plugins": entries},
     }
 
 

@@ -25,7 +25,7 @@ from windlass import RuntimeDriverError
 from windlass_runtime import platforms
 
 REASON = "InvalidImageArchive"
-MAX_PIECE = 8 << 20
+MAX_READ_BYTES = 8 << 20
 """The most that is read at once: tar's long headers are read whole, and nothing honest has more of them."""
 LONG_HEADERS = (
     tarfile.GNUTYPE_LONGNAME,
@@ -38,7 +38,7 @@ MAX_JSON = 4 << 20
 MAX_MEMBERS = 20_000
 MAX_INDEX_DEPTH = 4
 MAX_LAYERS = 127
-BROKEN = (tarfile.TarError, zlib.error, lzma.LZMAError, EOFError, ValueError, OverflowError, RecursionError)
+PARSE_ERRORS = (tarfile.TarError, zlib.error, lzma.LZMAError, EOFError, ValueError, OverflowError, RecursionError)
 COMPRESSED = GZIP, BZIP2, XZ, ZSTD = b"\x1f\x8b", b"BZh", b"\xfd7zXZ\0", b"\x28\xb5\x2f\xfd"
 IMAGE_NAME, REF_NAME = "io.containerd.image.name", "org.opencontainers.image.ref.name"
 TAG = re.compile(r"\w[\w.-]*")
@@ -93,8 +93,8 @@ class BoundedReader(io.RawIOBase):
 
     def read(self, size: int = -1) -> bytes:
         """Read exactly `size` bytes unless the stream ends. Raises ArchiveError over the bounds."""
-        if size < 0 or size > MAX_PIECE:
-            raise ArchiveError(f"an archive record of {size} bytes exceeds the limit of {MAX_PIECE}")
+        if size < 0 or size > MAX_READ_BYTES:
+            raise ArchiveError(f"an archive record of {size} bytes exceeds the limit of {MAX_READ_BYTES}")
         data = b""
         while len(data) < size and (piece := self._source.read(size - len(data))):
             data = data + piece if data else piece
@@ -179,13 +179,13 @@ def _unpacked(raw: io.BufferedReader) -> IO[bytes]:
 
 
 @contextmanager
-def broken_means_invalid() -> Iterator[None]:
+def as_archive_errors() -> Iterator[None]:
     """Turn what the tar, JSON and decompression modules raise on bad input into ArchiveError."""
     try:
         yield
     except ArchiveError:
         raise
-    except (*BROKEN, KeyError, TypeError, AttributeError) as error:
+    except (*PARSE_ERRORS, KeyError, TypeError, AttributeError) as error:
         raise ArchiveError(f"not an image archive: {error or type(error).__name__}") from error
 
 
@@ -196,7 +196,7 @@ class ImageArchive:
     file: IO[bytes]
     limit: int
     _members: dict[str, tuple[int, int]] = field(default_factory=dict)
-    _foreign: set[str] = field(default_factory=set)
+    _other_platforms: set[str] = field(default_factory=set)
 
     @classmethod
     @contextmanager
@@ -206,7 +206,7 @@ class ImageArchive:
             if file.read(6).startswith(COMPRESSED):
                 with path.with_name(f".{path.name}.unpacked").open("w+b") as plain:
                     Path(plain.name).unlink()
-                    with broken_means_invalid():
+                    with as_archive_errors():
                         _unpack_whole(file, plain, limit)
                     yield cls(plain, limit).scan()
             else:
@@ -216,7 +216,7 @@ class ImageArchive:
         """Note where every file of the archive lies."""
         links: dict[str, str] = {}
         self.file.seek(0)
-        with broken_means_invalid(), tarfile.TarFile(fileobj=self.file, tarinfo=BoundedMember) as tar:
+        with as_archive_errors(), tarfile.TarFile(fileobj=self.file, tarinfo=BoundedMember) as tar:
             for count, member in enumerate(tar):
                 if count >= MAX_MEMBERS:
                     raise ArchiveError(f"more than {MAX_MEMBERS} files in the archive")
@@ -250,10 +250,10 @@ class ImageArchive:
         """Return the images for this machine. Raises ArchiveError if there are none."""
         if not self._members.keys() & {"manifest.json", "index.json"}:
             raise ArchiveError("not an image archive: it has neither manifest.json nor index.json")
-        with broken_means_invalid():
+        with as_archive_errors():
             found = self.docker_images() or self._oci_images()
         if not found:
-            has = f"; it has images for {', '.join(sorted(self._foreign))}" if self._foreign else ""
+            has = f"; it has images for {', '.join(sorted(self._other_platforms))}" if self._other_platforms else ""
             raise ArchiveError(f"the archive has no image for this platform (linux/{platform.machine()}){has}")
         return found
 
@@ -268,7 +268,7 @@ class ImageArchive:
 
     def _runs_here(self, spec: Mapping[str, Any]) -> bool:
         if platforms.preference(spec) is None:
-            self._foreign.add(platforms.describe(spec))
+            self._other_platforms.add(platforms.describe(spec))
             return False
         return True
 
@@ -337,8 +337,8 @@ class BoundedMember(tarfile.TarInfo):
 
     def _proc_member(self, tar: tarfile.TarFile) -> Any:
         # tarfile's source names this as the method to override.
-        if self.type in LONG_HEADERS and not 0 <= self.size <= MAX_PIECE:
-            raise ArchiveError(f"a tar header of {self.size} bytes exceeds the limit of {MAX_PIECE}")
+        if self.type in LONG_HEADERS and not 0 <= self.size <= MAX_READ_BYTES:
+            raise ArchiveError(f"a tar header of {self.size} bytes exceeds the limit of {MAX_READ_BYTES}")
         return super()._proc_member(tar)  # type: ignore[misc]
 
 

@@ -43,7 +43,7 @@ class PodCgroups:
     def __init__(self, root: Path = cgroups.ROOT) -> None:
         self._root = root
         self._weights: Mapping[str, int] = {}
-        self._foreign: set[str] = set()
+        self._managed_elsewhere: set[str] = set()
         self._writing = threading.Lock()
 
     def create(self, parent: str, resources: ContainerResources) -> None:
@@ -59,8 +59,11 @@ class PodCgroups:
     def _write_weights(self) -> None:
         with self._writing:
             for parent, millis in self._weights.items():
-                if not cgroups.set_weight(group_of(parent), millis, self._root) and parent not in self._foreign:
-                    self._foreign.add(parent)
+                if (
+                    not cgroups.set_weight(group_of(parent), millis, self._root)
+                    and parent not in self._managed_elsewhere
+                ):
+                    self._managed_elsewhere.add(parent)
                     log.warning("cgroup_has_another_manager", cgroup=parent, hint="choose another with --cgroup-root")
 
 

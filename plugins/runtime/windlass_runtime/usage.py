@@ -11,7 +11,7 @@ from windlass.plugin.hostfs import trees
 
 CGROUPS = Path("/sys/fs/cgroup")
 PROC = Path("/proc")
-LONGEST_BYTES = 16_384
+MAX_FILE_BYTES = 16_384
 
 
 @dataclass(frozen=True, slots=True)
@@ -49,7 +49,7 @@ def _read(path: str) -> str:
     except OSError:
         return ""
     try:
-        return os.read(file, LONGEST_BYTES).decode()
+        return os.read(file, MAX_FILE_BYTES).decode()
     except OSError:
         return ""
     finally:

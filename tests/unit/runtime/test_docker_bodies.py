@@ -139,7 +139,7 @@ def test_sandboxes_of_the_host():
 def test_containers_follow_their_sandbox(options, pid, ipc):
     body = sandbox(Place("n", 0, cgroup_parent="/kubepods/podu"), runtime_handler="kata", **options)
     attrs = {"Id": "abc", "Config": {"Labels": body["Labels"]}, "HostConfig": body["HostConfig"]}
-    place = translate.place_in(attrs, Place("n", 0, ulimits={"nofile": "1024:4096"}))
+    place = translate.placement_in(attrs, Place("n", 0, ulimits={"nofile": "1024:4096"}))
     found = host(place)
     assert (found.get("PidMode"), found["IpcMode"]) == (pid, ipc)
     assert (found["CgroupParent"], found["Runtime"]) == ("/kubepods/podu", "kata")

@@ -85,7 +85,7 @@ async def test_a_listing_finds_what_no_event_told(engine, inventory):
     inventory.set_live(live=True)
     await names(inventory)
     engine.states["one"] = "exited"
-    assert {attrs["State"]["Status"] for attrs in await inventory.look("container")} == {"exited"}
+    assert {attrs["State"]["Status"] for attrs in await inventory.list_attrs("container")} == {"exited"}
 
 
 async def test_what_goes_during_a_listing_is_asked_for_once(engine, inventory):
@@ -116,7 +116,7 @@ async def test_a_container_that_does_not_respond_is_listed_as_unknown(engine, in
     await names(inventory)
     engine.locked.add("one")
     inventory.touch("one")
-    for found in (await inventory.containers(), await inventory.look("container", "box")):
+    for found in (await inventory.containers(), await inventory.list_attrs("container", "box")):
         statuses = [translate.container_status(attrs) for attrs in found]
         assert {(c.id, c.sandbox_id, c.state) for c in statuses} == {
             ("one", "box", "unknown"),
@@ -130,7 +130,7 @@ async def test_a_container_that_does_not_respond_is_listed_as_unknown(engine, in
 
 async def test_a_sandbox_that_does_not_respond_is_still_ready(engine, inventory):
     engine.locked.add("one")
-    sandbox = translate.sandbox_status((await inventory.look("sandbox"))[0])
+    sandbox = translate.sandbox_status((await inventory.list_attrs("sandbox"))[0])
     assert (sandbox.id, sandbox.ready, sandbox.netns_path) == ("one", True, "")
 
 

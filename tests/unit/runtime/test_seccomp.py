@@ -121,7 +121,7 @@ def test_every_refused_name_is_a_call_of_some_machine():
         "ustat",
         "sysfs",
     }
-    assert {name for names in seccomp.REFUSED.values() for name in names} - known <= old
+    assert {name for names in seccomp.DENIED.values() for name in names} - known <= old
 
 
 @given(

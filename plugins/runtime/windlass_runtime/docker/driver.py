@@ -123,7 +123,7 @@ class DockerDriver:
     async def _create(self, name: str, body: dict[str, Any], reason: str) -> str:
         """Create a container, or find the one of that name that an earlier call made."""
         try:
-            made = await self._engine.request(
+            created = await self._engine.request(
                 "POST", "/containers/create", params={"name": name}, body=body, fresh=True
             )
         except NotFound as error:
@@ -134,7 +134,7 @@ class DockerDriver:
             if error.status_code != 409:
                 raise RuntimeDriverError(error.explanation, reason=reason) from error
             return await self._find_same(name, body, error)
-        return str(made["Id"])
+        return str(created["Id"])
 
     async def _find_same(self, name: str, body: dict[str, Any], conflict: DockerApiError) -> str:
         """Return the id of the container that holds the name, if it is ours and not another's."""
@@ -207,7 +207,7 @@ class DockerDriver:
 
     async def list_pod_sandboxes(self) -> Sequence[SandboxStatus]:
         """List our sandboxes."""
-        return [translate.sandbox_status(a) for a in await self._inventory.look("sandbox")]
+        return [translate.sandbox_status(a) for a in await self._inventory.list_attrs("sandbox")]
 
     async def create_container(self, sandbox_id: str, config: ContainerConfig) -> str:
         """Create a container in the sandbox's namespaces."""
@@ -218,7 +218,9 @@ class DockerDriver:
         sandbox = await self._inventory.inspect(sandbox_id)
         if sandbox is None:
             raise RuntimeDriverError(f"sandbox {sandbox_id[:12]} not found", reason="CreateContainerError")
-        place = translate.place_in(sandbox, replace(self._place, seccomp=await read_profile(config.seccomp_profile)))
+        place = translate.placement_in(
+            sandbox, replace(self._place, seccomp=await read_profile(config.seccomp_profile))
+        )
         config = replace(config, mounts=[await mount_check.with_possible_propagation(one) for one in config.mounts])
         body = translate.container_body(await self._users.apply_group_policy(config), place)
         async with self._slots.take():
@@ -283,7 +285,7 @@ class DockerDriver:
 
     async def list_containers(self, sandbox_id: str = "") -> Sequence[ContainerStatus]:
         """List our containers."""
-        return [translate.container_status(a) for a in await self._inventory.look("container", sandbox_id)]
+        return [translate.container_status(a) for a in await self._inventory.list_attrs("container", sandbox_id)]
 
     async def container_logs(
         self, container_id: str, *, follow: bool, since: float = 0.0, tail: int = -1

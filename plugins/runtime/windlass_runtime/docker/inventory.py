@@ -33,7 +33,7 @@ REMOVAL_POLLS = 20
 log = get_logger(__name__)
 
 
-def _worth_keeping(attrs: Attrs) -> Attrs:
+def _trimmed(attrs: Attrs) -> Attrs:
     """Return an inspect result without unused fields and empty settings, which halves its memory."""
     return {
         key: {name: field for name, field in value.items() if field and name not in UNREAD}
@@ -128,9 +128,7 @@ class Inventory:
             return known
         version, changes = self._versions[container_id], self._changes
         try:
-            attrs = _worth_keeping(
-                await self._engine.request("GET", f"/containers/{container_id}/json", seconds=seconds)
-            )
+            attrs = _trimmed(await self._engine.request("GET", f"/containers/{container_id}/json", seconds=seconds))
         except NotFound:
             self._drop(container_id)
             return None
@@ -142,7 +140,7 @@ class Inventory:
             self._attrs[container_id] = attrs
         return attrs
 
-    async def look(self, kind: str, sandbox_id: str = "") -> list[Attrs]:
+    async def list_attrs(self, kind: str, sandbox_id: str = "") -> list[Attrs]:
         """Return our sandboxes (`sandbox`) or containers (`container`), of one sandbox or all."""
         if sandbox_id and self.live and sandbox_id in self._members:
             return await self._describe(set(self._members[sandbox_id]))
@@ -164,7 +162,7 @@ class Inventory:
     async def containers(self) -> list[Attrs]:
         """Return all of this node's containers. The daemon is queried only if events have not kept a listing current."""
         if not (self.live and self._complete):
-            return await self.look("container")
+            return await self.list_attrs("container")
         return await self._describe({i for members in self._members.values() for i in members})
 
     async def _list(self, filters: Mapping[str, list[str]]) -> list[Attrs]:

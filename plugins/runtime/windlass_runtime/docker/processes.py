@@ -16,7 +16,7 @@ from windlass_runtime.docker.logs import FrameParser
 
 CHUNK = 1 << 16
 FIRST_POLL_SECONDS = 0.002
-LONGEST_POLL_SECONDS = 0.25
+MAX_POLL_SECONDS = 0.25
 RESIZE_TRIES = 10
 STARTING_POLLS = 40
 STARTING_POLL_SECONDS = 0.05
@@ -99,7 +99,7 @@ class DockerStream:
             await self._hang_up()
 
 
-class LastingInputStream(DockerStream):
+class PersistentStdinStream(DockerStream):
     """The streams of a container whose stdin outlives its clients (no `stdin_once`)."""
 
     async def close_stdin(self) -> None:
@@ -137,7 +137,7 @@ class Processes:
         """Connect to a container's own streams. `config` is the `Config` of its inspect result."""
         query = f"stream=1&stdout=1&stderr=1&stdin={int(stdin)}"
         connection = await open_stream(self._engine, f"/containers/{container_id}/attach?{query}")
-        kind = DockerStream if config.get("StdinOnce") else LastingInputStream
+        kind = DockerStream if config.get("StdinOnce") else PersistentStdinStream
         return kind(
             connection,
             tty=bool(config.get("Tty")),
@@ -193,7 +193,7 @@ class Processes:
                 code = found.get("ExitCode")
                 return 137 if code is None else int(code)
             await asyncio.sleep(pause)
-            pause = min(pause * 2, LONGEST_POLL_SECONDS)
+            pause = min(pause * 2, MAX_POLL_SECONDS)
 
     async def _pid(self, exec_id: str, *, or_exited: bool = False) -> int:
         """Return the process of a command, 0 when it has ended unless `or_exited`. A start is waited for."""

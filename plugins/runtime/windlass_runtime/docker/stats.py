@@ -33,13 +33,13 @@ class StatsReader:
         self._clock = clock
         self._disk: dict[str, tuple[float, int, int]] = {}
         self._reported: dict[str, tuple[float, int]] = {}
-        self._asking: asyncio.Task[None] | None = None
+        self._measuring: asyncio.Task[None] | None = None
 
     async def close(self) -> None:
         """Stop a measurement that is in progress."""
-        if self._asking is not None:
-            self._asking.cancel()
-            await asyncio.wait([self._asking])
+        if self._measuring is not None:
+            self._measuring.cancel()
+            await asyncio.wait([self._measuring])
 
     async def read(self, containers: Sequence[Mapping[str, Any]]) -> list[ContainerStats]:
         """Measure every running container."""
@@ -55,11 +55,11 @@ class StatsReader:
         """Have the daemon measure the layers that we cannot locate. A large layer must not delay CPU and memory."""
         now = self._clock.monotonic()
         due = [i for i in container_ids if i not in self._reported or now - self._reported[i][0] >= DISK_SECONDS]
-        if due and (self._asking is None or self._asking.done()):
-            self._asking = asyncio.create_task(self._ask_sizes(due))
-            await asyncio.wait([self._asking], timeout=SIZE_WAIT_SECONDS)
+        if due and (self._measuring is None or self._measuring.done()):
+            self._measuring = asyncio.create_task(self._query_sizes(due))
+            await asyncio.wait([self._measuring], timeout=SIZE_WAIT_SECONDS)
 
-    async def _ask_sizes(self, container_ids: Sequence[str]) -> None:
+    async def _query_sizes(self, container_ids: Sequence[str]) -> None:
         for container_id in container_ids:
             try:
                 attrs = await self._engine.request("GET", f"/containers/{container_id}/json", params={"size": "1"})

@@ -122,7 +122,7 @@ def sandbox_body(config: SandboxConfig, place: Place) -> dict[str, Any]:
     return body
 
 
-def place_in(attrs: Mapping[str, Any], place: Place) -> Place:
+def placement_in(attrs: Mapping[str, Any], place: Place) -> Place:
     """Return where a sandbox's containers go: its cgroup, its runtime, the process ids that it shares."""
     host = attrs["HostConfig"]
     sandbox_id = str(attrs["Id"])
@@ -319,7 +319,7 @@ def sandbox_status(attrs: Mapping[str, Any]) -> SandboxStatus:
     )
 
 
-def _end_reason(state: Mapping[str, Any], exit_code: int) -> str:
+def _exit_reason(state: Mapping[str, Any], exit_code: int) -> str:
     if state.get("OOMKilled"):
         return "OOMKilled"
     return "Completed" if exit_code == 0 else "Error"
@@ -344,7 +344,7 @@ def container_status(attrs: Mapping[str, Any]) -> ContainerStatus:
     elif raw.get("Status") == "created":
         state, finished = ContainerState.CREATED, 0.0
     else:
-        reason = _end_reason(raw, exit_code)
+        reason = _exit_reason(raw, exit_code)
     return ContainerStatus(
         id=attrs["Id"],
         sandbox_id=labels.get(SANDBOX_ID, ""),

@@ -40,8 +40,8 @@ from windlass_runtime.hollow.faults import (
     container_annotations,
     exec_behaviour,
     fault_of,
-    made_up_stats,
     parse_config,
+    simulated_stats,
 )
 from windlass_runtime.hollow.streams import HollowStream, after
 from windlass_runtime.ids import digest
@@ -229,7 +229,7 @@ class HollowDriver:
         )
         self._emit("stopped", container.status.sandbox_id, container.status.id)
 
-    def _settle(self) -> float | None:
+    def _apply_due_exits(self) -> float | None:
         """End every container whose time has come; return the seconds until the next one, None when there is none."""
         while self._due:
             due, container_id = self._due[0]
@@ -267,14 +267,14 @@ class HollowDriver:
 
     async def container_status(self, container_id: str) -> ContainerStatus | None:
         """Return the record as of now."""
-        self._settle()
+        self._apply_due_exits()
         await self._act("container_status")
         container = self._containers.get(container_id)
         return container.status if container else None
 
     async def list_containers(self, sandbox_id: str = "") -> Sequence[ContainerStatus]:
         """Return the records as of now."""
-        self._settle()
+        self._apply_due_exits()
         await self._act("list_containers")
         return [c.status for c in (self._members(sandbox_id) if sandbox_id else self._containers.values())]
 
@@ -293,7 +293,7 @@ class HollowDriver:
             await self._changed.wait()
 
     def _running(self, container_id: str) -> _Container:
-        self._settle()
+        self._apply_due_exits()
         container = self._containers.get(container_id)
         if container is None or container.status.state is not ContainerState.RUNNING:
             raise RuntimeDriverError(f"container {container_id[:12]} is not running", reason="NotFound")
@@ -344,10 +344,10 @@ class HollowDriver:
 
     async def container_stats(self) -> Sequence[ContainerStats]:
         """Return the usage of every running container, from its annotations."""
-        self._settle()
+        self._apply_due_exits()
         await self._act("container_stats")
         running = [c for c in self._containers.values() if c.status.state is ContainerState.RUNNING]
-        return [made_up_stats(c.status, c.annotations, self._now()) for c in running]
+        return [simulated_stats(c.status, c.annotations, self._now()) for c in running]
 
     async def import_images(self, archive: str) -> Sequence[str]:
         """Register the image names in an archive, without unpacking it."""
@@ -390,7 +390,7 @@ class HollowDriver:
         self._subscribers.add(queue)
         try:
             while True:
-                wait = self._settle()
+                wait = self._apply_due_exits()
                 if queue.empty():
                     self._changed.clear()
                     await wait_event(self._changed, self._clock, wait)

@@ -121,7 +121,7 @@ def exec_behaviour(annotations: Mapping[str, str], program: str) -> ExecBehaviou
     return ExecBehaviour(int(number("exec-exit-code")), text("exec-output"), number("exec-seconds"))
 
 
-def made_up_stats(status: ContainerStatus, annotations: Mapping[str, str], now: float) -> ContainerStats:
+def simulated_stats(status: ContainerStatus, annotations: Mapping[str, str], now: float) -> ContainerStats:
     """Return a container's usage from its annotations. Without them it is 0."""
 
     def amount(key: str) -> int:

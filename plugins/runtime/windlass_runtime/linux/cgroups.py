@@ -130,28 +130,28 @@ def _create_v1(group: str, resources: Mapping[str, int], devices: Sequence[str] 
         if not (root / controller).is_dir():
             _require(values, available=(), hint=f"mount it at {root / controller}")
             continue
-        made = _make_tree(root / controller / group)
-        _fill(made, values)
+        directory = _make_tree(root / controller / group)
+        _write_values(directory, values)
         if controller == "devices" and devices is not None:
-            _confine_devices(made, devices)
+            _confine_devices(directory, devices)
 
 
 def _create_v2(group: str, resources: Mapping[str, int], devices: Sequence[str] | None, root: Path) -> None:
     values = limits_v2(resources)
-    offered = _words(root / "cgroup.controllers")
+    offered = _read_words(root / "cgroup.controllers")
     available = [name for name in V2_CONTROLLERS if name in offered]
     hint = f"enable it on the kernel command line, or delegate it to {root}"
-    if (root / "cgroup.type").exists() and _words(root / "cgroup.procs"):
+    if (root / "cgroup.type").exists() and _read_words(root / "cgroup.procs"):
         # The root of a container is no real root. Enabling a controller there would make its children unusable.
         available, hint = [], f"move the processes of {root} into a child group"
-    made = root
+    directory = root
     for part in group.split("/"):
-        available = _enable(made, available)
-        made = _make_tree(made / part)
+        available = _enable(directory, available)
+        directory = _make_tree(directory / part)
     _require(values, available, hint)
-    _fill(made, {file: value for file, value in values.items() if file.partition(".")[0] in available})
+    _write_values(directory, {file: value for file, value in values.items() if file.partition(".")[0] in available})
     if devices is not None:
-        device_filter.confine(made, [*DEVICES, *devices])
+        device_filter.confine(directory, [*DEVICES, *devices])
 
 
 def set_weight(group: str, millis: int, root: Path = ROOT) -> bool:
@@ -181,7 +181,7 @@ def set_weight(group: str, millis: int, root: Path = ROOT) -> bool:
     return True
 
 
-def _words(file: Path) -> list[str]:
+def _read_words(file: Path) -> list[str]:
     try:
         return file.read_text().split()
     except FileNotFoundError:
@@ -212,7 +212,7 @@ def _write(file: str, *values: str) -> None:
 def _enable(directory: Path, controllers: Sequence[str]) -> list[str]:
     """Enable controllers for the children of a group, and return those that the kernel accepted."""
     control = directory / "cgroup.subtree_control"
-    enabled = _words(control)
+    enabled = _read_words(control)
     missing = [name for name in controllers if name not in enabled]
     try:
         if missing:
@@ -222,7 +222,7 @@ def _enable(directory: Path, controllers: Sequence[str]) -> list[str]:
         for name in missing:
             with contextlib.suppress(OSError):
                 control.write_text(f"+{name}")
-        return [name for name in controllers if name in _words(control)]
+        return [name for name in controllers if name in _read_words(control)]
     return list(controllers)
 
 
@@ -236,7 +236,7 @@ def _require(values: Mapping[str, str], available: Sequence[str], hint: str) -> 
             )
 
 
-def _fill(group: Path, values: Mapping[str, str]) -> None:
+def _write_values(group: Path, values: Mapping[str, str]) -> None:
     for file, value in values.items():
         if file in OPTIONAL and not (group / file).exists():
             continue

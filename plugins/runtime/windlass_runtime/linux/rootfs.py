@@ -46,7 +46,7 @@ def enter(directory: Path, config: Mapping[str, Any]) -> None:
         with sys_.describing(f"cannot mount {mount['container_path']}"):
             _bind(top, mount, copy)
     with sys_.describing(f"cannot create the working directory {config['working_dir']}"):
-        os.close(make_place(top, config["working_dir"], directory=True))
+        os.close(open_or_create(top, config["working_dir"], directory=True))
     os.close(top)
     os.chdir(root)
     sys_.pivot_root()
@@ -64,7 +64,7 @@ def _copy_of_host_path(mount: Mapping[str, Any]) -> int:
 def _copy_of_image_path(root: int, path: str) -> int:
     """Return a mount for an image's VOLUME. It has the image's files, and stays writable under a read-only root."""
     with sys_.describing(f"cannot create the image's volume {path}"):
-        place = make_place(root, path, directory=True)
+        place = open_or_create(root, path, directory=True)
         try:
             return sys_.clone_mount(f"/proc/self/fd/{place}")
         finally:
@@ -193,7 +193,7 @@ def _is_device(path: Path) -> bool:
 def _bind(root: int, mount: Mapping[str, Any], copy: int) -> None:
     """Put a copy of a host path where the container wants it, making the place for it; never outside the root."""
     is_directory = stat.S_ISDIR(os.fstat(copy).st_mode)
-    target = make_place(root, mount["container_path"], directory=is_directory)
+    target = open_or_create(root, mount["container_path"], directory=is_directory)
     try:
         if stat.S_ISDIR(os.fstat(target).st_mode) != is_directory:
             raise OSError("only a directory can be mounted on a directory, and only a file on a file")
@@ -213,7 +213,7 @@ def _parts(path: str) -> list[str]:
     return [part for part in path.split("/") if part not in ("", ".")]
 
 
-def make_place(root: int, path: str, *, directory: bool) -> int:
+def open_or_create(root: int, path: str, *, directory: bool) -> int:
     """Return a descriptor of a path below `root`, created where it is missing. Symlinks lead nowhere outside."""
     parts = _parts(path)
     with contextlib.suppress(FileNotFoundError):
@@ -245,17 +245,17 @@ def _create(root: int, parent: int, parts: Sequence[str], *, directory: bool) ->
             os.close(os.open(name, os.O_CREAT | os.O_EXCL | os.O_WRONLY | os.O_CLOEXEC, 0o644, dir_fd=parent))
     else:
         # The kernel ends a loop of links with ELOOP, which also limits this recursion.
-        os.close(make_place(root, link if link.startswith("/") else "/".join([*above, link]), directory=directory))
+        os.close(open_or_create(root, link if link.startswith("/") else "/".join([*above, link]), directory=directory))
 
 
 def _make_directory(parent: int, name: str) -> None:
     """Make a directory that every user can enter, whatever the umask."""
     os.mkdir(name, 0o755, dir_fd=parent)
-    made = os.open(name, os.O_RDONLY | os.O_DIRECTORY | os.O_NOFOLLOW | os.O_CLOEXEC, dir_fd=parent)
+    created = os.open(name, os.O_RDONLY | os.O_DIRECTORY | os.O_NOFOLLOW | os.O_CLOEXEC, dir_fd=parent)
     try:
-        os.fchmod(made, os.fstat(made).st_mode | 0o755)
+        os.fchmod(created, os.fstat(created).st_mode | 0o755)
     finally:
-        os.close(made)
+        os.close(created)
 
 
 def _mask(root: Path) -> None:

@@ -36,7 +36,7 @@ NEW_NAMESPACES = 0x7E020000
 """All CLONE_NEW* flags of clone, unshare and setns."""
 AF_VSOCK = 40
 PERSONALITIES = (0, 8, 0x20000, 0x20008, 0xFFFFFFFF)
-REFUSED: Mapping[str, tuple[str, ...]] = {
+DENIED: Mapping[str, tuple[str, ...]] = {
     "": ("add_key", "keyctl", "request_key", "kexec_load", "kexec_file_load", "migrate_pages", "move_pages",
          "nfsservctl", "swapon", "swapoff", "sysfs", "_sysctl", "uselib", "userfaultfd", "ustat", "vm86", "pivot_root",
          "create_module", "get_kernel_syms", "query_module", "afs_syscall", "getpmsg", "putpmsg", "security", "tuxcall",
@@ -78,10 +78,10 @@ def default_program(capabilities: frozenset[str]) -> bytes:
     table = numbers()
     plain = dict.fromkeys(table.values(), ALLOW)
     conditional: dict[int, list[tuple[Sequence[Condition], int]]] = {}
-    for needed, names in REFUSED.items():
+    for needed, names in DENIED.items():
         if not capabilities.intersection(needed.split("|")):
-            answer = ERRNO | (ENOSYS if needed == "!" else EPERM)
-            plain.update({table[name]: answer for name in names if name in table})
+            action = ERRNO | (ENOSYS if needed == "!" else EPERM)
+            plain.update({table[name]: action for name in names if name in table})
     if "SYS_ADMIN" not in capabilities:
         without = [Condition(0, "masked_eq", NEW_NAMESPACES, 0)]
         conditional[table["clone"]] = [(without, ALLOW), ((), ERRNO | EPERM)]

@@ -181,7 +181,7 @@ class ProcessDriver:
         if run is None or not alive(run, "pid", "start"):
             return
         _signal(int(run["pid"]), signal.SIGKILL)
-        await self._until_ended(sandbox_id, KILL_WAIT_SECONDS)
+        await self._wait_for_exit(sandbox_id, KILL_WAIT_SECONDS)
 
     async def remove_pod_sandbox(self, sandbox_id: str) -> None:
         """Remove it with its containers."""
@@ -224,10 +224,12 @@ class ProcessDriver:
             raise RuntimeDriverError(f'image "{config.image}" is not on this node', reason="ErrImageNeverPull")
         record = read_json(self._records.sandbox_dir(sandbox_id) / "config.json") or {}
         run = read_json(self._records.sandbox_dir(sandbox_id) / "run.json") or {}
-        made = container_record(config, image, record, self._settings)
+        container = container_record(config, image, record, self._settings)
         if self._settings.isolated:
-            made |= numeric_user(made, *(self._images.layer_with(image, name) for name in ("passwd", "group")))
-        made |= {
+            container |= numeric_user(
+                container, *(self._images.layer_with(image, name) for name in ("passwd", "group"))
+            )
+        container |= {
             "id": container_id,
             "sandbox_id": sandbox_id,
             "sandbox_pid": run.get("pid", 0),
@@ -237,7 +239,7 @@ class ProcessDriver:
             "log_path": config.log_path or str(directory / "container.log"),
             "created_at": self._clock.now().timestamp(),
         }
-        self._records.create(directory, made)
+        self._records.create(directory, container)
         return container_id
 
     def _pid_of(self, config: ContainerConfig, sandbox: Mapping[str, Any], run: Mapping[str, Any]) -> int:
@@ -288,15 +290,15 @@ class ProcessDriver:
         config = read_json(self._records.container_dir(container_id) / "config.json") or {}
         if timeout_seconds > 0:
             _signal(found.pid, stop_signal(config.get("stop_signal", "")))
-            if await self._until_ended(container_id, timeout_seconds):
+            if await self._wait_for_exit(container_id, timeout_seconds):
                 return
         _signal(found.pid, signal.SIGKILL, group=not self._settings.isolated)
-        if not await self._until_ended(container_id, KILL_WAIT_SECONDS):
+        if not await self._wait_for_exit(container_id, KILL_WAIT_SECONDS):
             raise RuntimeDriverError(
                 f"container {container_id[:12]} is still running {KILL_WAIT_SECONDS:g} s after SIGKILL"
             )
 
-    async def _until_ended(self, key: str, seconds: float) -> bool:
+    async def _wait_for_exit(self, key: str, seconds: float) -> bool:
         """Wait for a watched process to exit. Return False after the timeout."""
         try:
             await within(self._clock, seconds, self._watch.wait(key))

@@ -53,13 +53,15 @@ def start_time(pid: int) -> int:
     return 0 if fields[0] in b"ZX" else int(fields[19])
 
 
-def receive(connection: socket.socket, size: int, most: int) -> tuple[bytes, list[int]]:
+def receive(connection: socket.socket, size: int, max_descriptors: int) -> tuple[bytes, list[int]]:
     """Return a message with its descriptors, none of which a program that is executed later gets.
 
     `socket.recv_fds` drops its flags before Python 3.12, and with them the close-on-exec.
     """
     numbers = array.array("i")
-    message, extra, _, _ = connection.recvmsg(size, socket.CMSG_SPACE(most * numbers.itemsize), socket.MSG_CMSG_CLOEXEC)
+    message, extra, _, _ = connection.recvmsg(
+        size, socket.CMSG_SPACE(max_descriptors * numbers.itemsize), socket.MSG_CMSG_CLOEXEC
+    )
     for level, kind, data in extra:
         if (level, kind) == (socket.SOL_SOCKET, socket.SCM_RIGHTS):
             numbers.frombytes(data[: len(data) - len(data) % numbers.itemsize])

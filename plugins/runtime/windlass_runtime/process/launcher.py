@@ -71,7 +71,7 @@ def _run(request: Mapping[str, Any], descriptors: Sequence[int]) -> None:
 def _restart_read_only() -> None:
     """Re-execute from a read-only mount of the interpreter, which a container could reach through /proc/self/exe.
 
-    The mount is made in a namespace of its own, which `_come_back` leaves. Raises OSError.
+    The mount is made in a namespace of its own, which `_return_to_host` leaves. Raises OSError.
     """
     back = [os.open("/proc/self/ns/mnt", os.O_RDONLY), os.open("/", os.O_PATH), os.open(".", os.O_PATH)]
     try:
@@ -87,7 +87,7 @@ def _restart_read_only() -> None:
     os.execv(program, [*sys.orig_argv[:-1], *map(str, back)])  # noqa: S606 - this very program
 
 
-def _come_back(namespace: int, root: int, directory: int) -> None:
+def _return_to_host(namespace: int, root: int, directory: int) -> None:
     sys_.enter(namespace, sys_.CLONE_NEWNS)
     os.fchdir(root)
     os.chroot(".")
@@ -100,5 +100,5 @@ if __name__ == "__main__":
     if sys.argv[2:] == ["isolated"]:
         _restart_read_only()
     elif sys.argv[2:]:
-        _come_back(*map(int, sys.argv[2:]))
+        _return_to_host(*map(int, sys.argv[2:]))
     serve(socket.socket(fileno=int(sys.argv[1])))

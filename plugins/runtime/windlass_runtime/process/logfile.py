@@ -16,7 +16,7 @@ from windlass_runtime.process.crilog import MAX_FILES, MAX_PIECE, open_log, pars
 from windlass_runtime.process.events import DirectoryWatch
 
 CHUNK = 256 * 1024
-LONGEST = MAX_PIECE + 256
+MAX_RAW_LINE_BYTES = MAX_PIECE + 256
 """What a line of ours can have; a longer one is not of ours, and is skipped."""
 BATCH = 1000
 TAIL_BYTES = 64 << 20
@@ -34,12 +34,12 @@ def _seconds(stamp: str) -> float:
 class LogReader:
     """Reads whole lines of one file from where it last stopped; follows a rotation to the new file.
 
-    What is no plain file (a symlink, a FIFO) is read as nothing. With `most`, only the last bytes of a file are read.
+    What is no plain file (a symlink, a FIFO) is read as nothing. With `max_bytes`, only the last bytes of a file are read.
     """
 
-    def __init__(self, path: Path, most: int = -1) -> None:
+    def __init__(self, path: Path, max_bytes: int = -1) -> None:
         self._path = path
-        self._most = most
+        self._max_bytes = max_bytes
         self._file = -1
         self._rest = b""
 
@@ -55,9 +55,9 @@ class LogReader:
         self.close()
         with contextlib.suppress(OSError):
             self._file = open_log(self._path, os.O_RDONLY)
-            if 0 <= self._most < os.fstat(self._file).st_size:
-                os.lseek(self._file, -self._most, os.SEEK_END)
-                self._rest = b"x" * LONGEST  # what is left of the line in whose middle this is
+            if 0 <= self._max_bytes < os.fstat(self._file).st_size:
+                os.lseek(self._file, -self._max_bytes, os.SEEK_END)
+                self._rest = b"x" * MAX_RAW_LINE_BYTES  # what is left of the line in whose middle this is
         return self._file >= 0
 
     def _replaced(self) -> bool:
@@ -69,9 +69,9 @@ class LogReader:
     def _drain(self) -> Iterator[LogLine]:
         while chunk := os.read(self._file, CHUNK):
             *whole, rest = (self._rest + chunk).split(b"\n")
-            self._rest = rest if len(rest) <= LONGEST else b"x" * LONGEST
+            self._rest = rest if len(rest) <= MAX_RAW_LINE_BYTES else b"x" * MAX_RAW_LINE_BYTES
             for raw in whole:
-                parsed = parse_line(raw) if len(raw) < LONGEST else None
+                parsed = parse_line(raw) if len(raw) < MAX_RAW_LINE_BYTES else None
                 if parsed is not None:
                     stamp, stream, content, complete = parsed
                     yield LogLine(stamp, stream, content + (b"\n" if complete else b""))
@@ -99,12 +99,12 @@ class Wanted:
         return wanted if self.tail < 0 else iter(deque(wanted, maxlen=self.tail))
 
 
-def _history(path: Path, reader: LogReader, most: int) -> Iterator[LogLine]:
+def _history(path: Path, reader: LogReader, max_bytes: int) -> Iterator[LogLine]:
     """Yield all there is, the oldest part first."""
     for number in range(MAX_FILES * 4, 0, -1):
         part = rotated(path, number)
         if os.path.lexists(part):
-            old = LogReader(part, most)
+            old = LogReader(part, max_bytes)
             yield from old.read()
             old.close()
     yield from reader.read()
@@ -114,11 +114,11 @@ async def read_log(
     path: Path, wanted: Wanted, *, watch: DirectoryWatch | None, exited: Callable[[], Awaitable[None]]
 ) -> AsyncIterator[LogLine]:
     """Yield the log, rotated files first. With a `watch` of its directory, follow it until `exited` returns."""
-    most = TAIL_BYTES if wanted.tail >= 0 else -1
-    reader = LogReader(path, most)
+    max_bytes = TAIL_BYTES if wanted.tail >= 0 else -1
+    reader = LogReader(path, max_bytes)
     try:
         with watch.changes(str(path.parent)) if watch else contextlib.nullcontext() as changed:
-            lines = wanted.of(_history(path, reader, most))
+            lines = wanted.of(_history(path, reader, max_bytes))
             is_over = False
             while True:
                 while batch := await asyncio.to_thread(list, islice(lines, BATCH)):

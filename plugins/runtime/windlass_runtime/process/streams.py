@@ -169,8 +169,8 @@ async def start_exec(
         for descriptor in theirs:
             os.close(descriptor)
     problem = b"the command's helper process exited unexpectedly"
-    while (answer := await receive(responses))[0]:
-        message, descriptors = answer
+    while (received := await receive(responses))[0]:
+        message, descriptors = received
         if descriptors:
             ours = {descriptors[0]: "stdout"}
             our_stdin = descriptors[0]

@@ -14,7 +14,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import IO, cast
 
-from windlass_runtime.archive import ArchiveError, BoundedMember, BoundedReader, broken_means_invalid
+from windlass_runtime.archive import ArchiveError, BoundedMember, BoundedReader, as_archive_errors
 from windlass_runtime.linux import rootfs
 from windlass_runtime.linux import syscalls as sys_
 
@@ -44,7 +44,7 @@ class LayerUnpacker:
         """Unpack a tar. Raises ArchiveError for one that is hostile, broken or too large; OSError."""
         try:
             with (
-                broken_means_invalid(),
+                as_archive_errors(),
                 tarfile.TarFile(fileobj=cast("IO[bytes]", stream), tarinfo=BoundedMember) as tar,
             ):
                 count = 0
@@ -53,13 +53,13 @@ class LayerUnpacker:
                     count += 1
                     if count > MAX_ENTRIES:
                         raise ArchiveError(f"a layer has more than {MAX_ENTRIES} entries")
-                    self._place(tar, member)
-            with broken_means_invalid():
+                    self._unpack_member(tar, member)
+            with as_archive_errors():
                 stream.drain()
         finally:
             self._forget_parent()
 
-    def _place(self, tar: tarfile.TarFile, member: tarfile.TarInfo) -> None:
+    def _unpack_member(self, tar: tarfile.TarFile, member: tarfile.TarInfo) -> None:
         parts = [part for part in member.name.split("/") if part not in ("", ".")]
         if ".." in parts or len(parts) > MAX_DEPTH or "\0" in member.name:
             raise ArchiveError(f"a layer has an invalid entry {member.name[:200]!r}")
@@ -76,7 +76,7 @@ class LayerUnpacker:
                 raise ArchiveError(f"a layer has an invalid entry {member.name[:200]!r}")
             self._hide(parent, directory, hidden)
         else:
-            self._make(tar, member, parent, name)
+            self._create(tar, member, parent, name)
             self._mark_written(f"{directory}/{name}")
 
     def _mark_written(self, path: str) -> None:
@@ -107,7 +107,7 @@ class LayerUnpacker:
         """Return the descriptor of a directory, made where it is missing; entries of one directory come together."""
         if self._parent[1] < 0 or self._parent[0] != path:
             self._forget_parent()
-            place = rootfs.make_place(self.root, path, directory=True)
+            place = rootfs.open_or_create(self.root, path, directory=True)
             self._parent = (path, place)
         return self._parent[1]
 
@@ -124,8 +124,8 @@ class LayerUnpacker:
         except (IsADirectoryError, PermissionError):
             shutil.rmtree(name, dir_fd=parent)
 
-    def _make(self, tar: tarfile.TarFile, member: tarfile.TarInfo, parent: int, name: str) -> None:
-        makers: dict[bytes, Callable[[], None]] = {
+    def _create(self, tar: tarfile.TarFile, member: tarfile.TarInfo, parent: int, name: str) -> None:
+        creators: dict[bytes, Callable[[], None]] = {
             tarfile.SYMTYPE: lambda: os.symlink(member.linkname, name, dir_fd=parent),
             tarfile.LNKTYPE: lambda: self._link(member, parent, name),
             tarfile.FIFOTYPE: lambda: os.mkfifo(name, 0o600, dir_fd=parent),
@@ -135,9 +135,9 @@ class LayerUnpacker:
         elif member.isreg() and not member.issparse():
             self._remove(parent, name)
             self._file(tar, member, parent, name)
-        elif member.type in makers:
+        elif member.type in creators:
             self._remove(parent, name)
-            makers[member.type]()
+            creators[member.type]()
             if member.type != tarfile.LNKTYPE:
                 os.chown(name, member.uid, member.gid, dir_fd=parent, follow_symlinks=False)
         elif not (member.ischr() or member.isblk()):
@@ -150,11 +150,11 @@ class LayerUnpacker:
             if not os.path.isdir(f"/proc/self/fd/{parent}/{name}") or os.path.islink(f"/proc/self/fd/{parent}/{name}"):  # noqa: PTH112, PTH114 - below a descriptor
                 self._remove(parent, name)
                 os.mkdir(name, 0o700, dir_fd=parent)
-        made = os.open(name, os.O_RDONLY | os.O_DIRECTORY | os.O_NOFOLLOW | os.O_CLOEXEC, dir_fd=parent)
+        descriptor = os.open(name, os.O_RDONLY | os.O_DIRECTORY | os.O_NOFOLLOW | os.O_CLOEXEC, dir_fd=parent)
         try:
-            self._attributes(made, member)
+            self._attributes(descriptor, member)
         finally:
-            os.close(made)
+            os.close(descriptor)
 
     def _file(self, tar: tarfile.TarFile, member: tarfile.TarInfo, parent: int, name: str) -> None:
         if self.size + member.size > self.limit:
@@ -162,25 +162,25 @@ class LayerUnpacker:
         flags = os.O_WRONLY | os.O_CREAT | os.O_EXCL | os.O_NOFOLLOW | os.O_CLOEXEC
         source = tar.extractfile(member)
         assert source is not None
-        made = os.open(name, flags, 0o600, dir_fd=parent)
+        descriptor = os.open(name, flags, 0o600, dir_fd=parent)
         try:
             while data := source.read(COPY_BYTES):
                 self.size += len(data)
                 while data:  # a disk that fills up accepts a part without an error
-                    data = data[os.write(made, data) :]
-            self._attributes(made, member)
+                    data = data[os.write(descriptor, data) :]
+            self._attributes(descriptor, member)
         finally:
-            os.close(made)
+            os.close(descriptor)
 
-    def _attributes(self, made: int, member: tarfile.TarInfo) -> None:
-        os.fchown(made, member.uid, member.gid)
-        os.fchmod(made, member.mode & 0o7777)
+    def _attributes(self, descriptor: int, member: tarfile.TarInfo) -> None:
+        os.fchown(descriptor, member.uid, member.gid)
+        os.fchmod(descriptor, member.mode & 0o7777)
         for key, value in member.pax_headers.items():
             name = key.removeprefix(XATTR)
             if name != key and name.startswith(KEPT_XATTRS):
-                os.setxattr(made, name, value.encode(errors="surrogateescape"))
+                os.setxattr(descriptor, name, value.encode(errors="surrogateescape"))
         with contextlib.suppress(OverflowError, ValueError):
-            os.utime(made, (member.mtime, member.mtime))
+            os.utime(descriptor, (member.mtime, member.mtime))
 
     def _link(self, member: tarfile.TarInfo, parent: int, name: str) -> None:
         """Make a hard link to an earlier entry. Raises ArchiveError when there is none inside."""

@@ -6,7 +6,7 @@ from windlass import AdmissionRequest, ForbiddenError, ObjView
 from windlass.objects.volumes import MADE_BY_NODE, SELECTED_NODE, annotations
 
 HOSTNAME = "kubernetes.io/hostname"
-GROWTH = frozenset({"capacity", "conditions", "allocatedResources", "allocatedResourceStatuses"})
+RESIZE_FIELDS = frozenset({"capacity", "conditions", "allocatedResources", "allocatedResourceStatuses"})
 """The fields of a claim's status that a node may write."""
 
 
@@ -22,12 +22,12 @@ def check_volume(request: AdmissionRequest, node: str) -> None:
         if volume["spec"].get("claimRef") != old["spec"].get("claimRef"):
             reason = "a node may not rebind a volume to another claim"
     elif volume is not None:
-        reason = _reason_against_new(volume, request, node)
+        reason = _new_volume_problem(volume, request, node)
     if reason:
         raise ForbiddenError(f'persistentvolumes "{request.name}" is forbidden: {reason}')
 
 
-def _reason_against_new(volume: ObjView, request: AdmissionRequest, node: str) -> str:
+def _new_volume_problem(volume: ObjView, request: AdmissionRequest, node: str) -> str:
     spec = volume["spec"]
     reference = spec.get("claimRef") or {}
     claim = request.reader.get("persistentvolumeclaims", reference.get("namespace", ""), reference.get("name", ""))
@@ -68,7 +68,7 @@ def check_claim(request: AdmissionRequest, node: str) -> None:
         return
     selected = annotations(claim).get(SELECTED_NODE)
     if request.subresource:
-        allowed = selected == node and _without_growth(claim) == _without_growth(old)
+        allowed = selected == node and _without_resize_fields(claim) == _without_resize_fields(old)
         what = "update the resize status of its own claims"
     else:
         allowed, what = selected in (None, node), "remove its own selected-node annotation"
@@ -80,8 +80,8 @@ def check_claim(request: AdmissionRequest, node: str) -> None:
         raise ForbiddenError(f'persistentvolumeclaims "{request.name}" is forbidden: node {node} may only {what}')
 
 
-def _without_growth(claim: ObjView) -> ObjView:
-    return {key: value for key, value in (claim.get("status") or {}).items() if value and key not in GROWTH}
+def _without_resize_fields(claim: ObjView) -> ObjView:
+    return {key: value for key, value in (claim.get("status") or {}).items() if value and key not in RESIZE_FIELDS}
 
 
 def _without_selection(claim: ObjView) -> tuple[Any, ...]:

@@ -12,7 +12,7 @@ FINALIZERS = {
     "persistentvolumeclaims": "kubernetes.io/pvc-protection",
     "persistentvolumes": "kubernetes.io/pv-protection",
 }
-CANNOT_GROW = (
+NOT_RESIZABLE = (
     "only dynamically provisioned pvc can be resized and the storageclass that provisions the pvc must support resize"
 )
 
@@ -91,4 +91,4 @@ class PersistentVolumeClaimResize:
         name = storage_class_of(request.old)
         found = request.reader.get(CLASSES, "", name) if name else None
         if not (found or {}).get("allowVolumeExpansion"):
-            raise ForbiddenError(f'persistentvolumeclaims "{request.name}" is forbidden: {CANNOT_GROW}')
+            raise ForbiddenError(f'persistentvolumeclaims "{request.name}" is forbidden: {NOT_RESIZABLE}')

@@ -46,7 +46,7 @@ class Policy:
         return ", ".join(violations(pod.get("spec") or {}, annotations, self.level))
 
 
-ANYTHING = Policy()
+PRIVILEGED = Policy()
 
 
 @dataclass(frozen=True, slots=True)
@@ -81,7 +81,7 @@ class PodSecurity:
         what = (request.group, request.resource)
         if what == ("", "namespaces") and not request.subresource:
             self._check_namespace(request, request.obj)
-        elif what == ("", "pods") and _counts(request):
+        elif what == ("", "pods") and _needs_check(request):
             self._check_pod(request, request.obj)
         elif what in TEMPLATES and not request.subresource:
             self._check_template(request, request.obj)
@@ -95,7 +95,7 @@ class PodSecurity:
 
     def _default(self, labels: Mapping[str, str], mode: str) -> Policy:
         """Return the configured policy. Without a `warn` label, a stricter `enforce` label also warns."""
-        configured = self.defaults.get(mode, ANYTHING)
+        configured = self.defaults.get(mode, PRIVILEGED)
         if mode == "warn" and PREFIX + "enforce" in labels and PREFIX + "warn" not in labels:
             return max(configured, self.policy(labels, "enforce"), key=lambda policy: LEVELS.index(policy.level))
         return configured
@@ -154,7 +154,7 @@ def _warnings_of(namespace: str, enforced: Policy, pods: Sequence[Mapping[str, A
     return [first, *named, *([f"and {rest} more pods"] if rest else [])]
 
 
-def _counts(request: AdmissionRequest) -> bool:
+def _needs_check(request: AdmissionRequest) -> bool:
     """Return whether a write may change what a pod is allowed: a new pod, another container or another image, as upstream."""
     if request.subresource:
         return request.subresource == "ephemeralcontainers"

@@ -38,7 +38,7 @@ class Rule:
     name: str
     level: str
     check: Check
-    instead_of: str = ""
+    replaces: str = ""
 
 
 def violations(spec: Spec, annotations: Mapping[str, str], level: str) -> list[str]:
@@ -50,7 +50,7 @@ def violations(spec: Spec, annotations: Mapping[str, str], level: str) -> list[s
 def _rules_of(level: str) -> Sequence[Rule]:
     rank = LEVELS.index(level)
     rules = [rule for rule in RULES if LEVELS.index(rule.level) <= rank]
-    replaced = {rule.instead_of for rule in rules}
+    replaced = {rule.replaces for rule in rules}
     return sorted((r for r in rules if r.name not in replaced), key=lambda r: (LEVELS.index(r.level), r.name))
 
 
@@ -124,8 +124,8 @@ def _capabilities_baseline(spec: Spec, _: Mapping[str, str]) -> str:
 def _capabilities_restricted(spec: Spec, _: Mapping[str, str]) -> str:
     keep = _offenders(spec, lambda c: "ALL" not in ((_context(c).get("capabilities") or {}).get("drop") or ()))
     must = f'{_named("container", keep)} must set securityContext.capabilities.drop=["ALL"]' if keep else ""
-    wrongs = [wrong for wrong in (must, _added(spec, frozenset({"NET_BIND_SERVICE"}))) if wrong]
-    return f"unrestricted capabilities ({'; '.join(wrongs)})" if wrongs else ""
+    problems = [problem for problem in (must, _added(spec, frozenset({"NET_BIND_SERVICE"}))) if problem]
+    return f"unrestricted capabilities ({'; '.join(problems)})" if problems else ""
 
 
 def _volume_source(volume: Mapping[str, Any]) -> str:
@@ -139,13 +139,13 @@ def _host_path(spec: Spec, _: Mapping[str, str]) -> str:
 
 def _restricted_volumes(spec: Spec, _: Mapping[str, str]) -> str:
     sources = {v["name"]: _volume_source(v) for v in spec.get("volumes") or ()}
-    wrong = {name: source for name, source in sources.items() if source not in RESTRICTED_VOLUMES}
-    if not wrong:
+    forbidden = {name: source for name, source in sources.items() if source not in RESTRICTED_VOLUMES}
+    if not forbidden:
         return ""
-    verb = "use" if len(wrong) > 1 else "uses"
-    listed = ", ".join(f'"{source}"' for source in sorted(set(wrong.values())))
-    noun = "types" if len(set(wrong.values())) > 1 else "type"
-    return f"restricted volume types ({_named('volume', list(wrong))} {verb} restricted volume {noun} {listed})"
+    verb = "use" if len(forbidden) > 1 else "uses"
+    listed = ", ".join(f'"{source}"' for source in sorted(set(forbidden.values())))
+    noun = "types" if len(set(forbidden.values())) > 1 else "type"
+    return f"restricted volume types ({_named('volume', list(forbidden))} {verb} restricted volume {noun} {listed})"
 
 
 def _host_ports(spec: Spec, _: Mapping[str, str]) -> str:
@@ -165,11 +165,11 @@ def _apparmor(spec: Spec, annotations: Mapping[str, str]) -> str:
         if key.startswith(APPARMOR_ANNOTATION) and value != "runtime/default" and not value.startswith("localhost/")
     }
     who = _pod_and(spec, lambda of: (_context(of).get("appArmorProfile") or {}).get("type") == "Unconfined")
-    wrongs = [f'{who} must not set AppArmor profile type to "Unconfined"'] if who else []
+    problems = [f'{who} must not set AppArmor profile type to "Unconfined"'] if who else []
     if forbidden:
-        wrongs.append(f"{'annotations' if len(forbidden) > 1 else 'annotation'} {', '.join(sorted(forbidden))}")
-    noun = "profiles" if len(wrongs) > 1 or len(forbidden) > 1 else "profile"
-    return f"forbidden AppArmor {noun} ({'; '.join(wrongs)})" if wrongs else ""
+        problems.append(f"{'annotations' if len(forbidden) > 1 else 'annotation'} {', '.join(sorted(forbidden))}")
+    noun = "profiles" if len(problems) > 1 or len(forbidden) > 1 else "profile"
+    return f"forbidden AppArmor {noun} ({'; '.join(problems)})" if problems else ""
 
 
 def _selinux(spec: Spec, _: Mapping[str, str]) -> str:
@@ -186,9 +186,9 @@ def _selinux(spec: Spec, _: Mapping[str, str]) -> str:
         return ""
     chosen = [options(of) for of in (spec, *containers(spec))]
     types = sorted({found["type"] for found in chosen if found.get("type", "") not in SELINUX_TYPES})
-    wrongs = [f"type{'s' if len(types) > 1 else ''} " + ", ".join(f'"{t}"' for t in types)] if types else []
-    wrongs += [f"{field} may not be set" for field in ("user", "role") if any(found.get(field) for found in chosen)]
-    return f"seLinuxOptions ({who} set forbidden securityContext.seLinuxOptions: {'; '.join(wrongs)})"
+    problems = [f"type{'s' if len(types) > 1 else ''} " + ", ".join(f'"{t}"' for t in types)] if types else []
+    problems += [f"{field} may not be set" for field in ("user", "role") if any(found.get(field) for found in chosen)]
+    return f"seLinuxOptions ({who} set forbidden securityContext.seLinuxOptions: {'; '.join(problems)})"
 
 
 def _proc_mount(spec: Spec, _: Mapping[str, str]) -> str:

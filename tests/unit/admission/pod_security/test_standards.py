@@ -144,7 +144,7 @@ def test_the_stricter_rule_speaks_once_for_the_laxer_one():
     assert violations(spec, {}, "restricted") == [
         'restricted volume types (volume "host" uses restricted volume type "hostPath")'
     ]
-    assert {rule.instead_of for rule in RULES if rule.instead_of} <= {rule.name for rule in RULES}
+    assert {rule.replaces for rule in RULES if rule.replaces} <= {rule.name for rule in RULES}
 
 
 @pytest.mark.parametrize("sort", ["initContainers", "ephemeralContainers"])

@@ -32,12 +32,12 @@ from windlass_hostagent.dns_server.driver import STATE_DIR, BuiltinDns, stop_sta
 from windlass_hostagent.dns_server.view import InformerView
 from windlass_hostagent.extensions import Extension
 from windlass_hostagent.fetch import ObjectFetcher
-from windlass_hostagent.node.care import CareSettings, NodeCare, no_volumes
 from windlass_hostagent.node.cpu_weights import CpuWeights
 from windlass_hostagent.node.csi_node import write_csi_node
 from windlass_hostagent.node.dns import START_SECONDS, NodeDns
 from windlass_hostagent.node.fingerprint import read_capacity, read_node_info
 from windlass_hostagent.node.lease import DURATION_SECONDS, NodeLease
+from windlass_hostagent.node.maintenance import MaintenanceSettings, NodeMaintenance, no_volumes
 from windlass_hostagent.node.network import NodeNetwork, address_problems, api_addresses
 from windlass_hostagent.node.peers import NodePeers, pod_cidrs, previous_pod_cidrs, remember_pod_cidrs
 from windlass_hostagent.node.registration import node_object, register_node
@@ -58,7 +58,7 @@ from windlass_hostagent.server.access import Access
 from windlass_hostagent.server.app import build_app
 from windlass_hostagent.server.https import make_config, serve
 from windlass_hostagent.services.balancing import start_balancing
-from windlass_hostagent.services.foreign import ForeignAddresses
+from windlass_hostagent.services.protected_addresses import ProtectedAddresses
 from windlass_hostagent.services.proxier import ServiceProxier
 from windlass_hostagent.static.directory import StaticPodDirectory
 from windlass_hostagent.static.mirror import MirrorKeeper
@@ -97,7 +97,7 @@ class NodeSettings:
     listeners: Sequence[Extension[ContainerListener]] = ()
     proxy: ProxyDriver | None = None
     policies: PolicyDriver | None = None
-    care: CareSettings = field(default_factory=CareSettings)
+    maintenance: MaintenanceSettings = field(default_factory=MaintenanceSettings)
     pod_options: PodOptions = field(default_factory=PodOptions)
     volumes: Mapping[str, NodeVolumeDriver] = field(default_factory=dict)
     capacity: NodeCapacity | None = None
@@ -116,7 +116,7 @@ class HostAgent:
         self._client = client
         self._runtime = runtime
         self._network = network
-        self._kept_network: NodeNetwork | None = None
+        self._node_network: NodeNetwork | None = None
         self._clock = clock
         self.registered: Obj | None = None
         """The Node as the agent started with it."""
@@ -136,7 +136,7 @@ class HostAgent:
             capacity=capacity,
             images=ImagePuller(runtime, clock),
             fetch=ObjectFetcher(client),
-            allocatable=allocatable(capacity, settings.care.reserved, settings.care.eviction.hard),
+            allocatable=allocatable(capacity, settings.maintenance.reserved, settings.maintenance.eviction.hard),
             data_dir=settings.data_dir,
             options=settings.pod_options,
             degraded=Degradations(settings.degraded),
@@ -150,11 +150,13 @@ class HostAgent:
         self._provisioners = self._build_provisioners(runtime_name)
         if settings.volumes:
             self.context.volumes = self._volume_manager(settings.volumes)
-        self._foreign_ips: Container[str] = ()
+        self._protected_ips: Container[str] = ()
         self.pods = PodManager(self.context)
         usage = self.context.volumes.usage if self.context.volumes else no_volumes
-        self.care = NodeCare(self.context, settings.care, pods=self.pods.pods, fail=self.pods.fail, volumes=usage)
-        self._registry.register(KubeletMetrics(settings.node_name, self.pods.pods, self.care.stats.volume_usage))
+        self.maintenance = NodeMaintenance(
+            self.context, settings.maintenance, pods=self.pods.pods, fail=self.pods.fail, volumes=usage
+        )
+        self._registry.register(KubeletMetrics(settings.node_name, self.pods.pods, self.maintenance.stats.volume_usage))
         workers = Gauge("windlass_hostagent_pods", "Pods with a worker on this node", registry=self._registry)
         workers.set_function(lambda: len(self.pods.pods()))
         probed = Gauge("windlass_hostagent_probed_containers", "Containers with probes", registry=self._registry)
@@ -181,7 +183,7 @@ class HostAgent:
             host_ips=context.host_ips,
             allocatable=context.allocatable,
             memory_bytes=context.capacity.memory_bytes,
-            tell=context.event,
+            record_event=context.event,
             current=lambda: context.node,
         )
         return VolumeManager(node, drivers, self._client, self._clock)
@@ -245,21 +247,21 @@ class HostAgent:
             group.create_task(reporter.run(started), name="node-status")
             if listener is not None and self.settings.tls is not None:
                 access = Access(self.settings.node_name, DelegatedAccess(self._client, self._clock))
-                stats, data_dir = self.care.stats, self.context.data_dir
+                stats, data_dir = self.maintenance.stats, self.context.data_dir
                 app = build_app(self._runtime, self.pods, self._clock, self._registry, stats, data_dir, access=access)
                 group.create_task(serve(make_config(app, self.settings.tls), listener), name="server")
             node = self.registered = await self._join_network(group, node)
             self._start_proxy(group, node, informer, lease)
             self._start_policies(group, informer)
             await self._start_dns(group, node)
-            self.care.start(group)
+            self.maintenance.start(group)
             self._start_cpu_weights(group, informer)
             group.create_task(self.context.devices.run(self._clock, self.context.count_devices), name="devices")
-            if self.settings.care.static_pods is not None:
-                await self._start_static_pods(group, self.settings.care.static_pods)
+            if self.settings.maintenance.static_pods is not None:
+                await self._start_static_pods(group, self.settings.maintenance.static_pods)
             group.create_task(mirrors.run(), name="mirrors")
             started.set()
-            if self.settings.care.shutdown.grace_seconds > 0:
+            if self.settings.maintenance.shutdown.grace_seconds > 0:
                 self._watch_shutdown(group, reporter)
             group.create_task(self.context.images.run(), name="images")
             if self.context.volumes is not None:
@@ -284,7 +286,7 @@ class HostAgent:
         from windlass_hostagent.shutdown.guard import ShutdownGuard  # noqa: PLC0415 - D-Bus only where it is wanted
 
         guard = ShutdownGuard(
-            self.settings.care.shutdown,
+            self.settings.maintenance.shutdown,
             self._clock,
             pods=self.pods.pods,
             terminate=self.pods.terminate,
@@ -313,7 +315,7 @@ class HostAgent:
             return node
         informer = Informer(self._client, NODES, clock=self._clock)
         if self.context.endpoint_slices is not None:
-            self._foreign_ips = ForeignAddresses(informer, self.context.endpoint_slices)
+            self._protected_ips = ProtectedAddresses(informer, self.context.endpoint_slices)
         peers = NodePeers(informer, self.settings.node_name, self._clock)
         informer.on_event(self._on_node)
         group.create_task(informer.run(), name="nodes")
@@ -328,9 +330,9 @@ class HostAgent:
             state_dir=str(self.settings.data_dir / "network"),
             api_addresses=api_addresses(self._client),
         )
-        kept = self._kept_network = NodeNetwork(network, config, self._clock)
-        await kept.make()
-        group.create_task(kept.keep(), name="network")
+        node_network = self._node_network = NodeNetwork(network, config, self._clock)
+        await node_network.set_up()
+        group.create_task(node_network.maintain(), name="network")
         remember_pod_cidrs(self.settings.data_dir, pod_cidrs(node))
         if isinstance(network, PeerRouting):
             group.create_task(peers.run(network), name="peers")
@@ -355,7 +357,7 @@ class HostAgent:
             pod_cidrs=[*self.settings.cluster_cidrs, *pod_cidrs(node)],
             service_cidrs=self.settings.service_cidrs,
             source_addresses=network.node_addresses() if isinstance(network, NodeAddressing) else (),
-            foreign_ips=self._foreign_ips,
+            foreign_ips=self._protected_ips,
         )
         informers = context.services, context.endpoint_slices, pods
         proxier = ServiceProxier(
@@ -417,8 +419,8 @@ class HostAgent:
         except (RuntimeDriverError, TimeoutError) as error:
             problems.append(f"container runtime is down: {str(error) or 'no response'}")
         if self._network is not None:
-            problem = self._kept_network.problem if self._kept_network else "the Node has no podCIDR yet"
+            problem = self._node_network.problem if self._node_network else "the Node has no podCIDR yet"
             problems += [f"container runtime network not ready: {problem}"] if problem else []
         drivers = self._runtime, self._network, self.settings.proxy, self.settings.policies
         degraded = await self.context.degraded.collect((*drivers, self.context.devices, self.context.listeners))
-        return NodeHealth(self.care.pressure(), problems, degraded)
+        return NodeHealth(self.maintenance.pressure(), problems, degraded)

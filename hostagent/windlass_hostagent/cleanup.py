@@ -46,22 +46,24 @@ async def record_exits(runtime: RuntimeDriver, data_dir: Path) -> None:
         log.warning("exits_not_recorded", error=describe_error(error))
 
 
-async def end_containers(runtime: RuntimeDriver, longest_seconds: float) -> Sequence[str]:
+async def stop_containers(runtime: RuntimeDriver, longest_seconds: float) -> Sequence[str]:
     """Stop all containers gracefully and concurrently, so that databases can close their files.
 
     Each gets its pod's grace period, but at most `longest_seconds`. Return a message for each pod that was killed early.
     `clean_up` reports a runtime that fails.
     """
-    cut: set[str] = set()
+    killed_early: set[str] = set()
 
-    async def end(container: ContainerStatus) -> None:
+    async def stop(container: ContainerStatus) -> None:
         labels = container.labels
         granted = float(labels.get(LABEL_GRACE, DEFAULT_GRACE_SECONDS))
         await runtime.stop_container(container.id, min(granted, longest_seconds))
-        ended = await runtime.container_status(container.id) if granted > longest_seconds else None
-        if ended is not None and ended.exit_code == KILLED:
+        stopped = await runtime.container_status(container.id) if granted > longest_seconds else None
+        if stopped is not None and stopped.exit_code == KILLED:
             pod = f"{labels.get(LABEL_NAMESPACE)}/{labels.get(LABEL_NAME)}"
-            cut.add(f"pod {pod} has a grace period of {granted:g} s, but was killed after {longest_seconds:g} s")
+            killed_early.add(
+                f"pod {pod} has a grace period of {granted:g} s, but was killed after {longest_seconds:g} s"
+            )
 
     try:
         await runtime.start()
@@ -69,8 +71,10 @@ async def end_containers(runtime: RuntimeDriver, longest_seconds: float) -> Sequ
     except Exception as error:  # noqa: BLE001 - isolation: see above
         log.warning("containers_not_asked_to_end", error=str(error))
         return []
-    await asyncio.gather(*(end(one) for one in running), return_exceptions=True)  # one failure does not stop the others
-    return sorted(cut)
+    await asyncio.gather(
+        *(stop(one) for one in running), return_exceptions=True
+    )  # one failure does not stop the others
+    return sorted(killed_early)
 
 
 async def clean_up(
@@ -87,23 +91,23 @@ async def clean_up(
     """
     problems: list[str] = []
     if runtime is not None:
-        with _noted(problems, "runtime"):
+        with _collecting_errors(problems, "runtime"):
             await runtime.start()
             problems += await _remove_sandboxes(runtime)
             if isinstance(runtime, HostCleaning):
                 await runtime.teardown()
-        with _noted(problems, "runtime"):
+        with _collecting_errors(problems, "runtime"):
             await runtime.close()
-    with _noted(problems, "logs"):
+    with _collecting_errors(problems, "logs"):
         PodLogFiles(None, data_dir).teardown()
     for folder in ("pods", STAGING):
-        with _noted(problems, "mounts"):
+        with _collecting_errors(problems, "mounts"):
             await asyncio.to_thread(mounts.unmount_all, str(data_dir / folder))
     for driver in rules:
-        with _noted(problems, "rules"):
+        with _collecting_errors(problems, "rules"):
             await driver.teardown()
     if network is not None:
-        with _noted(problems, "network"):
+        with _collecting_errors(problems, "network"):
             await _remove_network(network, config)
     return problems
 
@@ -111,17 +115,17 @@ async def clean_up(
 async def starts(runtime: RuntimeDriver) -> bool:
     """Return whether a runtime can be started. One that cannot is closed."""
     problems: list[str] = []
-    with _noted(problems, "start"):
+    with _collecting_errors(problems, "start"):
         await runtime.start()
         return True
-    with _noted(problems, "close"):
+    with _collecting_errors(problems, "close"):
         await runtime.close()
     log.warning("runtime_not_started", error="; ".join(problems))
     return False
 
 
 @contextmanager
-def _noted(problems: list[str], part: str) -> Iterator[None]:
+def _collecting_errors(problems: list[str], part: str) -> Iterator[None]:
     try:
         yield
     except Exception as error:  # noqa: BLE001 - isolation: whatever one driver raises, the others clean up
@@ -175,6 +179,6 @@ async def release_volumes(data_dir: Path, drivers: Mapping[str, NodeVolumeDriver
     uses = VolumeUses(data_dir, drivers)
     problems: list[str] = []
     for uid in await asyncio.to_thread(uses.pods):
-        with _noted(problems, "volumes"):
-            await uses.end(uid)
+        with _collecting_errors(problems, "volumes"):
+            await uses.stop(uid)
     return problems

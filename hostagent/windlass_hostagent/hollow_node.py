@@ -15,7 +15,7 @@ from windlass.plugin.loading.manager import PluginManager
 from windlass_hostagent.agent import HostAgent, NodeSettings
 from windlass_hostagent.eviction.manager import EvictionPolicy
 from windlass_hostagent.extensions import build_extensions
-from windlass_hostagent.node.care import CareSettings
+from windlass_hostagent.node.maintenance import MaintenanceSettings
 from windlass_hostagent.pods.context import NodeCapacity
 
 HOST = "127.0.0.1"
@@ -51,7 +51,7 @@ def build_hollow_node(  # noqa: PLR0913 - the node's settings, by keyword
         tls=tls,
         devices=devices,
         listeners=listeners,
-        care=CareSettings(eviction=EvictionPolicy(())),
+        maintenance=MaintenanceSettings(eviction=EvictionPolicy(())),
         capacity=NodeCapacity(resources["cpu"], memory, STORAGE, PODS, int(parse_quantity(memory))),
     )
     return HostAgent(settings, client=client, runtime=runtime, runtime_name="hollow", network=None, clock=clock)

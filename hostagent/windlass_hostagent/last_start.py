@@ -18,7 +18,7 @@ from windlass.plugin.interfaces.network import NodeNetworkConfig
 from windlass.plugin.loading.in_use import forget_in_use, read_in_use, read_settings
 from windlass.plugin.loading.manager import PluginManager
 from windlass_hostagent import main
-from windlass_hostagent.cleanup import clean_up, describe_error, end_containers, record_exits, release_volumes, starts
+from windlass_hostagent.cleanup import clean_up, describe_error, record_exits, release_volumes, starts, stop_containers
 from windlass_hostagent.dns_server.driver import STATE_DIR, stop_standby
 from windlass_hostagent.node.peers import remembered_pod_cidrs
 
@@ -100,17 +100,17 @@ def run_cleanup(config: main.AgentConfig, *, grace_seconds: float = 0.0) -> Sequ
         used = runtime if runtime is not None and (last.in_use or await starts(runtime)) else None
         if used is not None:
             await record_exits(used, config.data_dir)
-        cut = await end_containers(used, grace_seconds) if used is not None and grace_seconds else ()
+        killed_early = await stop_containers(used, grace_seconds) if used is not None and grace_seconds else ()
         await asyncio.to_thread(stop_standby, config.data_dir / STATE_DIR)
         left = await clean_up(
             used, network, node, config.data_dir, [one for one in (proxy, policies) if one is not None]
         )
         if used is not None or not last.in_use:  # else containers may still write to them
             left = [*left, *await release_volumes(config.data_dir, volumes)]
-        return cut, [*last.problems, *left]
+        return killed_early, [*last.problems, *left]
 
-    cut, problems = asyncio.run(run())
+    killed_early, problems = asyncio.run(run())
     if problems:
         raise ConfigError(f"cleanup of node {node_name} is incomplete: {'; '.join(problems)}")
     forget_in_use(config.data_dir)
-    return cut
+    return killed_early

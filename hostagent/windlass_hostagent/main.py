@@ -35,9 +35,9 @@ from windlass_hostagent.eviction.thresholds import DEFAULT_HARD, parse_soft_thre
 from windlass_hostagent.extensions import Extension, build_extension, build_extensions
 from windlass_hostagent.failpoints import arm_from_environment
 from windlass_hostagent.inherited import reset_process
-from windlass_hostagent.node.care import CareSettings
 from windlass_hostagent.node.certificate import NodeCertificate
 from windlass_hostagent.node.lease import DURATION_SECONDS
+from windlass_hostagent.node.maintenance import MaintenanceSettings
 from windlass_hostagent.node.registration import until_replaced
 from windlass_hostagent.node.reserved import parse_reserved
 from windlass_hostagent.pods.config.dns import ClusterDns
@@ -208,7 +208,7 @@ def build_volume_driver(
     return driver
 
 
-def care_settings(config: AgentConfig) -> CareSettings:
+def maintenance_settings(config: AgentConfig) -> MaintenanceSettings:
     """Parse the options for eviction, reservations, image collection and shutdown. Raises ConfigError."""
     if not 0 < config.image_gc_low < config.image_gc_high <= 100:
         raise ConfigError(
@@ -220,7 +220,7 @@ def care_settings(config: AgentConfig) -> CareSettings:
         raise ConfigError(
             f"--shutdown-grace-period-critical-pods {critical:g} must be between 0 and --shutdown-grace-period {whole:g}"
         )
-    return CareSettings(
+    return MaintenanceSettings(
         eviction=EvictionPolicy(
             parse_thresholds(config.eviction_hard or DEFAULT_HARD),
             parse_soft_thresholds(config.eviction_soft, config.eviction_soft_grace_period),
@@ -277,7 +277,7 @@ def build_agent(config: AgentConfig, client: Any, plugins: PluginManager) -> Hos
         labels=config.labels,
         max_pods=config.max_pods,
         lease_seconds=plugins.section(PLUGIN).get("node_grace_period_seconds", DURATION_SECONDS),
-        care=care_settings(config),
+        maintenance=maintenance_settings(config),
         pod_options=pod_options(config, log_root(plugins) if runtime_name != "hollow" else ""),
         proxy=build_proxy(config, plugins),
         policies=build_policies(config, node_name, plugins),

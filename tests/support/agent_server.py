@@ -9,7 +9,7 @@ from tests.support.local_runtime import LocalRuntime
 from tests.support.waiting import TIMEOUT_SECONDS, wait_until
 from windlass.clock import SystemClock
 from windlass.serving.listener import bind
-from windlass_hostagent.node.care import no_volumes
+from windlass_hostagent.node.maintenance import no_volumes
 from windlass_hostagent.server.app import build_app
 from windlass_hostagent.server.https import make_config, serve
 from windlass_hostagent.stats.collector import StatsCollector

@@ -104,7 +104,9 @@ class Box:
             host_ips=("192.0.2.1",),
             allocatable={"cpu": "2"},
             memory_bytes=1 << 30,
-            tell=lambda pod, kind, reason, message: self.events.append((pod["metadata"]["name"], reason, message)),
+            record_event=lambda pod, kind, reason, message: self.events.append(
+                (pod["metadata"]["name"], reason, message)
+            ),
             current=lambda: self.node,
         )
         return VolumeManager(node, self.drivers, self.client, self.clock)

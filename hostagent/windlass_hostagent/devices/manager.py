@@ -125,9 +125,9 @@ class DeviceManager:
             ("DeviceDriverFailing", f"{message}. Its devices are not allocated.") for message in self._failures.values()
         ]
         for resource, owner in self._owners.items():
-            sick = [one for one in self._devices[resource].values() if not one.healthy]
-            if sick and owner.name not in self._failures:
-                names = ", ".join(f"{one.id} ({one.message})" if one.message else one.id for one in sick)
+            unhealthy = [one for one in self._devices[resource].values() if not one.healthy]
+            if unhealthy and owner.name not in self._failures:
+                names = ", ".join(f"{one.id} ({one.message})" if one.message else one.id for one in unhealthy)
                 found.append(("DevicesUnhealthy", f"These devices of {resource} are not allocated: {names}."))
         return [Degradation(DegradedCondition.RUNTIME, reason, message) for reason, message in found]
 

@@ -10,15 +10,15 @@ from windlass_hostagent.dns_server.server import DROPPED, DnsServer
 from windlass_hostagent.dns_server.wire import Question
 
 PORT = 53
-WAITING = 2048
-CONNECTIONS = 256
+MAX_PENDING_QUERIES = 2048
+MAX_CONNECTIONS = 256
 IDLE_SECONDS = 10.0
 IPV6_FREEBIND = 78
 log = get_logger(__name__)
 
 
 class DatagramEndpoint(asyncio.DatagramProtocol):
-    """Responds to datagrams, in a task if a query needs an upstream resolver. At most `WAITING` tasks run."""
+    """Responds to datagrams, in a task if a query needs an upstream resolver. At most `MAX_PENDING_QUERIES` tasks run."""
 
     def __init__(self, server: DnsServer, group: asyncio.TaskGroup) -> None:
         self._server = server
@@ -32,30 +32,30 @@ class DatagramEndpoint(asyncio.DatagramProtocol):
 
     def datagram_received(self, data: bytes, address: Any) -> None:
         """Respond to a datagram."""
-        if not self._server.may_ask(address[0]):
+        if not self._server.is_allowed(address[0]):
             DROPPED.labels("source").inc()
             return
         try:
-            reply = self._server.answer_now(data)
+            reply = self._server.respond_now(data)
         except Exception:
             log.exception("dns_query_failed")  # one query must not stop the server
             DROPPED.labels("error").inc()
             return
         if isinstance(reply, Question):
-            self._later(data, reply, address)
+            self._defer(data, reply, address)
         else:
             self._send(reply, address)
 
-    def _later(self, data: bytes, question: Question, address: Any) -> None:
-        if self._waiting >= WAITING:
+    def _defer(self, data: bytes, question: Question, address: Any) -> None:
+        if self._waiting >= MAX_PENDING_QUERIES:
             DROPPED.labels("busy").inc()
             return
         self._waiting += 1
-        self._group.create_task(self._answer(data, question, address))
+        self._group.create_task(self._respond(data, question, address))
 
-    async def _answer(self, data: bytes, question: Question, address: Any) -> None:
+    async def _respond(self, data: bytes, question: Question, address: Any) -> None:
         try:
-            self._send(await self._server.answer_later(data, question), address)
+            self._send(await self._server.respond_later(data, question), address)
         except Exception:
             log.exception("dns_query_failed")
             DROPPED.labels("error").inc()
@@ -83,13 +83,13 @@ class StreamEndpoint:
     async def serve(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         """Serve one connection until it is closed, is idle, or sends an invalid message."""
         source = writer.get_extra_info("peername")
-        if source is None or self._connections >= CONNECTIONS or not self._server.may_ask(source[0]):
+        if source is None or self._connections >= MAX_CONNECTIONS or not self._server.is_allowed(source[0]):
             DROPPED.labels("connection").inc()
             writer.close()
             return
         self._connections += 1
         try:
-            while await self._one(reader, writer):
+            while await self._serve_query(reader, writer):
                 pass
         except (OSError, TimeoutError, asyncio.IncompleteReadError) as error:
             log.debug("dns_connection_ended", error=repr(error))
@@ -99,10 +99,10 @@ class StreamEndpoint:
             self._connections -= 1
             writer.close()
 
-    async def _one(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> bool:
+    async def _serve_query(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> bool:
         async with asyncio.timeout(IDLE_SECONDS):
             data = await reader.readexactly(int.from_bytes(await reader.readexactly(2), "big"))
-        reply = await self._server.answer(data)
+        reply = await self._server.respond(data)
         if reply is None:
             return False
         async with asyncio.timeout(IDLE_SECONDS):
@@ -113,19 +113,19 @@ class StreamEndpoint:
 
 def _bound(address: str, kind: socket.SocketKind, port: int) -> socket.socket:
     """Bind a socket; an IPv6 address even while the kernel still looks for duplicates of it. Raises OSError."""
-    made = socket.socket(socket.AF_INET6 if ":" in address else socket.AF_INET, kind)
+    sock = socket.socket(socket.AF_INET6 if ":" in address else socket.AF_INET, kind)
     try:
-        if made.family == socket.AF_INET6:
-            made.setsockopt(socket.IPPROTO_IPV6, socket.IPV6_V6ONLY, 1)
-            made.setsockopt(socket.IPPROTO_IPV6, IPV6_FREEBIND, 1)
+        if sock.family == socket.AF_INET6:
+            sock.setsockopt(socket.IPPROTO_IPV6, socket.IPV6_V6ONLY, 1)
+            sock.setsockopt(socket.IPPROTO_IPV6, IPV6_FREEBIND, 1)
         if kind == socket.SOCK_STREAM:
-            made.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
-        made.setblocking(False)
-        made.bind((address, port))
+            sock.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+        sock.setblocking(False)
+        sock.bind((address, port))
     except OSError:
-        made.close()
+        sock.close()
         raise
-    return made
+    return sock
 
 
 class Listener:

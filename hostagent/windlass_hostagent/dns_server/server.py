@@ -8,7 +8,6 @@ from typing import Any
 from dnslib import QTYPE, DNSError, DNSLabelError, DNSRecord
 from prometheus_client import Counter
 
-from windlass_hostagent.dns_server.answers import CACHED, RememberedAnswers
 from windlass_hostagent.dns_server.records import (
     NOERROR,
     NXDOMAIN,
@@ -20,11 +19,12 @@ from windlass_hostagent.dns_server.records import (
     is_within,
 )
 from windlass_hostagent.dns_server.resolver import Resolver
+from windlass_hostagent.dns_server.response_cache import CACHED, ResponseCache
 from windlass_hostagent.dns_server.upstream import Forwarder, UpstreamError
 from windlass_hostagent.dns_server.view import ServiceKey
 from windlass_hostagent.dns_server.wire import (
     Question,
-    RefusedQuestionError,
+    RejectedQueryError,
     code_of,
     fit,
     pack,
@@ -51,13 +51,13 @@ class DnsServer:
         self._forwarder = forwarder
         self._allowed = tuple(allowed)
         self._known_sources: dict[str, bool] = {}
-        self._answers = RememberedAnswers()
+        self._responses = ResponseCache()
 
     def forget(self, services: Iterable[ServiceKey]) -> None:
         """Drop the cached responses for Services that have changed, or whose endpoints have."""
-        self._answers.forget(services)
+        self._responses.forget(services)
 
-    def may_ask(self, source: str) -> bool:
+    def is_allowed(self, source: str) -> bool:
         """Return whether a client address is allowed."""
         known = self._known_sources.get(source)
         if known is None:
@@ -69,65 +69,65 @@ class DnsServer:
             self._known_sources[source] = known
         return known
 
-    def answer_now(self, data: bytes) -> bytes | Question | None:
-        """Return the response to a datagram, None to drop it, or its Question if that needs `answer_later`."""
-        known = self._answers.get(data[2:])
-        reply = self._answer_locally(data) if known is None else data[:2] + known
+    def respond_now(self, data: bytes) -> bytes | Question | None:
+        """Return the response to a datagram, None to drop it, or its Question if that needs `respond_later`."""
+        known = self._responses.get(data[2:])
+        reply = self._respond_locally(data) if known is None else data[:2] + known
         if isinstance(reply, bytes):
             QUERIES.labels("udp").inc()
         return reply
 
-    def _answer_locally(self, data: bytes) -> bytes | Question | None:
+    def _respond_locally(self, data: bytes) -> bytes | Question | None:
         try:
             question = parse_question(data)
-        except RefusedQuestionError as refused:
-            return refused.reply or None
+        except RejectedQueryError as rejected:
+            return rejected.reply or None
         answer = self._resolver.resolve(question.labels, question.type)
         if answer is None or answer.chase:
             return question
         reply = fit(question, self._pack(question, answer))
         if code_of(reply) in (NOERROR, NXDOMAIN):
             orders = min(max(1, len(answer.records)), ORDERS)
-            self._answers.put(data[2:], reply[2:], orders, self._resolver.service_of(question.labels))
+            self._responses.put(data[2:], reply[2:], orders, self._resolver.service_of(question.labels))
         return reply
 
-    async def answer_later(self, data: bytes, question: Question, *, tcp: bool = False) -> bytes:
+    async def respond_later(self, data: bytes, question: Question, *, tcp: bool = False) -> bytes:
         """Return the response to a query that may need an upstream resolver."""
         answer = self._resolver.resolve(question.labels, question.type)
         QUERIES.labels("upstream" if answer is None else "tcp" if tcp else "udp").inc()
         try:
             if answer is None:
-                reply = await self._forwarder.ask(data, tcp=tcp)
+                reply = await self._forwarder.query(data, tcp=tcp)
             else:
                 reply = await self._follow(question, answer) if answer.chase else self._pack(question, answer)
         except UpstreamError as error:
             return pack(question, SERVFAIL if error.configured else REFUSED)
         return fit(question, reply, tcp=tcp)
 
-    async def answer(self, data: bytes) -> bytes | None:
+    async def respond(self, data: bytes) -> bytes | None:
         """Return the response to a message that arrived over TCP, or None to drop it."""
         try:
             question = parse_question(data)
-        except RefusedQuestionError as refused:
-            if refused.reply:
+        except RejectedQueryError as rejected:
+            if rejected.reply:
                 QUERIES.labels("tcp").inc()
-            return refused.reply or None
-        return await self.answer_later(data, question, tcp=True)
+            return rejected.reply or None
+        return await self.respond_later(data, question, tcp=True)
 
     def _pack(self, question: Question, answer: Answer) -> bytes:
-        zone, asked = self._resolver.zone, question.request.q.qname
+        zone, qname = self._resolver.zone, question.request.q.qname
         records = list(answer.records)
         random.shuffle(records)
 
         def written(items: Sequence[Record]) -> list[Any]:
-            return [resource_record(item, zone.ttl, asked, question.labels) for item in items]
+            return [resource_record(item, zone.ttl, qname, question.labels) for item in items]
 
-        nothing = not records and answer.code in (NOERROR, NXDOMAIN)
+        is_negative = not records and answer.code in (NOERROR, NXDOMAIN)
         return pack(
             question,
             answer.code,
             answers=written(records),
-            authority=written([self._resolver.soa()]) if nothing else (),
+            authority=written([self._resolver.soa()]) if is_negative else (),
             additional=written(answer.additional),
             authoritative=answer.code in (NOERROR, NXDOMAIN),
         )
@@ -152,9 +152,9 @@ class DnsServer:
         """Query upstream for a name's addresses. Raises UpstreamError."""
         try:
             query = bytes(DNSRecord.question([label.encode() for label in labels], kind).pack())
-            reply = DNSRecord.parse(await self._forwarder.ask(query))
+            reply = DNSRecord.parse(await self._forwarder.query(query))
             if reply.header.tc:
-                reply = DNSRecord.parse(await self._forwarder.ask(query, tcp=True))
+                reply = DNSRecord.parse(await self._forwarder.query(query, tcp=True))
         except (DNSError, DNSLabelError) as error:
             raise UpstreamError(str(error)) from error
         if reply.header.rcode not in (NOERROR, NXDOMAIN):
@@ -165,6 +165,6 @@ class DnsServer:
     def _pack_chain(
         self, question: Question, chain: Sequence[Record], code: int, upstream: Sequence[Any] = ()
     ) -> bytes:
-        asked, ttl = question.request.q.qname, self._resolver.zone.ttl
-        answers = [*(resource_record(one, ttl, asked, question.labels) for one in chain), *upstream]
+        qname, ttl = question.request.q.qname, self._resolver.zone.ttl
+        answers = [*(resource_record(one, ttl, qname, question.labels) for one in chain), *upstream]
         return pack(question, code, answers=answers, authoritative=True)

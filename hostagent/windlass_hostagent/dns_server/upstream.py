@@ -28,9 +28,9 @@ PORT = 53
 TIMEOUT_SECONDS = 2.0
 ROUNDS = 2
 CACHED = 10_000
-LONGEST_SECONDS = 30
+MAX_TTL_SECONDS = 30
 NEGATIVE_SECONDS = 5
-AT_ONCE = 512
+MAX_CONCURRENT_QUERIES = 512
 DOWN_SECONDS = 10
 log = get_logger(__name__)
 
@@ -44,7 +44,7 @@ class UpstreamError(Exception):
 
 
 @dataclass(frozen=True, slots=True)
-class _Kept:
+class _CacheEntry:
     reply: bytes
     lifetimes: Sequence[tuple[int, int]]
     since: float
@@ -57,26 +57,26 @@ class ReplyCache:
     def __init__(self, clock: Clock, size: int = CACHED) -> None:
         self._clock = clock
         self._size = size
-        self._kept: OrderedDict[bytes, _Kept] = OrderedDict()
+        self._entries: OrderedDict[bytes, _CacheEntry] = OrderedDict()
 
     def __len__(self) -> int:
-        return len(self._kept)
+        return len(self._entries)
 
     def get(self, query: bytes) -> bytes | None:
         """Return a response with the query's id and reduced TTLs; None if there is none or it has expired."""
         key = query[2:]
-        kept = self._kept.get(key)
-        if kept is None:
+        entry = self._entries.get(key)
+        if entry is None:
             return None
         now = self._clock.monotonic()
-        if now >= kept.until:
-            del self._kept[key]
+        if now >= entry.until:
+            del self._entries[key]
             return None
-        self._kept.move_to_end(key)
-        aged = bytearray(kept.reply)
+        self._entries.move_to_end(key)
+        aged = bytearray(entry.reply)
         aged[:2] = query[:2]
-        for offset, ttl in kept.lifetimes:
-            struct.pack_into("!I", aged, offset, max(0, ttl - int(now - kept.since)))
+        for offset, ttl in entry.lifetimes:
+            struct.pack_into("!I", aged, offset, max(0, ttl - int(now - entry.since)))
         return bytes(aged)
 
     def put(self, query: bytes, reply: bytes) -> None:
@@ -85,14 +85,14 @@ class ReplyCache:
         if flags & TRUNCATED_BIT or code_of(reply) not in (NOERROR, NXDOMAIN):
             return
         found = lifetimes(reply)
-        bound = LONGEST_SECONDS if answers and code_of(reply) == NOERROR else NEGATIVE_SECONDS
-        seconds = min([bound, *(ttl for _, ttl in found)])
+        max_ttl = MAX_TTL_SECONDS if answers and code_of(reply) == NOERROR else NEGATIVE_SECONDS
+        seconds = min([max_ttl, *(ttl for _, ttl in found)])
         if seconds <= 0:
             return
         now = self._clock.monotonic()
-        self._kept[query[2:]] = _Kept(reply, found, now, now + seconds)
-        while len(self._kept) > self._size:
-            self._kept.popitem(last=False)
+        self._entries[query[2:]] = _CacheEntry(reply, found, now, now + seconds)
+        while len(self._entries) > self._size:
+            self._entries.popitem(last=False)
 
 
 class _Exchange(asyncio.DatagramProtocol):
@@ -137,9 +137,9 @@ class Forwarder:
         self._clock = clock
         self._down_until: dict[str, float] = {}
         self.cache = ReplyCache(clock)
-        self._gate = asyncio.Semaphore(AT_ONCE)
+        self._gate = asyncio.Semaphore(MAX_CONCURRENT_QUERIES)
 
-    async def ask(self, query: bytes, *, tcp: bool = False) -> bytes:
+    async def query(self, query: bytes, *, tcp: bool = False) -> bytes:
         """Return a response with the query's id. Raises UpstreamError if no resolver responds."""
         known = self.cache.get(query)
         if known is not None:
@@ -147,11 +147,11 @@ class Forwarder:
         if self._gate.locked():
             raise UpstreamError("too many concurrent upstream queries")
         async with self._gate:
-            reply = await self._ask_all(secrets.token_bytes(2) + query[2:], tcp=tcp)
+            reply = await self._query_all(secrets.token_bytes(2) + query[2:], tcp=tcp)
         self.cache.put(query, reply)
         return query[:2] + reply[2:]
 
-    async def _ask_all(self, query: bytes, *, tcp: bool) -> bytes:
+    async def _query_all(self, query: bytes, *, tcp: bool) -> bytes:
         """Like the C library, try the next resolver after an error response. Return that error if none does better."""
         now = self._clock.monotonic()
         servers = sorted(self._servers(), key=lambda server: self._down_until.get(server, now) > now)

@@ -39,7 +39,7 @@ class Question:
     edns: bool
 
 
-class RefusedQuestionError(Exception):
+class RejectedQueryError(Exception):
     """A rejected message. `reply` is the error response, or empty if the message is dropped."""
 
     def __init__(self, reply: bytes = b"") -> None:
@@ -57,26 +57,26 @@ def header_reply(data: bytes, code: int) -> bytes:
 def parse_question(data: bytes) -> Question:
     """Read a query. Raises RefusedQuestionError for everything that is not one plain question of class IN."""
     if len(data) < HEADER_SIZE:
-        raise RefusedQuestionError
+        raise RejectedQueryError
     _, flags, questions, answers, _, _ = HEADER.unpack_from(data)
     if flags & RESPONSE_BIT:
-        raise RefusedQuestionError
+        raise RejectedQueryError
     if flags & OPCODE_MASK:
-        raise RefusedQuestionError(header_reply(data, NOTIMP))
+        raise RejectedQueryError(header_reply(data, NOTIMP))
     if questions != 1 or answers or len(data) > LARGEST_QUESTION:
-        raise RefusedQuestionError(header_reply(data, FORMERR))
+        raise RejectedQueryError(header_reply(data, FORMERR))
     try:
         request = DNSRecord.parse(data)
-        asked = request.q
-        labels = tuple(label.decode("ascii", "backslashreplace").lower() for label in asked.qname.label)
+        queried = request.q
+        labels = tuple(label.decode("ascii", "backslashreplace").lower() for label in queried.qname.label)
     except Exception as error:  # any parser error results in FORMERR
-        raise RefusedQuestionError(header_reply(data, FORMERR)) from error
+        raise RejectedQueryError(header_reply(data, FORMERR)) from error
     options = next((rr for rr in request.ar if rr.rtype == OPT), None)
     if options is not None and (options.ttl >> 16) & 0xFF:
         reply = new_reply(request, NOERROR, authoritative=False)
         reply.add_ar(EDNS0(udp_len=LARGEST_UDP, ext_rcode=BAD_VERSION_HIGH))
-        raise RefusedQuestionError(bytes(reply.pack()))
-    kind = str(QTYPE.get(asked.qtype, asked.qtype))
+        raise RejectedQueryError(bytes(reply.pack()))
+    kind = str(QTYPE.get(queried.qtype, queried.qtype))
     question = Question(
         request,
         labels,
@@ -84,8 +84,8 @@ def parse_question(data: bytes) -> Question:
         min(max(PLAIN_SIZE, options.rclass), LARGEST_UDP) if options is not None else PLAIN_SIZE,
         options is not None,
     )
-    if asked.qclass != CLASS_IN or kind in REFUSED_TYPES:
-        raise RefusedQuestionError(pack(question, REFUSED))
+    if queried.qclass != CLASS_IN or kind in REFUSED_TYPES:
+        raise RejectedQueryError(pack(question, REFUSED))
     return question
 
 
@@ -106,9 +106,9 @@ def _data(record: Record) -> Any:
     return RDMAP[record.type](*values)
 
 
-def resource_record(record: Record, ttl: int, asked: Any, labels: Labels) -> Any:
+def resource_record(record: Record, ttl: int, queried: Any, labels: Labels) -> Any:
     """Build a resource record. The queried name keeps the case that it has in the question."""
-    name = asked if record.name == labels else ".".join(record.name)
+    name = queried if record.name == labels else ".".join(record.name)
     return RR(name, getattr(QTYPE, record.type), rdata=_data(record), ttl=ttl)
 
 

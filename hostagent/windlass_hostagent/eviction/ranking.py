@@ -79,8 +79,10 @@ def limit_breach(pod: Obj, used: PodUsage) -> str:
 def eviction_message(pod: Obj, used: PodUsage, resource: str, available: int, floor: int) -> str:
     """Return the kubelet's message for an evicted pod."""
     message = f"The node was low on resource: {resource}. Threshold quantity: {floor}, available: {available}. "
-    asked, taken = requested(pod, resource), used.of(resource)
-    if taken > asked:
+    request, usage = requested(pod, resource), used.of(resource)
+    if usage > request:
         names = ", ".join(c["name"] for c in pod["spec"].get("containers") or ())
-        message += f"Container(s) {names} was using {taken}, request is {asked}, has larger consumption of {resource}. "
+        message += (
+            f"Container(s) {names} was using {usage}, request is {request}, has larger consumption of {resource}. "
+        )
     return message

@@ -12,7 +12,7 @@ RETRY_SECONDS = 5.0
 log = get_logger(__name__)
 
 
-def wanted_drivers(node_name: str, drivers: Iterable[NodeVolumeDriver], known: Iterable[Obj]) -> list[Obj]:
+def desired_drivers(node_name: str, drivers: Iterable[NodeVolumeDriver], known: Iterable[Obj]) -> list[Obj]:
     """Return the entries of a CSINode. Pure.
 
     `known` is what is there: limits that somebody gave a driver which has none of its own stay, and so do others' drivers.
@@ -32,7 +32,7 @@ def wanted_drivers(node_name: str, drivers: Iterable[NodeVolumeDriver], known: I
 async def write_csi_node(client: Any, clock: Clock, node: Obj, drivers: Iterable[NodeVolumeDriver]) -> None:
     """Write the CSINode, and retry until the API server responds."""
     drivers = list(drivers)
-    while wanted_drivers(node["metadata"]["name"], drivers, ()):
+    while desired_drivers(node["metadata"]["name"], drivers, ()):
         try:
             await _write(client, node, drivers)
         except (ApiError, OSError) as error:
@@ -45,23 +45,23 @@ async def write_csi_node(client: Any, clock: Clock, node: Obj, drivers: Iterable
 async def _write(client: Any, node: Obj, drivers: list[NodeVolumeDriver]) -> None:
     name, uid = node["metadata"]["name"], node["metadata"]["uid"]
     owner = {"apiVersion": "v1", "kind": "Node", "name": name, "uid": uid}
-    made = {
+    csi_node = {
         "apiVersion": "storage.k8s.io/v1",
         "kind": "CSINode",
         "metadata": {"name": name, "ownerReferences": [owner]},
-        "spec": {"drivers": wanted_drivers(name, drivers, ())},
+        "spec": {"drivers": desired_drivers(name, drivers, ())},
     }
     try:
-        await client.create(CSINODES, made)
+        await client.create(CSINODES, csi_node)
     except AlreadyExistsError:
-        there = await client.get(CSINODES, name)
-        known = there["spec"].get("drivers") or []
-        wanted = wanted_drivers(name, drivers, known)
-        if wanted == known and owner in (there["metadata"].get("ownerReferences") or ()):
+        existing = await client.get(CSINODES, name)
+        known = existing["spec"].get("drivers") or []
+        wanted = desired_drivers(name, drivers, known)
+        if wanted == known and owner in (existing["metadata"].get("ownerReferences") or ()):
             return
         # That of a former Node of this name would go with it.
-        there = {**there, "metadata": {**there["metadata"], "ownerReferences": [owner]}}
+        existing = {**existing, "metadata": {**existing["metadata"], "ownerReferences": [owner]}}
         # An entry never changes: one that is to be another goes first.
         kept = [entry for entry in known if entry in wanted]
-        there = await client.update(CSINODES, {**there, "spec": {"drivers": kept}})
-        await client.update(CSINODES, {**there, "spec": {"drivers": wanted}})
+        existing = await client.update(CSINODES, {**existing, "spec": {"drivers": kept}})
+        await client.update(CSINODES, {**existing, "spec": {"drivers": wanted}})

@@ -29,10 +29,10 @@ class NodeLease:
     async def run(self) -> None:
         """Renew until cancelled."""
         while True:
-            wait, asked_at = self.duration_seconds / RENEWALS_PER_DURATION, self._clock.monotonic()
+            wait, requested_at = self.duration_seconds / RENEWALS_PER_DURATION, self._clock.monotonic()
             try:
                 await self.renew()
-                self.renewed_at = asked_at
+                self.renewed_at = requested_at
             except (ApiError, OSError) as error:
                 log.warning("node_lease_not_renewed", error=str(error))
                 wait = RETRY_SECONDS
@@ -67,5 +67,5 @@ class NodeLease:
             "metadata": {"name": name, "namespace": NAMESPACE, "ownerReferences": [owner]},
             "spec": spec,
         }
-        made: Obj = await self._client.create(LEASES, lease, NAMESPACE)
-        return made
+        created: Obj = await self._client.create(LEASES, lease, NAMESPACE)
+        return created

@@ -45,7 +45,7 @@ class NodeNetwork:
         self._clock = clock
         self.problem = ""
 
-    async def make(self) -> None:
+    async def set_up(self) -> None:
         """Set the driver up, and retry until that succeeds."""
         while True:
             try:
@@ -58,7 +58,7 @@ class NodeNetwork:
                 self.problem = ""
                 return
 
-    async def keep(self) -> None:
+    async def maintain(self) -> None:
         """Check and repair the network until cancelled."""
         suspected = asyncio.Event()
         await first(self._repair(suspected), follow_damage(self._driver, self._clock, suspected.set))
@@ -72,4 +72,4 @@ class NodeNetwork:
             except NetworkDriverError as error:
                 self.problem = str(error)
                 log.warning("network_damaged", error=self.problem)
-                await self.make()
+                await self.set_up()

@@ -51,8 +51,8 @@ def peers_of(nodes: Iterable[Obj], own_name: str) -> list[NodePeer]:
     found = []
     for node in nodes:
         name = node["metadata"]["name"]
-        told = (node.get("status") or {}).get("addresses") or ()
-        addresses = tuple(item["address"] for item in told if item.get("type") == "InternalIP")
+        listed = (node.get("status") or {}).get("addresses") or ()
+        addresses = tuple(item["address"] for item in listed if item.get("type") == "InternalIP")
         if name != own_name and addresses and pod_cidrs(node):
             found.append(NodePeer(name, addresses, tuple(pod_cidrs(node))))
     return sorted(found, key=lambda peer: peer.name)
@@ -70,28 +70,28 @@ class NodePeers:
 
     async def own_node(self) -> Obj:
         """Wait until this Node has a pod range, and return it."""
-        told = False
+        has_logged = False
         while True:
             self._changed.clear()
             node = self._nodes.get("", self._own_name)
             if node is not None and pod_cidrs(node):
                 return node
-            if not told and self._nodes.has_synced:
+            if not has_logged and self._nodes.has_synced:
                 log.info("waiting_for_pod_cidr", node=self._own_name)
-                told = True
+                has_logged = True
             await self._changed.wait()
 
     async def run(self, driver: PeerRouting) -> None:
         """Pass the peers to the driver after every change, and periodically, until cancelled."""
         await self._nodes.wait_synced()
-        told: Sequence[NodePeer] | None = None
+        applied: Sequence[NodePeer] | None = None
         due = 0.0
         while True:
             self._changed.clear()
             peers = peers_of(self._nodes.list(), self._own_name)
-            if peers != told or self._clock.monotonic() >= due:
-                told = peers if await self._set_peers(driver, peers) else None
-                due = self._clock.monotonic() + (REPAIR_SECONDS if told is not None else RETRY_SECONDS)
+            if peers != applied or self._clock.monotonic() >= due:
+                applied = peers if await self._set_peers(driver, peers) else None
+                due = self._clock.monotonic() + (REPAIR_SECONDS if applied is not None else RETRY_SECONDS)
             await wait_event(self._changed, self._clock, due - self._clock.monotonic())
 
     async def _set_peers(self, driver: PeerRouting, peers: Sequence[NodePeer]) -> bool:

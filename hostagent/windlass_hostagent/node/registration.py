@@ -108,12 +108,12 @@ async def _register_once(client: Any, wanted: Obj, reserved: set[str]) -> Obj:
     """Create or patch the Node. The labels in `reserved` are neither set nor removed."""
     name, wanted = wanted["metadata"]["name"], _without_labels(wanted, reserved)
     try:
-        made: Obj = await client.create(NODES, wanted)
+        created: Obj = await client.create(NODES, wanted)
     except (AlreadyExistsError, ConflictError):
         node: Obj = await client.get(NODES, name)
         patch = joining_patch(_without_labels(node, reserved), wanted)
         return dict(await client.patch(NODES, name, patch)) if patch else node
-    return made
+    return created
 
 
 async def until_replaced(

@@ -47,19 +47,19 @@ class NodeHealth:
 
 def build_conditions(health: NodeHealth, existing: Sequence[Obj], now: str) -> list[Obj]:
     """Build the conditions. Transition times and the conditions of other writers are kept."""
-    made = []
-    for kind, pressed in health.pressure.items():
-        reason, message = (_PRESSURE if pressed else _NO_PRESSURE)[kind]
-        made.append((kind, pressed, reason, message))
+    entries = []
+    for kind, has_pressure in health.pressure.items():
+        reason, message = (_PRESSURE if has_pressure else _NO_PRESSURE)[kind]
+        entries.append((kind, has_pressure, reason, message))
     for degraded in DegradedCondition:
         if states := [one for one in health.degraded if one.condition == degraded]:
             reasons = ",".join(dict.fromkeys(one.reason for one in states))
-            made.append((degraded.value, True, reasons, " ".join(one.message for one in states)))
+            entries.append((degraded.value, True, reasons, " ".join(one.message for one in states)))
     if health.problems:
-        made.append(("Ready", False, "KubeletNotReady", ", ".join(health.problems)))
+        entries.append(("Ready", False, "KubeletNotReady", ", ".join(health.problems)))
     else:
-        made.append(("Ready", True, "KubeletReady", "kubelet is posting ready status"))
-    built = [{**condition(*one), "lastHeartbeatTime": now} for one in made]
+        entries.append(("Ready", True, "KubeletReady", "kubelet is posting ready status"))
+    built = [{**condition(*one), "lastHeartbeatTime": now} for one in entries]
     resolved = set(DegradedCondition) - {one["type"] for one in built}
     return merge(built, [one for one in existing if one["type"] not in resolved], now)
 

@@ -45,7 +45,7 @@ class Admitted(Protocol):
         ...
 
 
-def refusal(
+def rejection_of(
     pod: Obj, others: Collection[Admitted], allocatable: Mapping[str, str], node: Obj | None
 ) -> TerminationReason | None:
     """Return why a pod does not fit beside the `others`; None if it fits. The checks are in the kubelet's order.

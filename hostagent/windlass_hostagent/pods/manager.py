@@ -14,7 +14,7 @@ from windlass.apis.resources import NODES
 from windlass.clock import rfc3339
 from windlass.logs import get_logger
 from windlass.plugin.interfaces.runtime import SandboxStatus
-from windlass_hostagent.pods.admission import DEPENDS_ON_NODE, refusal, unsupported
+from windlass_hostagent.pods.admission import DEPENDS_ON_NODE, rejection_of, unsupported
 from windlass_hostagent.pods.context import AgentContext
 from windlass_hostagent.pods.observation import LABEL_NAME, LABEL_NAMESPACE, LABEL_UID
 from windlass_hostagent.pods.probes.table import ProbeTable
@@ -186,7 +186,7 @@ class PodManager:
         if self.closed():
             return TerminationReason("NodeShutdown", "Pod was rejected as the node is shutting down.")
         never = unsupported(pod, self._context.options)
-        return never or refusal(pod, self._workers.values(), self._context.allocatable, self._context.node)
+        return never or rejection_of(pod, self._workers.values(), self._context.allocatable, self._context.node)
 
     async def _work(self, uid: str, worker: PodWorker, earlier: asyncio.Task[None] | None) -> None:
         if earlier is not None:

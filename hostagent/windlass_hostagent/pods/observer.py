@@ -46,12 +46,12 @@ class Observer:
         self._known.pop(sandbox_id, None)
         self.ips.pop(sandbox_id, None)
 
-    def steady(self, wall: float) -> float:
+    def to_monotonic(self, wall: float) -> float:
         """Convert a past wall-clock time to this process's monotonic clock."""
         ago = self._context.clock.now().timestamp() - wall
         return self._context.clock.monotonic() - min(max(ago, 0.0), LONGEST_AGO_SECONDS)
 
-    async def look(self, pod: Obj) -> PodObservation:
+    async def observe(self, pod: Obj) -> PodObservation:
         """Return the current state. Raises RuntimeDriverError."""
         containers: list[ContainerStatus] = []
         unusable: set[str] = set()
@@ -116,5 +116,5 @@ class Observer:
             if not (is_lost and message):
                 message = await read_message(self._context, pod, spec_of(pod, container.name), container)
             self._messages[container.id] = message
-            self._ended[container.id] = self.steady(container.finished_at)
+            self._ended[container.id] = self.to_monotonic(container.finished_at)
         return replace(container, message=self._messages[container.id])

@@ -201,12 +201,12 @@ class _Planner:
         last = self.observed.latest(name)
         if last is not None and last.state is not ContainerState.CREATED:
             return
-        aim = self.observed.latest(target) if target else None
-        if target and (aim is None or aim.state is not ContainerState.RUNNING):
+        target_status = self.observed.latest(target) if target else None
+        if target and (target_status is None or target_status.state is not ContainerState.RUNNING):
             self.waiting[name] = Waiting("CreateContainerConfigError", f'unable to find target container "{target}"')
             return
         existing = last.id if last else ""
-        self.start.append(ContainerStart(container, 0, False, existing, aim.id if aim else ""))
+        self.start.append(ContainerStart(container, 0, False, existing, target_status.id if target_status else ""))
 
 
 def plan_pod(pod: Obj, observed: PodObservation, back_offs: Mapping[str, BackOff], now: float) -> PodPlan:

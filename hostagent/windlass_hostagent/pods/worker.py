@@ -30,7 +30,7 @@ from windlass_hostagent.pods.status.pod import Ending, build_status
 from windlass_hostagent.pods.status.reporter import StatusReporter
 from windlass_hostagent.pods.steps import network, sandbox, teardown, volumes
 from windlass_hostagent.pods.steps.node_files import SIMULATED
-from windlass_hostagent.pods.steps.termination import LEAST_GRACE_SECONDS, Terminator, deletion_grace, pod_grace
+from windlass_hostagent.pods.steps.termination import MIN_GRACE_SECONDS, Terminator, deletion_grace, pod_grace
 from windlass_hostagent.pods.steps.termination_message import remove_attempt, remove_pod_files
 from windlass_hostagent.pods.termination_reason import DEADLINE_EXCEEDED, TerminationReason
 from windlass_hostagent.static.manifest import is_static
@@ -76,7 +76,7 @@ class PodWorker:
         self._needs_sync = False
         """Whether the worker was woken for a change outside the runtime."""
         self._interrupt = Interrupt()
-        self._must_end = asyncio.Event()
+        self._must_terminate = asyncio.Event()
         self._began = rfc3339(context.clock.now())
         self._retry = RETRY_SECONDS
 
@@ -116,13 +116,13 @@ class PodWorker:
 
     def _on_change(self) -> None:
         if self._deleted():
-            self._end_within(deletion_grace(self.pod))
+            self._terminate_within(deletion_grace(self.pod))
         self._request_sync()
 
     def gone(self) -> None:
         """Note that the pod was deleted from the API. The worker stops it quickly and reports no status."""
         self._reporter.is_gone = True
-        self._end_within(LEAST_GRACE_SECONDS)
+        self._terminate_within(MIN_GRACE_SECONDS)
 
     def fail(self, cause: TerminationReason) -> None:
         """Terminate the pod because of a rejection, an eviction or a node shutdown."""
@@ -131,14 +131,14 @@ class PodWorker:
             if not is_static(self.pod):  # a static pod runs again after a shutdown
                 self._history.cause = cause
             self._context.event(self.pod, "Warning", cause.reason, cause.message)
-        self._end_within(pod_grace(self.pod) if cause.grace_seconds is None else cause.grace_seconds)
+        self._terminate_within(pod_grace(self.pod) if cause.grace_seconds is None else cause.grace_seconds)
 
-    def _end_within(self, grace_seconds: float) -> None:
+    def _terminate_within(self, grace_seconds: float) -> None:
         """Interrupt what starts the pod, and shorten a termination that is in progress."""
         self._interrupt.set()
-        self._must_end.set()
+        self._must_terminate.set()
         if self._stopping is not None:
-            self._stopping.shorten(max(grace_seconds, LEAST_GRACE_SECONDS))
+            self._stopping.shorten(max(grace_seconds, MIN_GRACE_SECONDS))
         self._request_sync()
 
     def _request_sync(self) -> None:
@@ -191,7 +191,7 @@ class PodWorker:
         """Like `_unless_interrupted`, but give the work `ABANDON_SECONDS` more."""
 
         async def abandon() -> None:
-            await wait_event(self._must_end, self._context.clock, self._active_seconds_left())
+            await wait_event(self._must_terminate, self._context.clock, self._active_seconds_left())
             await self._context.clock.sleep(ABANDON_SECONDS)
 
         return 0 in await first(work, abandon())
@@ -205,7 +205,7 @@ class PodWorker:
     async def _sync(self) -> float | None:
         """Sync the pod once. Return the seconds until the next sync, or None to wait for an event."""
         if self._deleted():
-            await self._end()
+            await self._delete()
             return None
         await self._observe()
         plan = self._plan()
@@ -252,10 +252,10 @@ class PodWorker:
 
     async def _observe(self) -> None:
         """Read the pod's sandboxes and containers from the runtime."""
-        observed = self._observed = await self._observer.look(self.pod)
+        observed = self._observed = await self._observer.observe(self.pod)
         if not self._is_recovered:
             self._is_recovered = True
-            started_at = {c.id: self._observer.steady(c.started_at) for c in observed.containers}
+            started_at = {c.id: self._observer.to_monotonic(c.started_at) for c in observed.containers}
             self._starter.recover(self.pod, observed, started_at)
         self._save_history()
 
@@ -331,7 +331,7 @@ class PodWorker:
     async def _start(self, wanted: Sequence[ContainerStart]) -> bool:
         """Start the planned containers that are due, and return whether there were any."""
         current, starts = self._observed.sandbox, self._starter.due(wanted)
-        if current is None or not starts or self._must_end.is_set():
+        if current is None or not starts or self._must_terminate.is_set():
             return False
         await self._unless_interrupted(self._starter.start(self.pod, starts, current.id, self._observed.ips))
         return True
@@ -372,7 +372,7 @@ class PodWorker:
         """Stop every container for good. A deletion or a shutdown meanwhile may shorten the grace period."""
         if self._cause is not None and self._cause.grace_seconds is not None:
             grace_seconds = min(grace_seconds, self._cause.grace_seconds)
-        grace_seconds = max(grace_seconds, LEAST_GRACE_SECONDS)
+        grace_seconds = max(grace_seconds, MIN_GRACE_SECONDS)
         if self._stopping is None:
             self._stopping = Deadline(self._context.clock, grace_seconds)
         self._stopping.shorten(grace_seconds)
@@ -386,7 +386,7 @@ class PodWorker:
         self._context.devices.release(self._uid)  # before the scheduler sees them as free
         self._ending = Ending(self._cause)
 
-    async def _report_end(self) -> None:
+    async def _report_final_status(self) -> None:
         """Report the terminal phase, unless the API has a final status already."""
         try:
             if not is_terminal(self.pod) or any("running" in entry["state"] for entry in status_entries(self.pod)):
@@ -399,7 +399,7 @@ class PodWorker:
         if self._is_complete and self._observed.running():
             self._reporter.announce()  # the result is known, but sidecars may be slow to stop
         await self._stop_all(pod_grace(self.pod))
-        await every(self._report_end(), self._retire(plan, is_adopted=is_terminal(self.pod)))
+        await every(self._report_final_status(), self._retire(plan, is_adopted=is_terminal(self.pod)))
 
     async def _retire(self, plan: PodPlan, *, is_adopted: bool) -> None:
         """Release a finished pod's resources once. Its containers are kept for their logs."""
@@ -413,12 +413,12 @@ class PodWorker:
             await self._remove(plan.remove)
         self._is_retired = True
 
-    async def _end(self) -> None:
+    async def _delete(self) -> None:
         """Stop the containers within the grace period, report the status, remove everything, and delete the Pod."""
         self._reporter.cancel_announcement()
         await self._observe()
-        await self._stop_all(LEAST_GRACE_SECONDS if self.is_gone else deletion_grace(self.pod))
-        await self._report_end()
+        await self._stop_all(MIN_GRACE_SECONDS if self.is_gone else deletion_grace(self.pod))
+        await self._report_final_status()
         fail_point("agent.after_final_status")
         await teardown.remove_sandboxes(self._context, self._observed.sandboxes)
         self._context.listeners.observe(self.pod, ())

@@ -90,7 +90,7 @@ class PolicyEnforcer:
                 self._mark((one["metadata"]["namespace"], owner["name"]) for owner in owners)
 
     def _on_pod(self, _event_type: str, old: Obj | None, new: Obj | None) -> None:
-        if old is None or new is None or _facts(old) != _facts(new):
+        if old is None or new is None or _policy_inputs(old) != _policy_inputs(new):
             self._mark(key for pod in (old, new) if pod for key in self._policies_of(pod))
 
     def _policies_of(self, pod: Mapping[str, Any]) -> set[PolicyKey]:
@@ -129,13 +129,13 @@ class PolicyEnforcer:
         """Work until cancelled; what was applied holds on."""
         for informer in self._sources:
             await informer.wait_synced()
-        await first(self._keep(), follow_damage(self._driver, self._clock, self._on_damage))
+        await first(self._enforce(), follow_damage(self._driver, self._clock, self._on_damage))
 
     def _on_damage(self) -> None:
         self._check_at = self._clock.monotonic()
         self._wake.set()
 
-    async def _keep(self) -> None:
+    async def _enforce(self) -> None:
         while True:
             self._check_at = self._clock.monotonic() + CHECK_SECONDS
             try:
@@ -214,12 +214,12 @@ class PolicyEnforcer:
 
         Those that it was given here come first: its status may still show a former sandbox's.
         """
-        if pod["spec"].get("hostNetwork") or _facts(pod)[-1]:
+        if pod["spec"].get("hostNetwork") or _policy_inputs(pod)[-1]:
             return ()
         attached = self._attached.get(pod["metadata"]["uid"])
-        return attached.addresses if attached is not None else _facts(pod)[1]
+        return attached.addresses if attached is not None else _policy_inputs(pod)[1]
 
 
-def _facts(pod: Mapping[str, Any]) -> tuple[Any, tuple[str, ...], bool]:
+def _policy_inputs(pod: Mapping[str, Any]) -> tuple[Any, tuple[str, ...], bool]:
     """Return what of a pod policies depend on: its labels, its addresses, whether it has ended."""
     return pod["metadata"].get("labels"), tuple(pod_ips(pod)), is_terminal(pod)

@@ -49,7 +49,7 @@ def _rule(rule: ObjView, direction: str, slices: Slices, selected: Sequence[Loca
     names = named_ports(rule)
     places: frozenset[Place] | None = None
     if names:
-        places = frozenset(_own_places(names, selected) if direction == "ingress" else _places_of(published))
+        places = frozenset(_local_ports(names, selected) if direction == "ingress" else _published_ports(published))
     numbered = [port for port in rule.get("ports") or () if not isinstance(port.get("port"), str)]
     return PolicyRule(
         peers=frozenset(_addresses(published)) if any(one.get("ipBlock") is None for one in others) else None,
@@ -65,7 +65,7 @@ def _addresses(slices: Iterable[ObjView]) -> Iterable[str]:
     )
 
 
-def _places_of(slices: Iterable[ObjView]) -> Iterable[Place]:
+def _published_ports(slices: Iterable[ObjView]) -> Iterable[Place]:
     """Return where published pods have the ports that a rule names."""
     return (
         Place(address, port.get("protocol") or "TCP", port["port"])
@@ -76,7 +76,7 @@ def _places_of(slices: Iterable[ObjView]) -> Iterable[Place]:
     )
 
 
-def _own_places(names: Sequence[tuple[str, str]], pods: Iterable[LocalPod]) -> Iterable[Place]:
+def _local_ports(names: Sequence[tuple[str, str]], pods: Iterable[LocalPod]) -> Iterable[Place]:
     """Return where this node's own pods have them."""
     for one in pods:
         for container in declared_containers(one.pod["spec"]):

@@ -27,16 +27,16 @@ class Reclaim(Enum):
 
     KEEP = "keep"
     DELETE = "delete"
-    LET_GO = "let go"
+    RELEASE = "let go"
     """The object may go, its content stays."""
 
 
-def provisioner_asked(claim: Mapping[str, Any], node_name: str) -> str:
+def requested_provisioner(claim: Mapping[str, Any], node_name: str) -> str:
     """Return whose volume a claim waits for on this node; '' when it waits for none."""
-    asked = annotations(claim)
-    if claim["spec"].get("volumeName") or is_being_deleted(claim) or asked.get(SELECTED_NODE) != node_name:
+    annotated = annotations(claim)
+    if claim["spec"].get("volumeName") or is_being_deleted(claim) or annotated.get(SELECTED_NODE) != node_name:
         return ""
-    return asked.get(STORAGE_PROVISIONER, "")
+    return annotated.get(STORAGE_PROVISIONER, "")
 
 
 def volume_name(claim: Mapping[str, Any]) -> str:
@@ -68,10 +68,10 @@ def find_content(claim: Mapping[str, Any], volumes: Iterable[Obj], snapshots: It
                 Content(v, size=capacity(v)) for v in volumes if _is_of(claim_ref(v), key) and _phase(v) == "Bound"
             ]
         case "VolumeSnapshot":
-            its = (one for one in snapshots if _is_of(one["spec"]["volumeSnapshotRef"], key))
-            ready = content_to_restore(its, annotations(claim).get(RESTORED_CONTENT, ""))
-            told = ready["status"] if ready else {}
-            found = [Content(snapshot=told["snapshotHandle"], size=told.get("restoreSize") or 0)] if told else []
+            candidates = (one for one in snapshots if _is_of(one["spec"]["volumeSnapshotRef"], key))
+            ready = content_to_restore(candidates, annotations(claim).get(RESTORED_CONTENT, ""))
+            status = ready["status"] if ready else {}
+            found = [Content(snapshot=status["snapshotHandle"], size=status.get("restoreSize") or 0)] if status else []
         case kind:
             raise VolumeDriverError(f"dataSource kind {kind} is not supported", reason="InvalidArgument")
     if not found:
@@ -108,19 +108,19 @@ def volume_request(
     )
 
 
-def may_go_elsewhere(claim: Mapping[str, Any], storage_class: Mapping[str, Any]) -> bool:
+def can_reschedule(claim: Mapping[str, Any], storage_class: Mapping[str, Any]) -> bool:
     """Return whether the scheduler would select another node. The binder would select this one again."""
     has_content = claim["spec"].get("dataSourceRef") or claim["spec"].get("dataSource")
     return storage_class.get("volumeBindingMode") == WAIT_FOR_FIRST_CONSUMER and not has_content
 
 
-def persistent_volume(claim: Obj, storage_class: Obj, made: CreatedVolume, node_name: str) -> Obj:
+def persistent_volume(claim: Obj, storage_class: Obj, created: CreatedVolume, node_name: str) -> Obj:
     """Return the PersistentVolume of a volume that was made for a claim, already named by it."""
     metadata, policy = claim["metadata"], storage_class.get("reclaimPolicy") or "Delete"
     spec: Obj = {
-        **made.source,
+        **created.source,
         "accessModes": list(claim["spec"].get("accessModes") or ()),
-        "capacity": {"storage": from_bytes(made.capacity_bytes)},
+        "capacity": {"storage": from_bytes(created.capacity_bytes)},
         "claimRef": {
             "apiVersion": "v1",
             "kind": "PersistentVolumeClaim",
@@ -132,7 +132,7 @@ def persistent_volume(claim: Obj, storage_class: Obj, made: CreatedVolume, node_
     }
     if storage_class.get("mountOptions"):
         spec["mountOptions"] = storage_class["mountOptions"]
-    if made.node_local:
+    if created.node_local:
         term = {"matchExpressions": [{"key": "kubernetes.io/hostname", "operator": "In", "values": [node_name]}]}
         spec["nodeAffinity"] = {"required": {"nodeSelectorTerms": [term]}}
     return {
@@ -155,7 +155,7 @@ def plan_reclaim(volume: Obj) -> Reclaim:
         return Reclaim.KEEP
     if deletes and (phase in ("Released", "Failed") or is_being_deleted(volume)):
         return Reclaim.DELETE
-    return Reclaim.LET_GO if is_being_deleted(volume) and PROVISIONER_FINALIZER in finalizers(volume) else Reclaim.KEEP
+    return Reclaim.RELEASE if is_being_deleted(volume) and PROVISIONER_FINALIZER in finalizers(volume) else Reclaim.KEEP
 
 
 def finalizers(volume: Obj) -> list[str]:

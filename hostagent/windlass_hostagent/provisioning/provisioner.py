@@ -20,16 +20,16 @@ from windlass.rules.claimed_volumes import PROVISIONER_FINALIZER, PROVISIONER_NO
 from windlass.rules.volume_matching import claim_ref
 from windlass_hostagent.driver_calls import PROVISION_SECONDS, UnknownOutcomeError, call_driver
 from windlass_hostagent.pods.context import AgentContext
-from windlass_hostagent.provisioning.growth import VolumeGrowth
+from windlass_hostagent.provisioning.expansion import VolumeExpansion
 from windlass_hostagent.provisioning.intents import Intents
 from windlass_hostagent.provisioning.plan import (
     Reclaim,
+    can_reschedule,
     finalizers,
     find_content,
-    may_go_elsewhere,
     persistent_volume,
     plan_reclaim,
-    provisioner_asked,
+    requested_provisioner,
     volume_name,
     volume_request,
 )
@@ -39,7 +39,7 @@ CLAIM, VOLUME, SNAPSHOT = "claim:", "volume:", "snapshot:"
 MAKING = "making"
 FIRST_RETRY_SECONDS = 1.0
 IN_USE_SECONDS = 5.0
-OLD_COPY_SECONDS = 0.2
+STALE_CACHE_SECONDS = 0.2
 EXHAUSTED = "ResourceExhausted"
 WORKERS = 16
 """Most of them may wait for long copies, while the others make small volumes."""
@@ -72,7 +72,7 @@ class Provisioner:
         self._name, self._client, self._recorder = node.node_name, node.client, node.recorder
         self._provisioners = provisioners
         self._staging_of = staging_of
-        self._growth = VolumeGrowth(node.client, node.recorder, node.clock, staging_of)
+        self._expansion = VolumeExpansion(node.client, node.recorder, node.clock, staging_of)
         self._intents = Intents(node.data_dir / MAKING)
         self._written = "0"
         self._queue = WorkQueue(node.clock, base_delay_seconds=FIRST_RETRY_SECONDS)
@@ -117,7 +117,7 @@ class Provisioner:
             await self._finish()
             return None
         if not self._volumes.has_seen(self._written):
-            return OLD_COPY_SECONDS
+            return STALE_CACHE_SECONDS
         await self._serve(claim)
         return None
 
@@ -126,9 +126,9 @@ class Provisioner:
         volume = self._volumes.get("", claim["spec"].get("volumeName") or volume_name(claim))
         if volume is not None:
             driver = self._provisioners.get(annotations(volume).get(PROVISIONED_BY, ""))
-            self._written = await self._growth.grow(claim, volume, driver) or self._written
+            self._written = await self._expansion.expand(claim, volume, driver) or self._written
             return
-        provisioner = self._provisioners.get(provisioner_asked(claim, self._name))
+        provisioner = self._provisioners.get(requested_provisioner(claim, self._name))
         if provisioner is not None:
             await self._provision(claim, provisioner)
 
@@ -148,15 +148,15 @@ class Provisioner:
             storage_class = await self._client.get(STORAGECLASSES, class_name)
             content = find_content(claim, self._volumes.list(), self._contents.list())
             await asyncio.to_thread(self._intents.begin, volume_name(claim), claim, storage_class)
-            made = await self._create(provisioner, claim, volume_request(claim, storage_class, content))
+            created = await self._create(provisioner, claim, volume_request(claim, storage_class, content))
         except (VolumeDriverError, NotFoundError) as error:
             text = f'failed to provision volume with StorageClass "{class_name}": {error}'
             self._recorder.event(claim, "Warning", "ProvisioningFailed", text)
-            if may_go_elsewhere(claim, storage_class) and getattr(error, "reason", "") == EXHAUSTED:
-                await self._give_back(claim)
+            if can_reschedule(claim, storage_class) and getattr(error, "reason", "") == EXHAUSTED:
+                await self._reschedule(claim)
                 return
             raise
-        if await self._announce(claim, storage_class, made):
+        if await self._create_persistent_volume(claim, storage_class, created):
             text = f"Successfully provisioned volume {volume_name(claim)}"
             self._recorder.event(claim, "Normal", "ProvisioningSucceeded", text)
 
@@ -170,9 +170,9 @@ class Provisioner:
             await asyncio.to_thread(self._intents.end, volume_name(claim))
             raise
 
-    async def _announce(self, claim: Obj, storage_class: Obj, made: CreatedVolume) -> bool:
+    async def _create_persistent_volume(self, claim: Obj, storage_class: Obj, created: CreatedVolume) -> bool:
         """Create the PersistentVolume of a provisioned volume. Return whether it is new."""
-        wanted = persistent_volume(claim, storage_class, made, self._name)
+        wanted = persistent_volume(claim, storage_class, created, self._name)
         try:
             written = await self._client.create(PERSISTENTVOLUMES, wanted)
             self._written = written["metadata"]["resourceVersion"]
@@ -187,26 +187,26 @@ class Provisioner:
 
         Raises UnknownOutcomeError if a driver did not respond, after the other intents were handled.
         """
-        unanswered: UnknownOutcomeError | None = None
+        unknown_outcome: UnknownOutcomeError | None = None
         for claim, storage_class in await asyncio.to_thread(self._intents.left):
             metadata = claim["metadata"]
-            there = self._claims.get(metadata["namespace"], metadata["name"])
+            current = self._claims.get(metadata["namespace"], metadata["name"])
             provisioner = self._provisioners.get(storage_class["provisioner"])
-            if provisioner is None or (there is not None and there["metadata"]["uid"] == metadata["uid"]):
+            if provisioner is None or (current is not None and current["metadata"]["uid"] == metadata["uid"]):
                 continue
             try:
-                made = await self._create(provisioner, claim, volume_request(claim, storage_class))
+                created = await self._create(provisioner, claim, volume_request(claim, storage_class))
             except UnknownOutcomeError as error:
-                unanswered = error
+                unknown_outcome = error
                 continue
             except VolumeDriverError as error:
                 log.info("volume_never_made", volume=volume_name(claim), reason=str(error))
                 continue
-            await self._announce(claim, storage_class, made)
-        if unanswered is not None:
-            raise unanswered
+            await self._create_persistent_volume(claim, storage_class, created)
+        if unknown_outcome is not None:
+            raise unknown_outcome
 
-    async def _give_back(self, claim: Obj) -> None:
+    async def _reschedule(self, claim: Obj) -> None:
         """Let the scheduler choose another node, as Kubernetes' provisioners do."""
         metadata = claim["metadata"]
         patch = {"metadata": {"resourceVersion": metadata["resourceVersion"], "annotations": {SELECTED_NODE: None}}}

@@ -26,15 +26,15 @@ class NodeSnapshots:
         """Make a content's copy, or remove it. Raises VolumeDriverError, which the content's status shows, and ApiError."""
         driver = self._drivers.get(content["spec"]["driver"])
         handle = (content.get("status") or {}).get("snapshotHandle")
-        is_going = is_being_deleted(content)
+        is_deleted = is_being_deleted(content)
         try:
-            if is_going:
+            if is_deleted:
                 await self._remove(content, driver, handle or content["metadata"]["name"])
             elif not handle and content["spec"]["source"].get("volumeHandle"):
                 await self._copy(content, driver)
         except VolumeDriverError as error:
-            text = f"Failed to {'delete' if is_going else 'create'} snapshot: {error}"
-            await self._show(content, {"readyToUse": False, "error": {"message": text, "time": self._now()}})
+            text = f"Failed to {'delete' if is_deleted else 'create'} snapshot: {error}"
+            await self._patch_status(content, {"readyToUse": False, "error": {"message": text, "time": self._now()}})
             raise
 
     async def _copy(self, content: Obj, driver: Any) -> None:
@@ -43,17 +43,17 @@ class NodeSnapshots:
         if volume is None:
             raise VolumeDriverError(f"volume {name} is not on this node")
         began = self._clock.now().timestamp()
-        made = await call_driver(
+        snapshot = await call_driver(
             _snapshotter(driver).create_snapshot(content["metadata"]["name"], volume), PROVISION_SECONDS
         )
         status = {
-            "snapshotHandle": made.handle,
-            "restoreSize": made.size_bytes,
+            "snapshotHandle": snapshot.handle,
+            "restoreSize": snapshot.size_bytes,
             "creationTime": int(began) * NANOSECONDS,
             "readyToUse": True,
             "error": None,
         }
-        await self._show(content, status)
+        await self._patch_status(content, status)
 
     async def _remove(self, content: Obj, driver: Any, handle: str) -> None:
         metadata = content["metadata"]
@@ -65,7 +65,7 @@ class NodeSnapshots:
         kept = [one for one in finalizers if one != CONTENT_FINALIZER]
         await self._client.update(VOLUMESNAPSHOTCONTENTS, {**content, "metadata": {**metadata, "finalizers": kept}})
 
-    async def _show(self, content: Obj, status: Obj) -> None:
+    async def _patch_status(self, content: Obj, status: Obj) -> None:
         before = (content.get("status") or {}).get("error") or {}
         if status["error"] and before.get("message") == status["error"]["message"]:
             return

@@ -76,7 +76,7 @@ class ContainerLogs:
             raise falcon.HTTPInternalServerError(description=str(error)) from error
         lines = self._runtime.container_logs(chosen.id, follow=options.follow, since=options.since, tail=options.tail)
         resp.content_type = "text/plain; charset=utf-8"
-        resp.stream = _quiet(stream(lines, options))
+        resp.stream = _with_error_line(stream(lines, options))
 
     async def _find(self, namespace: str, pod: str, container: str, *, previous: bool) -> ContainerStatus:
         """Return the attempt that the status shows as `state`, or with `previous` as `lastState`."""
@@ -100,7 +100,7 @@ class ContainerLogs:
         return chosen
 
 
-async def _quiet(chunks: AsyncIterator[bytes]) -> AsyncIterator[bytes]:
+async def _with_error_line(chunks: AsyncIterator[bytes]) -> AsyncIterator[bytes]:
     """End the stream with a readable line when the runtime fails in its middle: the headers are long gone."""
     yield b""  # sends the headers: the API server would time out while it follows a container that prints nothing
     try:

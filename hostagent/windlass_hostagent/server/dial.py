@@ -17,23 +17,23 @@ async def connect(sandbox: SandboxStatus, port: int) -> Connection:
     """Connect to a port of a pod. Raises RuntimeDriverError when the pod has no network of this machine, OSError else."""
     if not sandbox.netns_path and sandbox.ips:
         raise RuntimeDriverError("cannot forward ports: the pod has no network on this node")
-    refused: OSError | None = None
+    first_error: OSError | None = None
     for family, address in ADDRESSES:
         try:
             return await _connect(sandbox.netns_path, family, address, port)
         except OSError as error:
-            refused = refused or error
-    raise refused or OSError("the pod has no IP address")
+            first_error = first_error or error
+    raise first_error or OSError("the pod has no IP address")
 
 
 async def _connect(netns_path: str, family: int, address: str, port: int) -> Connection:
     with entered(netns_path):  # a socket stays in the namespace in which it was created
-        made = socket.socket(family, socket.SOCK_STREAM)
+        sock = socket.socket(family, socket.SOCK_STREAM)
     try:
-        made.setblocking(False)
+        sock.setblocking(False)
         async with asyncio.timeout(CONNECT_SECONDS):
-            await asyncio.get_running_loop().sock_connect(made, (address, port))
-        return await asyncio.open_connection(sock=made, limit=BUFFER_BYTES)
+            await asyncio.get_running_loop().sock_connect(sock, (address, port))
+        return await asyncio.open_connection(sock=sock, limit=BUFFER_BYTES)
     except BaseException:
-        made.close()
+        sock.close()
         raise

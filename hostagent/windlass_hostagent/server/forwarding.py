@@ -20,7 +20,7 @@ Taken = Callable[[int], Awaitable[None]]
 class ForwardedConnection:
     """One connection to a pod's port. `send_data` and `send_error` write to the client; `taken` acknowledges its data.
 
-    `ends_halves`: the client can end its own half and go on reading; otherwise the pod's end is the end.
+    `supports_half_close`: the client can end its own half and go on reading; otherwise the pod's end is the end.
     """
 
     def __init__(
@@ -30,10 +30,10 @@ class ForwardedConnection:
         send_data: SendData,
         send_error: SendError,
         taken: Taken | None = None,
-        ends_halves: bool = False,
+        supports_half_close: bool = False,
     ) -> None:
         self.port = port
-        self._ends_halves = ends_halves
+        self._ends_halves = supports_half_close
         self._send_data = send_data
         self._send_error = send_error
         self._taken = taken
@@ -59,7 +59,7 @@ class ForwardedConnection:
             finally:
                 writer.transport.abort()  # after a clean close nothing is buffered, and after an error it cannot be sent
         except (OSError, RuntimeDriverError, TimeoutError) as error:
-            await self._send_error(f"the connection to port {self.port} of the pod failed: {_words(error)}")
+            await self._send_error(f"the connection to port {self.port} of the pod failed: {_describe(error)}")
             await self._send_data(b"", True)
         finally:
             self._ended = True
@@ -96,7 +96,7 @@ class ForwardedConnection:
             await writer.drain()
 
 
-def _words(error: BaseException) -> str:
+def _describe(error: BaseException) -> str:
     if isinstance(error, OSError) and error.errno is not None and error.errno in errno.errorcode:
         return os.strerror(error.errno)
     return str(error) or type(error).__name__

@@ -57,7 +57,7 @@ class ChannelForward:
         """Forward until the client goes. The end of one connection is an empty message on its error channel."""
         try:
             await self._announce()
-            await first(self._run_connections(), self._take_input(), self._peer.lost())
+            await first(self._run_connections(), self._receive_input(), self._peer.lost())
         except (PeerGoneError, ChannelError) as error:
             log.debug("port_forward_ended", reason=str(error))
         finally:
@@ -80,7 +80,7 @@ class ChannelForward:
         except PeerGoneError as error:
             log.debug("port_forward_ended", reason=str(error))
 
-    async def _take_input(self) -> None:
+    async def _receive_input(self) -> None:
         while (message := await self._peer.receive()) is not None:
             channel, data = self._codec.decode(message)
             index, errors = divmod(channel, 2)
@@ -127,7 +127,7 @@ class SpdyForward:
         """Forward until the client goes."""
         try:
             async with asyncio.TaskGroup() as group:
-                await first(self._take_frames(group), self._peer.lost())
+                await first(self._receive_frames(group), self._peer.lost())
                 for task in self._running.values():
                     task.cancel()
         except* PeerGoneError:
@@ -135,18 +135,18 @@ class SpdyForward:
         except* (FrameError, HeaderBlockError) as errors:
             log.info("port_forward_refused_frames", error=str(errors.exceptions[0]))
             self._session.go_away(1)
-            await self._farewell(str(errors.exceptions[0]))
+            await self._close_with_error(str(errors.exceptions[0]))
         finally:
             await self._peer.close()
 
-    async def _farewell(self, reason: str) -> None:
+    async def _close_with_error(self, reason: str) -> None:
         try:
             await self._flush()
             await self._peer.close(INTERNAL_ERROR, reason)
         except PeerGoneError:
             log.debug("port_forward_client_went_away")
 
-    async def _take_frames(self, group: asyncio.TaskGroup) -> None:
+    async def _receive_frames(self, group: asyncio.TaskGroup) -> None:
         while (message := await self._peer.receive()) is not None:
             raw = message.encode("latin-1") if isinstance(message, str) else message
             for event in self._session.receive(raw):
@@ -225,7 +225,9 @@ class SpdyForward:
             self._session.taken(pair.data, count)
             await self._flush()
 
-        return ForwardedConnection(pair.port, send_data=send_data, send_error=send_error, taken=taken, ends_halves=True)
+        return ForwardedConnection(
+            pair.port, send_data=send_data, send_error=send_error, taken=taken, supports_half_close=True
+        )
 
     async def _flush(self) -> None:
         """Send the session's pending frames in order. Waits while the client does not read."""

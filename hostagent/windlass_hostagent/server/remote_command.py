@@ -48,7 +48,7 @@ class StreamOptions:
 
 
 class RemoteCommand:
-    """Connects one WebSocket to one stream. With `tells_exit_code` (exec, not attach), the status has the exit code."""
+    """Connects one WebSocket to one stream. With `reports_exit_code` (exec, not attach), the status has the exit code."""
 
     def __init__(
         self,
@@ -57,23 +57,23 @@ class RemoteCommand:
         stream: ContainerStream,
         options: StreamOptions,
         *,
-        tells_exit_code: bool,
+        reports_exit_code: bool,
     ) -> None:
         self._peer = peer
         self._codec = codec
         self._stream = stream
         self._options = options
-        self._tells_exit_code = tells_exit_code
+        self._tells_exit_code = reports_exit_code
 
     async def run(self) -> None:
         """Join them until either ends; closes both."""
         try:
             await self._peer.send(self._codec.encode(STDOUT if self._options.stdout else STDERR, b""))
-            await first(self._send_output(), self._take_input(), self._peer.lost())
+            await first(self._send_output(), self._receive_input(), self._peer.lost())
         except PeerGoneError:
             log.debug("streaming_client_went_away")
         except ChannelError as error:
-            await self._end(str(error))
+            await self._send_failure(str(error))
         finally:
             # The close of an exec is what ends its process: it happens even when this task is being cancelled.
             await asyncio.shield(self._close())
@@ -94,12 +94,12 @@ class RemoteCommand:
                         await self._peer.send(self._codec.encode(CHANNELS[name], data[at : at + CHUNK_BYTES]))
             code = await self._stream.wait()
         except (RuntimeDriverError, OSError) as error:
-            await self._end(f"the stream from the container failed: {error}")
+            await self._send_failure(f"the stream from the container failed: {error}")
             return
         status = exit_status(code if self._tells_exit_code else 0)
         await self._send_status(error_message(self._codec, status))
 
-    async def _end(self, message: str) -> None:
+    async def _send_failure(self, message: str) -> None:
         await self._send_status(error_message(self._codec, failure_status(message)))
 
     async def _send_status(self, message: bytes) -> None:
@@ -110,7 +110,7 @@ class RemoteCommand:
         except PeerGoneError:
             log.debug("streaming_client_went_away")
 
-    async def _take_input(self) -> None:
+    async def _receive_input(self) -> None:
         """Pass the client's messages on. Returns when the client is gone."""
         stdin = self._options.stdin
         while (message := await self._peer.receive()) is not None:

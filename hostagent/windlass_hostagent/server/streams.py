@@ -96,9 +96,9 @@ class StreamRoutes:
             serve, request = self._route(scope)
             await serve(request, peer)
         except ApiError as error:
-            await _refuse(peer, error)
+            await _reject(peer, error)
         except RuntimeDriverError as error:
-            await _refuse(peer, InternalServerError(str(error)))
+            await _reject(peer, InternalServerError(str(error)))
         except PeerGoneError:
             log.debug("streaming_client_went_away")
         finally:
@@ -119,13 +119,13 @@ class StreamRoutes:
             raise BadRequestError("you must specify at least one command for the container")
         container = await self._container(request)
         begin = partial(self._runtime.exec, container, command, stdin=options.stdin, tty=options.tty)
-        await self._run(peer, begin, options, tells_exit_code=True)
+        await self._run(peer, begin, options, reports_exit_code=True)
 
     async def _attach(self, request: StreamRequest, peer: WebSocketPeer) -> None:
         options = request.options
         container = await self._container(request)
         begin = partial(self._runtime.attach, container, stdin=options.stdin)
-        await self._run(peer, begin, options, tells_exit_code=False)
+        await self._run(peer, begin, options, reports_exit_code=False)
 
     async def _container(self, request: StreamRequest) -> str:
         found = await self._lookup.running_container(
@@ -134,7 +134,12 @@ class StreamRoutes:
         return found.id
 
     async def _run(
-        self, peer: WebSocketPeer, begin: Callable[[], Awaitable[Any]], options: StreamOptions, *, tells_exit_code: bool
+        self,
+        peer: WebSocketPeer,
+        begin: Callable[[], Awaitable[Any]],
+        options: StreamOptions,
+        *,
+        reports_exit_code: bool,
     ) -> None:
         codec = Codec(choose_protocol(peer.offered, REMOTE_COMMAND))
         await peer.accept(codec.protocol if peer.offered else "")
@@ -145,7 +150,7 @@ class StreamRoutes:
             await peer.send(codec.encode(ERROR, error_message(codec, failure_status(str(error)))))
             await peer.close()
             return
-        await RemoteCommand(peer, codec, stream, options, tells_exit_code=tells_exit_code).run()
+        await RemoteCommand(peer, codec, stream, options, reports_exit_code=reports_exit_code).run()
 
     async def _port_forward(self, request: StreamRequest, peer: WebSocketPeer) -> None:
         protocol = choose_protocol(peer.offered, PORT_FORWARD)
@@ -159,7 +164,7 @@ class StreamRoutes:
             await ChannelForward(peer, Codec(protocol), ports, connect).run()
 
 
-async def _refuse(peer: WebSocketPeer, error: ApiError) -> None:
+async def _reject(peer: WebSocketPeer, error: ApiError) -> None:
     message = quote(error.message[:MAX_HEADER_LENGTH], safe=" ")[:MAX_HEADER_LENGTH]
     headers = [("content-type", "application/json"), (REFUSAL_HEADER, message)]
     await peer.reject(error.code, headers, orjson.dumps(to_status(error)))

@@ -17,7 +17,7 @@ RENEW_SECONDS = 8.0
 RETRY_SECONDS = 1.0
 HOLD_SECONDS = 20.0
 """An address expires this long after its last renewal, before it moves to another node (after 40 s without a heartbeat)."""
-IN_TOUCH_SECONDS = 15.0
+MAX_HEARTBEAT_AGE_SECONDS = 15.0
 """How old the node's last heartbeat may be for a renewal."""
 log = get_logger(__name__)
 
@@ -76,7 +76,7 @@ class AddressAnnouncer:
         addresses = announced_here(self._services.list(), self._node_name)
         if not addresses and not self._held:
             return RENEW_SECONDS * self._scale
-        if self._clock.monotonic() - self._last_heartbeat() > IN_TOUCH_SECONDS * self._scale:
+        if self._clock.monotonic() - self._last_heartbeat() > MAX_HEARTBEAT_AGE_SECONDS * self._scale:
             if self._held:
                 log.warning(
                     "addresses_given_up", addresses=self._held, reason="node heartbeats are not reaching the API server"

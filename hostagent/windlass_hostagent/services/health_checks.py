@@ -15,7 +15,7 @@ if TYPE_CHECKING:  # aiohttp is imported where there is something to serve
 Report = Callable[[ObjView, str], None]
 """Records a Warning event on a Service whose health check port cannot be served."""
 RETRY_SECONDS = 15.0
-ANSWER = """{{
+RESPONSE = """{{
 \t"service": {{
 \t\t"namespace": "{}",
 \t\t"name": "{}"
@@ -36,8 +36,8 @@ def count_local(slices: Sequence[ObjView], node_name: str) -> int:
     """Return how many ready endpoints a node has. Pure."""
     return len({
         endpoint["addresses"][0]
-        for piece in slices
-        for endpoint in piece.get("endpoints") or ()
+        for endpoint_slice in slices
+        for endpoint in endpoint_slice.get("endpoints") or ()
         if endpoint.get("nodeName") == node_name and (endpoint.get("conditions") or {}).get("ready") is not False
     })  # fmt: skip
 
@@ -89,7 +89,7 @@ class HealthChecks:
         if service is None or health_port(service) != port or self._owners.get(port) == key:
             return  # what has changed since is in the queue
         if self._runner is None:
-            self._runner = web.ServerRunner(web.Server(self._answer), shutdown_timeout=1)
+            self._runner = web.ServerRunner(web.Server(self._respond), shutdown_timeout=1)
             await self._runner.setup()
         if port in self._owners:  # its former Service has gone, and the event of that is still to come
             await self._close(port)
@@ -105,7 +105,7 @@ class HealthChecks:
             return
         self._sites[port], self._owners[port] = site, key
 
-    async def _answer(self, request: "web.BaseRequest") -> "web.Response":
+    async def _respond(self, request: "web.BaseRequest") -> "web.Response":
         from aiohttp import web  # noqa: PLC0415 - see above
 
         assert request.transport is not None
@@ -115,7 +115,7 @@ class HealthChecks:
         healthy = self._is_healthy()
         return web.Response(
             status=200 if count and healthy else 503,
-            text=ANSWER.format(namespace, name, count, "true" if healthy else "false"),
+            text=RESPONSE.format(namespace, name, count, "true" if healthy else "false"),
             content_type="application/json",
             headers={"X-Content-Type-Options": "nosniff", "X-Load-Balancing-Endpoint-Weight": str(count)},
         )

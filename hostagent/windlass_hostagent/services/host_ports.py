@@ -17,6 +17,6 @@ def has_host_ports(pod: ObjView) -> bool:
     return not spec.get("hostNetwork") and any(port.get("hostPort") for port in ports)
 
 
-def holds_host_ports(pod: ObjView) -> bool:
+def serves_host_ports(pod: ObjView) -> bool:
     """Whether connections can go there: from the pod's first address until it has ended."""
     return bool(pod_ips(pod)) and not is_terminal(pod) and has_host_ports(pod)

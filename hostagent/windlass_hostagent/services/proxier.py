@@ -27,7 +27,7 @@ from windlass.plugin.interfaces.proxy import (
 from windlass_hostagent.damage import follow_damage
 from windlass_hostagent.degraded import Degradations
 from windlass_hostagent.pods.context import object_reference
-from windlass_hostagent.services.host_ports import has_host_ports, holds_host_ports, pod_key
+from windlass_hostagent.services.host_ports import has_host_ports, pod_key, serves_host_ports
 
 if TYPE_CHECKING:
     from windlass.client import EventRecorder, Informer
@@ -41,9 +41,9 @@ RETRY_SECONDS = (0.1, 1.0, 2.0, 5.0, 10.0)
 log = get_logger(__name__)
 
 
-def service_of(piece: Mapping[str, Any]) -> list[str]:
+def service_of(endpoint_slice: Mapping[str, Any]) -> list[str]:
     """Return the key of a slice's Service, as the index has it."""
-    meta = piece["metadata"]
+    meta = endpoint_slice["metadata"]
     name = (meta.get("labels") or {}).get(SERVICE_LABEL)
     return [f"{meta['namespace']}/{name}"] if name else []
 
@@ -115,13 +115,13 @@ class ServiceProxier:
         await self._services.wait_synced()
         await self._slices.wait_synced()
         await self._pods.wait_synced()
-        await first(self._keep(), follow_damage(self._driver, self._clock, self._on_damage))
+        await first(self._maintain(), follow_damage(self._driver, self._clock, self._on_damage))
 
     def _on_damage(self) -> None:
         self._check_at = self._clock.monotonic()
         self._wake.set()
 
-    async def _keep(self) -> None:
+    async def _maintain(self) -> None:
         while True:
             self._check_at = self._clock.monotonic() + CHECK_SECONDS
             try:
@@ -179,7 +179,7 @@ class ServiceProxier:
         if found is None:
             return None
         if key[1].startswith(POD_PREFIX):
-            return PodPorts(found) if holds_host_ports(found) else None
+            return PodPorts(found) if serves_host_ports(found) else None
         slices = self._slices.by_index("service", "/".join(key))
         if not slices and self._dns_addresses:
             slices = local_slices(found, self._dns_addresses, self._configure().node_name)

@@ -91,14 +91,14 @@ class ShutdownGuard:
                 await self._try_report()
                 continue
             try:
-                await self.end_pods()
+                await self.terminate_pods()
             finally:
                 logind.release()
 
-    async def end_pods(self) -> None:
+    async def terminate_pods(self) -> None:
         """End all pods, phase by phase, each within its time."""
         log.warning("node_shutting_down", pods=len(self._pods()))
-        await every(self._try_report(), self._end_phases())
+        await every(self._try_report(), self._run_phases())
 
     async def _try_report(self) -> None:
         """Write the Node's status if possible. The API server may be shutting down too."""
@@ -107,11 +107,11 @@ class ShutdownGuard:
         except (ApiError, OSError) as error:
             log.warning("node_status_not_reported", error=str(error))
 
-    async def _end_phases(self) -> None:
+    async def _run_phases(self) -> None:
         for phase in phases(self._pods(), self._policy):
-            await self._end(phase)
+            await self._run_phase(phase)
 
-    async def _end(self, phase: Phase) -> None:
+    async def _run_phase(self, phase: Phase) -> None:
         """End the pods of a phase; go on after its time, whatever has not ended."""
         causes = [
             (uid, TerminationReason(REASON, MESSAGE, grace_seconds=grace, conditions=(DISRUPTED,)))

@@ -59,13 +59,13 @@ class Logind:
     async def inhibit(self) -> None:
         """Take a delay lock: a shutdown waits for its release, up to logind's own limit (InhibitDelayMaxSec)."""
         what = ["shutdown", "windlass", "Windlass needs time to terminate pods", "delay"]
-        answer = await self._call(MANAGER, "Inhibit", what)
-        self._lock = answer.unix_fds[0]
+        reply = await self._call(MANAGER, "Inhibit", what)
+        self._lock = reply.unix_fds[0]
 
     async def max_delay_seconds(self) -> float:
         """Return how long logind lets a lock delay the shutdown."""
-        answer = await self._call(PROPERTIES, "Get", [MANAGER.interface, "InhibitDelayMaxUSec"])
-        return float(answer.body[0].value) / 1_000_000
+        reply = await self._call(PROPERTIES, "Get", [MANAGER.interface, "InhibitDelayMaxUSec"])
+        return float(reply.body[0].value) / 1_000_000
 
     async def reload(self) -> None:
         """Make logind read its configuration again. It does so shortly after this returns."""
@@ -76,12 +76,12 @@ class Logind:
         lost = asyncio.ensure_future(self._bus.wait_for_disconnect())  # type: ignore[no-untyped-call]
         try:
             while True:
-                heard = asyncio.ensure_future(self._announced.get())
-                await asyncio.wait({heard, lost}, return_when=asyncio.FIRST_COMPLETED)
-                if not heard.done():
-                    heard.cancel()
+                received = asyncio.ensure_future(self._announced.get())
+                await asyncio.wait({received, lost}, return_when=asyncio.FIRST_COMPLETED)
+                if not received.done():
+                    received.cancel()
                     raise LogindUnavailableError("the connection to the D-Bus system bus was closed")
-                yield heard.result()
+                yield received.result()
         finally:
             lost.cancel()
 
@@ -100,10 +100,10 @@ class Logind:
         signature = "".join("i" if isinstance(value, int) else "s" for value in body)
         message = Message(**target._asdict(), member=member, signature=signature, body=body)
         try:
-            answer = await self._bus.call(message)
+            reply = await self._bus.call(message)
         except (OSError, DBusError) as error:
             raise LogindUnavailableError(f"{member}: {error}") from error
-        if answer is None or answer.message_type is MessageType.ERROR:
-            said = answer.body[0] if answer and answer.body else "no response"
-            raise LogindUnavailableError(f"{member}: {said}")
-        return answer
+        if reply is None or reply.message_type is MessageType.ERROR:
+            detail = reply.body[0] if reply and reply.body else "no response"
+            raise LogindUnavailableError(f"{member}: {detail}")
+        return reply

@@ -40,12 +40,12 @@ def phases(pods: Sequence[Obj], policy: ShutdownPolicy) -> list[Phase]:
     live = [p for p in pods if not is_terminal(p)]
     critical = [p for p in live if int(p["spec"].get("priority") or 0) >= SYSTEM_CRITICAL_PRIORITY]
     others = [p for p in live if p not in critical]
-    made = []
+    planned = []
     for group, seconds in (
         (others, policy.grace_seconds - policy.critical_seconds),
         (critical, policy.critical_seconds),
     ):
         graces = [(p["metadata"]["uid"], min(pod_grace(p), seconds)) for p in group]
         if graces:
-            made.append(Phase(graces, seconds))
-    return made
+            planned.append(Phase(graces, seconds))
+    return planned

@@ -41,7 +41,7 @@ def read_manifest(file_name: str, content: bytes, node_name: str) -> Obj:
     problems += [f"{error.field}: {error.message} (line {manifest.line_of(error.field)})" for error in decoded.errors]
     if problems:
         raise ConfigError(f"static pod {file_name}: {'; '.join(problems)}")
-    pod = _placed(decoded.obj, file_name, hashlib.sha256(content).hexdigest(), node_name)
+    pod = _bind_to_node(decoded.obj, file_name, hashlib.sha256(content).hexdigest(), node_name)
     kind.strategy.default(pod)
     problems = [*_metadata_problems(pod), *(f"{e.field}: {e.message}" for e in kind.strategy.validate(pod))]
     problems += _api_references(pod)
@@ -57,7 +57,7 @@ def _is_one_pod(manifest: Manifest) -> bool:
     return (manifest.obj.get("apiVersion"), manifest.obj.get("kind")) == ("v1", "Pod")
 
 
-def _placed(pod: Obj, file_name: str, digest: str, node_name: str) -> Obj:
+def _bind_to_node(pod: Obj, file_name: str, digest: str, node_name: str) -> Obj:
     """Bind the pod to the node: name with the node's as its end, uid and hash from the content."""
     metadata = dict(pod.get("metadata") or {})
     uid = hashlib.sha256(f"{node_name}\0{file_name}\0{digest}".encode()).hexdigest()[:32]

@@ -39,7 +39,7 @@ def _filesystem(sample: FilesystemSample, when: float, used: int | None = None) 
 
 def container_summary(now: ContainerStats, before: ContainerStats | None, node: NodeSample) -> Obj:
     """Summarise one container. The rate needs an earlier look; without one it covers the container's whole life."""
-    made: Obj = {
+    summary: Obj = {
         "name": now.name,
         "cpu": {"time": stamp(now.timestamp), "usageCoreNanoSeconds": now.cpu_usage_nanoseconds},
         "memory": {
@@ -51,12 +51,12 @@ def container_summary(now: ContainerStats, before: ContainerStats | None, node: 
     }
     if before is not None:
         seconds = now.timestamp - before.timestamp
-        made["cpu"]["usageNanoCores"] = nano_cores(now.cpu_usage_nanoseconds, before.cpu_usage_nanoseconds, seconds)
+        summary["cpu"]["usageNanoCores"] = nano_cores(now.cpu_usage_nanoseconds, before.cpu_usage_nanoseconds, seconds)
     if now.rootfs_bytes >= 0:
-        made["rootfs"] = _filesystem(node.imagefs, now.timestamp, now.rootfs_bytes)
+        summary["rootfs"] = _filesystem(node.imagefs, now.timestamp, now.rootfs_bytes)
     if now.log_bytes >= 0:
-        made["logs"] = _filesystem(node.nodefs, now.timestamp, now.log_bytes)
-    return made
+        summary["logs"] = _filesystem(node.nodefs, now.timestamp, now.log_bytes)
+    return summary
 
 
 def _total(containers: Sequence[Obj], part: str, field: str) -> int:

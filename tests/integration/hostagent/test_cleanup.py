@@ -14,7 +14,7 @@ from windlass.plugin.interfaces.runtime import ContainerConfig, SandboxConfig
 from windlass.plugin.loading.in_use import write_in_use
 from windlass.testing.clock import FakeClock
 from windlass_hostagent import last_start
-from windlass_hostagent.cleanup import REMOVALS, clean_up, end_containers, release_volumes
+from windlass_hostagent.cleanup import REMOVALS, clean_up, release_volumes, stop_containers
 from windlass_hostagent.main import AgentConfig
 from windlass_hostagent.pods.observation import LABEL_GRACE, LABEL_NAME, LABEL_NAMESPACE
 from windlass_hostagent.pods.volumes.uses import Use, VolumeUses
@@ -119,7 +119,7 @@ async def test_containers_have_their_pods_grace_to_end_up_to_a_bound(monkeypatch
         await stop(container_id, seconds)
 
     monkeypatch.setattr(runtime, "stop_container", stop_container)
-    ending = asyncio.create_task(end_containers(runtime, 60.0))
+    ending = asyncio.create_task(stop_containers(runtime, 60.0))
     await clock.advance(60)
     assert await ending == ["pod default/stubborn has a grace period of 600 s, but was killed after 60 s"]
     seconds = {name: asked.get(container_id) for name, container_id in made.items()}

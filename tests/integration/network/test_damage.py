@@ -74,9 +74,9 @@ async def test_the_agent_restores_everything(namespace, drivers, start, tmp_path
     sh(namespace, "iptables-nft -P FORWARD DROP")
     config = NodeNetworkConfig("n1", "", node.pod_cidrs, node.pod_cidrs, node.service_cidrs, str(tmp_path))
     network = NodeNetwork(bridge, config, clock)
-    await network.make()
+    await network.set_up()
     proxier = ServiceProxier(proxy, informers, node_config, recorder=None, clock=clock)
-    for work in (network.keep(), proxier.run(), PolicyEnforcer(policies, PolicySources(*informers), clock).run()):
+    for work in (network.maintain(), proxier.run(), PolicyEnforcer(policies, PolicySources(*informers), clock).run()):
         start(work)
 
     def rules():

@@ -9,7 +9,7 @@ from tests.support.pods import build_pod
 from windlass.apis.resources import NODES, PODS
 from windlass.rules.pod_resources import pod_requests
 from windlass_hostagent.pod_fields import is_terminal
-from windlass_hostagent.pods.admission import refusal
+from windlass_hostagent.pods.admission import rejection_of
 
 ALLOCATABLE = {"cpu": "2", "memory": "1Gi", "pods": "3"}
 NODE = {"metadata": {"name": "n1", "labels": {"zone": "a"}}}
@@ -52,7 +52,7 @@ def listening(phase="Running", **port):
     ],
 )
 def test_refusal(new, others, reason):
-    found = refusal(new, taken(*others), ALLOCATABLE, NODE)
+    found = rejection_of(new, taken(*others), ALLOCATABLE, NODE)
     assert (found.reason if found else None) == reason
 
 
@@ -67,18 +67,18 @@ def test_refusal(new, others, reason):
 )
 def test_only_no_execute_taints_reject(effect, tolerations, reason):
     node = {**NODE, "spec": {"taints": [{"key": "team", "value": "own", "effect": effect}]}}
-    found = refusal(build_pod("p", tolerations=tolerations), [], ALLOCATABLE, node)
+    found = rejection_of(build_pod("p", tolerations=tolerations), [], ALLOCATABLE, node)
     assert (found.reason if found else None) == reason
 
 
 def test_the_message_has_the_numbers():
-    found = refusal(pod(cpu="1"), taken(pod(cpu="1500m")), ALLOCATABLE, None)
+    found = rejection_of(pod(cpu="1"), taken(pod(cpu="1500m")), ALLOCATABLE, None)
     assert found is not None
     assert found.message.endswith("resource: cpu, requested: 1000, used: 1500, capacity: 2000")
 
 
 def test_extended_resources_that_the_agent_offers_are_counted():
-    found = refusal(pod(**{"example.com/gpu": "2"}), [], {**ALLOCATABLE, "example.com/gpu": "1"}, NODE)
+    found = rejection_of(pod(**{"example.com/gpu": "2"}), [], {**ALLOCATABLE, "example.com/gpu": "1"}, NODE)
     assert found is not None
     assert found.reason == "OutOfexample.com/gpu"
 

@@ -46,7 +46,7 @@ class ClusterDns:
 
 
 @dataclass(frozen=True, slots=True)
-class Warned:
+class DnsWarning:
     """What a user should know about a pod's DNS: an event's reason and message."""
 
     reason: str
@@ -94,7 +94,7 @@ def _is_reachable(server: str, cluster: ClusterDns) -> bool:
     return not is_loopback(server)
 
 
-def _from_host(pod: ObjView, cluster: ClusterDns, node: DnsConfig) -> tuple[DnsConfig, list[Warned]]:
+def _from_host(pod: ObjView, cluster: ClusterDns, node: DnsConfig) -> tuple[DnsConfig, list[DnsWarning]]:
     """Return the host's configuration with servers that the pod can reach.
 
     Where the host prefers one that the pod cannot reach, the cluster's DNS takes its place and forwards to it.
@@ -105,20 +105,20 @@ def _from_host(pod: ObjView, cluster: ClusterDns, node: DnsConfig) -> tuple[DnsC
     if not servers or is_loopback(node.nameservers[0]):
         uplinks = [one for one in node.uplinks if _is_reachable(one, cluster)]
         servers = [*(cluster.addresses or uplinks), *servers]
-    warned = []
+    warnings = []
     if not servers and not (pod["spec"].get("dnsConfig") or {}).get("nameservers"):
         message = (
             "The node has no nameserver that pods can reach. Start its agent with --resolv-conf, or set dnsConfig."
         )
-        warned.append(Warned("DNSConfigForming", message))
-    return replace(node, nameservers=servers), warned
+        warnings.append(DnsWarning("DNSConfigForming", message))
+    return replace(node, nameservers=servers), warnings
 
 
 def _unique(items: Iterable[str]) -> list[str]:
     return list(dict.fromkeys(items))
 
 
-def _base(pod: ObjView, cluster: ClusterDns, node: DnsConfig) -> tuple[DnsConfig, list[Warned]]:
+def _base(pod: ObjView, cluster: ClusterDns, node: DnsConfig) -> tuple[DnsConfig, list[DnsWarning]]:
     """Return what the policy alone gives."""
     spec, meta = pod["spec"], pod["metadata"]
     policy = spec.get("dnsPolicy") or "ClusterFirst"
@@ -131,8 +131,8 @@ def _base(pod: ObjView, cluster: ClusterDns, node: DnsConfig) -> tuple[DnsConfig
             f'pod: "{log_name(pod)}". kubelet does not have ClusterDNS IP configured and cannot create Pod using "{policy}" '
             'policy. Falling back to "Default" policy.'
         )
-        config, warned = _from_host(pod, cluster, node)
-        return config, [Warned("MissingClusterDNS", message), *warned]
+        config, warnings = _from_host(pod, cluster, node)
+        return config, [DnsWarning("MissingClusterDNS", message), *warnings]
     domain = cluster.domain
     searches = [f"{meta['namespace']}.svc.{domain}", f"svc.{domain}", domain, *node.searches]
     return DnsConfig(cluster.addresses, searches, CLUSTER_OPTIONS), []
@@ -147,9 +147,9 @@ def merge_options(first: Sequence[str], more: Sequence[ObjView]) -> list[str]:
     return list(merged.values())
 
 
-def pod_dns(pod: ObjView, cluster: ClusterDns, node: DnsConfig) -> tuple[DnsConfig, list[Warned]]:
+def pod_dns(pod: ObjView, cluster: ClusterDns, node: DnsConfig) -> tuple[DnsConfig, list[DnsWarning]]:
     """Return the pod's resolver, and what had to be left out of it."""
-    base, warned = _base(pod, cluster, node)
+    base, warnings = _base(pod, cluster, node)
     own = pod["spec"].get("dnsConfig") or {}
     nameservers = _unique([*base.nameservers, *(own.get("nameservers") or ())])
     searches = _unique([*base.searches, *(own.get("searches") or ())])
@@ -160,14 +160,14 @@ def pod_dns(pod: ObjView, cluster: ClusterDns, node: DnsConfig) -> tuple[DnsConf
             "Nameserver limits were exceeded, some nameservers have been omitted, "
             f"the applied nameserver line is: {' '.join(kept_servers)}"
         )
-        warned.append(Warned("DNSConfigForming", message))
+        warnings.append(DnsWarning("DNSConfigForming", message))
     if kept_searches != searches:
         message = (
             "Search Line limits were exceeded, some search paths have been omitted, "
             f"the applied search line is: {' '.join(kept_searches)}"
         )
-        warned.append(Warned("DNSConfigForming", message))
-    return DnsConfig(kept_servers, kept_searches, options), warned
+        warnings.append(DnsWarning("DNSConfigForming", message))
+    return DnsConfig(kept_servers, kept_searches, options), warnings
 
 
 def fitting_searches(searches: Sequence[str], characters: int = MAX_SEARCH_CHARACTERS) -> list[str]:

@@ -37,7 +37,7 @@ def _entries(secret: Obj) -> Mapping[str, Any]:
     return found if isinstance(found, dict) else {}
 
 
-def _place(server: str) -> tuple[str, str]:
+def _host_and_path(server: str) -> tuple[str, str]:
     """Return host and path of a server as Docker's configuration writes it (`https://host/v1/`, `host/path`)."""
     bare = server.partition("://")[2] or server
     host, _, path = bare.partition("/")
@@ -72,7 +72,7 @@ def credentials(image: str, secrets: Sequence[Obj]) -> Iterator[RegistryAuth]:
     found: list[tuple[int, int, RegistryAuth]] = []
     for position, secret in enumerate(secrets):
         for server, entry in _entries(secret).items():
-            host, prefix = _place(server)
+            host, prefix = _host_and_path(server)
             if not _matches_host(host, registry) or (prefix and not f"{path}/".startswith(f"{prefix}/")):
                 continue
             auth = _auth(entry, server)

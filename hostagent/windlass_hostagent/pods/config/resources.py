@@ -12,7 +12,7 @@ from windlass_hostagent.pod_fields import declared_containers, is_terminal
 
 OOM_GUARANTEED = -997
 OOM_BEST_EFFORT = 1000
-LEAST_CPU_MILLIS = 2
+MIN_CPU_MILLIS = 2
 """Gives the lowest CPU weight. A cgroup without one would weigh as much as a request for a whole core or more."""
 
 
@@ -41,7 +41,7 @@ def container_resources(pod: Obj, container: Obj, memory_capacity: int) -> Conta
     memory_limit = int_value(limits["memory"]) if "memory" in limits else 0
     memory_request = int_value(requests["memory"]) if "memory" in requests else memory_limit
     return ContainerResources(
-        cpu_request_millis=cpu_request or LEAST_CPU_MILLIS,
+        cpu_request_millis=cpu_request or MIN_CPU_MILLIS,
         cpu_limit_millis=cpu_limit,
         memory_limit_bytes=memory_limit,
         pids_limit=0,
@@ -62,7 +62,7 @@ def _pod_resources(spec: Obj, max_pids: int) -> ContainerResources:
         for name in ("cpu", "memory")
     }
     return ContainerResources(
-        cpu_request_millis=requests.get("cpu", 0) or LEAST_CPU_MILLIS,
+        cpu_request_millis=requests.get("cpu", 0) or MIN_CPU_MILLIS,
         cpu_limit_millis=limits.get("cpu", 0) if bounded["cpu"] else 0,
         memory_limit_bytes=limits.get("memory", 0) if bounded["memory"] else 0,
         pids_limit=max_pids,
@@ -85,7 +85,7 @@ def parent_cpu_millis(pods: Iterable[Obj], root: str, allocatable_millis: int) -
     burstable = [pod for pod in pods if not is_terminal(pod) and pod_qos_class(pod) == "Burstable"]
     requested = sum(pod_requests(pod["spec"]).get("cpu", 0) for pod in burstable)
     return {
-        f"/{root}": max(allocatable_millis, LEAST_CPU_MILLIS),
-        f"/{root}/burstable": max(requested, LEAST_CPU_MILLIS),
-        f"/{root}/besteffort": LEAST_CPU_MILLIS,
+        f"/{root}": max(allocatable_millis, MIN_CPU_MILLIS),
+        f"/{root}/burstable": max(requested, MIN_CPU_MILLIS),
+        f"/{root}/besteffort": MIN_CPU_MILLIS,
     }

@@ -13,7 +13,7 @@ from windlass_hostagent.pods.probes.results import Outcome, Result
 
 DIAL_ERRORS = (OSError, TimeoutError, ssl.SSLError)
 READ_BYTES = 16 * 1024
-_WORDS = {
+_MESSAGES = {
     errno.ECONNREFUSED: "connect: connection refused",
     errno.EHOSTUNREACH: "connect: no route to host",
     errno.ENETUNREACH: "connect: network is unreachable",
@@ -30,8 +30,8 @@ def dial_failure(error: BaseException, host: str, port: int) -> str:
     if isinstance(error, TimeoutError) and not getattr(error, "errno", None):
         return "context deadline exceeded"
     number = getattr(error, "errno", None)
-    if isinstance(number, int) and number in _WORDS:
-        return f"dial tcp {host_text(host)}:{port}: {_WORDS[number]}"
+    if isinstance(number, int) and number in _MESSAGES:
+        return f"dial tcp {host_text(host)}:{port}: {_MESSAGES[number]}"
     if isinstance(error, ConnectionResetError):
         return "read: connection reset by peer"
     return str(error) or type(error).__name__

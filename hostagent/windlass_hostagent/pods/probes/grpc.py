@@ -12,7 +12,7 @@ from windlass_hostagent.pods.probes.dial import connect, host_text
 from windlass_hostagent.pods.probes.results import Outcome, Result
 from windlass_hostagent.pods.probes.spec import ProbeError
 
-MAX_ANSWER_BYTES = 64 * 1024
+MAX_RESPONSE_BYTES = 64 * 1024
 UNIMPLEMENTED = "12"
 STREAM = 1
 REQUEST_HEADERS = (
@@ -63,9 +63,9 @@ async def _check(host: str, port: int, service: str) -> Outcome:
     headers: dict[str, str] = {}
     body, received = b"", 0
     async with connect(host, port) as (reader, writer):
-        while received <= MAX_ANSWER_BYTES:
+        while received <= MAX_RESPONSE_BYTES:
             writer.write(connection.data_to_send())
-            data = await reader.read(MAX_ANSWER_BYTES)
+            data = await reader.read(MAX_RESPONSE_BYTES)
             received += len(data)
             try:
                 events = connection.receive_data(data)

@@ -18,7 +18,7 @@ from windlass_hostagent.pods.probes.dial import DIAL_ERRORS, dial_failure, excha
 from windlass_hostagent.pods.probes.results import Outcome, Result
 from windlass_hostagent.pods.probes.spec import ProbeError, http_headers, resolve_port
 
-MAX_ANSWER_BYTES = 64 * 1024
+MAX_RESPONSE_BYTES = 64 * 1024
 MAX_BODY_BYTES = 10 * 1024
 MAX_REDIRECTS = 10
 DEFAULTS = {"User-Agent": "kube-probe/1.32", "Accept": "*/*"}
@@ -55,7 +55,7 @@ class Response:
         """Parse more of the response, and return whether to read on. Raises HttpParserError."""
         self.received += len(data)
         self.parser.feed_data(data)
-        return not self.complete and self.received < MAX_ANSWER_BYTES
+        return not self.complete and self.received < MAX_RESPONSE_BYTES
 
     def on_header(self, name: bytes, value: bytes) -> None:
         """Keep the Location."""
@@ -126,7 +126,7 @@ async def get(target: HttpTarget) -> Response:
         if not response.status:
             raise
     if not response.status:
-        too_large = response.received >= MAX_ANSWER_BYTES
+        too_large = response.received >= MAX_RESPONSE_BYTES
         raise ProbeError("malformed HTTP response: headers are too large" if too_large else "EOF")
     return response
 

@@ -40,7 +40,7 @@ def count(tally: Tally, outcome: Outcome) -> Tally:
     return Tally(passed, tally.run + 1 if tally.passed is passed else 1)
 
 
-def verdict(tally: Tally, spec: ProbeSpec) -> bool | None:
+def threshold_result(tally: Tally, spec: ProbeSpec) -> bool | None:
     """Return True or False once the success or failure threshold is reached, otherwise None."""
     if tally.passed is None:
         return None
@@ -48,13 +48,13 @@ def verdict(tally: Tally, spec: ProbeSpec) -> bool | None:
     return tally.passed if tally.run >= threshold else None
 
 
-def judge(health: Health, spec: ProbeSpec, *, proved: bool | None) -> Health:
+def next_health(health: Health, spec: ProbeSpec, *, passed: bool | None) -> Health:
     """Return a container's health after a probe has reached a threshold, or not (None)."""
-    if proved is None:
+    if passed is None:
         return health
     if spec.kind == "readiness":
-        return replace(health, ready=proved)
-    if not proved:
+        return replace(health, ready=passed)
+    if not passed:
         return replace(health, failed=spec.kind, grace_seconds=spec.grace_seconds)
     return replace(health, started=True) if spec.kind == "startup" else health
 

@@ -24,9 +24,9 @@ from windlass_hostagent.pods.probes.results import (
     Tally,
     count,
     first_delay,
-    judge,
     next_delay,
-    verdict,
+    next_health,
+    threshold_result,
 )
 from windlass_hostagent.pods.probes.spec import ProbeSpec, probes_of
 
@@ -206,7 +206,7 @@ class ProbeTable:
         self._record_event(probe, outcome)
         probe.tally = count(probe.tally, outcome)
         before = watched.health
-        watched.health = judge(before, spec, proved=verdict(probe.tally, spec))
+        watched.health = next_health(before, spec, passed=threshold_result(probe.tally, spec))
         age = self._context.clock.monotonic() - watched.started_at
         if watched.health != before:
             self._on_change(watched.uid)

@@ -15,12 +15,12 @@ def condition(
     message: str = "",
 ) -> Obj:
     """Build a condition without timestamps, which `merge` adds."""
-    made: Obj = {"type": kind, "status": "True" if true else "False"}
+    built: Obj = {"type": kind, "status": "True" if true else "False"}
     if reason:
-        made["reason"] = reason
+        built["reason"] = reason
     if message:
-        made["message"] = message
-    return made
+        built["message"] = message
+    return built
 
 
 def _names(statuses: Sequence[Obj]) -> str:
@@ -62,14 +62,14 @@ def ready_condition(containers_ready: Obj, gates: Sequence[str], existing: Mappi
     return condition("Ready", False, "ReadinessGatesNotReady", message)
 
 
-def merge(made: Sequence[Obj], existing: Sequence[Obj], now: str) -> list[Obj]:
+def merge(built: Sequence[Obj], existing: Sequence[Obj], now: str) -> list[Obj]:
     """Merge our conditions with those of other writers. An unchanged status keeps its transition time."""
     before = {c["type"]: c for c in existing}
     merged: list[Obj] = []
-    for new in made:
+    for new in built:
         old = before.get(new["type"], {})
         same = old.get("status") == new["status"]
         changed = old.get("lastTransitionTime") if same else None
         merged.append({**new, "lastTransitionTime": changed or now})
-    ours = {c["type"] for c in made}
+    ours = {c["type"] for c in built}
     return [c for c in existing if c["type"] not in ours] + merged

@@ -74,7 +74,7 @@ def build_container_status(
     health = observed.health_of(last) if last is not None else HEALTHY
     is_done = "terminated" in state and name not in observed.waiting
     previous = last if past else (history[1] if len(history) > 1 and not is_done else None)
-    made: Obj = {
+    entry: Obj = {
         "name": name,
         "state": state,
         "lastState": terminated_state(previous, scheme) if previous else {},
@@ -85,10 +85,10 @@ def build_container_status(
         "started": running and health.started,
     }
     if last is not None:
-        made["containerID"] = container_id(scheme, last)
+        entry["containerID"] = container_id(scheme, last)
     if mounts := container.get("volumeMounts"):
-        made["volumeMounts"] = [_mount_status(mount) for mount in mounts]
-    return made
+        entry["volumeMounts"] = [_mount_status(mount) for mount in mounts]
+    return entry
 
 
 def _mount_status(mount: Obj) -> Obj:

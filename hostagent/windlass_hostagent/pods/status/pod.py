@@ -41,7 +41,7 @@ def build_status(
         status.update(reason=cause.reason, message=cause.message)
     incomplete = _incomplete(pod, observed, init, apps)
     is_networked = ending is None and observed.sandbox is not None and bool(observed.ips)
-    made = [
+    built = [
         *(dict(one) for one in (cause.conditions if cause else ())),
         conditions.condition("PodReadyToStartContainers", is_networked),
         conditions.initialized_condition(phase, incomplete),
@@ -53,7 +53,7 @@ def build_status(
     status.update(
         # The kubelet, too, fails a pending pod only after it has built the conditions.
         phase="Failed" if ending and phase == "Pending" else phase,
-        conditions=conditions.merge(made, before.get("conditions") or (), now),
+        conditions=conditions.merge(built, before.get("conditions") or (), now),
         containerStatuses=sorted_by_name(apps),
         hostIP=node.host_ips[0],
         hostIPs=[{"ip": ip} for ip in node.host_ips],

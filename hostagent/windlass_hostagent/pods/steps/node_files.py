@@ -14,7 +14,7 @@ from pathlib import Path, PurePosixPath
 from windlass import Obj
 from windlass.plugin.hostfs.files import read_or_empty
 from windlass.plugin.interfaces.runtime import Mount
-from windlass_hostagent.pods.config.dns import Warned, pod_dns
+from windlass_hostagent.pods.config.dns import DnsWarning, pod_dns
 from windlass_hostagent.pods.config.host_dns import HostDns
 from windlass_hostagent.pods.config.hostname import hosts_file, kernel_name
 from windlass_hostagent.pods.context import AgentContext
@@ -22,7 +22,7 @@ from windlass_hostagent.pods.context import AgentContext
 HOSTS = "etc-hosts"
 HOSTNAME = "hostname"
 RESOLV_CONF = "resolv.conf"
-PLACES = {HOSTS: "/etc/hosts", HOSTNAME: "/etc/hostname", RESOLV_CONF: "/etc/resolv.conf"}
+MOUNT_PATHS = {HOSTS: "/etc/hosts", HOSTNAME: "/etc/hostname", RESOLV_CONF: "/etc/resolv.conf"}
 SIMULATED = "hollow"
 """A runtime that runs nothing needs no files: a simulation of thousands of pods would only wear the disk."""
 
@@ -38,11 +38,11 @@ def _is_current(path: Path, text: str) -> bool:
     return found == wanted or (path.name != HOSTS and bool(found))
 
 
-def resolver(context: AgentContext, pod: Obj) -> tuple[str, list[Warned]]:
+def resolver(context: AgentContext, pod: Obj) -> tuple[str, list[DnsWarning]]:
     """Return the pod's resolv.conf and the warnings about it."""
     options = context.options
-    config, warned = pod_dns(pod, options.dns, HostDns(options.resolv_conf).config())
-    return config.text(), warned
+    config, warnings = pod_dns(pod, options.dns, HostDns(options.resolv_conf).config())
+    return config.text(), warnings
 
 
 def node_files(context: AgentContext, pod: Obj, container: Obj, ips: Sequence[str]) -> list[Mount]:
@@ -66,20 +66,20 @@ def node_files(context: AgentContext, pod: Obj, container: Obj, ips: Sequence[st
         RESOLV_CONF: resolver(context, pod)[0],
     }
     mounts = []
-    for name, place in PLACES.items():
-        if place in own:
+    for name, mount_path in MOUNT_PATHS.items():
+        if mount_path in own:
             continue
         path = folder / name
         if not _is_current(path, texts[name]):
             path.write_text(texts[name], encoding="utf-8")
             path.chmod(0o644)
-        mounts.append(Mount(str(path), place, readonly=readonly and name != HOSTS))
+        mounts.append(Mount(str(path), mount_path, readonly=readonly and name != HOSTS))
     return mounts
 
 
 def written_bytes(folder: Path) -> int:
     """Return the disk usage of these files and the termination logs in a pod's `folder`. Blocks briefly."""
-    paths = [f"{folder}/{name}" for name in PLACES]
+    paths = [f"{folder}/{name}" for name in MOUNT_PATHS]
     for where, _, names in os.walk(f"{folder}/containers"):
         paths += [f"{where}/{name}" for name in names]
     total = 0
@@ -91,5 +91,5 @@ def written_bytes(folder: Path) -> int:
 
 def remove_node_files(context: AgentContext, uid: str) -> None:
     """Remove a pod's files. Safe to repeat."""
-    for name in PLACES:
+    for name in MOUNT_PATHS:
         (context.data_dir / "pods" / uid / name).unlink(missing_ok=True)

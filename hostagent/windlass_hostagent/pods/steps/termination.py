@@ -19,7 +19,7 @@ from windlass_hostagent.pods.steps.hooks import pre_stop
 DEFAULT_GRACE_SECONDS = 30.0
 MINIMUM_SECONDS = 2.0
 """The time between SIGTERM and SIGKILL, even without a grace period, or if a hook or other containers have used it up."""
-LEAST_GRACE_SECONDS = 1.0
+MIN_GRACE_SECONDS = 1.0
 """What the preStop hooks of a terminating pod get even without a grace period, as after a forced deletion."""
 
 
@@ -69,7 +69,7 @@ class Terminator:
         finally:
             if turn is not None:
                 turn.close()
-        await self._end(container.id, deadline)
+        await self._signal(container.id, deadline)
         fail_point("agent.after_stop_container")
 
     async def _pre_stop(self, pod: Obj, container: ContainerStatus, deadline: Deadline, ip: str) -> None:
@@ -80,7 +80,7 @@ class Terminator:
         await first(pre_stop(self._context, pod, spec, container.id, ip), deadline.passed())
         fail_point("agent.after_pre_stop")  # also when the deadline cut the hook short
 
-    async def _end(self, container_id: str, deadline: Deadline) -> None:
+    async def _signal(self, container_id: str, deadline: Deadline) -> None:
         """TERM, then KILL at the deadline; again when the deadline moves closer meanwhile."""
         while True:
             moved = deadline.moved()

@@ -31,19 +31,19 @@ from windlass_hostagent.pods.volumes.uses import CLAIMS, Use, VolumeUses
 
 VOLUMES, SUBPATHS = "volumes", "volume-subpaths"
 IDLE_SECONDS = 3600.0
-REFRESHES_AT_ONCE = 8
+CONCURRENT_REFRESHES = 8
 SLOW_REFRESH_SECONDS = 1.0
-"""A refresh that takes longer does not count against `REFRESHES_AT_ONCE`."""
+"""A refresh that takes longer does not count against `CONCURRENT_REFRESHES`."""
 STATS_SECONDS = 2.0
 """How long statistics and eviction wait for all volumes together. Slower measurements appear in a later sample."""
-Tell = Callable[[Obj, str, str, str], None]
+RecordEvent = Callable[[Obj, str, str, str], None]
 Fetch = Callable[[str, str, str], Awaitable[Obj | None]]
 log = get_logger(__name__)
 
 
 @dataclass(frozen=True, slots=True)
 class VolumeNode:
-    """What volumes need of their node. `tell(pod, type, reason, message)` records an Event.
+    """What volumes need of their node. `record_event(pod, type, reason, message)` records an Event.
 
     `current` returns the Node object, None while it is unknown.
     """
@@ -52,7 +52,7 @@ class VolumeNode:
     host_ips: Sequence[str]
     allocatable: Mapping[str, str]
     memory_bytes: int
-    tell: Tell
+    record_event: RecordEvent
     current: Callable[[], Obj | None] = lambda: None
 
 
@@ -145,7 +145,9 @@ class VolumeManager:
             try:
                 await self._remove(uid)
             except VolumeDriverError as error:
-                self._node.tell(entry.pod, "Warning", "FailedUnMount", f"UnmountVolume.TearDown failed: {error}")
+                self._node.record_event(
+                    entry.pod, "Warning", "FailedUnMount", f"UnmountVolume.TearDown failed: {error}"
+                )
                 self._pods.setdefault(uid, entry)
                 raise
 
@@ -259,7 +261,7 @@ class VolumeManager:
                 log.exception("volume_driver_failed", volume=name, source=volume.source)
             text = str(error) or ("timed out" if isinstance(error, TimeoutError) else type(error).__name__)
             volume.failed(text, self._clock.monotonic())
-            self._node.tell(entry.pod, "Warning", "FailedMount", _failure_message(name, error, text))
+            self._node.record_event(entry.pod, "Warning", "FailedMount", _failure_message(name, error, text))
             return
         stale = volume.stale
         volume.succeeded(published, self._clock.monotonic())
@@ -337,7 +339,7 @@ class VolumeManager:
 
     async def _refresh(self) -> None:
         """Publish again whatever is due, some at a time, until cancelled. One that hangs holds up its own pod only."""
-        places = asyncio.Semaphore(REFRESHES_AT_ONCE)
+        slots = asyncio.Semaphore(CONCURRENT_REFRESHES)
         async with asyncio.TaskGroup() as group:
             while True:
                 self._due.clear()
@@ -350,13 +352,13 @@ class VolumeManager:
                         continue
                     if at <= now:
                         entry.refreshing = True
-                        group.create_task(self._refresh_in_turn(entry, places, group))
+                        group.create_task(self._refresh_in_turn(entry, slots, group))
                     else:
                         wait = min(wait, at - now)
                 await wait_event(self._due, self._clock, wait)
 
-    async def _refresh_in_turn(self, entry: PodVolumes, places: asyncio.Semaphore, group: asyncio.TaskGroup) -> None:
-        async with places:
+    async def _refresh_in_turn(self, entry: PodVolumes, slots: asyncio.Semaphore, group: asyncio.TaskGroup) -> None:
+        async with slots:
             await asyncio.wait({group.create_task(self._refresh_one(entry))}, timeout=SLOW_REFRESH_SECONDS)
 
     async def _refresh_one(self, entry: PodVolumes) -> None:

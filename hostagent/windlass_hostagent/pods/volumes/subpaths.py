@@ -35,20 +35,20 @@ def _bind(volume: str, subpath: str, target: Path) -> None:
             return
         mounts.unmount_all(str(target))
         target.parent.mkdir(parents=True, exist_ok=True, mode=0o750)
-        _make_place(target, directory=stat.S_ISDIR(found.st_mode))
+        _create_mount_point(target, directory=stat.S_ISDIR(found.st_mode))
         mounts.bind(f"/proc/self/fd/{descriptor}", str(target))
 
 
 def _is_mounted(wanted: os.stat_result, target: Path) -> bool:
     """Return whether the same file or directory is already mounted at the target."""
     try:
-        there = target.stat(follow_symlinks=False)
+        mounted = target.stat(follow_symlinks=False)
     except FileNotFoundError:
         return False
-    return (there.st_dev, there.st_ino) == (wanted.st_dev, wanted.st_ino) and bool(mounts.mounted_kind(str(target)))
+    return (mounted.st_dev, mounted.st_ino) == (wanted.st_dev, wanted.st_ino) and bool(mounts.mounted_kind(str(target)))
 
 
-def _make_place(target: Path, *, directory: bool) -> None:
+def _create_mount_point(target: Path, *, directory: bool) -> None:
     if target.exists() and target.is_dir() != directory:
         if target.is_dir():
             target.rmdir()

@@ -17,7 +17,7 @@ Key = tuple[str, str, int]
 
 
 @dataclass(frozen=True, slots=True)
-class _Kept:
+class _CachedToken:
     token: str
     renew_at: float
 
@@ -28,7 +28,7 @@ class PodTokens:
     def __init__(self, client: Any, clock: Clock) -> None:
         self._client = client
         self._clock = clock
-        self._kept: dict[str, dict[Key, _Kept]] = {}
+        self._cache: dict[str, dict[Key, _CachedToken]] = {}
         self._locks: dict[str, asyncio.Lock] = {}
 
     async def get(self, pod: Obj, audience: str, seconds: int) -> tuple[str, float]:
@@ -36,23 +36,23 @@ class PodTokens:
         uid = pod["metadata"]["uid"]
         key = (str(pod["spec"].get("serviceAccountName") or "default"), audience, seconds)
         async with self._locks.setdefault(uid, asyncio.Lock()):
-            kept = self._kept.setdefault(uid, {}).get(key)
+            cached = self._cache.setdefault(uid, {}).get(key)
             now = self._clock.monotonic()
-            if kept is None or now + TOLERANCE_SECONDS >= kept.renew_at:
-                kept = self._kept[uid][key] = await self._request(pod, key)
-            return kept.token, max(1.0, kept.renew_at - self._clock.monotonic())
+            if cached is None or now + TOLERANCE_SECONDS >= cached.renew_at:
+                cached = self._cache[uid][key] = await self._request(pod, key)
+            return cached.token, max(1.0, cached.renew_at - self._clock.monotonic())
 
     def discard_all(self) -> None:
         """Request every token again at its next use."""
-        for kept in self._kept.values():
-            kept.clear()
+        for cached in self._cache.values():
+            cached.clear()
 
     def forget(self, uid: str) -> None:
         """Drop a pod's tokens."""
-        self._kept.pop(uid, None)
+        self._cache.pop(uid, None)
         self._locks.pop(uid, None)
 
-    async def _request(self, pod: Obj, key: Key) -> _Kept:
+    async def _request(self, pod: Obj, key: Key) -> _CachedToken:
         account, audience, seconds = key
         meta = pod["metadata"]
         spec = {
@@ -61,9 +61,11 @@ class PodTokens:
             "boundObjectRef": {"kind": "Pod", "apiVersion": "v1", "name": meta["name"], "uid": meta["uid"]},
         }
         body = {"apiVersion": "authentication.k8s.io/v1", "kind": "TokenRequest", "spec": spec}
-        asked_at = self._clock.monotonic()
-        answer = await self._client.create(SERVICEACCOUNTS, body, meta["namespace"], subresource="token", name=account)
+        requested_at = self._clock.monotonic()
+        response = await self._client.create(
+            SERVICEACCOUNTS, body, meta["namespace"], subresource="token", name=account
+        )
         # Not the expiry, which is a time on the API server's clock.
-        life = min(answer["spec"]["expirationSeconds"] * RENEW_SHARE, MAX_AGE_SECONDS)
+        life = min(response["spec"]["expirationSeconds"] * RENEW_SHARE, MAX_AGE_SECONDS)
         jitter = random.uniform(0, min(JITTER_SECONDS, life / 10))  # noqa: S311 - spreads renewals
-        return _Kept(answer["status"]["token"], asked_at + life - jitter)
+        return _CachedToken(response["status"]["token"], requested_at + life - jitter)

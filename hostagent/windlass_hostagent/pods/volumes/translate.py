@@ -48,7 +48,7 @@ def plan_devices(container: Obj, published: Mapping[str, Published]) -> list[Dev
     for wanted in container.get("volumeDevices") or ():
         volume = published.get(wanted["name"])
         if volume is None or not volume.is_device:
-            raise _refused(f'cannot get volume path for volume "{wanted["name"]}": it is not a block volume')
+            raise _config_error(f'cannot get volume path for volume "{wanted["name"]}": it is not a block volume')
         found.append(Device(volume.path, wanted["devicePath"], "r" if volume.readonly else "rwm"))
     return found
 
@@ -57,15 +57,15 @@ def _plan_mount(mount: Obj, container: Obj, published: Mapping[str, Published], 
     name = mount["name"]
     volume = published.get(name)
     if volume is None:
-        raise _refused(f'cannot find volume "{name}" to mount into container "{container["name"]}"')
+        raise _config_error(f'cannot find volume "{name}" to mount into container "{container["name"]}"')
     privileged = bool((container.get("securityContext") or {}).get("privileged"))
     propagation = PROPAGATIONS.get(mount.get("mountPropagation") or "", "private")
     if propagation == "rshared" and not privileged:
-        raise _refused("Bidirectional mount propagation is available only to privileged containers")
+        raise _config_error("Bidirectional mount propagation is available only to privileged containers")
     readonly = bool(mount.get("readOnly")) or volume.readonly
     recursive = mount.get("recursiveReadOnly") in ("Enabled", "IfPossible") and bool(mount.get("readOnly"))
-    made = Mount(volume.path, posixpath.join("/", mount["mountPath"]), readonly, propagation, recursive)
-    return PlannedMount(name, subpath_of(mount, env), made)
+    translated = Mount(volume.path, posixpath.join("/", mount["mountPath"]), readonly, propagation, recursive)
+    return PlannedMount(name, subpath_of(mount, env), translated)
 
 
 def subpath_of(mount: Obj, env: Mapping[str, str]) -> str:
@@ -75,20 +75,20 @@ def subpath_of(mount: Obj, env: Mapping[str, str]) -> str:
         return _checked(mount.get("subPath") or "")
     for name in _REFERENCE.findall(expression):
         if not env.get(name):  # an empty value would mount the parent directory
-            raise _refused(f'missing value for "{name}"')
+            raise _config_error(f'missing value for "{name}"')
     subpath = expand(expression, env)
     if "`" in subpath:
-        raise _refused(f"unable to provision SubPath {subpath!r}: must not contain backticks")
+        raise _config_error(f"unable to provision SubPath {subpath!r}: must not contain backticks")
     return _checked(subpath)
 
 
 def _checked(subpath: str) -> str:
     if subpath.startswith("/"):
-        raise _refused(f"error SubPath `{subpath}` must not be an absolute path")
+        raise _config_error(f"error SubPath `{subpath}` must not be an absolute path")
     if ".." in subpath.split("/"):
-        raise _refused(f"unable to provision SubPath `{subpath}`: must not contain '..'")
+        raise _config_error(f"unable to provision SubPath `{subpath}`: must not contain '..'")
     return subpath
 
 
-def _refused(message: str) -> RuntimeDriverError:
+def _config_error(message: str) -> RuntimeDriverError:
     return RuntimeDriverError(message, reason=CONFIG_ERROR)

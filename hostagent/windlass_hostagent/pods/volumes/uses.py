@@ -45,8 +45,8 @@ class VolumeUses:
         self._drivers = drivers
         self.on_use: Callable[[str], None] = lambda _name: None
         """Told the name of each PersistentVolume that is staged."""
-        self.attach: Callable[[Obj], Awaitable[Obj]] = _as_it_is
-        self.release: Callable[[Obj], Awaitable[Any]] = _as_it_is
+        self.attach: Callable[[Obj], Awaitable[Obj]] = _unchanged
+        self.release: Callable[[Obj], Awaitable[Any]] = _unchanged
         """Called with a PersistentVolume before it is staged here, and after it was unstaged; see `NodeAttachments`."""
         self._locks: WeakValueDictionary[str, asyncio.Lock] = WeakValueDictionary()
 
@@ -121,7 +121,7 @@ class VolumeUses:
         return driver
 
 
-async def _as_it_is(volume: Obj) -> Obj:
+async def _unchanged(volume: Obj) -> Obj:
     return volume
 
 

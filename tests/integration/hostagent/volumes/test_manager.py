@@ -412,7 +412,7 @@ async def test_a_drivers_bug_is_its_own_pods_trouble(box, pod, broken):
 
 
 async def test_a_driver_that_hangs_holds_up_no_other_refresh(box, pod, broken, monkeypatch):
-    monkeypatch.setattr("windlass_hostagent.pods.volumes.manager.REFRESHES_AT_ONCE", 1)
+    monkeypatch.setattr("windlass_hostagent.pods.volumes.manager.CONCURRENT_REFRESHES", 1)
     monkeypatch.setattr("windlass_hostagent.pods.volumes.manager.SLOW_REFRESH_SECONDS", 0.01)
     broken.fault = None
     broken.hang.set()

@@ -24,7 +24,7 @@ class _Waiting(asyncio.DatagramProtocol):
 
 
 class EmptyUpstream:
-    async def ask(self, query, *, tcp=False):
+    async def query(self, query, *, tcp=False):
         return bytes(DNSRecord.parse(query).reply().pack())
 
 

@@ -29,7 +29,7 @@ class FakeForwarder:
     def __init__(self, known=None, configured=True):
         self.known, self.configured, self.asked = known or {}, configured, []
 
-    async def ask(self, query, *, tcp=False):
+    async def query(self, query, *, tcp=False):
         request = DNSRecord.parse(query)
         self.asked.append((str(request.q.qname), tcp))
         text = self.known.get(str(request.q.qname))
@@ -65,11 +65,11 @@ def query(name, kind="A", size=0, **header):
 
 async def ask(server, data, tcp=False):
     if tcp:
-        reply = await server.answer(data)
+        reply = await server.respond(data)
     else:
-        reply = server.answer_now(data)
+        reply = server.respond_now(data)
         if isinstance(reply, Question):
-            reply = await server.answer_later(data, reply)
+            reply = await server.respond_later(data, reply)
     return reply if reply is None else DNSRecord.parse(reply)
 
 
@@ -133,7 +133,7 @@ async def test_what_is_too_large_is_cut_over_udp_and_whole_over_tcp(view, server
     name, whole = f"db.shop.{SVC}", 102
     for size, limit in ((0, 512), (900, 900), (65000, 1232), (1, 512)):
         data = query(name, size=size)
-        raw = server.answer_now(data)
+        raw = server.respond_now(data)
         reply = DNSRecord.parse(raw)
         assert len(raw) <= limit
         assert (reply.header.tc, reply.header.aa, len(reply.ar)) == (1, 1, bool(size))
@@ -157,7 +157,7 @@ async def test_srv_records_of_a_large_service_over_tcp(view, server, pods, trunc
         for n in range(pods)
         for half in (0, 100)
     ]
-    raw = await server.answer(query(f"db.shop.{SVC}", "SRV"))
+    raw = await server.respond(query(f"db.shop.{SVC}", "SRV"))
     reply = DNSRecord.parse(raw)
     assert len(raw) < 65536
     assert (reply.header.tc, len(reply.rr) < pods) == (truncated, truncated)
@@ -211,23 +211,23 @@ async def test_edns_is_answered_in_kind(server):
 
 def test_silence_and_errors_for_what_is_no_question(server):
     plain = query("a.b")
-    assert server.answer_now(b"") is None
-    assert server.answer_now(plain[:11]) is None
-    assert server.answer_now(query("a.b", qr=1)) is None
-    assert DNSRecord.parse(server.answer_now(query("a.b", opcode=5))).header.rcode == 4
-    assert DNSRecord.parse(server.answer_now(plain[:15])).header.rcode == 1
+    assert server.respond_now(b"") is None
+    assert server.respond_now(plain[:11]) is None
+    assert server.respond_now(query("a.b", qr=1)) is None
+    assert DNSRecord.parse(server.respond_now(query("a.b", opcode=5))).header.rcode == 4
+    assert DNSRecord.parse(server.respond_now(plain[:15])).header.rcode == 1
     chaos = bytes(DNSRecord(DNSHeader(id=1), q=DNSQuestion("version.bind", QTYPE.TXT, 3)).pack())
-    assert DNSRecord.parse(server.answer_now(chaos)).header.rcode == 5
+    assert DNSRecord.parse(server.respond_now(chaos)).header.rcode == 5
     two = DNSRecord(DNSHeader(id=1), questions=[DNSQuestion("a.b"), DNSQuestion("c.d")])
-    assert DNSRecord.parse(server.answer_now(bytes(two.pack()))).header.rcode == 1
+    assert DNSRecord.parse(server.respond_now(bytes(two.pack()))).header.rcode == 1
 
 
 def test_only_the_cluster_may_ask(server):
-    assert server.may_ask("10.244.9.9")
-    assert server.may_ask("127.0.0.1")
-    assert server.may_ask("::ffff:10.244.9.9")
-    assert not server.may_ask("192.0.2.1")
-    assert not server.may_ask("2001:db8::1")
+    assert server.is_allowed("10.244.9.9")
+    assert server.is_allowed("127.0.0.1")
+    assert server.is_allowed("::ffff:10.244.9.9")
+    assert not server.is_allowed("192.0.2.1")
+    assert not server.is_allowed("2001:db8::1")
 
 
 @pytest.fixture(scope="module")
@@ -256,7 +256,7 @@ def test_broken_questions_never_crash(shared, data):
 
 
 def _survives(server, data):
-    reply = server.answer_now(data)
+    reply = server.respond_now(data)
     if isinstance(reply, bytes):
         assert reply[:2] == data[:2]
         assert reply[2] & 0x80
@@ -310,12 +310,12 @@ async def test_a_reply_is_kept_and_ages(upstream):
     protocol, port = await upstream(lambda data: [_good(data, 20)])
     forwarder = Forwarder(lambda: ["127.0.0.1"], clock, port=port)
     data = query("example.com")
-    assert DNSRecord.parse(await forwarder.ask(data)).rr[0].ttl == 20
+    assert DNSRecord.parse(await forwarder.query(data)).rr[0].ttl == 20
     await clock.advance(8)
-    again = DNSRecord.parse(await forwarder.ask(b"\x00\x09" + data[2:]))
+    again = DNSRecord.parse(await forwarder.query(b"\x00\x09" + data[2:]))
     assert (again.header.id, again.rr[0].ttl, protocol.asked) == (9, 12, 1)
     await clock.advance(13)
-    await forwarder.ask(data)
+    await forwarder.query(data)
     assert protocol.asked == 2
 
 
@@ -335,7 +335,7 @@ async def test_forged_replies_are_passed_over(upstream):
         ]
 
     _, port = await upstream(answer)
-    reply = DNSRecord.parse(await Forwarder(lambda: ["127.0.0.1"], FakeClock(), port=port).ask(query("example.com")))
+    reply = DNSRecord.parse(await Forwarder(lambda: ["127.0.0.1"], FakeClock(), port=port).query(query("example.com")))
     assert str(reply.rr[0].rdata) == "192.0.2.9"
 
 
@@ -345,7 +345,7 @@ async def test_a_dead_server_is_passed_over(upstream):
     protocol, port = await upstream(lambda data: [_good(data)])
     forwarder = Forwarder(lambda: ["127.0.0.2", "127.0.0.1"], FakeClock(), port=port)
     for name in ("one.example", "two.example"):
-        assert DNSRecord.parse(await forwarder.ask(query(name))).header.rcode == 0
+        assert DNSRecord.parse(await forwarder.query(query(name))).header.rcode == 0
     assert protocol.asked == 2
 
 
@@ -360,9 +360,9 @@ async def test_the_next_server_is_tried_after_an_error_response(upstream, code):
     broken, port = await upstream(lambda data: [_error(data, code)])
     await upstream(lambda data: [_good(data)], ("127.0.0.2", port))
     both = Forwarder(lambda: ["127.0.0.1", "127.0.0.2"], FakeClock(), port=port)
-    assert DNSRecord.parse(await both.ask(query("example.com"))).header.rcode == 0
+    assert DNSRecord.parse(await both.query(query("example.com"))).header.rcode == 0
     alone = Forwarder(lambda: ["127.0.0.1"], FakeClock(), port=port)
-    assert DNSRecord.parse(await alone.ask(query("example.com"))).header.rcode == code
+    assert DNSRecord.parse(await alone.query(query("example.com"))).header.rcode == code
     assert broken.asked == 2
 
 
@@ -371,15 +371,15 @@ async def test_the_first_server_is_used_again_after_an_outage(upstream):
     clock = FakeClock()
     _, port = await upstream(lambda data: [_error(data, 3)])
     forwarder = Forwarder(lambda: ["127.0.0.2", "127.0.0.1"], clock, port=port)
-    assert DNSRecord.parse(await forwarder.ask(query("db.corp"))).header.rcode == 3
+    assert DNSRecord.parse(await forwarder.query(query("db.corp"))).header.rcode == 3
     await upstream(lambda data: [_good(data)], ("127.0.0.2", port))
     await clock.advance(30)
-    assert DNSRecord.parse(await forwarder.ask(query("db.corp"))).header.rcode == 0
+    assert DNSRecord.parse(await forwarder.query(query("db.corp"))).header.rcode == 0
 
 
 async def test_no_server_at_all_is_told_apart():
     with pytest.raises(UpstreamError) as caught:
-        await Forwarder(list, FakeClock()).ask(query("example.com"))
+        await Forwarder(list, FakeClock()).query(query("example.com"))
     assert not caught.value.configured
 
 

@@ -5,7 +5,7 @@ from types import SimpleNamespace
 import pytest
 
 from windlass.errors import AlreadyExistsError
-from windlass_hostagent.node.csi_node import wanted_drivers, write_csi_node
+from windlass_hostagent.node.csi_node import desired_drivers, write_csi_node
 
 PLAIN = SimpleNamespace(sources=("emptyDir",))
 DISKS = SimpleNamespace(sources=("disks.example.com",))
@@ -31,7 +31,7 @@ def entry(name, count=None, node="node1"):
     ],
 )
 def test_drivers_say_their_limits_and_others_keep_what_they_were_given(known, wanted):
-    assert wanted_drivers("node1", [PLAIN, DISKS, FEW], known) == wanted
+    assert desired_drivers("node1", [PLAIN, DISKS, FEW], known) == wanted
 
 
 def test_it_follows_the_drivers_and_goes_with_the_node(windlass_cluster):

@@ -11,21 +11,21 @@ from windlass_hostagent.pods.probes.results import (
     Tally,
     count,
     first_delay,
-    judge,
     next_delay,
-    verdict,
+    next_health,
+    threshold_result,
 )
 from windlass_hostagent.pods.probes.spec import ProbeError, parse_probe, probes_of, resolve_port
 
 GOOD, BAD, ODD = Outcome(Result.SUCCESS), Outcome(Result.FAILURE), Outcome(Result.UNKNOWN)
 
 
-def proved(outcomes, **probe):
+def threshold_results(outcomes, **probe):
     spec = parse_probe("liveness", probe)
     tally, found = Tally(), []
     for outcome in outcomes:
         tally = count(tally, outcome)
-        found.append(verdict(tally, spec))
+        found.append(threshold_result(tally, spec))
     return found
 
 
@@ -41,21 +41,26 @@ def test_a_period_of_zero_is_no_busy_loop():
 
 
 def test_three_failures_in_a_row_prove_it():
-    assert proved([BAD, BAD, BAD]) == [None, None, False]
-    assert proved([BAD, BAD, GOOD, BAD, BAD]) == [None, None, True, None, None]
+    assert threshold_results([BAD, BAD, BAD]) == [None, None, False]
+    assert threshold_results([BAD, BAD, GOOD, BAD, BAD]) == [None, None, True, None, None]
 
 
 def test_an_unknown_outcome_counts_neither_way():
-    assert proved([BAD, BAD, ODD, BAD]) == [None, None, None, False]
+    assert threshold_results([BAD, BAD, ODD, BAD]) == [None, None, None, False]
 
 
 def test_successes_are_counted_too():
-    assert proved([GOOD, GOOD, BAD, GOOD], successThreshold=2, failureThreshold=1) == [None, True, False, None]
+    assert threshold_results([GOOD, GOOD, BAD, GOOD], successThreshold=2, failureThreshold=1) == [
+        None,
+        True,
+        False,
+        None,
+    ]
 
 
 @given(st.lists(st.sampled_from([GOOD, BAD, ODD])), st.integers(1, 5), st.integers(1, 5))
 def test_a_proof_is_a_row_of_that_length(outcomes, successes, failures):
-    last = proved(outcomes, successThreshold=successes, failureThreshold=failures)[-1:] or [None]
+    last = threshold_results(outcomes, successThreshold=successes, failureThreshold=failures)[-1:] or [None]
     told = [o for o in outcomes if o is not ODD]
     if last[0] is True:
         assert told[-successes:] == [GOOD] * successes
@@ -77,7 +82,7 @@ def test_a_proof_is_a_row_of_that_length(outcomes, successes, failures):
 )
 def test_what_each_sort_of_probe_decides(kind, good, expected):
     spec = parse_probe(kind, {"terminationGracePeriodSeconds": 7})
-    assert judge(Health(started=False, ready=False), spec, proved=good) == expected
+    assert next_health(Health(started=False, ready=False), spec, passed=good) == expected
 
 
 def test_the_initial_delay_counts_from_the_start():

@@ -15,7 +15,7 @@ from windlass_hostagent.provisioning.plan import (
     find_content,
     persistent_volume,
     plan_reclaim,
-    provisioner_asked,
+    requested_provisioner,
     volume_request,
 )
 
@@ -43,7 +43,7 @@ def claim(annotations=None, *, gone=False, **spec):
 )
 def test_a_node_makes_only_what_it_was_chosen_for(node, provisioner, gone, volume):
     annotations = {key: value for key, value in ((SELECTED, node), (ASKED, provisioner)) if value}
-    asked = provisioner_asked(claim(annotations, gone=gone, volumeName=volume), "n1")
+    asked = requested_provisioner(claim(annotations, gone=gone, volumeName=volume), "n1")
     assert bool(asked) == (node == "n1" and bool(provisioner) and not gone and not volume)
 
 
@@ -79,7 +79,7 @@ def test_only_unclaimed_volumes_of_policy_delete_lose_their_content(phase, polic
     if phase == "Bound":
         assert plan is Reclaim.KEEP
     elif policy == "Retain":
-        assert plan is (Reclaim.LET_GO if gone else Reclaim.KEEP)
+        assert plan is (Reclaim.RELEASE if gone else Reclaim.KEEP)
     else:
         assert (plan is Reclaim.DELETE) == (gone or phase in ("Released", "Failed"))
 

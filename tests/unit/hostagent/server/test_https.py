@@ -18,7 +18,7 @@ from windlass.clock import SystemClock
 from windlass.errors import UnauthorizedError
 from windlass.plugin.interfaces.runtime import ContainerConfig, SandboxConfig
 from windlass.serving.listener import bind
-from windlass_hostagent.node.care import no_volumes
+from windlass_hostagent.node.maintenance import no_volumes
 from windlass_hostagent.pods.observation import LABEL_NAME, LABEL_NAMESPACE, LABEL_UID
 from windlass_hostagent.server.access import Access
 from windlass_hostagent.server.app import build_app

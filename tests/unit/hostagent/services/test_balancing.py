@@ -10,9 +10,9 @@ from windlass.plugin.interfaces.proxy import ANNOUNCED_BY
 from windlass.testing.clock import FakeClock
 from windlass.testing.conformance.proxy import NODE, ONE, TWO, endpoint, endpoint_slice, service
 from windlass.testing.ports import free_port
-from windlass_hostagent.services.announcer import IN_TOUCH_SECONDS, AddressAnnouncer
-from windlass_hostagent.services.foreign import ForeignAddresses
+from windlass_hostagent.services.announcer import MAX_HEARTBEAT_AGE_SECONDS, AddressAnnouncer
 from windlass_hostagent.services.health_checks import HealthChecks
+from windlass_hostagent.services.protected_addresses import ProtectedAddresses
 from windlass_hostagent.services.proxier import service_of
 
 
@@ -40,7 +40,7 @@ async def test_a_node_out_of_touch_gives_its_addresses_up():
     services.put(balanced())
     services.put(balanced("other", "node-2", "192.0.2.9"))
     await announcer.once()
-    await clock.advance(IN_TOUCH_SECONDS + 1)
+    await clock.advance(MAX_HEARTBEAT_AGE_SECONDS + 1)
     await announcer.once()
     assert driver.announced == [["192.0.2.8"]]
     heartbeats.append(clock.monotonic())
@@ -140,7 +140,7 @@ def test_whose_addresses_no_service_may_have():
     """Those of nodes and of the API, as they are now."""
     nodes, slices = Informer(), Informer()
     slices.add_index("service", service_of)
-    foreign = ForeignAddresses(nodes, slices)
+    foreign = ProtectedAddresses(nodes, slices)
     assert "192.0.2.3" not in foreign
     addresses = [{"type": "InternalIP", "address": "192.0.2.3"}, {"type": "Hostname", "address": "n2"}]
     nodes.put({"metadata": {"namespace": "", "name": "n2"}, "status": {"addresses": addresses}})

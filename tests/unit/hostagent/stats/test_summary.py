@@ -2,7 +2,7 @@
 
 from windlass.plugin.interfaces.runtime import ContainerStats, RuntimeStatus
 from windlass.testing.clock import FakeClock
-from windlass_hostagent.node.care import no_volumes
+from windlass_hostagent.node.maintenance import no_volumes
 from windlass_hostagent.pods.observation import LABEL_UID
 from windlass_hostagent.stats.collector import StatsCollector
 from windlass_hostagent.stats.sample import (

@@ -13,7 +13,7 @@ EVERYTHING = StreamOptions(stdin=True, stdout=True, stderr=True)
 
 
 def command(socket, container, options=EVERYTHING, protocol=V5, tells=True):
-    return RemoteCommand(socket.peer, Codec(protocol), container, options, tells_exit_code=tells).run()
+    return RemoteCommand(socket.peer, Codec(protocol), container, options, reports_exit_code=tells).run()
 
 
 async def test_output_then_status_then_the_end(socket, container, running):

@@ -9,30 +9,30 @@ from windlass_hostagent.dns_server.view import ServiceKey
 CACHED = 20_000
 
 
-class RememberedAnswers:
+class ResponseCache:
     """Responses by query, both without the message id. Several orders are kept of a response with several records."""
 
     def __init__(self) -> None:
-        self._answers: dict[bytes, deque[bytes]] = {}
-        self._questions: dict[ServiceKey | None, set[bytes]] = {}
+        self._responses: dict[bytes, deque[bytes]] = {}
+        self._queries: dict[ServiceKey | None, set[bytes]] = {}
 
-    def get(self, question: bytes) -> bytes | None:
+    def get(self, query: bytes) -> bytes | None:
         """Return a cached response, or None until all of its orders are cached."""
-        known = self._answers.get(question)
+        known = self._responses.get(query)
         if known is None or len(known) != known.maxlen:
             return None
         return known[random.randrange(len(known))]  # noqa: S311 - to spread load
 
-    def put(self, question: bytes, answer: bytes, orders: int, service: ServiceKey | None) -> None:
+    def put(self, query: bytes, response: bytes, orders: int, service: ServiceKey | None) -> None:
         """Cache a response. `service` is the only Service that it depends on, or None if it may depend on any."""
-        if len(self._answers) >= CACHED:
-            self._answers.clear()
-            self._questions.clear()
-        self._answers.setdefault(question, deque(maxlen=orders)).append(answer)
-        self._questions.setdefault(service, set()).add(question)
+        if len(self._responses) >= CACHED:
+            self._responses.clear()
+            self._queries.clear()
+        self._responses.setdefault(query, deque(maxlen=orders)).append(response)
+        self._queries.setdefault(service, set()).add(query)
 
     def forget(self, services: Iterable[ServiceKey]) -> None:
         """Drop the responses that a change of these Services or their endpoints may have invalidated."""
         for service in (None, *services):
-            for question in self._questions.pop(service, ()):
-                del self._answers[question]
+            for query in self._queries.pop(service, ()):
+                del self._responses[query]

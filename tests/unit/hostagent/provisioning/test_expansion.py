@@ -6,7 +6,7 @@ from hypothesis import strategies as st
 
 from windlass.errors import VolumeDriverError
 from windlass.testing.clock import FakeClock
-from windlass_hostagent.provisioning.growth import PENDING, Growth, VolumeGrowth, plan_growth
+from windlass_hostagent.provisioning.expansion import PENDING, ExpansionStep, VolumeExpansion, plan_expansion
 
 GI = 1 << 30
 
@@ -29,10 +29,10 @@ def volume(has, uid="u"):
 
 @given(st.integers(1, 9), st.integers(1, 9), st.integers(1, 9))
 def test_nothing_ever_shrinks(asks, has, shows):
-    plan = plan_growth(claim(asks, shows), volume(has))
-    assert (plan is Growth.VOLUME) == (asks > has)
-    assert (plan is Growth.FILE_SYSTEM) == (asks <= has > shows)
-    assert plan_growth(claim(asks, shows), volume(has, "another")) is Growth.NOTHING
+    plan = plan_expansion(claim(asks, shows), volume(has))
+    assert (plan is ExpansionStep.VOLUME) == (asks > has)
+    assert (plan is ExpansionStep.FILE_SYSTEM) == (asks <= has > shows)
+    assert plan_expansion(claim(asks, shows), volume(has, "another")) is ExpansionStep.NOTHING
 
 
 class Api:
@@ -76,12 +76,12 @@ class Images:
 def world():
     world = Api()
     world.driver, world.staging = Images(), None
-    world.growth = VolumeGrowth(world, world, FakeClock(), lambda _name: world.staging)
+    world.growth = VolumeExpansion(world, world, FakeClock(), lambda _name: world.staging)
 
-    async def grow():
-        await world.growth.grow(world.claim, world.volume, world.driver)
+    async def expand():
+        await world.growth.expand(world.claim, world.volume, world.driver)
 
-    world.grow = grow
+    world.expand = expand
     return world
 
 
@@ -91,21 +91,21 @@ def pending(world):
 
 async def test_a_volume_in_use_grows_at_once(world):
     world.staging = "/staging/pv"
-    await world.grow()
+    await world.expand()
     assert (world.driver.filled, world.claim["status"]["capacity"]) == (5 * GI, {"storage": "5Gi"})
     assert world.events == ["Resizing", "VolumeResizeSuccessful"]
-    await world.grow()
+    await world.expand()
     assert world.writes == 2
 
 
 async def test_one_that_nobody_uses_grows_with_the_next_pod(world):
-    await world.grow()
-    await world.grow()
+    await world.expand()
+    await world.expand()
     assert pending(world)
     assert (world.claim["status"]["capacity"], world.writes) == ({"storage": "1Gi"}, 2)
     assert world.events == ["Resizing", "FileSystemResizeRequired"]
     world.staging = "/staging/pv"
-    await world.grow()
+    await world.expand()
     assert not pending(world)
     assert world.claim["status"]["capacity"] == {"storage": "5Gi"}
 
@@ -113,11 +113,11 @@ async def test_one_that_nobody_uses_grows_with_the_next_pod(world):
 async def test_what_fails_is_told_and_nothing_is_promised(world):
     world.staging, world.driver.fault = "/staging/pv", True
     with pytest.raises(VolumeDriverError):
-        await world.grow()
+        await world.expand()
     assert world.events[-1] == "VolumeResizeFailed"
     assert pending(world)
     assert world.claim["status"]["capacity"] == {"storage": "1Gi"}
     world.driver = object()
     world.volume = volume(1)
     with pytest.raises(VolumeDriverError, match="does not support expansion"):
-        await world.grow()
+        await world.expand()

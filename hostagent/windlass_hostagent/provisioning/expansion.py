@@ -23,7 +23,7 @@ PENDING = "FileSystemResizePending"
 PENDING_MESSAGE = "Waiting for user to (re-)start a pod to finish file system resize of volume on node."
 
 
-class Growth(Enum):
+class ExpansionStep(Enum):
     """The next step for a claim whose request has grown."""
 
     NOTHING = "nothing"
@@ -31,17 +31,17 @@ class Growth(Enum):
     FILE_SYSTEM = "file system"
 
 
-def plan_growth(claim: Obj, volume: Obj) -> Growth:
+def plan_expansion(claim: Obj, volume: Obj) -> ExpansionStep:
     """Return the next expansion step for a claim and its bound volume. Pure."""
     if not is_bound(claim) or not is_claimed_by(volume, claim):
-        return Growth.NOTHING
+        return ExpansionStep.NOTHING
     if requested(claim) > capacity(volume):
-        return Growth.VOLUME
+        return ExpansionStep.VOLUME
     shown = storage_of((claim.get("status") or {}).get("capacity"))
-    return Growth.FILE_SYSTEM if shown < capacity(volume) else Growth.NOTHING
+    return ExpansionStep.FILE_SYSTEM if shown < capacity(volume) else ExpansionStep.NOTHING
 
 
-def grown_status(claim: Obj, volume: Obj, now: str, *, pending: bool) -> Obj:
+def expanded_status(claim: Obj, volume: Obj, now: str, *, pending: bool) -> Obj:
     """Return the patch of a claim's status: larger, or larger with the next pod. Pure."""
     conditions = [c for c in (claim["status"].get("conditions") or ()) if c["type"] not in (PENDING, "Resizing")]
     if pending:
@@ -50,41 +50,45 @@ def grown_status(claim: Obj, volume: Obj, now: str, *, pending: bool) -> Obj:
     return {"conditions": conditions, "capacity": {"storage": volume["spec"]["capacity"]["storage"]}}
 
 
-class VolumeGrowth:
+class VolumeExpansion:
     """`staging_of` returns where a volume is staged for pods of this node, None when none uses it; it may block."""
 
     def __init__(self, client: Any, recorder: Any, clock: Clock, staging_of: Callable[[str], str | None]) -> None:
         self._client, self._recorder, self._clock = client, recorder, clock
         self._staging_of = staging_of
 
-    async def grow(self, claim: Obj, volume: Obj, driver: Any) -> str:
+    async def expand(self, claim: Obj, volume: Obj, driver: Any) -> str:
         """Do what is left to do; return the version of the PersistentVolume if it was written, else ''.
 
         Safe to repeat. Raises VolumeDriverError, after telling of it, and ApiError.
         """
-        plan, version = plan_growth(claim, volume), ""
-        if plan is Growth.NOTHING:
+        plan, version = plan_expansion(claim, volume), ""
+        if plan is ExpansionStep.NOTHING:
             return ""
         try:
-            if plan is Growth.VOLUME:
-                volume = await self._grow_volume(claim, volume, driver)
+            if plan is ExpansionStep.VOLUME:
+                volume = await self._expand_volume(claim, volume, driver)
                 version = str(volume["metadata"]["resourceVersion"])
-            pending = isinstance(driver, NodeVolumeExpander) and not await self._grow_file_system(volume, driver)
+            pending = isinstance(driver, NodeVolumeExpander) and not await self._expand_file_system(volume, driver)
         except VolumeDriverError as error:
             text = f'resize volume "{volume["metadata"]["name"]}" failed: {error}'
             self._recorder.event(claim, "Warning", "VolumeResizeFailed", text)
             if capacity(volume) >= requested(claim):
                 # The file system may have to wait until no pod uses it: not every kernel lets it grow before.
-                await self._show(claim, grown_status(claim, volume, rfc3339(self._clock.now()), pending=True))
+                await self._patch_status(
+                    claim, expanded_status(claim, volume, rfc3339(self._clock.now()), pending=True)
+                )
             raise
-        has_changed = await self._show(claim, grown_status(claim, volume, rfc3339(self._clock.now()), pending=pending))
+        has_changed = await self._patch_status(
+            claim, expanded_status(claim, volume, rfc3339(self._clock.now()), pending=pending)
+        )
         if has_changed and pending:
             self._record_event(claim, "FileSystemResizeRequired", "Require file system resize of volume on node")
         elif has_changed:
             self._record_event(claim, "VolumeResizeSuccessful", "Resize volume succeeded")
         return version
 
-    async def _grow_volume(self, claim: Obj, volume: Obj, driver: Any) -> Obj:
+    async def _expand_volume(self, claim: Obj, volume: Obj, driver: Any) -> Obj:
         name = volume["metadata"]["name"]
         if not isinstance(driver, VolumeExpander):
             raise VolumeDriverError("the volume's driver does not support expansion")
@@ -94,7 +98,7 @@ class VolumeGrowth:
         written: Obj = await self._client.update(PERSISTENTVOLUMES, grown)
         return written
 
-    async def _grow_file_system(self, volume: Obj, driver: NodeVolumeExpander) -> bool:
+    async def _expand_file_system(self, volume: Obj, driver: NodeVolumeExpander) -> bool:
         """Expand the file system of a volume that is in use. Return whether it was in use."""
         staging = await asyncio.to_thread(self._staging_of, volume["metadata"]["name"])
         if staging is None:
@@ -102,7 +106,7 @@ class VolumeGrowth:
         await call_driver(driver.node_expand_volume(volume, staging), PROVISION_SECONDS)
         return True
 
-    async def _show(self, claim: Obj, status: Obj) -> bool:
+    async def _patch_status(self, claim: Obj, status: Obj) -> bool:
         if all((claim["status"].get(key) or None) == (value or None) for key, value in status.items()):
             return False
         metadata = claim["metadata"]

@@ -17,7 +17,7 @@ from windlass_hostagent.stats.collector import StatsCollector, VolumeUsageReader
 
 
 @dataclass(frozen=True, slots=True)
-class CareSettings:
+class MaintenanceSettings:
     """Their settings. `reserved` is not allocatable to pods. `static_pods` is the directory of static pod manifests."""
 
     eviction: EvictionPolicy = field(default_factory=lambda: EvictionPolicy(parse_thresholds(DEFAULT_HARD)))
@@ -32,13 +32,13 @@ async def no_volumes() -> Mapping[str, Sequence[Obj]]:
     return {}
 
 
-class NodeCare:
+class NodeMaintenance:
     """Builds and starts the tasks. `pods` returns the node's pods, and `fail(uid, cause)` terminates one."""
 
     def __init__(
         self,
         context: AgentContext,
-        settings: CareSettings,
+        settings: MaintenanceSettings,
         *,
         pods: Callable[[], Sequence[Obj]],
         fail: Callable[[str, TerminationReason], bool],

@@ -11,11 +11,11 @@ API = "default/kubernetes"
 
 def node_addresses(node: Mapping[str, Any]) -> list[str]:
     """Return a node's addresses, for an index. Pure."""
-    told = (node.get("status") or {}).get("addresses") or ()
-    return [one["address"] for one in told if one.get("type") in {"InternalIP", "ExternalIP"}]
+    addresses = (node.get("status") or {}).get("addresses") or ()
+    return [one["address"] for one in addresses if one.get("type") in {"InternalIP", "ExternalIP"}]
 
 
-class ForeignAddresses(Container[str]):
+class ProtectedAddresses(Container[str]):
     """Nodes' addresses and those behind the Service `kubernetes`, as they are now."""
 
     def __init__(self, nodes: "Informer", slices: "Informer") -> None:

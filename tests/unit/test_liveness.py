@@ -33,7 +33,7 @@ def silence_after(monkeypatch, checks, *, interval=5, state="S", cpu_per_check=0
         pytest.param(200, {"progress": count(0, -1).__next__}, False, id="beating while the clock is set back"),
     ],
 )
-def test_hung_is_told_from_slow(monkeypatch, checks, conditions, is_hung):
+def test_a_hung_process_is_distinguished_from_a_slow_one(monkeypatch, checks, conditions, is_hung):
     assert (silence_after(monkeypatch, checks, **conditions) >= liveness.HUNG_SECONDS) is is_hung
 
 

@@ -17,7 +17,7 @@ def every_path(api: Any) -> list[str]:
     return [*paths, "/", "/openapi/v3", "/metrics", "/debug/pprof", "/apis", "/api", "/no/such/path"]
 
 
-def test_anonymous_is_refused_everywhere_but_health(api):
+def test_anonymous_is_rejected_everywhere_but_health(api):
     """401 as a Status on every route of the published document and on paths that do not exist."""
     paths = every_path(api)
     assert len(paths) > 60
@@ -30,7 +30,7 @@ def test_anonymous_is_refused_everywhere_but_health(api):
 
 
 @pytest.mark.parametrize("verb", VERBS)
-def test_anonymous_is_refused_with_every_verb(api, verb):
+def test_anonymous_is_rejected_with_every_verb(api, verb):
     """The verb makes no difference, nor does a token that nobody issued or a query that asks for an upgrade."""
     for path in ("/api/v1/pods", "/api/v1/namespaces/default/pods/p/exec?command=id", "/apis/apps/v1/deployments"):
         for headers in ({}, {"Authorization": "Bearer guessed"}, {"Authorization": "Basic YTpi"}):
@@ -45,7 +45,7 @@ def test_open_health_paths_show_no_objects(api):
         api.request("GET", path, user="").expect(401)
 
 
-def test_a_certificate_of_another_authority_is_refused(api, tmp_path):
+def test_a_certificate_of_another_authority_is_rejected(api, tmp_path):
     """A self-made CA's `system:masters` gets no further than the handshake."""
     import ssl
 

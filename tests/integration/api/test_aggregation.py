@@ -218,7 +218,7 @@ def reason(api, name):
 
 
 @pytest.mark.kubectl
-def test_a_server_that_is_away_disturbs_nobody(api, sweets, kubectl):
+def test_an_unavailable_server_affects_no_other_group(api, sweets, kubectl):
     """C029"""
     ports = [{"port": 443}]
     api.request(

@@ -31,13 +31,13 @@ def zeros(size: int) -> bytes:
     return gzip.compress(b"")[:10] + packed * (size // block)
 
 
-def test_a_gibibyte_by_content_length_is_refused_unread(api, configmaps, unchanged):
+def test_a_gibibyte_by_content_length_is_rejected_unread(api, configmaps, unchanged):
     """413 by the head alone."""
     answer = api.raw(api.head("POST", configmaps, {**JSON, "Content-Length": str(GIB)}))
     assert answer.expect(413)["reason"] == "RequestEntityTooLarge"
 
 
-def test_a_gibibyte_in_chunks_is_refused_while_it_streams(api, configmaps, unchanged):
+def test_a_gibibyte_in_chunks_is_rejected_while_it_streams(api, configmaps, unchanged):
     """The answer comes long before the end, and the server stops reading."""
     chunk = b"10000\r\n" + b" " * 65536 + b"\r\n"
     sent = 0
@@ -151,7 +151,7 @@ def test_hostile_json(api, configmaps, unchanged, name):
         answer.expect(400, 422)
 
 
-def test_duplicate_keys_are_an_error_when_asked_for(api, configmaps, unchanged):
+def test_duplicate_keys_are_an_error_when_requested(api, configmaps, unchanged):
     """fieldValidation=Strict refuses what it would have to choose from."""
     body = b'{"metadata": {"name": "dup"}, "data": {"k": "1", "k": "2"}}'
     said = api.request("POST", f"{configmaps}?fieldValidation=Strict", body).expect(400, 422)

@@ -241,7 +241,7 @@ def test_a_csi_volume_in_a_pod_is_kept(api, namespace):
     api.request("GET", f"{path}/p").expect(404)
 
 
-def test_bad_sysctls_are_refused_by_name(api, namespace):
+def test_bad_sysctls_are_rejected_by_name(api, namespace):
     """C298: 422 that names the bad entries only; nothing is stored."""
     path = f"/api/v1/namespaces/{namespace}/pods"
     names = ["foo-", "kernel.shmmax", "safe-and-unsafe", "bar.."]

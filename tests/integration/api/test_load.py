@@ -43,7 +43,7 @@ def is_open(connection) -> bool:
     return False
 
 
-def test_slow_heads_and_bodies_hold_nobody_up(api, lease, configmaps):
+def test_slow_headers_and_bodies_block_no_other_client(api, lease, configmaps):
     """200 connections that dribble a head and 250 that dribble a body; health and heartbeats are answered while they wait."""
     slow = []
     with ExitStack() as stack:
@@ -62,7 +62,7 @@ def test_slow_heads_and_bodies_hold_nobody_up(api, lease, configmaps):
         assert sum(map(is_open, slow)) > 200
 
 
-def test_everybody_lists_everything_and_leases_are_renewed(api, lease, configmaps):
+def test_leases_are_renewed_under_heavy_listing(api, lease, configmaps):
     """50 clients list without limit, over and over; each is served or told when to come back."""
     with ThreadPoolExecutor(8) as writers:
         body = {"data": {"payload": "x" * 4000}}

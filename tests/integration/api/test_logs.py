@@ -93,7 +93,7 @@ async def test_output_over_a_websocket(api, agent, protocols):
 
 
 @pytest.mark.parametrize(("user", "code"), [("", 401), ("node-one", 403)])
-def test_a_websocket_is_refused_to_those_who_may_not(api, agent, user, code):
+def test_a_websocket_is_rejected_to_those_who_may_not(api, agent, user, code):
     """The handshake is refused; a node's certificate gets no more of foreign pods this way than by HTTP."""
     containers = [{"name": "c", "image": "i"}]
     foreign = {"metadata": {"name": "foreign"}, "spec": {"nodeName": "elsewhere", "containers": containers}}
@@ -119,7 +119,7 @@ def test_what_the_agent_does_not_have(api, agent):
     assert len(ASKED) == asked
 
 
-def test_an_agent_that_is_somebody_else(api, agent):
+def test_an_agent_with_another_identity(api, agent):
     """A server with a certificate that is not for its address is not believed; one that is away is 503."""
     impostor = serve_agent(api, "manager")
     try:

@@ -149,7 +149,7 @@ def test_a_frozen_leader_does_nothing_twice(api, namespace, managers, holder, ho
     assert kinds["DELETED"] == 0
 
 
-def test_a_namespace_of_thousands_goes_though_managers_are_killed(api, namespace, managers):
+def test_a_large_namespace_is_deleted_although_managers_are_killed(api, namespace, managers):
     """5,000 objects; SIGKILL in the middle; whoever comes next goes on where it was."""
     configmaps = f"/api/v1/namespaces/{namespace}/configmaps"
     with ThreadPoolExecutor(8) as writers:

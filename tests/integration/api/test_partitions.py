@@ -289,7 +289,7 @@ def held_fresh(answer, asked):
     return 1
 
 
-async def test_a_replica_on_a_follower_without_its_leader_says_nothing_old(drop, near, far, ensemble, follower):
+async def test_a_replica_on_a_follower_without_its_leader_serves_no_stale_data(drop, near, far, ensemble, follower):
     """Write through one replica, read with resourceVersion>=x through the other: fresh, or it waits, or 504."""
     configmaps = "/api/v1/namespaces/default/configmaps"
     await asyncio.to_thread(far.request, "POST", configmaps, {"metadata": {"name": "watched"}})

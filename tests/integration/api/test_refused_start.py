@@ -31,7 +31,7 @@ def start(data_dir, *options):
         (["--store", "memory", "--workers", "2"], "windlass: the memory store cannot be shared between processes"),
     ],
 )
-def test_a_refused_start_is_one_line(data_dir, options, said):
+def test_a_rejected_start_is_one_line(data_dir, options, said):
     ended = start(data_dir, "--bind", "127.0.0.1:0", *options)
     assert (ended.returncode, ended.stdout) == (1, "")
     assert ended.stderr.startswith(said)

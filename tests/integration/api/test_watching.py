@@ -24,7 +24,7 @@ def create(api, path: str, name: str, **fields):
     return api.request("POST", path, {"metadata": {"name": name, **fields.pop("metadata", {})}, **fields}).expect(201)
 
 
-def test_a_watch_goes_on_where_another_ended(api, configmaps):
+def test_a_watch_resumes_where_another_ended(api, configmaps):
     """C088: what changed between two watches, and what changes after, and nothing else."""
     first = api.watch(configmaps, f"resourceVersion={api.revision()}")
     create(api, configmaps, "seen")
@@ -67,7 +67,7 @@ def test_a_stream_cut_between_two_events_of_one_burst(api, configmaps):
     assert sorted(names) == sorted(f"c{number}" for number in range(24))
 
 
-def test_labels_that_go_and_come_back(api, configmaps):
+def test_labels_that_are_removed_and_added_again(api, configmaps):
     """C091: away is DELETED and then silence; back is ADDED; later changes and the end are seen."""
     stream = api.watch(configmaps, f"labelSelector=tier%3Dfront&resourceVersion={api.revision()}")
     create(api, configmaps, "c", metadata={"labels": {"tier": "front"}})
@@ -101,7 +101,7 @@ def test_watches_from_every_version_agree(api, configmaps):
     assert seen == sorted(set(seen))
 
 
-def test_an_expired_continue_token_goes_on(api, configmaps):
+def test_an_expired_continue_token_can_be_resumed(api, configmaps):
     """C082: 410 with a fresh token in the Status; from there the list goes on at one newer version."""
     for number in range(6):
         create(api, configmaps, f"c{number}")
@@ -135,7 +135,7 @@ def test_list_options_that_make_no_sense(api, configmaps, query):
     api.request("GET", f"{configmaps}?{query}").expect(400)
 
 
-def test_a_version_from_the_future_and_one_long_gone(api, configmaps):
+def test_future_and_compacted_resource_versions(api, configmaps):
     """C088: a watch from a version that is not there yet, or that history no longer reaches, says so."""
     answer = api.request("GET", f"{configmaps}?watch=1&resourceVersion=1&timeoutSeconds=1")
     events = [] if answer.status != 200 else [line for line in answer.body.split(b"\n") if b"410" in line]
@@ -204,7 +204,7 @@ def resumed(api, configmaps: str, last: int, missing: int, listed) -> list:
     return events[:-1]
 
 
-def test_versions_go_on_after_a_kill(mortal, configmaps):
+def test_versions_continue_after_a_kill(mortal, configmaps):
     """A server started again on the same data hands out no version twice and loses nothing it said."""
     api = mortal
     before = version(create(api, configmaps, "before"))
@@ -218,7 +218,7 @@ def test_versions_go_on_after_a_kill(mortal, configmaps):
     assert named(missed) == "before"
 
 
-def test_watchers_that_do_not_read_hold_nobody_up(mortal, configmaps):
+def test_watchers_that_do_not_read_block_no_other_client(mortal, configmaps):
     """20 watchers that read nothing while 60 kB events pass: memory as without them, the fast one served."""
     api = mortal
     create(api, configmaps, "big")

@@ -12,7 +12,7 @@ pytestmark = [pytest.mark.zookeeper, pytest.mark.xdist_group("zookeeper-ensemble
 PADDED = b'{"pad":"' + b"x" * 300 + b'"}'
 
 
-async def test_one_object_and_a_truthful_answer(opened, proxy):
+async def test_a_lost_reply_yields_one_object_and_the_true_outcome(opened, proxy):
     """Exactly one object, the caller gets its revision, never a conflict with itself."""
     store, witness = await opened(proxy.host), await opened()
     for number in range(5):
@@ -47,7 +47,7 @@ async def test_many_commits_in_flight(opened, proxy):
     assert proxy.cuts == 1
 
 
-async def test_the_follower_goes_on_where_it_was(opened, proxy):
+async def test_the_follower_resumes_at_its_position(opened, proxy):
     """No gap and no duplicate over cut connections."""
     store, writer = await opened(proxy.host), await opened()
     seen = []

@@ -44,7 +44,7 @@ def walk(client, path):
         yield from walk(client, f"{path}/{child}")
 
 
-async def test_strangers_are_refused(opened, client):
+async def test_strangers_are_rejected(opened, client):
     """Without credentials nothing is read or written, on no node of the tree."""
     store = await opened()
     revision = await store.create("a/b/c/x", CANARY)

@@ -144,7 +144,7 @@ def test_a_mirror_pod_gets_no_service_account():
         (mirror(metadata={"ownerReferences": [{"kind": "Node", "name": "n2"}]}), "owned by node n1"),
     ],
 )
-def test_a_node_reads_nothing_through_a_pod_of_its_own_making(pod, message):
+def test_a_node_reads_nothing_through_a_pod_that_it_creates(pod, message):
     """The node authoriser opens what a node's pods refer to, so a node may not write such a reference."""
     with pytest.raises(ForbiddenError, match=message):
         NodeRestriction().validate(request(obj=pod, user=NODE))

@@ -9,7 +9,7 @@ from windlass.plugin.interfaces.authn import Credentials
 from windlass.rules.certificate_subject import subject_of
 
 
-def test_of_two_common_names_the_one_is_judged_that_counts():
+def test_the_effective_one_of_two_common_names_is_checked():
     names = ("system:node:n1", "ann")
     subject = x509.Name([x509.NameAttribute(x509.NameOID.COMMON_NAME, name) for name in names])
     key = ec.generate_private_key(ec.SECP256R1())

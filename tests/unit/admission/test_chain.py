@@ -24,7 +24,7 @@ def write(plural, group="", subresource="", operation="CREATE"):
     )
 
 
-def test_a_plugin_is_asked_about_what_it_names_and_one_that_names_nothing_about_everything():
+def test_a_plugin_is_called_for_its_declared_resources_or_for_all():
     pods = SimpleNamespace(name="pods", admits=("pods",), validates=("pods/binding", "deployments.apps"))
     anything = SimpleNamespace(name="anything")
     chain = AdmissionChain([pods, anything])
@@ -38,7 +38,7 @@ def test_a_plugin_is_asked_about_what_it_names_and_one_that_names_nothing_about_
 
 @pytest.mark.parametrize("operation", ["CREATE", "UPDATE"])
 @pytest.mark.parametrize("plugin", BUILT_IN.values(), ids=BUILT_IN)
-def test_built_in_plugins_would_have_nothing_to_do_where_they_are_not_asked(plugin, operation):
+def test_built_in_plugins_do_nothing_outside_their_declared_resources(plugin, operation):
     chain = AdmissionChain([plugin])
     for kind in builtin_scheme():
         for subresource in ("", *kind.subresources):

@@ -44,7 +44,7 @@ DEFAULTS = {
 }
 
 
-def test_a_pod_without_resources_gets_the_defaults_and_is_told():
+def test_a_pod_without_resources_gets_the_defaults_and_an_annotation():
     """C308: and its quality of service follows."""
     made = pod({}, initContainers=[{"name": "init"}])
     LimitRanger().admit(request(made, DEFAULTS))
@@ -57,7 +57,7 @@ def test_a_pod_without_resources_gets_the_defaults_and_is_told():
     assert made["status"]["qosClass"] == "Burstable"
 
 
-def test_what_a_pod_says_itself_stays():
+def test_explicit_resources_are_kept():
     """C308: one with part of them gets the rest filled in."""
     made = pod({"requests": {"cpu": "300m"}, "limits": {"memory": "1Gi"}})
     LimitRanger().admit(request(made, DEFAULTS))
@@ -100,7 +100,7 @@ def test_what_a_pod_says_itself_stays():
         ({"requests": {"cpu": "1"}, "limits": {"cpu": "2"}}, {"maxLimitRequestRatio": {"cpu": "2"}}, ""),
     ],
 )
-def test_bounds_of_containers(resources, item, words):
+def test_container_limits(resources, item, words):
     """C308: outside min or max is refused."""
     found = refusal(pod(resources), {"type": "Container", **item})
     assert found == (f'pods "x" is forbidden: {words}' if words else "")
@@ -115,7 +115,7 @@ def test_a_pod_is_the_sum_of_its_containers_or_its_largest_init_container():
     assert refusal(pod(one, initContainers=big), bound).endswith("maximum cpu usage per Pod is 2, but limit is 3")
 
 
-def test_everything_wrong_by_one_range_is_named():
+def test_all_violations_of_one_range_are_listed():
     found = refusal(pod({}), {"type": "Container", "min": {"cpu": "1"}, "max": {"memory": "1Gi"}})
     assert found == (
         'pods "x" is forbidden: [minimum cpu usage per Container is 1.  No request is specified, '
@@ -139,7 +139,7 @@ def test_claims(size, words, operation):
     assert found == (f'persistentvolumeclaims "x" is forbidden: {words}' if words else "")
 
 
-def test_other_namespaces_updates_and_pods_on_their_way_out_are_left_alone():
+def test_other_namespaces_updates_and_terminating_pods_are_ignored():
     bound = {"type": "Container", "min": {"cpu": "1"}}
     assert refusal(pod({}), bound, namespace="other") == ""
     assert refusal(pod({}), bound, operation="UPDATE") == ""

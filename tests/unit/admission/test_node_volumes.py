@@ -41,7 +41,7 @@ def write(resource, obj, old=None, subresource=""):
     NodeRestriction().validate(request)
 
 
-def test_what_provisioning_takes_is_allowed():
+def test_provisioning_writes_are_allowed():
     write("persistentvolumes", volume())
     write("persistentvolumes", volume(claim_name="gone"))
     write("persistentvolumes", volume(claim_name="far", claim_uid="that of a deleted claim"))
@@ -66,7 +66,7 @@ def test_what_provisioning_takes_is_allowed():
         ({**volume(), "spec": {"nfs": {}}}, None, "only provision volumes for claims"),
     ],
 )
-def test_volumes_of_others_are_refused(obj, old, words):
+def test_volumes_of_others_are_rejected(obj, old, words):
     with pytest.raises(ForbiddenError, match=words):
         write("persistentvolumes", obj, old)
 
@@ -83,12 +83,12 @@ def test_volumes_of_others_are_refused(obj, old, words):
         (claim(annotations={"a": "b"}), claim("n2")),
     ],
 )
-def test_of_a_claim_only_the_selection_is_given_back(new, old):
+def test_a_node_may_only_remove_a_claims_selected_node(new, old):
     with pytest.raises(ForbiddenError, match="may only remove its own selected-node annotation"):
         write("persistentvolumeclaims", new, old)
 
 
-def test_a_node_says_how_far_a_claim_has_grown():
+def test_a_node_reports_a_claims_expansion():
     old = {**claim(), "status": {"phase": "Bound", "conditions": [{"type": "Resizing"}]}}
     size, resizing = {"storage": "2Gi"}, {"storage": "NodeResizeInProgress"}
     grown = {"capacity": size, "allocatedResources": size, "allocatedResourceStatuses": resizing}
@@ -104,7 +104,7 @@ def test_a_node_says_how_far_a_claim_has_grown():
         ({**claim("n2"), "status": {"capacity": {"storage": "2Gi"}}}, claim("n2")),
     ],
 )
-def test_nothing_else_goes_through_a_claims_status(new, old):
+def test_a_node_changes_nothing_else_through_a_claims_status(new, old):
     with pytest.raises(ForbiddenError, match="may only update the resize status of its own claims"):
         write("persistentvolumeclaims", new, old, "status")
 

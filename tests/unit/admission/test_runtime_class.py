@@ -68,6 +68,6 @@ def test_contradictions_are_403(spec, message):
         admit(spec)
 
 
-def test_only_new_pods_are_looked_at():
+def test_only_new_pods_are_checked():
     assert admit({"runtimeClassName": "gone"}, operation="UPDATE") == {"runtimeClassName": "gone"}
     assert admit({"runtimeClassName": "gone"}, subresource="binding") == {"runtimeClassName": "gone"}

@@ -63,7 +63,7 @@ CASES = {(None, None), (None, True), (True, None), (True, False), (True, True)}
 
 
 @pytest.mark.parametrize(("own", "its"), list(itertools.product([None, True, False], repeat=2)))
-def test_who_says_whether_there_is_a_token(own, its):
+def test_precedence_of_automount_settings(own, its):
     """C151: the pod's word beats the account's; five of the nine combinations mount."""
     asked = {} if own is None else {"automountServiceAccountToken": own}
     found = account(**({} if its is None else {"automountServiceAccountToken": its}))
@@ -87,7 +87,7 @@ def test_pull_secrets_come_from_the_account_unless_the_pod_names_some():
     assert admitted(own, robot)["imagePullSecrets"] == [{"name": "own"}]
 
 
-def test_an_account_that_does_not_exist_is_refused():
+def test_an_account_that_does_not_exist_is_rejected():
     with pytest.raises(
         ForbiddenError, match='error looking up service account ns/robot: serviceaccount "robot" not found'
     ):

@@ -64,7 +64,7 @@ def test_the_newest_default_class_is_named():
 
 
 @pytest.mark.parametrize("fields", [{"storageClassName": ""}, {"storageClassName": "c"}])
-def test_a_claim_that_says_something_keeps_it(fields):
+def test_a_claim_keeps_an_explicit_class(fields):
     obj = claim(**fields)
     DefaultStorageClass().admit(request(CLAIMS, obj, None, storage_class("a", default=True)))
     assert obj["spec"]["storageClassName"] == fields["storageClassName"]

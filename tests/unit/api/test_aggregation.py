@@ -42,7 +42,7 @@ def upkeep(api, aggregation):
     )
 
 
-def test_who_asks_stands_in_headers():
+def test_the_user_is_forwarded_in_headers():
     user = UserInfo("ann", ("a", "b"), extra={"example.org/the key%": ["1", "2"]})
     assert identity_headers(user) == [
         ("X-Remote-User", "ann"), ("X-Remote-Group", "a"), ("X-Remote-Group", "b"),
@@ -80,7 +80,7 @@ def test_a_discovery_document_is_read_into_the_aggregated_form():
 @pytest.mark.parametrize(
     "body", [b"<html>", b"[]", b"{}", b'{"resources": [{}]}', b'{"resources": [{"name": 1}]}', b'{"resources": 1}']
 )
-def test_what_is_no_discovery_document_is_refused(body):
+def test_an_invalid_discovery_document_is_rejected(body):
     with pytest.raises(ValueError):
         read_resources(body, "x.example.org", "v1")
 

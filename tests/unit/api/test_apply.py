@@ -58,13 +58,13 @@ async def test_applying_the_same_again_changes_nothing(ssa, api):
     assert await ssa(f"{CMS}/one", config(a="1")) == first
 
 
-async def test_what_is_no_longer_named_goes(ssa):
+async def test_fields_omitted_from_an_apply_are_removed(ssa):
     await ssa(f"{CMS}/one", config(a="1", b="2"))
     assert (await ssa(f"{CMS}/one", config(a="1")))["data"] == {"a": "1"}
     assert "data" not in await ssa(f"{CMS}/one", {"apiVersion": "v1", "kind": "ConfigMap"})
 
 
-async def test_what_another_owns_too_stays(ssa):
+async def test_fields_with_another_owner_are_kept(ssa):
     await ssa(f"{CMS}/one", config(a="1", b="2"))
     shared = await ssa(f"{CMS}/one", config(b="2"), "bob")
     assert managers(shared)["bob", "Apply", ""] == {"f:data": {"f:b": {}}}
@@ -102,7 +102,7 @@ async def test_force_takes_the_field(ssa):
     }  # fmt: skip
 
 
-async def test_an_update_takes_what_it_changes_without_asking(ssa, api):
+async def test_an_update_takes_ownership_without_a_conflict(ssa, api):
     applied = await ssa(f"{CMS}/one", config(a="1", b="1"))
     applied["data"]["a"] = "2"
     updated = await api.ok("PUT", f"{CMS}/one", applied, headers=KUBECTL)
@@ -179,7 +179,7 @@ async def test_the_scale_can_be_applied(ssa, api, make):
     ("query", "field"), [("", "fieldManager: Required value"), (f"fieldManager={'m' * 129}", "fieldManager: Too long"),
                          ("fieldManager=a%01b", "fieldManager: Invalid value")],
 )  # fmt: skip
-async def test_an_apply_says_who_applies(api, query, field):
+async def test_an_apply_requires_a_field_manager(api, query, field):
     answer = await api.call("PATCH", f"{CMS}/one?{query}", config(a="1"), headers=APPLY)
     assert answer.status == 422
     assert f'PatchOptions.meta.k8s.io "" is invalid: {field}' in answer.json["message"]
@@ -212,7 +212,7 @@ async def test_an_item_may_be_there_once(ssa, make):
     assert '.spec.containers: duplicate entries for key [name="a"]' in refused["message"]
 
 
-async def test_strict_refuses_repeated_keys(ssa):
+async def test_strict_rejects_repeated_keys(ssa):
     twice = b'{"apiVersion":"v1","kind":"ConfigMap","data":{"a":"1","a":"2"}}'
     refused = await ssa(f"{CMS}/one", twice, query="&fieldValidation=Strict", status=400)
     assert 'duplicate field "data.a"' in refused["message"]
@@ -302,7 +302,7 @@ async def test_quantities_are_compared_by_what_they_mean(ssa, make):
     assert ("bob", "Apply", "") in managers(shared)
 
 
-async def test_metadata_of_its_own_is_merged_and_let_go(ssa):
+async def test_applied_metadata_is_merged_and_released(ssa):
     labelled = config(a="1")
     labelled["metadata"] |= {"labels": {"x": "1"}, "finalizers": ["example.com/a"]}
     await ssa(f"{CMS}/one", labelled)
@@ -345,14 +345,14 @@ async def test_managed_fields_are_in_lists_watches_tables_and_yaml(api, ssa):
     assert b"manager: alice" in yaml.body
 
 
-async def test_who_may_patch_but_not_create_does_not_create_by_applying(api):
+async def test_an_apply_that_creates_needs_the_create_verb(api):
     answer = await api.call(
         "PATCH", f"{CMS}/one?fieldManager=a", config(a="1"), headers=APPLY, user="somebody", groups=()
     )
     assert answer.status == 403
 
 
-async def test_kubectl_may_take_what_its_client_side_apply_set_and_nobody_changed(api, ssa):
+async def test_kubectl_takes_over_unchanged_fields_of_its_client_side_apply(api, ssa):
     last = '{"data":{"a":"1","b":"1"}}'
     body = config(a="1", b="1")
     body["metadata"]["annotations"] = {"kubectl.kubernetes.io/last-applied-configuration": last}

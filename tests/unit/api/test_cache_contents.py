@@ -30,7 +30,7 @@ def contents(cache):
     return found
 
 
-async def test_following_comes_to_the_same_as_reading_anew(api, make):
+async def test_incremental_updates_equal_a_full_read(api, make):
     labelled = make.pod()
     labelled["metadata"]["labels"] = {"app": "web"}
     await api.ok("POST", f"{DEFAULT}/pods", labelled)

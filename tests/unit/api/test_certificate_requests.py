@@ -102,7 +102,7 @@ async def test_every_verb_on_the_object_and_both_subresources(api, tmp_path):
     assert (await api.get(CSRS))["items"] == []
 
 
-async def test_an_approved_one_is_signed_for_as_long_as_it_asks(api, signer):
+async def test_an_approved_request_is_signed_for_its_requested_duration(api, signer):
     await api.ok("POST", CSRS, csr(expirationSeconds=3600))
     await api.patch(f"{CSRS}/ann/approval", decision("Approved"))
     made = x509.load_pem_x509_certificate(base64.b64decode(await becomes(api, "ann", "certificate")))
@@ -121,7 +121,7 @@ async def test_an_approved_one_is_signed_for_as_long_as_it_asks(api, signer):
         (csr(usages=("digital signature",)), "usages must be 'client auth'"),
     ],
 )
-async def test_what_a_signer_cannot_sign_says_why(api, signer, asked, why):
+async def test_a_signing_failure_reports_its_reason(api, signer, asked, why):
     """No client gets what would pass for the API server's own certificate."""
     await api.ok("POST", CSRS, asked)
     await api.patch(f"{CSRS}/ann/approval", decision("Approved"))
@@ -148,7 +148,7 @@ async def test_a_decision_stays(api):
         (csr(asked=request("system:masters")), 403, "is not allowed"),
     ],
 )
-async def test_what_is_refused(api, asked, status, why):
+async def test_invalid_requests_are_rejected(api, asked, status, why):
     """Nobody becomes an administrator that way."""
     answer = await api.call("POST", CSRS, asked)
     assert answer.status == status, answer

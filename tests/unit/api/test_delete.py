@@ -10,7 +10,7 @@ PODS = "/api/v1/namespaces/default/pods"
 DEPLOYMENTS = "/apis/apps/v1/namespaces/default/deployments"
 
 
-async def test_delete_answers_with_a_status(api, make):
+async def test_delete_responds_with_a_status(api, make):
     made = await api.ok("POST", CMS, make.config_map())
     gone = await api.ok("DELETE", f"{CMS}/one")
     assert (gone["kind"], gone["status"]) == ("Status", "Success")
@@ -29,7 +29,7 @@ async def test_preconditions(api, make):
     await api.ok("DELETE", f"{CMS}/one", {"preconditions": right})
 
 
-async def test_finalizers_hold_an_object_until_the_last_one_goes(api, make):
+async def test_finalizers_keep_an_object_until_the_last_one_is_removed(api, make):
     await api.ok("POST", CMS, make.config_map(finalizers=["example.com/a"]))
     marked = await api.ok("DELETE", f"{CMS}/one")
     assert marked["metadata"]["deletionTimestamp"] == "2026-01-01T00:00:00Z"
@@ -77,7 +77,7 @@ async def test_pods_get_their_grace_which_can_only_shrink(api, make):
     assert (await api.call("GET", f"{PODS}/web")).status == 404
 
 
-async def test_a_pod_without_a_node_goes_at_once(api, make):
+async def test_a_pod_without_a_node_is_deleted_at_once(api, make):
     await api.ok("POST", PODS, make.pod())
     assert (await api.ok("DELETE", f"{PODS}/web"))["metadata"]["deletionGracePeriodSeconds"] == 0
     assert (await api.call("GET", f"{PODS}/web")).status == 404

@@ -87,7 +87,7 @@ async def test_a_budget_forbids_and_allows(api, pod, budget, evict):
     assert (await evict("p1")).status == 201
 
 
-async def test_of_many_at_once_no_more_go_than_are_allowed(api, pod, budget, evict):
+async def test_concurrent_evictions_do_not_exceed_the_budget(api, pod, budget, evict):
     """The budget's number is taken down by writes that hold only at the revision that was read."""
     for number in range(12):
         await pod(f"p{number}")
@@ -100,7 +100,7 @@ async def test_of_many_at_once_no_more_go_than_are_allowed(api, pod, budget, evi
     assert (status["disruptionsAllowed"], len(status["disruptedPods"])) == (0, 5)
 
 
-async def test_a_dry_run_asks_and_takes_nothing(api, pod, budget, evict):
+async def test_a_dry_run_checks_the_budget_without_using_it(api, pod, budget, evict):
     await pod()
     await budget(allowed=1, healthy=2)
     before = await api.get(f"{BUDGETS}/b")
@@ -123,7 +123,7 @@ async def test_more_than_one_budget_is_an_error(api, pod, budget, evict):
 
 
 @pytest.mark.parametrize("phase", ["Pending", "Succeeded", "Failed"])
-async def test_what_does_not_run_is_no_loss(api, pod, budget, evict, phase):
+async def test_pods_that_are_not_running_need_no_budget(api, pod, budget, evict, phase):
     await pod(phase=phase)
     await budget(allowed=0)
     assert (await evict()).status == 201
@@ -141,7 +141,7 @@ async def test_a_pod_that_is_not_ready(api, pod, budget, evict, *, policy, healt
     assert "disruptedPods" not in (await api.get(f"{BUDGETS}/b"))["status"]
 
 
-async def test_a_failed_count_is_told(api, pod, budget, evict):
+async def test_a_failed_budget_sync_is_reported(api, pod, budget, evict):
     await pod()
     await budget(allowed=0)
     condition = {"type": "DisruptionAllowed", "status": "False", "reason": "SyncFailed", "message": "no scale",

@@ -78,7 +78,7 @@ async def test_defaults(api):
         (LEVELS, {"type": "Limited", "limited": {"limitResponse": {"type": "Reject", "queuing": {}}}}, "spec.limited.limitResponse.queuing"),
     ],
 )  # fmt: skip
-async def test_refusals_name_the_field(api, where, spec, field):
+async def test_rejections_name_the_field(api, where, spec, field):
     answer = await api.call("POST", where, {"metadata": {"name": "one"}, "spec": spec})
     assert answer.status == 422
     assert [cause["field"] for cause in answer.json["details"]["causes"]] == [field]

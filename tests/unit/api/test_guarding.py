@@ -43,7 +43,7 @@ async def test_the_version_is_public_unless_the_token_is_wrong(api):
     assert (await api.call("GET", "/version", user="")).status == 403
 
 
-async def test_forbidden_in_kubernetes_words(api):
+async def test_forbidden_in_kubernetes_wording(api):
     answer = await api.call("GET", f"{CMS}/x", user="eve", groups=())
     assert (answer.status, answer.json["reason"]) == (403, "Forbidden")
     assert answer.json["message"].startswith(
@@ -53,13 +53,13 @@ async def test_forbidden_in_kubernetes_words(api):
     assert (await api.call("GET", "/metrics", user="eve", groups=())).status == 403
 
 
-async def test_every_answer_has_an_audit_id(api):
+async def test_every_response_has_an_audit_id(api):
     ids = {(await api.call("GET", path)).header("audit-id") for path in ("/version", "/nope", CMS)}
     assert len(ids) == 3
     assert "" not in ids
 
 
-async def test_unforeseen_errors_give_nothing_away(api, make):
+async def test_unexpected_errors_reveal_no_details(api, make):
     async def broken(*_args, **_kwargs):
         raise RuntimeError("secret detail")
 
@@ -71,7 +71,7 @@ async def test_unforeseen_errors_give_nothing_away(api, make):
 
 
 @pytest.mark.parametrize(("error", "code"), [(StoreUnavailableError("x"), 503), (UnknownOutcomeError("x"), 504)])
-async def test_a_store_in_trouble(api, make, error, code):
+async def test_store_errors(api, make, error, code):
     """503 with Retry-After when nothing was written, a truthful 504 when nobody knows."""
 
     async def troubled(*_args, **_kwargs):

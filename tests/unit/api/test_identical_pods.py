@@ -46,7 +46,7 @@ async def test_each_name_is_checked(api, make, name, status):
     assert (await api.call("POST", PODS, make.pod(name))).status == status
 
 
-async def test_what_the_request_says_beside_its_body_counts(api, make):
+async def test_request_options_apply_to_identical_bodies(api, make):
     await declare(api, "/api/v1/namespaces", {"metadata": {"name": "other"}})
     await api.ok("POST", PODS, make.pod("first", unheardOf=True))
     pod = make.pod("second", unheardOf=True)
@@ -82,7 +82,7 @@ async def test_admission_sees_changed_configuration(api, make, where, ground, sh
 
 
 @pytest.mark.parametrize("kind", ["Mutating", "Validating"])
-async def test_webhooks_are_asked_about_each_pod(api, make, webhook, kind):
+async def test_webhooks_are_called_for_each_pod(api, make, webhook, kind):
     await api.ok("POST", PODS, make.pod("first"))
     webhook.answers["/x"] = lambda asked: webhook.refuse() if asked["name"] == "c" else {"allowed": True}
     await webhook.declare(api, kind, rules=[ON_PODS])

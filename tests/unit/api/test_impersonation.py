@@ -15,7 +15,7 @@ async def who(api, **headers):
     return answer["status"]["userInfo"]
 
 
-async def test_an_administrator_is_whom_he_names(api):
+async def test_an_administrator_can_impersonate_any_user(api):
     assert await who(api, impersonate_user="ann") == {"username": "ann", "groups": ["system:authenticated"]}
     found = await who(
         api, impersonate_user="ann", impersonate_group="team", impersonate_uid="7", **{"impersonate-extra-a%2fb": "x"}
@@ -31,12 +31,12 @@ async def test_an_administrator_is_whom_he_names(api):
     ("ann", "system:authenticated", ["system:authenticated"]),
     ("system:anonymous", "team", ["team", "system:unauthenticated"]),
 ])  # fmt: skip
-def test_one_is_authenticated_or_not(user, group, groups):
+def test_an_impersonated_user_gets_its_implicit_group(user, group, groups):
     """As in Kubernetes; groups are what discovery and health are open to."""
     assert list(complete(UserInfo(user, (group,))).groups) == groups
 
 
-async def test_he_then_has_that_users_rights_and_no_others(api):
+async def test_impersonation_grants_only_that_users_permissions(api):
     """C157: what a review says of a service account is what a client that impersonates it meets."""
     for verb, method, path, code in (("list", "GET", "pods", 403), ("create", "POST", "configmaps", 403)):
         asked = {"verb": verb, "resource": path, "namespace": "default"}
@@ -54,14 +54,14 @@ async def test_he_then_has_that_users_rights_and_no_others(api):
     ("user", "groups"), [("eve", ("team",)), ("system:node:one", ("system:nodes",)), (ACCOUNT, ())]
 )
 @pytest.mark.parametrize("wanted", ["admin", "system:node:two", ACCOUNT])
-async def test_others_are_nobody_else(api, user, groups, wanted):
+async def test_other_users_cannot_impersonate(api, user, groups, wanted):
     headers = {"impersonate-user": wanted, "impersonate-group": "system:masters"}
     refused = await api.call("GET", "/api/v1/namespaces", user=user, groups=groups, headers=headers)
     assert refused.status == 403
     assert f'"{user}" cannot impersonate resource' in refused.json["message"] or "node" in refused.json["message"]
 
 
-async def test_a_group_of_nobody_is_refused(api):
+async def test_a_group_without_a_user_is_rejected(api):
     refused = await api.call("GET", "/api/v1/namespaces", headers={"impersonate-group": "team"})
     assert (refused.status, "Impersonate-User" in refused.json["message"]) == (400, True)
     assert (await api.call("GET", "/livez", user="", headers={"impersonate-user": "admin"})).status == 403

@@ -193,7 +193,7 @@ async def test_a_body_of_another_namespace(api, make):
 
 
 @given(st.binary(max_size=200))
-def test_any_path_parses_or_is_refused(raw):
+def test_any_path_parses_or_is_rejected(raw):
     try:
         parsed = parse_path(b"/" + raw)
     except (BadRequestError, NotFoundError):

@@ -212,7 +212,7 @@ async def test_a_scale_is_shown_with_its_replicas(api, make):
     assert shown["rows"][0]["cells"][:3] == ["web", 3, 0]
 
 
-async def test_large_answers_are_packed_when_accepted(api, make):
+async def test_large_responses_are_compressed_when_accepted(api, make):
     for number in range(5):
         big = make.config_map(f"b{number}")
         big["data"] = {"k": "x" * 100_000}
@@ -247,7 +247,7 @@ async def test_events_are_one_storage_under_two_groups(api):
     assert (await api.get("/api/v1/namespaces/default/events/e1"))["metadata"]["labels"] == {"a": "b"}
 
 
-async def test_a_list_that_goes_on_in_the_present_takes_nothing_from_another(api, make):
+async def test_an_inconsistent_continuation_does_not_affect_another_list(api, make):
     await fill(api, make)
     old = await api.get(f"{CMS}?limit=6")
     api.clock.move(SNAPSHOT_SECONDS + 1)

@@ -47,7 +47,7 @@ async def test_the_certificate_is_for_the_node_and_its_addresses(api, join, tmp_
     assert (await api.get("/api/v1/nodes/new"))["metadata"]["name"] == "new"
 
 
-async def test_a_name_belongs_to_the_first_machine_which_may_ask_again(api, join):
+async def test_a_name_belongs_to_the_first_machine_which_may_join_again(api, join):
     await api.ok("POST", "/api/v1/nodes", {"metadata": {"name": "old"}})
     refused = await join("old")
     assert (refused.status, refused.json["message"]) == (409, 'nodes "old" already exists')
@@ -56,13 +56,13 @@ async def test_a_name_belongs_to_the_first_machine_which_may_ask_again(api, join
     assert (await join(machine="two", addresses=("192.0.2.8",))).status == 409
 
 
-async def test_who_only_tries_gets_no_certificate(api, join):
+async def test_a_dry_run_gets_no_certificate(api, join):
     tried = await join(path=f"{JOINS}?dryRun=All")
     assert (tried.status, "status" in tried.json) == (201, False)
     assert (await api.call("GET", "/api/v1/nodes/new")).status == 404
 
 
-async def test_an_address_is_taken_before_its_agent_has_spoken(api, join):
+async def test_an_address_is_reserved_before_its_agent_reports(api, join):
     assert (await join()).status == 201
     refused = await join("second", machine="two")
     assert (refused.status, "the address of node new" in refused.json["message"]) == (422, True)
@@ -81,7 +81,7 @@ async def test_an_address_is_taken_before_its_agent_has_spoken(api, join):
         ("::ffff:192.0.2.9", "the address of node other"),
     ],
 )
-async def test_nobody_else_s_address(api, join, address, why):
+async def test_an_address_in_use_is_rejected(api, join, address, why):
     """With the certificate of an address the API server would take this node for whoever is there."""
     await api.ok("POST", "/api/v1/nodes", {"metadata": {"name": "other"}})
     status = {"addresses": [{"type": "InternalIP", "address": "192.0.2.9"}]}
@@ -92,7 +92,7 @@ async def test_nobody_else_s_address(api, join, address, why):
     assert (await api.call("GET", "/api/v1/nodes/new")).status == 404
 
 
-async def test_a_request_without_its_key_is_refused(api):
+async def test_a_request_without_its_key_is_rejected(api):
     spec = {"request": base64.b64encode(b"-----BEGIN").decode(), "addresses": ["192.0.2.7"]}
     answer = await api.call("POST", JOINS, {"metadata": {"name": "new"}, "spec": spec}, **BOOTSTRAPPER)
     assert answer.status == 422
@@ -103,7 +103,7 @@ async def test_a_token_is_good_for_nothing_else(api):
         assert (await api.call(method, path, **BOOTSTRAPPER)).status == 403
 
 
-async def test_anybody_may_read_whom_to_trust_and_only_that(api):
+async def test_anonymous_users_may_read_only_cluster_info(api):
     path = "/api/v1/namespaces/kube-public/configmaps"
     for name in ("cluster-info", "other"):
         await api.ok("POST", path, {"metadata": {"name": name}})
@@ -112,7 +112,7 @@ async def test_anybody_may_read_whom_to_trust_and_only_that(api):
     assert (await api.call("DELETE", f"{path}/cluster-info", user="")).status == 403
 
 
-async def test_nobody_is_certified_for_the_address_of_another_api_server(api, join):
+async def test_no_certificate_is_issued_for_another_api_servers_address(api, join):
     subsets = [{"addresses": [{"ip": "192.0.2.7"}], "ports": [{"port": 6443}]}]
     await api.ok(
         "POST", "/api/v1/namespaces/default/endpoints", {"metadata": {"name": "kubernetes"}, "subsets": subsets}
@@ -121,7 +121,7 @@ async def test_nobody_is_certified_for_the_address_of_another_api_server(api, jo
     assert (refused.status, "in use by the cluster" in refused.json["message"]) == (422, True)
 
 
-async def test_who_asks_again_gets_only_addresses_that_its_node_has(join):
+async def test_a_repeated_join_gets_only_the_addresses_of_its_node(join):
     assert (await join(addresses=("192.0.2.7", "2001:db8::7"))).status == 201
     assert (await join(addresses=("2001:DB8:0::7",))).status == 201
     refused = await join(addresses=("192.0.2.7", "192.0.2.8"))

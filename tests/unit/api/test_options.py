@@ -126,7 +126,7 @@ async def test_a_renewal_that_the_cache_has_is_not_read_from_the_store(api, make
     await api.ok("POST", CMS, make.config_map(), headers={"windlass-fence": "kube-system/manager/m1/3"})
 
 
-async def test_objects_have_a_bound_before_the_store(api, make):
+async def test_object_size_is_checked_before_the_store(api, make):
     """2 MB at once, then 1.2 MB by patches, are refused with 413."""
     big = make.config_map()
     big["data"] = {"key": "x" * 2_000_000}

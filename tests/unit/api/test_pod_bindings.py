@@ -32,7 +32,7 @@ async def test_each_binding_has_its_own_status(api, make):
     assert nodes == {"one": "n1", "two": None, "three": None}
 
 
-async def test_a_bound_pod_looks_as_one_that_was_bound_by_itself(api, make):
+async def test_a_batch_binding_equals_a_single_binding(api, make):
     for name in ("one", "two"):
         await api.ok("POST", PODS, make.pod(name))
     await api.ok("POST", BINDINGS, {"items": [binding("one", annotations={"a": "b"})]})
@@ -102,7 +102,7 @@ async def test_there_is_nothing_to_read(api):
     assert (await api.call("GET", f"{BINDINGS}/one")).status == 404
 
 
-async def test_our_client_meets_the_errors_of_single_bindings(api, make):
+async def test_the_client_raises_the_errors_of_single_bindings(api, make):
     made = await api.ok("POST", PODS, make.pod())
     client = Client(InProcessTransport(api.app, user="admin", groups=("system:masters",)))
     wanted = [

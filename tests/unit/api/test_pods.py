@@ -127,7 +127,7 @@ class TestLogs:
         assert (await api.call("GET", f"{PODS}/web/log")).status == 200
         assert log_backend.targets[0].container == "main"
 
-    async def test_refusals(self, api, make, log_backend):
+    async def test_rejections(self, api, make, log_backend):
         two = [{"name": "a", "image": "i"}, {"name": "b", "image": "i"}]
         await api.ok("POST", PODS, make.pod(containers=two))
         unnamed = await api.call("GET", f"{PODS}/web/log")

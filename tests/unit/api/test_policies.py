@@ -130,7 +130,7 @@ async def test_an_expression_that_fails(api, make, policy_says, status):
     assert status == 201 or "resulted in error: no such key: nothing" in answer.json["message"]
 
 
-async def test_a_write_is_refused_although_its_message_costs_too_much(api, make):
+async def test_a_write_is_rejected_although_its_message_costs_too_much(api, make):
     """The rule has been found broken by then: `Ignore` is about expressions that fail, not about messages."""
     letters = "object.data.key.split('')"
     dear = f"{letters}.map(a, {letters}.map(b, a + b)).size() > 0 ? 'dear' : ''"
@@ -140,7 +140,7 @@ async def test_a_write_is_refused_although_its_message_costs_too_much(api, make)
     assert (answer.status, answer.json["message"].rpartition(": ")[2]) == (422, "plain")
 
 
-def test_policies_that_are_gone_are_forgotten():
+def test_deleted_policies_are_evicted_from_the_cache():
     class Reader:
         def list(self, _resource):
             return [{**binding(), "spec": {"policyName": self.policy["metadata"]["name"]}}]
@@ -160,7 +160,7 @@ def test_policies_that_are_gone_are_forgotten():
     assert list(plugin._compiled) == ["p2"]
 
 
-async def test_a_bad_expression_is_refused(api):
+async def test_a_bad_expression_is_rejected(api):
     answer = await api.call("POST", POLICIES, policy({"expression": "object.spec >"}))
     assert answer.status == 422
     (cause,) = answer.json["details"]["causes"]

@@ -194,7 +194,7 @@ async def test_unread_responses_hold_no_seat(api):
         assert statuses == [200] * 10
 
 
-async def test_slow_requests_of_one_user_leave_seats_for_everybody_else(api, demo):
+async def test_slow_requests_of_one_user_leave_seats_for_other_users(api, demo):
     async with holding(api, 10, "GET", "/demo/slow", EVE):
         for who in (BOB, NODE, account("default", "a"), {}):
             await api.get("/api/v1/services", **who)
@@ -305,7 +305,7 @@ async def test_rejected_requests_take_turns_too(api):
     assert finished.index("admin") < 25
 
 
-async def test_the_watches_of_a_crowd_are_filtered_outside_the_cache(api, monkeypatch):
+async def test_the_watches_of_a_large_flow_are_filtered_outside_the_cache(api, monkeypatch):
     monkeypatch.setattr("windlass.api.resources.watch.EAGER_WATCHES", 2)
     filtered_by, select = [], Watcher._selects
     monkeypatch.setattr(Watcher, "_selects", lambda *args: filtered_by.append(asyncio.current_task()) or select(*args))

@@ -66,7 +66,7 @@ def test_origins():
             pod_origin(pod, ProxyName("", "web", port))
 
 
-def test_what_the_caller_shows_stays_here():
+def test_the_callers_credentials_are_not_forwarded():
     """Neither credentials nor hop-by-hop headers reach a pod."""
     raw = [
         (b"Host", b"api:6443"),
@@ -95,7 +95,7 @@ def test_what_the_caller_shows_stays_here():
     ]
 
 
-def test_what_comes_back():
+def test_returned_headers():
     pairs = [
         ("Content-Type", "text/html"),
         ("Content-Length", "5"),

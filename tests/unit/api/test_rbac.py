@@ -54,7 +54,7 @@ async def test_every_verb_on_every_kind(api):
     await api.live(f"{RBAC}/clusterrolebindings", binding("x", "ClusterRole/view", "Group/team"))
 
 
-async def test_what_a_role_gives_is_given_and_no_more(api, grant):
+async def test_a_role_grants_exactly_its_rules(api, grant):
     await api.ok("POST", MAPS, {"metadata": {"name": "one"}})
     await grant("User/ann", rule("get list", "configmaps"), rule("update", "configmaps", resourceNames=["one"]))
     met = {
@@ -69,7 +69,7 @@ async def test_what_a_role_gives_is_given_and_no_more(api, grant):
     assert (await api.call("GET", MAPS, **EVE)).status == 403
 
 
-async def test_a_binding_that_goes_takes_its_rights_along(api, grant):
+async def test_deleting_a_binding_revokes_its_permissions(api, grant):
     await grant("Group/team", rule("list", "pods"))
     pods = "/api/v1/namespaces/default/pods"
     assert (await api.call("GET", pods, **ANN)).status == 200
@@ -116,7 +116,7 @@ async def test_view_edit_and_admin_work_in_a_namespace(api):
     assert (await api.call("GET", "/api/v1/namespaces/kube-system", user="view", groups=())).status == 403
 
 
-async def test_nobody_makes_a_role_beyond_his_rights(api, grant):
+async def test_a_role_cannot_exceed_its_creators_permissions(api, grant):
     await grant("User/ann", rule("create update patch", "roles", "rbac.authorization.k8s.io"), rule("get", "pods"))
     assert (await api.call("POST", ROLES, role("fine", rule("get", "pods")), **ANN)).status == 201
     refused = await api.call("POST", ROLES, role("more", rule("get list", "pods"), rule("get", "secrets")), **ANN)
@@ -156,7 +156,7 @@ async def test_escalate_and_bind_are_rights_of_their_own(api, grant):
     assert (absent.status, absent.json["details"]["name"]) == (404, "nothing")
 
 
-async def test_whose_rules_a_role_has_is_for_administrators_to_say(api, grant):
+async def test_only_administrators_may_set_an_aggregation_rule(api, grant):
     """Aggregation labels and selectors."""
     await grant(
         "User/ann", rule("create update patch get", "clusterroles", "rbac.authorization.k8s.io"), everywhere=True
@@ -168,7 +168,7 @@ async def test_whose_rules_a_role_has_is_for_administrators_to_say(api, grant):
     assert (await api.call("PATCH", f"{RBAC}/clusterroles/edit", labelled, headers=MERGE, **ANN)).status == 403
 
 
-async def test_more_than_can_be_compared_is_refused(api, grant):
+async def test_too_many_combinations_are_rejected(api, grant):
     await grant("User/ann", rule("create", "roles", "rbac.authorization.k8s.io"))
     many = [str(number) for number in range(200)]
     vast = {"apiGroups": many, "resources": many, "verbs": ["get"]}
@@ -183,7 +183,7 @@ async def test_a_put_that_creates_needs_the_right_to_create(api, grant):
     assert (refused.status, "cannot create resource" in refused.json["message"]) == (403, True)
 
 
-async def test_certificates_are_approved_by_whom_the_signer_is_entrusted_to(api, grant, tmp_path):
+async def test_approval_requires_permission_for_the_signer(api, grant, tmp_path):
     """Who may write a decision may not therefore make one."""
     group, signer = "certificates.k8s.io", "example.org/any"
     request = base64.b64encode(signing_request(tmp_path, "x")).decode()
@@ -218,7 +218,7 @@ async def test_the_tables_are_those_of_kubectl(api):
     assert [cell for cell in bindings["rows"][0]["cells"] if cell != "0s"] == ["b", "Role/r", "ann", "team", "shop/web"]
 
 
-async def test_a_start_gives_defaults_back_what_they_have_lost(api):
+async def test_a_start_repairs_the_default_roles(api):
     """Unless their annotation says that they are somebody's own."""
     roles, bindings = f"{RBAC}/clusterroles", f"{RBAC}/clusterrolebindings"
     await api.ok("DELETE", f"{roles}/system:basic-user")

@@ -8,7 +8,7 @@ from tests.reference.seeds import kinds
 from tests.reference.session import Session
 
 
-async def test_windlass_gives_the_recorded_answers():
+async def test_windlass_gives_the_recorded_responses():
     recorded, differences = recording.load(), []
     assert recorded.keys() == kinds().keys(), "run `make test-reference ARGS=--record`"
     async with servers.windlass() as transport:

@@ -55,7 +55,7 @@ async def test_a_node_cannot_have_a_command_run_on_another(authority, port, aske
     assert "returned 302" in refused.value.message
 
 
-async def test_a_pod_cannot_have_its_proxy_go_elsewhere(port, asked):
+async def test_a_pod_cannot_redirect_its_proxy(port, asked):
     request = ApiRequest(
         {"type": "http", "method": "GET", "path": "/", "query_string": b"", "headers": [], HANDSHAKE: True}, None
     )

@@ -49,7 +49,7 @@ async def run(client, backend, idle=60.0):
 
 
 @pytest.mark.parametrize(("code", "told"), [(1000, 1000), (1011, 1011), (1006, 1000), (4001, 4001)])
-async def test_the_backends_end_is_told(ends, code, told):
+async def test_a_backends_close_is_forwarded(ends, code, told):
     client, backend = ends
     backend.close_code = code
     backend.messages.put_nowait(aiohttp.WSMessage(aiohttp.WSMsgType.BINARY, b"last", None))
@@ -66,7 +66,7 @@ async def test_a_backend_that_vanishes(ends):
     assert client.sent[-1]["code"] == 1011
 
 
-async def test_silence_ends_it(ends):
+async def test_an_idle_relay_is_closed(ends):
     client, backend = ends
     await run(client, backend, idle=0.05)
     assert client.sent[-1]["code"] == 1001

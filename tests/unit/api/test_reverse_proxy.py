@@ -109,7 +109,7 @@ async def forward(client, where, idle=PATIENCE):
         return await ReverseProxy(idle).forward(client.request, where)
 
 
-async def test_a_streamed_answer(backend):
+async def test_a_streamed_response(backend):
     response = await forward(Client(headers=[("authorization", "Bearer x"), ("accept", "a/b")]), target(backend))
     assert isinstance(response, Stream)
     assert (response.status, response.content_type) == (207, "text/x")
@@ -174,7 +174,7 @@ async def test_half_a_body_is_never_a_whole_one(backend):
     await asyncio.wait_for(backend.gone.wait(), PATIENCE)
 
 
-async def test_a_client_that_leaves_before_the_answer(backend):
+async def test_a_client_that_leaves_before_the_response(backend):
     client = Client()
     answer = asyncio.ensure_future(forward(client, target(backend, "/wait")))
     client.send(b"", more=False)
@@ -192,7 +192,7 @@ async def test_a_client_that_stops_in_its_body_is_cut_off(backend):
 
 
 @pytest.mark.parametrize(("method", "path", "status"), [("HEAD", "/moved", 302), ("GET", "/empty", 204)])
-async def test_answers_without_a_body(backend, method, path, status):
+async def test_responses_without_a_body(backend, method, path, status):
     response = await forward(Client(method), target(backend, path))
     assert isinstance(response, ApiResponse)
     assert (response.status, response.body) == (status, b"")
@@ -208,7 +208,7 @@ async def test_redirects_are_the_clients_to_follow(backend):
     assert len(backend.seen) == 1
 
 
-async def test_nobody_there():
+async def test_an_unreachable_backend():
     with pytest.raises(UnavailableError, match="Connection refused"):
         await forward(Client(), ProxyTarget("http://127.0.0.1:1", "/", "", tls=False))
 

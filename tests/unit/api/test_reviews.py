@@ -20,12 +20,12 @@ async def test_a_table_of_what_is_no_object_is_406(api):
     assert (with_fallback.status, with_fallback.json["kind"]) == (201, "SelfSubjectAccessReview")
 
 
-async def test_an_administrator_may_everything(api):
+async def test_an_administrator_is_allowed_everything(api):
     for asked in (PODS, {"verb": "*", "resource": "*", "group": "*"}):
         assert (await api.ok("POST", SELF, asking(asked)))["status"] == {"allowed": True}
 
 
-async def test_others_may_ask_and_are_told_no(api):
+async def test_other_users_may_review_and_are_denied(api):
     answer = await api.call("POST", SELF, asking(PODS), user="eve", groups=())
     assert (answer.status, answer.json["status"]) == (201, {"allowed": False})
     path = {"nonResourceAttributes": {"verb": "get", "path": "/version"}}
@@ -33,7 +33,7 @@ async def test_others_may_ask_and_are_told_no(api):
     assert (await api.call("POST", SELF, asking(PODS), user="")).status == 401
 
 
-async def test_a_node_is_told_why_not(api):
+async def test_a_node_gets_the_reason_for_a_denial(api):
     node = {"user": "system:node:one", "groups": ("system:nodes",)}
     status = (await api.ok("POST", SELF, asking({"verb": "delete", "resource": "nodes", "name": "two"}), **node))[
         "status"
@@ -47,7 +47,7 @@ async def test_a_node_is_told_why_not(api):
         assert (await api.ok("POST", SELF, asked, **node))["status"]["allowed"] is allowed
 
 
-async def test_what_another_may_is_for_administrators_to_ask(api):
+async def test_only_administrators_may_review_other_users(api):
     path = f"{ACCESS}/subjectaccessreviews"
     about = asking(PODS, user="ann", groups=["system:masters"])
     assert (await api.ok("POST", path, about))["status"]["allowed"] is True
@@ -76,13 +76,13 @@ async def test_what_another_may_is_for_administrators_to_ask(api):
         ),
     ],
 )
-async def test_what_cannot_be_answered_is_422_by_field(api, path, body, field):
+async def test_an_invalid_review_is_422_by_field(api, path, body, field):
     refused = await api.call("POST", path, body)
     assert refused.status == 422
     assert [cause["field"] for cause in refused.json["details"]["causes"]] == [field]
 
 
-async def test_unknown_fields_and_other_verbs_are_refused(api):
+async def test_unknown_fields_and_other_verbs_are_rejected(api):
     refused = await api.call("POST", f"{SELF}?fieldValidation=Strict", asking({**PODS, "verbs": "x"}))
     assert (refused.status, 'unknown field "spec.resourceAttributes.verbs"' in refused.json["message"]) == (400, True)
     assert (await api.call("GET", SELF)).status == 405
@@ -90,7 +90,7 @@ async def test_unknown_fields_and_other_verbs_are_refused(api):
     assert (await api.call("POST", f"{ACCESS}/namespaces/default/selfsubjectaccessreviews", asking(PODS))).status == 404
 
 
-async def test_all_that_one_may(api):
+async def test_self_subject_rules_review(api):
     path = f"{ACCESS}/selfsubjectrulesreviews"
     everything = (await api.ok("POST", path, {"spec": {"namespace": "default"}, "status": {}}))["status"]
     assert {"verbs": ["*"], "apiGroups": ["*"], "resources": ["*"]} in everything["resourceRules"]
@@ -111,7 +111,7 @@ async def test_all_that_one_may(api):
     assert (await api.call("POST", path, {"spec": {}})).status == 400
 
 
-async def test_who_am_i(api):
+async def test_self_subject_review(api):
     path = "/apis/authentication.k8s.io/v1/selfsubjectreviews"
     found = await api.ok("POST", path, {}, user="ann", groups=("team",))
     assert found["status"]["userInfo"] == {"username": "ann", "groups": ["team", "system:authenticated"]}

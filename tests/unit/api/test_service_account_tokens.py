@@ -78,7 +78,7 @@ def bearer(token):
     return {"headers": {"authorization": f"Bearer {token}"}, "user": ""}
 
 
-async def test_a_token_proves_its_account_until_its_pod_is_gone(api):
+async def test_a_token_authenticates_until_its_pod_is_deleted(api):
     pod = await make_pod(api)
     token = await get_token(api, pod)
     who = await api.ok("POST", "/apis/authentication.k8s.io/v1/selfsubjectreviews", {}, **bearer(token))
@@ -108,7 +108,7 @@ async def test_default_pod_token_is_renewed_hourly_and_valid_for_a_year(api):
         assert claims["exp"] - claims["iat"] == 3607
 
 
-async def test_what_a_token_may_live_and_be_bound_to(api):
+async def test_token_lifetime_and_binding_limits(api):
     pod = await make_pod(api)
     other = await make_pod(api, "other", account="default")
     answer = await api.ok("POST", f"{ACCOUNTS}/app/token", request(pod, expirationSeconds=7200))
@@ -142,7 +142,7 @@ async def test_s50_a_node_gets_tokens_for_its_own_pods_only(api):
     assert (await api.call("POST", f"{ACCOUNTS}/unused/token", request(mine), **NODE)).status == 403
 
 
-async def test_a_token_review_tells_whose_token_it_is_and_for_whom(api):
+async def test_a_token_review_returns_the_user_and_audiences(api):
     plain, vault = await get_token(api), await get_token(api, audiences=["vault", "db"])
 
     async def review(token, **spec):
@@ -176,7 +176,7 @@ async def test_discovery_names_the_subresource(api):
     assert (token["group"], token["kind"], token["verbs"]) == ("authentication.k8s.io", "TokenRequest", ["create"])
 
 
-async def test_a_webhook_refuses_a_token(api, webhook):
+async def test_a_webhook_rejects_a_token(api, webhook):
     webhook.answers["/x"] = webhook.refuse()
     await webhook.declare(
         api, "Validating", name="accounts", rules=[{**webhook.rule, "resources": ["serviceaccounts"]}]
@@ -196,7 +196,7 @@ async def test_a_webhook_refuses_a_token(api, webhook):
     assert asked["object"]["spec"]["audiences"]
 
 
-async def test_what_a_webhook_makes_of_a_request_is_checked_and_signed(api, webhook):
+async def test_a_mutated_token_request_is_validated_and_signed(api, webhook):
     await webhook.declare(api, "Mutating", rules=[{**webhook.rule, "resources": ["serviceaccounts/token"]}])
     shorter = {"op": "replace", "path": "/spec/expirationSeconds", "value": 700}
     webhook.answers["/x"] = webhook.change(shorter)

@@ -106,19 +106,19 @@ async def test_the_stores_port_is_no_target(api, make, backend, config):
 
 
 @pytest.mark.parametrize("address", ["127.0.0.1", "169.254.169.254", "::1", "::ffff:127.0.0.1"])
-def test_endpoints_that_nobody_proxies_to(address):
+def test_endpoints_that_cannot_be_proxied_to(address):
     service = {"spec": {"ports": [{"name": "http", "port": 80}]}}
     slices = [endpoint_slice(endpoint(address), endpoint("10.0.0.1", ready=False), port=80)]
     with pytest.raises(UnavailableError):
         service_origins(service, slices, parse_name("web:http"), lambda _reference, _address: True)
 
 
-def test_where_stores_are():
+def test_store_authorities():
     assert store_authorities("zookeeper://me:secret@10.0.0.1:2181,zk2:2181/windlass") == ("10.0.0.1:2181", "zk2:2181")
     assert store_authorities("sqlite") == store_authorities("sqlite:///var/lib/x:1/db") == ()
 
 
-async def test_an_answer_that_the_backend_breaks_off_is_not_ended(api, web):
+async def test_a_truncated_backend_response_is_not_completed(api, web):
     sent = []
 
     async def send(message):

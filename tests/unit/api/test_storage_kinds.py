@@ -82,7 +82,7 @@ async def test_status_of_volumes_and_claims(api):
     assert found["spec"] == made["spec"]
 
 
-async def test_what_admission_adds_to_claims_and_refuses(api):
+async def test_what_admission_adds_to_claims_and_rejects(api):
     """Claims get the default class and a finalizer; they grow only where the class says so, and once they are bound."""
     default = {"storageclass.kubernetes.io/is-default-class": "true"}
     await api.ok("DELETE", f"{GROUP}/storageclasses/standard")

@@ -143,7 +143,7 @@ async def test_the_client_leaves(api, make, agents, route):
         ("web/attach?stdout=1&container=other", 400, "is not valid"),
     ],
 )
-async def test_refusals_are_statuses(api, make, agents, target, code, words):
+async def test_rejections_are_statuses(api, make, agents, target, code, words):
     await ready(api, make)
     socket = Socket(api, f"{PODS}/{target}")
     start, body = await socket.hear(), await socket.hear()
@@ -158,7 +158,7 @@ async def test_a_pod_without_a_node(api, make, agents):
     assert "does not have a host assigned" in (await api.call("POST", f"{PODS}/web/portforward")).json["message"]
 
 
-async def test_the_agents_refusal_is_told_on_the_error_channel(api, make, agents):
+async def test_the_agents_rejection_is_reported_on_the_error_channel(api, make, agents):
     """kubectl would take a refused handshake for a server without WebSockets."""
     await ready(api, make)
     agents.refuse = NotFoundError('container not found ("main")')

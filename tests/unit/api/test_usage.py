@@ -98,7 +98,7 @@ async def test_a_pods_containers_with_units():
     ]
 
 
-async def test_a_node_that_does_not_answer_hides_only_itself():
+async def test_a_node_that_does_not_respond_hides_only_itself():
     agents = Agents(n1=summary(web={"a": used(1, 1)}))
     handler = MetricsHandler(agents, Reader(pod("web", "n1"), pod("lost", "n2"), pod("pending", "")), FakeClock())
     assert names(await ask(handler, NODES)) == ["n1"]
@@ -120,7 +120,7 @@ async def test_no_rate_yet_means_no_metrics():
     assert (status["code"], status["message"]) == (404, 'pods.metrics.k8s.io "web" not found')
 
 
-async def test_many_questions_ask_an_agent_once():
+async def test_many_requests_query_an_agent_once():
     clock = FakeClock()
     agents = Agents(n1=summary(), n2=summary())
     handler = MetricsHandler(agents, Reader(), clock)

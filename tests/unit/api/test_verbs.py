@@ -8,7 +8,7 @@ CMS = "/api/v1/namespaces/default/configmaps"
 DEPLOYMENTS = "/apis/apps/v1/namespaces/default/deployments"
 
 
-async def test_create_fills_what_is_the_servers(api, make):
+async def test_create_sets_server_owned_fields(api, make):
     made = await api.call("POST", CMS, make.config_map())
     assert made.status == 201
     metadata = made.json["metadata"]
@@ -19,7 +19,7 @@ async def test_create_fills_what_is_the_servers(api, make):
     assert await api.get(f"{CMS}/one") == made.json
 
 
-async def test_create_twice_is_a_conflict_in_kubernetes_words(api, make):
+async def test_create_twice_is_a_conflict_in_kubernetes_wording(api, make):
     await api.ok("POST", CMS, make.config_map())
     again = await api.call("POST", CMS, make.config_map())
     assert again.status == 409
@@ -42,7 +42,7 @@ async def test_missing_namespace(api, make):
     assert answer.json["message"] == 'namespaces "nowhere" not found'
 
 
-async def test_object_in_a_namespace_made_this_moment(api, make):
+async def test_object_in_a_namespace_that_was_just_created(api, make):
     await api.ok("POST", "/api/v1/namespaces", {"metadata": {"name": "fresh"}})
     await api.ok("POST", "/api/v1/namespaces/fresh/configmaps", make.config_map())
 
@@ -54,7 +54,7 @@ async def test_not_found(api):
     assert answer.json["details"] == {"name": "nope", "group": "apps", "kind": "deployments"}
 
 
-async def test_update_with_an_old_version_is_refused_in_kubernetes_words(api, make):
+async def test_update_with_an_old_version_is_rejected_in_kubernetes_wording(api, make):
     """Optimistic concurrency."""
     first = await api.ok("POST", DEPLOYMENTS, make.deployment())
     await api.patch(f"{DEPLOYMENTS}/web", {"metadata": {"labels": {"a": "b"}}})
@@ -246,7 +246,7 @@ async def test_head(api, make):
     assert (answer.status, answer.body) == (200, b"")
 
 
-async def test_yaml_body_and_yaml_answer(api):
+async def test_yaml_body_and_yaml_response(api):
     body = b"metadata:\n  name: yes-1\ndata:\n  a: 'no'\n"
     made = await api.call("POST", CMS, body, headers={"content-type": "application/yaml", "accept": "application/yaml"})
     assert made.status == 201
@@ -261,7 +261,7 @@ async def test_yaml_body_and_yaml_answer(api):
         ("PUT", "/apis/coordination.k8s.io/v1/leases", "application/json"),
     ],
 )
-async def test_nothing_is_made_outside_all_namespaces(api, make, method, collection, media_type):
+async def test_a_namespaced_object_needs_a_namespace(api, make, method, collection, media_type):
     """No policy of a namespace would hold there, and no path would lead to it."""
     body = make.pod(hostPID=True) if method == "PATCH" else {"metadata": {"name": "web"}}
     answer = await api.call(method, f"{collection}?fieldManager=test", body, headers={"content-type": media_type})

@@ -150,7 +150,7 @@ async def test_bookmarks_move_an_idle_watch_on(api, make):
         assert (await watch.next())["type"] == "BOOKMARK"
 
 
-async def test_no_bookmarks_unless_asked_for(api):
+async def test_no_bookmarks_unless_requested(api):
     async with api.watch(f"{CMS}?watch=1&resourceVersion={await version(api)}") as watch:
         await api.clock.advance(200)
         assert watch.silent
@@ -199,7 +199,7 @@ async def test_slow_watchers_are_closed(api, make, monkeypatch):
             await slow.next_batch()
 
 
-async def test_the_future_is_504(api, monkeypatch):
+async def test_a_future_resource_version_is_504(api, monkeypatch):
     monkeypatch.setattr("windlass.registry.generic.reading.FUTURE_TIMEOUT_SECONDS", 0.01)
     answer = await api.call("GET", f"{CMS}?watch=1&resourceVersion={int(await version(api)) + 500}")
     assert answer.status == 504

@@ -34,7 +34,7 @@ async def test_both_kinds_are_served(api, webhook):
 
 
 @pytest.mark.parametrize(("kind", "collection"), [("Mutating", MUTATING), ("Validating", VALIDATING)])
-async def test_a_bad_condition_is_refused(api, webhook, kind, collection):
+async def test_a_bad_condition_is_rejected(api, webhook, kind, collection):
     """C022, C023"""
     bad = webhook.configuration(kind, matchConditions=[{"name": "bad", "expression": "... [] bad expression"}])
     answer = await api.call("POST", collection, bad)
@@ -131,7 +131,7 @@ async def test_a_status_is_all_that_a_webhook_changes_there(api, webhook, make):
     assert (told["spec"]["replicas"], told["status"]["replicas"], told["metadata"]["generation"]) == (3, 5, 1)
 
 
-async def test_a_webhook_is_asked_again_only_while_its_conditions_hold(api, webhook, make):
+async def test_a_webhook_is_reinvoked_only_while_its_conditions_match(api, webhook, make):
     """So that whoever adds something, and marks what has it, does not add it twice."""
     webhook.answers["/a"] = webhook.change({"op": "add", "path": "/data/marked", "value": "yes"})
     webhook.answers["/b"] = webhook.change({"op": "add", "path": "/data/b", "value": "b"})
@@ -209,7 +209,7 @@ class Reader:
         ]
 
 
-def test_a_service_answers_by_its_endpoints_under_its_own_name():
+def test_a_service_webhook_is_called_at_an_endpoint_under_the_services_name():
     service = {"namespace": "default", "name": "hook", "path": "/x", "port": 443}
     assert webhook_url({"service": service}, Reader()) == ("https://10.0.0.5:8443/x", "hook.default.svc")
     with pytest.raises(WebhookError, match='service "other" not found'):

@@ -65,7 +65,7 @@ async def test_exact_output(api, make, log_backend, subprotocols):
     assert log_backend.closed == 1
 
 
-async def test_refusals_leave_nothing_open(api, make, log_backend):
+async def test_rejections_leave_nothing_open(api, make, log_backend):
     """Nobody gets a socket whom a GET would refuse."""
     await ready(api, make)
     for target, who in (

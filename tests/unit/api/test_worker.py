@@ -71,7 +71,7 @@ async def test_the_first_request_finds_the_store_open_and_listed(started):
 
 
 @pytest.mark.parametrize("started", [AwayStore], indirect=True)
-async def test_a_store_that_is_away_does_not_keep_the_server_from_starting(started):
+async def test_an_unavailable_store_does_not_keep_the_server_from_starting(started):
     """It starts, says that it is not ready, and serves when the store comes."""
     store, cache = started
     assert cache.lookup("core/namespaces/_/default") is None

@@ -16,7 +16,7 @@ def test_cn_is_the_user_and_each_o_a_group():
     assert (user.name, tuple(user.groups)) == ("eve", ("a", "b", "system:authenticated"))
 
 
-def test_no_certificate_is_no_opinion_and_a_nameless_one_is_refused():
+def test_no_certificate_is_no_opinion_and_a_nameless_one_is_rejected():
     assert CertificateAuthenticator().authenticate(Credentials()) is None
     with pytest.raises(UnauthorizedError, match="no common name"):
         CertificateAuthenticator().authenticate(Credentials(certificate(("organizationName", "a"))))
@@ -39,7 +39,7 @@ def test_a_bad_token_file_names_the_line(tmp_path):
         TokenFileAuthenticator(path)
 
 
-def test_a_huge_token_is_refused(tmp_path):
+def test_a_huge_token_is_rejected(tmp_path):
     """1 MB header."""
     (tmp_path / "t").write_text("a,b,c\n")
     with pytest.raises(UnauthorizedError, match="longer than"):

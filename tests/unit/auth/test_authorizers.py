@@ -10,7 +10,7 @@ def ask(authorizer, user, verb, **attributes):
     return authorizer.authorize(Attributes(user, verb, **attributes), None).allowed
 
 
-def test_only_administrators_have_it_all():
+def test_only_administrators_have_all_permissions():
     assert ask(AdminAuthorizer(), ADMIN, "delete", resource="secrets") is True
     assert ask(AdminAuthorizer(), BOB, "get", resource="pods") is None
     assert AdminAuthorizer().rules(ADMIN, "", None) == Rules(

@@ -30,7 +30,7 @@ def test_a_token_names_a_bootstrapper():
         assert (user.name, user.groups[0]) == ("system:bootstrap:abcdef", "system:bootstrappers")
 
 
-def test_other_tokens_are_others_business():
+def test_other_tokens_are_left_to_other_authenticators():
     assert ask("") is None
     assert ask("eyJ.eyJ.x") is None
 
@@ -46,6 +46,6 @@ def test_other_tokens_are_others_business():
         token_secret("abcdef.schlüssel", None),
     ],
 )
-def test_unknown_wrong_and_expired_ones_are_refused(secret):
+def test_unknown_wrong_and_expired_ones_are_rejected(secret):
     with pytest.raises(UnauthorizedError, match="bootstrap token"):
         ask(TOKEN, secret)

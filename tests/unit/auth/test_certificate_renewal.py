@@ -99,7 +99,7 @@ def test_status_and_doctor_report_the_expiry(data_dir, days, advice, expired):
     assert (advice in expiry.advice, bool(expiry.advice), expiry.expired) == (True, bool(advice), expired)
 
 
-def test_an_expired_node_is_told_to_join_again(data_dir):
+def test_an_expired_node_is_advised_to_join_again(data_dir):
     past = FakeClock(read_validity(data_dir.pki / "admin.crt").issued - 400 * DAY)
     CertificateAuthority(data_dir.pki, past).issue("node-far", CertificateRequest("system:node:far"))
     with pytest.raises(ConfigError, match=r"node-far.crt expired .*windlass token create"):

@@ -38,13 +38,13 @@ def test_the_first_opinion_counts(said, decided):
 
 
 @pytest.mark.parametrize("said", [NOTHING, NO])
-def test_a_no_waits_until_everything_is_known(said):
+def test_a_denial_waits_until_the_caches_are_synced(said):
     assert AuthorizerChain([Says(YES)], None, lambda: False).decide(ASKED) == YES
     with pytest.raises(UnavailableError):
         AuthorizerChain([Says(said)], None, lambda: False).decide(ASKED)
 
 
-def test_who_makes_no_list_is_named():
+def test_an_authorizer_without_rule_resolution_is_named():
     found = AuthorizerChain([Says(YES), AdminAuthorizer(), Lists(YES)], None).rules(ASKED.user, "ns")
     assert found.resource == [{"verbs": ["ns"]}]
     assert found.incomplete == "Says does not support user rule resolution, not all"

@@ -77,7 +77,7 @@ def test_an_existing_kubeconfig_keeps_what_its_user_has_added(tmp_path):
 
 
 @pytest.mark.parametrize("label", [b"CERTIFICATE", b"X509 CERTIFICATE", b"TRUSTED CERTIFICATE"])
-def test_the_hash_of_an_authority_vouches_for_no_second_one(authority, tmp_path, label):
+def test_a_ca_hash_does_not_cover_a_second_certificate(authority, tmp_path, label):
     """A machine that joins trusts the whole text whose hash is right, and has that text from whoever answers."""
     own = authority.certificate_path.read_bytes()
     other = CertificateAuthority(tmp_path / "other").certificate_path.read_bytes().replace(b"CERTIFICATE", label)

@@ -104,7 +104,7 @@ def refused(box, token, audiences=()):
         return True
 
 
-def test_s47_hostile_tokens_are_refused(box):
+def test_s47_hostile_tokens_are_rejected(box):
     """Alg none, HS256 with the public key, other audience and issuer, expired, future, kid out of the directory."""
     good = claims_of(box.token(**POD))
     kid = box.tokens.keys.key_id
@@ -149,7 +149,7 @@ def test_s47_hostile_tokens_are_refused(box):
 
 
 @given(st.text(max_size=200), st.integers(0, 2), st.binary(max_size=60))
-def test_noise_is_never_let_in_and_never_crashes(noise_box, text, part, data):
+def test_random_tokens_are_rejected_without_a_crash(noise_box, text, part, data):
     box = noise_box
     parts = box.token(**POD).split(".")
     parts[part] = text
@@ -159,7 +159,7 @@ def test_noise_is_never_let_in_and_never_crashes(noise_box, text, part, data):
 
 
 @pytest.mark.parametrize("gone", [("pods", "ns", "web"), ("serviceaccounts", "ns", "app")])
-def test_a_token_ends_with_what_it_is_bound_to(box, gone):
+def test_a_token_is_invalid_once_its_bound_object_is_deleted(box, gone):
     """Pod gone, at the very next request although the token was good before."""
     token = box.token(**POD)
     assert box.user(token)
@@ -190,7 +190,7 @@ def test_a_pods_token_outlives_its_node_object(box):
     assert box.user(token)
 
 
-async def test_a_remembered_token_still_expires(box):
+async def test_a_cached_token_still_expires(box):
     token = box.token(seconds=600)
     assert box.user(token)
     await box.clock.advance(600)
@@ -198,7 +198,7 @@ async def test_a_remembered_token_still_expires(box):
         box.user(token)
 
 
-def test_audiences_are_held_apart(box):
+def test_audiences_are_checked(box):
     token = box.token(audiences=("vault", "db"))
     assert refused(box, token)
     assert box.user(token, ("vault",)).audiences == ("vault",)
@@ -213,13 +213,13 @@ def test_before_the_caches_are_filled_it_is_503_and_not_401(box):
         box.user(token)
 
 
-def test_what_is_remembered_is_bounded(box):
+def test_the_token_cache_is_bounded(box):
     box.authenticator._verified.update({bytes([i % 256, i // 256]): {} for i in range(MAX_CACHED)})
     box.user(box.token())
     assert len(box.authenticator._verified) == MAX_CACHED
 
 
-def test_keys_are_made_once_private_and_read_again(tmp_path):
+def test_keys_are_created_once_with_private_mode_and_reloaded(tmp_path):
     first, second = load_or_create(tmp_path), load_or_create(tmp_path)
     assert first.key_id == second.key_id
     assert (tmp_path / KEY_FILE).stat().st_mode & 0o777 == 0o600

@@ -43,7 +43,7 @@ class Idle(Labeller):
         ((Idle(), Labeller()), True),
     ],
 )
-async def test_only_what_a_plugin_did_not_answer_for_is_checked_again(plugins, again):
+async def test_only_changes_without_keeps_schema_are_validated_again(plugins, again):
     reader = SimpleNamespace(list=lambda _resource: ())
     request = SimpleNamespace(obj={"metadata": {}}, resource="pods", group="", subresource="", reader=reader)
     assert (
@@ -59,12 +59,12 @@ async def test_only_what_a_plugin_did_not_answer_for_is_checked_again(plugins, a
     assert request.obj == ({"metadata": {"labels": {"seen": "yes"}}} if changed else {"metadata": {}})
 
 
-def test_every_built_in_plugin_answers_for_its_changes():
+def test_every_built_in_plugin_declares_keeps_schema():
     assert all(driver.build({}).keeps_schema for driver in register_admission_plugins())
 
 
 @pytest.mark.parametrize("method", ["admit", "validate"])
-async def test_a_foreign_plugin_cannot_change_what_is_stored(method):
+async def test_a_third_party_plugin_cannot_change_what_is_stored(method):
     """The spec of a pod that is being bound is that of all pods of its template."""
 
     async def call(_name, function, *arguments):

@@ -8,7 +8,7 @@ from windlass.store.cache.cached import CachedObject, Draft
 from windlass.store.cache.watchcache import WatchCache
 
 
-def test_only_what_is_looked_at_is_parsed(monkeypatch):
+def test_objects_are_parsed_only_on_access(monkeypatch):
     """A node asks for a token per pod: to parse all its pods for each made that grow with their square."""
     scheme, parsed = builtin_scheme(), []
     cache = WatchCache(None, scheme, None)

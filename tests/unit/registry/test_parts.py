@@ -21,7 +21,7 @@ def test_tokens_round_trip(revision, start):
 
 
 @given(st.text(max_size=300) | st.binary(max_size=300).map(lambda raw: raw.hex()))
-def test_any_other_text_is_refused(text):
+def test_any_other_text_is_rejected(text):
     with pytest.raises(BadRequestError):
         decode_token(text)
 

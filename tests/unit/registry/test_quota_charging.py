@@ -112,7 +112,7 @@ async def test_a_namespace_without_quotas_is_not_charged(servers):
 
 
 @pytest.mark.parametrize("seed", range(5))
-async def test_concurrent_creates_at_several_servers_never_pass_a_bound(servers, seed):
+async def test_concurrent_creates_at_several_servers_never_exceed_a_quota(servers, seed):
     """The first of both bounds that is reached holds; what was charged is what there is."""
     dice = random.Random(seed)
     await servers.bound("cpu", requests_cpu="2", pods="100")
@@ -143,7 +143,7 @@ async def test_a_failed_create_is_refunded_and_a_dry_run_is_not_charged(servers)
     assert len(pending_charges(await servers.quota())) == 1
 
 
-async def test_a_refusal_by_one_quota_takes_nothing_from_the_others(servers):
+async def test_a_rejection_by_one_quota_takes_nothing_from_the_others(servers):
     await servers.bound("a", configmaps="3")
     await servers.bound("b", configmaps="0")
     with pytest.raises(ForbiddenError, match="exceeded quota: b"):
@@ -163,7 +163,7 @@ async def test_an_unknown_outcome_keeps_its_charge(servers, monkeypatch):
     assert await servers.used() == {"configmaps": "1"}
 
 
-async def test_a_lowered_use_counts_at_once_whatever_the_cache_says(servers):
+async def test_lowered_usage_applies_despite_a_stale_cache(servers):
     await servers.bound(configmaps="1")
     await servers.make()
     key = "core/resourcequotas/ns/q"
@@ -242,7 +242,7 @@ async def test_a_dry_run_takes_no_capacity_from_the_next_write(servers):
 
 
 @pytest.mark.parametrize("earlier_writes", [0, 1])
-async def test_a_deleted_quota_rejects_nothing_whatever_the_cache_says(servers, earlier_writes, monkeypatch):
+async def test_a_deleted_quota_rejects_nothing_despite_a_stale_cache(servers, earlier_writes, monkeypatch):
     await servers.bound(configmaps=str(earlier_writes))
     await servers.stop()  # the caches keep what they have
     monkeypatch.setattr(WatchCache, "read_barrier", AsyncMock())
@@ -274,7 +274,7 @@ async def test_a_failed_refund_is_logged_and_does_not_replace_the_error(servers,
     assert [one["event"] for one in logs] == ["quota_not_refunded"]
 
 
-async def test_containers_must_say_what_is_bounded(servers):
+async def test_containers_must_specify_resources_that_a_quota_limits(servers):
     await servers.bound(limits_cpu="4", requests_memory="1Gi")
     with pytest.raises(ForbiddenError) as refused:
         await servers.make_pod("p", cpu="1")

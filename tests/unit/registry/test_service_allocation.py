@@ -119,7 +119,7 @@ async def test_concurrent_creates_at_several_servers_never_share(servers):
     assert len(await small.held(NODE_PORTS)) == 14
 
 
-async def test_concurrent_asks_for_one_address_have_one_winner(servers):
+async def test_concurrent_requests_for_one_address_have_one_winner(servers):
     asks = [servers.create(f"s{number}", number % 2, clusterIP="10.96.0.50") for number in range(6)]
     made = await asyncio.gather(*asks, return_exceptions=True)
     refused = [one for one in made if isinstance(one, InvalidError)]
@@ -129,13 +129,13 @@ async def test_concurrent_asks_for_one_address_have_one_winner(servers):
 
 
 @pytest.mark.parametrize("address", ["10.97.0.1", "10.96.0.0", "10.96.0.255", "fd00::1"])
-async def test_addresses_outside_the_range_are_refused(servers, address):
+async def test_addresses_outside_the_range_are_rejected(servers, address):
     with pytest.raises(InvalidError, match=r"is not in the valid range. The range of valid IPs is 10\.96\.0\.0/24"):
         await servers.create(clusterIP=address)
     assert await servers.held() == set()
 
 
-async def test_a_taken_node_port_is_refused_and_nothing_stays_reserved(servers):
+async def test_a_taken_node_port_is_rejected_and_nothing_stays_reserved(servers):
     ports = [{"port": 80, "nodePort": 30080}]
     await servers.create("first", type="NodePort", ports=ports)
     before = await servers.held()
@@ -163,7 +163,7 @@ async def test_a_dry_run_shows_but_reserves_nothing(servers):
         await servers.create("second", dry_run=True, clusterIP="10.96.0.50")
 
 
-async def test_types_change_what_is_held(servers):
+async def test_a_type_change_updates_the_reservations(servers):
     """C203, C205, C206: what a type has is given out with it and freed with it."""
     made = await servers.create()
     named = await servers.patch("web", {"type": "ExternalName", "externalName": "example.org"})
@@ -213,7 +213,7 @@ async def test_an_unknown_outcome_keeps_the_reservation(servers, monkeypatch):
     assert await servers.held() == set()
 
 
-async def test_the_repair_pass_reserves_what_is_held_without(servers):
+async def test_repair_adds_missing_reservations(servers):
     spec = await servers.create()
     reservations = Reservations(servers.backends[0], ADDRESSES)
     await reservations.drop(await reservations.find(spec["clusterIP"]))
@@ -223,7 +223,7 @@ async def test_the_repair_pass_reserves_what_is_held_without(servers):
     assert await servers.held() == {spec["clusterIP"]}
 
 
-async def test_a_reservation_is_dropped_only_as_it_is_known(servers):
+async def test_a_reservation_is_released_only_at_its_revision(servers):
     reservations = Reservations(servers.backends[0], ADDRESSES)
     held = await reservations.take("10.96.0.9", Owner("default", "one", "u1"))
     assert await reservations.take("10.96.0.9", Owner("default", "one", "u1")) is None
@@ -234,7 +234,7 @@ async def test_a_reservation_is_dropped_only_as_it_is_known(servers):
     assert await servers.held() == {"10.96.0.9"}
 
 
-async def test_writes_of_one_service_that_meet_lose_no_port(servers):
+async def test_concurrent_writes_of_one_service_lose_no_port(servers):
     """All but one fail at first: what they had asked for, too, stays reserved, and with it gone nothing is."""
     await servers.create()
     ported = {"type": "NodePort", "ports": [{"port": 80, "nodePort": 30080}]}
@@ -312,7 +312,7 @@ async def test_an_administrators_kube_dns_is_kept(servers):
     assert found["spec"] == written.obj["spec"]
 
 
-async def test_looking_after_the_service_does_not_list_the_store(servers, monkeypatch):
+async def test_reconciling_the_service_does_not_list_the_store(servers, monkeypatch):
     """Every ten seconds ZooKeeper would read the names of all objects there are, and hold up every request."""
 
     async def listed(*_arguments, **_options):
@@ -362,7 +362,7 @@ async def test_every_api_server_is_an_endpoint_while_it_lives(servers):
 @pytest.mark.parametrize(
     ("labels", "holder"), [({}, "192.0.2.9:6443"), (LABELS, "controller_1234"), (LABELS, "host:6443"), (LABELS, None)]
 )
-async def test_somebody_elses_lease_of_such_a_name_is_left_alone(servers, labels, holder):
+async def test_an_unrelated_lease_with_a_matching_name_is_kept(servers, labels, holder):
     key, keeper = f"{PREFIX}of-an-operator", KubernetesService(servers.backends[0], "192.0.2.7", 6443)
     metadata = {"name": "apiserver-of-an-operator", "namespace": "kube-system", "labels": labels}
     lease = {
@@ -395,7 +395,7 @@ def test_ranges():
     assert all(int(one.rpartition(".")[2]) > 16 for one in offered[:200])
 
 
-async def test_an_address_is_held_in_all_its_spellings():
+async def test_an_address_is_reserved_in_every_notation():
     servers = Servers(1, ("fd00::/112",))
     await servers.start()
     try:

@@ -98,13 +98,13 @@ async def test_the_caches_version_is_a_conflict_when_the_store_has_moved_on(lagg
         await lagging.stale.update(context(), lagging.target(), body(version=old, b="2"))
 
 
-async def test_nothing_to_change_is_not_believed_of_an_old_object(lagging):
+async def test_a_no_op_on_a_stale_cache_is_checked_against_the_store(lagging):
     await lagging.fresh.update(context(), lagging.target(), body(a="1"))
     written = await lagging.stale.update(context(), lagging.target(), body())
     assert (await lagging.fresh.get("default", "one")).obj["data"] == {"key": "value"} == written.obj["data"]
 
 
-async def test_an_object_that_has_gone_and_one_that_is_new(lagging):
+async def test_writes_to_deleted_and_uncached_objects(lagging):
     await lagging.fresh.delete(context(), lagging.target(), DeleteOptions())
     with pytest.raises(NotFoundError):
         await lagging.stale.patch(context(), lagging.target(), Patch(MERGE, Body({"data": {"b": "2"}})))
@@ -112,7 +112,7 @@ async def test_an_object_that_has_gone_and_one_that_is_new(lagging):
     assert (await lagging.stale.delete(context(), lagging.target("two"), DeleteOptions())).gone
 
 
-async def test_generated_names_that_are_taken_are_generated_anew(lagging, monkeypatch):
+async def test_a_generated_name_is_retried_on_conflict(lagging, monkeypatch):
     suffixes = iter(["web-aaaaa", "web-aaaaa", "web-bbbbb"])
     monkeypatch.setattr("windlass.registry.generic.objectmeta.generate_name", lambda _base: next(suffixes))
     monkeypatch.setattr("windlass.registry.generic.create.generate_name", lambda _base: next(suffixes))
@@ -121,7 +121,7 @@ async def test_generated_names_that_are_taken_are_generated_anew(lagging, monkey
     assert (await lagging.fresh.create(context(), "default", generated)).obj["metadata"]["name"] == "web-bbbbb"
 
 
-async def test_a_name_that_is_always_taken_is_refused_in_the_end(lagging, monkeypatch):
+async def test_name_generation_gives_up_after_repeated_conflicts(lagging, monkeypatch):
     for module in ("objectmeta", "create"):
         monkeypatch.setattr(f"windlass.registry.generic.{module}.generate_name", lambda _base: "one")
     with pytest.raises(AlreadyExistsError):
@@ -133,14 +133,14 @@ async def test_delete_collection_raises_what_one_deletion_raised(lagging):
         await lagging.fresh.delete_collection(context(), "default", ListOptions(), DeleteOptions(uid="another"))
 
 
-async def test_delete_collection_goes_past_what_has_gone(lagging):
+async def test_delete_collection_skips_deleted_objects(lagging):
     await lagging.fresh.delete(context(), lagging.target(), DeleteOptions())
     listing = await lagging.stale.list("default", ListOptions(resource_version="0"))
     assert [item.name for item in listing.items] == ["one"]
     await lagging.stale.delete_collection(context(), "default", ListOptions(resource_version="0"), DeleteOptions())
 
 
-async def test_a_leader_writes_by_the_caches_word(lagging):
+async def test_a_fenced_write_uses_the_cached_lease(lagging):
     async def get(key):
         raise AssertionError(f"{key} was read from the store")
 
@@ -158,7 +158,7 @@ async def test_a_leader_that_the_cache_has_not_seen_writes(lagging):
     await lagging.stale.patch(context(fence="kube-system/leader/two/2"), lagging.target(), PATCH)
 
 
-async def test_a_former_leader_does_not_write_whatever_the_cache_says(lagging):
+async def test_a_former_leader_is_fenced_despite_a_stale_cache(lagging):
     """The cache still shows the old leader: the guard of the commit refuses."""
     await elect(lagging, "two", 2)
     with pytest.raises(ConflictError, match="held by two"):

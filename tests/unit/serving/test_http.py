@@ -78,7 +78,7 @@ def answering(*bodies, length=True, status=200):
 GET = b"GET / HTTP/1.1\r\nHost: x\r\n\r\n"
 
 
-async def test_a_small_answer_is_one_write():
+async def test_a_small_response_is_one_write():
     wire = await exchange(answering(b"hello"), GET)
     assert len(wire.writes) == 1
     assert wire.writes[0].startswith(b"HTTP/1.1 200 OK\r\n")
@@ -105,7 +105,7 @@ async def test_a_long_chunk_of_a_stream_is_written_whole():
     assert wire.writes[1:] == [b"%x\r\n%b\r\n0\r\n\r\n" % (len(body), body)]
 
 
-async def test_the_head_of_a_stream_goes_out_with_its_empty_first_chunk():
+async def test_a_streams_headers_are_sent_with_its_empty_first_chunk():
     """A watch that has nothing to tell yet has begun all the same."""
 
     async def app(_scope, _receive, send):
@@ -120,12 +120,12 @@ async def test_the_head_of_a_stream_goes_out_with_its_empty_first_chunk():
 
 
 @pytest.mark.parametrize(("method", "status"), [(b"HEAD", 200), (b"GET", 204)])
-async def test_an_answer_without_a_body_goes_out(method, status):
+async def test_a_response_without_a_body_is_sent(method, status):
     wire = await exchange(answering(b"", status=status), GET.replace(b"GET", method))
     assert b"".join(wire.writes).count(HEAD_END) == 1
 
 
-async def test_a_closing_answer_is_sent_before_the_connection_ends():
+async def test_a_closing_response_is_sent_before_the_connection_ends():
     wire = await exchange(answering(b"bye"), b"HEAD / HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n")
     assert wire.closed
     assert b"connection: close" in b"".join(wire.writes).lower()
@@ -180,7 +180,7 @@ async def test_a_header_is_one_line(value, caplog):
     assert b"set-cookie" not in wire.writes[0]
 
 
-async def test_requests_that_come_at_once_are_answered_in_turn():
+async def test_pipelined_requests_are_served_in_order():
     async def app(scope, _receive, send):
         await asyncio.sleep(0)
         await answering(scope["path"].encode())(scope, _receive, send)
@@ -222,7 +222,7 @@ PIECE = b"a" * (HEAD_BYTES // 8)
         pytest.param(CHUNKED, b"%x\r\n%b\r\n" % (len(PIECE), PIECE), False, id="body"),
     ],
 )
-async def test_nobody_fills_the_memory_with_headers(start, piece, refused):
+async def test_header_size_is_limited(start, piece, refused):
     wire = Wire()
     connection = connect(answering(b"hello"), wire)
     connection.data_received(start)
@@ -250,7 +250,7 @@ async def elapse(monkeypatch):
     return move
 
 
-async def test_a_connection_is_closed_when_it_has_been_idle_since_its_last_answer(elapse):
+async def test_a_connection_is_closed_when_it_has_been_idle_since_its_last_response(elapse):
     """Half a body after a refusal is no reason to keep it."""
     wire = Wire()
     connection = connect(answering(b"no", status=401), wire)
@@ -262,7 +262,7 @@ async def test_a_connection_is_closed_when_it_has_been_idle_since_its_last_answe
     assert wire.closed
 
 
-async def test_a_connection_that_waits_for_its_answer_is_not_idle(elapse):
+async def test_a_connection_that_waits_for_its_response_is_not_idle(elapse):
     turns = asyncio.Semaphore(1)
 
     async def app(scope, receive, send):
@@ -280,7 +280,7 @@ async def test_a_connection_that_waits_for_its_answer_is_not_idle(elapse):
     assert (len(wire.writes), wire.closed) == (2, False)
 
 
-async def test_an_answer_that_fails_half_way_closes_its_connection_without_a_last_chunk():
+async def test_a_response_that_fails_half_way_closes_its_connection_without_a_last_chunk():
     async def app(_scope, _receive, send):
         await send({"type": "http.response.start", "status": 200, "headers": []})
         await send({"type": "http.response.body", "body": b"half", "more_body": True})

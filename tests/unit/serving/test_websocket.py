@@ -39,7 +39,7 @@ async def test_messages():
     assert sent == []
 
 
-async def test_a_refusal_is_an_http_answer_where_the_server_can():
+async def test_a_rejection_is_an_http_response_where_the_server_can():
     client, sent = peer(extensions={DENIAL: {}})
     await client.reject(403, [("Content-Type", "application/json")], b"{}")
     assert sent[0]["status"] == 403
@@ -58,7 +58,7 @@ async def test_reasons_are_cut_to_what_a_frame_holds():
     assert len(sent) == 1
 
 
-async def test_a_client_that_goes_at_this_very_moment():
+async def test_a_client_that_disconnects_concurrently():
     client, _ = peer(fails=True)
     with pytest.raises(PeerGoneError):
         await client.send(b"x")
@@ -66,7 +66,7 @@ async def test_a_client_that_goes_at_this_very_moment():
     await client.close()
 
 
-async def test_the_lost_connection_is_told():
+async def test_the_lost_connection_is_reported():
     lost = asyncio.Event()
     client, _ = peer(extensions={LOST: lost})
     waiting = asyncio.ensure_future(client.lost())
@@ -88,7 +88,7 @@ def test_bad_tokens(token):
         bearer_token((BEARER_PREFIX + token,))
 
 
-async def test_the_first_ends_the_others_and_its_error_is_the_one():
+async def test_the_first_task_to_finish_cancels_the_others_and_raises_its_error():
     ended = []
 
     async def wait(name):

@@ -47,7 +47,7 @@ async def test_a_peer_that_hung_up_is_noticed_while_nobody_reads(connected, monk
         assert await paused.lost
 
 
-async def test_one_that_ends_otherwise_is_looked_at_no_more(connected):
+async def test_a_closed_connection_is_no_longer_polled(connected):
     paused, _ = connected
     paused.transport.abort()
     async with asyncio.timeout(30):

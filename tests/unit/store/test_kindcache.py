@@ -110,7 +110,7 @@ def test_memory_per_object_is_bounded():
 
 
 @given(OPERATIONS, st.integers(0, 40), st.integers(0, 3))
-def test_who_asks_what_has_changed_misses_nothing(operations, asked, forgotten):
+def test_changed_since_misses_nothing(operations, asked, forgotten):
     """The names since a count of changes, or None once some of them are forgotten."""
     cache, since, concerned = KindCache(), -1, set()
     cache.put("x/listed", cached("x", "listed", {}, "", 1))

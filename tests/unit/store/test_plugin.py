@@ -38,11 +38,11 @@ def test_the_sqlite_file_is_its_owners_alone(tmp_path):
 
 
 @pytest.mark.parametrize("url", ["zookeeper://", "zookeeper:///x", "zookeeper://h:1/../x y"])
-def test_impossible_urls_are_refused(tmp_path, url):
+def test_impossible_urls_are_rejected(tmp_path, url):
     with pytest.raises(ConfigError):
         build("zookeeper", tmp_path, url)
 
 
-def test_unknown_settings_are_refused(tmp_path):
+def test_unknown_settings_are_rejected(tmp_path):
     with pytest.raises(ConfigError, match="sesion"):
         build("zookeeper", tmp_path, "zookeeper://127.0.0.1:1/x", zookeeper={"sesion_timeout_seconds": 3})

@@ -52,7 +52,7 @@ async def test_only_a_lone_writer_makes_checkpoints_of_its_own(tmp_path, shared)
         await store.close()
 
 
-async def test_what_is_committed_in_the_turn_of_the_closing_is_kept(tmp_path):
+async def test_a_commit_just_before_close_is_kept(tmp_path):
     store = SqliteStore(tmp_path / "state.db")
     await store.start()
     await asyncio.gather(store.create("last", b"{}"), store.close())

@@ -53,7 +53,7 @@ def test_a_deletion_carries_the_value_of_an_earlier_transaction(connection):
     assert stored(connection) == []
 
 
-def test_what_is_refused_writes_nothing_and_takes_no_revision(connection):
+def test_a_rejected_operation_writes_nothing_and_takes_no_revision(connection):
     run(connection, Operation("a", b"1"))
     outcomes = run(
         connection,
@@ -88,7 +88,7 @@ def test_groups_of_any_size_are_written_whole_and_in_order(connection, size):
     assert stored(connection) == []
 
 
-def test_revisions_go_on_after_everything_was_compacted_away(connection):
+def test_revisions_continue_after_a_full_compaction(connection):
     run(connection, Operation("a", b"1"), Operation("b", b"2"))
     assert run(connection, Compaction(0)) == [None]
     assert database.read_changes(connection, 0, 10) == []

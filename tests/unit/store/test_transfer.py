@@ -137,7 +137,7 @@ async def test_a_history_that_is_trimmed_meanwhile_is_listed_again(opened):
 
 
 @pytest.mark.parametrize("kind", KINDS)
-async def test_what_is_there_is_replaced_by_force_only(opened, kind):
+async def test_existing_data_is_replaced_only_with_force(opened, kind):
     source, target = await opened("memory"), await opened(kind)
     await fill(source, 3)
     await fill(target, 200)
@@ -151,7 +151,7 @@ async def test_what_is_there_is_replaced_by_force_only(opened, kind):
 
 
 @pytest.mark.parametrize("kind", KINDS)
-async def test_whoever_watched_the_old_store_must_list_anew(opened, kind):
+async def test_watchers_of_the_old_store_must_relist(opened, kind):
     """Also from revisions after the backup, which the restored store would otherwise reach again."""
     store = await opened(kind)
     await fill(store, 5)
@@ -252,7 +252,7 @@ WHOLE = written(*(Record(OBJECT, f"core/configmaps/ns/c{n}", bytes([n]) * n, n) 
 
 @settings(max_examples=examples(70))
 @given(st.data())
-def test_a_damaged_or_cut_file_is_refused(data):
+def test_a_damaged_or_cut_file_is_rejected(data):
     """Nothing is ever restored from it: the whole file is checked first."""
     place = data.draw(st.integers(10, len(WHOLE) - 9))
     broken = bytearray(WHOLE)
@@ -268,7 +268,7 @@ def test_a_damaged_or_cut_file_is_refused(data):
 
 
 @pytest.mark.parametrize("text", [b"", b"hello", b'{"format":"windlass-backup","version":1}\n'])
-def test_another_file_is_refused(text):
+def test_another_file_is_rejected(text):
     with pytest.raises(BackupError):
         verify(io.BytesIO(text))
 
@@ -281,7 +281,7 @@ def test_a_version_from_the_future_is_named(monkeypatch):
         verify(file)
 
 
-async def test_nothing_is_written_for_a_file_that_is_not_whole(opened):
+async def test_nothing_is_written_for_an_incomplete_file(opened):
     target = await opened("memory")
     await fill(target, 2)
     before = await content(target), await target.barrier()

@@ -18,7 +18,7 @@ def told(events):
     return [(event.type, event.object.name, event.revision) for event in events]
 
 
-async def test_what_is_there_at_the_start_is_listed(run_cache):
+async def test_existing_objects_are_listed_at_the_start(run_cache):
     store = MemoryStore()
     revision = await store.create("core/pods/default/old", b'{"metadata":{"name":"old","namespace":"default"}}')
     async with run_cache(store) as fixture:
@@ -53,7 +53,7 @@ async def test_concurrent_barriers_share_one_round_trip(fixture, monkeypatch):
     assert 1 <= calls <= 2
 
 
-async def test_a_store_of_one_process_is_not_asked_while_the_cache_is_up_to_date(fixture, monkeypatch):
+async def test_a_single_process_store_needs_no_barrier_while_the_cache_is_current(fixture, monkeypatch):
     await fixture.put("p")
     await fixture.seen()
 
@@ -222,7 +222,7 @@ async def test_a_bad_value_is_counted_and_left_out(fixture, garbage):
     assert fixture.cache.statistics()["badValues"] == 1
 
 
-async def test_a_bad_value_over_a_good_one_takes_it_away(fixture):
+async def test_a_corrupt_value_removes_the_cached_object(fixture):
     revision = await fixture.put("p")
     await fixture.seen()
     watch = fixture.pods.watch(revision)
@@ -249,7 +249,7 @@ async def test_what_this_server_has_drafted_is_not_parsed(fixture, monkeypatch):
     assert fixture.pods.get("default", "web").obj["metadata"]["resourceVersion"] == str(revision)
 
 
-async def test_a_draft_that_lost_its_race_is_not_believed(fixture):
+async def test_a_draft_that_lost_its_race_is_not_used(fixture):
     fixture.draft("web", app="ours")
     await fixture.put("web", app="theirs")
     await fixture.seen()
@@ -257,7 +257,7 @@ async def test_a_draft_that_lost_its_race_is_not_believed(fixture):
     assert cached.labels == cached.obj["metadata"]["labels"] == {"app": "theirs"}
 
 
-async def test_a_watcher_of_an_empty_field_sees_objects_come_and_go(fixture):
+async def test_a_watcher_of_an_empty_field_sees_objects_enter_and_leave(fixture):
     unbound = fixture.pods.watch(fixture.cache.revision, fields=parse_field_selector("spec.nodeName="))
     made = await fixture.put("web")
     bound = await fixture.put("web", node="n1", revision=made)
@@ -266,7 +266,7 @@ async def test_a_watcher_of_an_empty_field_sees_objects_come_and_go(fixture):
     assert told(await unbound.next_batch()) == [("ADDED", "web", made), ("DELETED", "web", bound)]
 
 
-async def test_watchers_that_come_back_share_their_events(fixture):
+async def test_resumed_watchers_share_their_events(fixture):
     since = fixture.cache.revision
     await fixture.delete("web", await fixture.put("web"))
     await fixture.seen()
@@ -274,7 +274,7 @@ async def test_watchers_that_come_back_share_their_events(fixture):
     assert [ours.line is theirs.line for ours, theirs in zip(one, other, strict=True)] == [True, True]
 
 
-async def test_nothing_large_stays_of_a_write_that_is_never_committed(fixture):
+async def test_an_uncommitted_write_retains_no_large_data(fixture):
     class Text(str):  # noqa: SLOT000 - to be referred to weakly
         pass
 

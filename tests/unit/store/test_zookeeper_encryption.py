@@ -26,7 +26,7 @@ def test_only_the_same_credentials_and_key_open_it():
 @pytest.mark.parametrize(
     ("credentials", "key"), [("", KEY), ("a:b", "core/pods/default/one"), ("a:b", "core/secretsx/a/b")]
 )
-def test_what_needs_none_is_left_as_it_is(credentials, key):
+def test_values_that_need_no_encryption_are_unchanged(credentials, key):
     cipher = Cipher(credentials)
     assert cipher.encrypt(key, VALUE) is VALUE
     assert cipher.decrypt(key, VALUE) is VALUE

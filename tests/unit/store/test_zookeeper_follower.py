@@ -107,7 +107,7 @@ async def test_what_was_committed_here_is_not_read_back(followed):
     assert ensemble.read == []
 
 
-async def test_anothers_entry_comes_before_our_later_one(followed):
+async def test_a_remote_entry_precedes_a_later_local_one(followed):
     """An offer further on is no reason to skip what stands before it."""
     ensemble, follower, take = followed
     ensemble.write(1)
@@ -135,7 +135,7 @@ async def test_an_entry_that_was_offered_and_read_comes_once(followed):
     assert await take(3) == expected(0, 1, 2)
 
 
-async def test_anothers_entry_after_ours_is_found(followed):
+async def test_a_remote_entry_after_a_local_one_is_found(followed):
     """Nobody tells of it, as the watch stood on an entry of our own; so the follower looks after a moment."""
     ensemble, follower, take = followed
     follower.offer(0, 0, entry(0), revision(0))
@@ -144,7 +144,7 @@ async def test_anothers_entry_after_ours_is_found(followed):
     assert await take(1) == expected(1)
 
 
-async def test_a_barrier_that_knows_more_makes_it_look(followed):
+async def test_a_barrier_at_a_newer_revision_triggers_a_read(followed):
     """A revision that no commit of ours accounts for is another's."""
     ensemble, follower, take = followed
     follower.offer(0, 0, entry(0), revision(0))
@@ -171,7 +171,7 @@ async def test_a_large_value_is_read_with_its_entry(followed):
     assert PATHS.entry(0, 0) in ensemble.read
 
 
-async def test_the_watch_on_our_own_entry_does_not_make_it_look(followed):
+async def test_the_watch_on_a_local_entry_triggers_no_read(followed):
     ensemble, follower, take = followed
     watched = PATHS.entry(0, 0)
     (watcher,) = ensemble.watchers.pop(watched)

@@ -36,7 +36,7 @@ def test_names_are_one_safe_component(key):
 
 
 @pytest.mark.parametrize("name", ["a b", "a/b", "%2f", "%zz", "ü"])
-def test_names_that_we_do_not_make(name):
+def test_unexpected_znode_names(name):
     with pytest.raises(MalformedZnodeError):
         decode_name(name)
 

@@ -143,7 +143,7 @@ async def write(committer, name, count, done):
         done[key] = await committer.create(key, b"{}", None)
 
 
-async def test_no_commit_is_refused_where_a_segment_ends(tree):
+async def test_no_commit_is_rejected_where_a_segment_ends(tree):
     """Who seals is ahead of the answer: of 64 commits in flight all would have to be sent again."""
     ours, done = committer(tree), {}
     async with asyncio.TaskGroup() as group:
@@ -155,7 +155,7 @@ async def test_no_commit_is_refused_where_a_segment_ends(tree):
     assert (tree.refused, tree.listed) == (0, 0)
 
 
-async def test_a_segment_that_another_process_sealed_is_passed_by_without_a_look(tree):
+async def test_a_segment_sealed_by_another_process_is_skipped_without_a_read(tree):
     ours, theirs, done = committer(tree), committer(tree), {}
     await write(theirs, "theirs", SEGMENT_ENTRIES + 1, done)
     await write(ours, "ours", 1, done)

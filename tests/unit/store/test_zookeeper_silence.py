@@ -43,7 +43,7 @@ class SilentServer:
             writer.close()
 
 
-async def test_a_silent_server_is_left_however_busy_we_are():
+async def test_a_silent_server_is_disconnected_even_under_load():
     """That it takes all we send says nothing."""
     async with SilentServer() as server:
         settings = ZooKeeperSettings(session_timeout_seconds=SESSION_SECONDS, read_timeout_seconds=GUARD_SECONDS)

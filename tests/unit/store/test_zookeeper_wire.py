@@ -106,7 +106,7 @@ async def connect():
 
 
 @pytest.mark.parametrize(("piece", "hold"), [(7, 1), (1 << 20, REQUESTS)])
-async def test_every_request_gets_its_own_answer(connect, piece, hold):
+async def test_every_request_gets_its_own_response(connect, piece, hold):
     """However the answers are cut, each comes whole, in order, with its zxid."""
     async with Server(piece=piece, hold=hold) as server, asyncio.timeout(GUARD_SECONDS):
         connection = await connect(server)
@@ -152,7 +152,7 @@ async def test_a_connection_that_breaks_fails_all_that_were_sent(connect):
         await connection.close()
 
 
-async def test_an_answer_out_of_turn_ends_the_connection(connect):
+async def test_a_reply_out_of_order_closes_the_connection(connect):
     """Whatever it is an answer to, ours is lost."""
     async with Server() as server, asyncio.timeout(GUARD_SECONDS):
         connection = await connect(server)
@@ -163,7 +163,7 @@ async def test_an_answer_out_of_turn_ends_the_connection(connect):
         await connection.close()
 
 
-async def test_the_next_server_is_told_what_the_last_one_knew(connect):
+async def test_a_reconnect_sends_the_last_seen_zxid(connect):
     """One that lags behind refuses us, so that nobody's view goes back."""
     async with Server() as server, asyncio.timeout(GUARD_SECONDS):
         connection = await connect(server)
@@ -174,7 +174,7 @@ async def test_the_next_server_is_told_what_the_last_one_knew(connect):
         await connection.close()
 
 
-async def test_a_watcher_hears_of_a_change_or_of_the_end(connect):
+async def test_a_watcher_is_notified_of_a_change_or_a_disconnect(connect):
     """After the connection nobody would tell it, so it is told once to look for itself."""
     async with Server() as server, asyncio.timeout(GUARD_SECONDS):
         connection = await connect(server)
@@ -187,7 +187,7 @@ async def test_a_watcher_hears_of_a_change_or_of_the_end(connect):
         await connection.close()
 
 
-async def test_nobody_there_is_said_with_why(connect):
+async def test_an_unreachable_ensemble_is_reported_with_the_cause(connect):
     async with Server() as server:
         pass
     settings = ZooKeeperSettings(session_timeout_seconds=SESSION_SECONDS, commit_timeout_seconds=0.2)
@@ -200,7 +200,7 @@ async def test_unreadable_certificates_are_named():
         Connection("127.0.0.1:1", "", ZooKeeperSettings(ca="/nowhere/ca.crt"))
 
 
-async def test_a_closed_connection_takes_nothing(connect):
+async def test_a_closed_connection_rejects_requests(connect):
     async with Server() as server, asyncio.timeout(GUARD_SECONDS):
         connection = await connect(server)
         await connection.close()
@@ -208,14 +208,14 @@ async def test_a_closed_connection_takes_nothing(connect):
             connection.send(GetData("/n", None))
 
 
-def test_who_is_refused_learns_where_credentials_stand():
+def test_an_authentication_error_explains_where_credentials_are_set():
     """As after a restore by an API server with another data directory."""
     with pytest.raises(StoreUnavailableError, match=r"zookeeper\.credentials"):
         Reply(None, 0, NoAuthError()).get()
 
 
 @pytest.mark.parametrize("error", [ConnectionLoss, SessionExpiredError, SessionMovedError])
-def test_what_says_nothing_about_a_write_leaves_it_open(error):
+def test_an_ambiguous_error_leaves_the_outcome_unknown(error):
     """It is settled by looking for it."""
     with pytest.raises(ReplyLostError):
         Reply(None, 0, error()).get()

@@ -30,7 +30,7 @@ SPDY = {"Connection": "Upgrade", "Upgrade": "SPDY/3.1", "X-Stream-Protocol-Versi
 
 class TestWhoMay:
     @pytest.mark.parametrize("path", STREAMS)
-    def test_nobody_and_strangers_are_refused(self, api, agent, path):
+    def test_anonymous_and_unauthorized_users_are_rejected(self, api, agent, path):
         """Over WebSocket, POST and SPDY alike, with a Status as the handshake's answer."""
         api.issue("eve", "eve", ())
         for user, code in (("", 401), ("eve", 403)):
@@ -45,7 +45,7 @@ class TestWhoMay:
         for path in (PODS, f"{PODS}?watch=1", "/api/v1/nodes/one/proxy/pods"):
             assert "SPDY is served only" in api.request("GET", path, headers=SPDY).expect(400)["message"]
 
-    def test_unknown_subprotocols_are_refused(self, api, agent):
+    def test_unknown_subprotocols_are_rejected(self, api, agent):
         said = api.request("GET", STREAMS[0], headers={**UPGRADE, "Sec-WebSocket-Protocol": "v9.x"}).expect(400)
         assert "v9.x" in said["message"]
 
@@ -53,7 +53,7 @@ class TestWhoMay:
         "path",
         ["/exec/default/web/main?command=id&stdout=1", "/attach/default/web/main?stdout=1", "/portForward/default/web"],
     )
-    def test_the_agent_lets_in_nobody_else(self, api, agent, path):
+    def test_the_agent_rejects_other_clients(self, api, agent, path):
         """No certificate 401, a node's 403; the URL's names are labels and never paths."""
         for user, code in (("", 401), ("node-one", 403), ("apiserver-kubelet-client", 101)):
             context = ssl.create_default_context(cafile=api.data_dir.pki / "ca.crt")
@@ -103,7 +103,7 @@ class TestNodeProxy:
     def test_a_loopback_pod_is_no_target(self, api, agent):
         assert api.request("GET", f"{PODS}/web:2181/proxy/").expect(400)["message"] == "address not allowed"
 
-    def test_only_who_may(self, api, agent):
+    def test_proxying_requires_permission(self, api, agent):
         api.issue("eve", "eve", ())
         assert api.request("GET", "/api/v1/nodes/one/proxy/pods", user="eve").expect(403)
         assert api.request("POST", "/api/v1/nodes/one/proxy/images/import", b"x", user="").expect(401)

@@ -114,7 +114,7 @@ class TestExec:
                 source.wait(PATIENCE)
             agent.until_idle()
 
-    def test_refusals_are_told(self, kubectl, execute):
+    def test_rejections_are_reported(self, kubectl, execute):
         assert b'pods "gone" not found' in kubectl("exec", "gone", "--", "true", check=False).stderr
         ended = kubectl("exec", "web", "-c", "ended", "--", "true", check=False)
         assert b'container "ended" in pod "web" is not running' in ended.stderr
@@ -151,7 +151,7 @@ class TestCopyAttachForward:
             assert [hashlib.sha256(result).digest() for result in results] == [wanted] * 4
             assert process.poll() is None
 
-    def test_a_port_where_nobody_listens(self, kubectl, environment):
+    def test_a_port_without_a_listener(self, kubectl, environment):
         with forward(environment, free_port()) as (port, process):
             with socket.create_connection(("127.0.0.1", port), timeout=PATIENCE) as client:
                 try:
@@ -185,7 +185,7 @@ class TestSpdy:
     test_stdin_and_its_end = TestExec.test_stdin_and_its_end
     test_terminal = TestExec.test_terminal
     test_a_killed_client_ends_its_process = TestExec.test_a_killed_client_ends_its_process
-    test_refusals_are_told = TestExec.test_refusals_are_told
+    test_rejections_are_reported = TestExec.test_rejections_are_reported
     test_cp_both_ways = TestCopyAttachForward.test_cp_both_ways
     test_attach = TestCopyAttachForward.test_attach
 

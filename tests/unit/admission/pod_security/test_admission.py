@@ -58,17 +58,17 @@ def validate(
     return request.warnings
 
 
-def test_a_pod_below_its_namespaces_level_is_refused_with_the_rules_name():
+def test_a_pod_below_its_namespaces_level_is_rejected_with_the_rules_name():
     with pytest.raises(ForbiddenError) as refused:
         validate(HOST, labels(enforce="baseline", enforce_version="v1.30"))
     assert str(refused.value) == REFUSAL
 
 
-def test_a_namespace_that_says_nothing_lets_everything_run():
+def test_an_unlabelled_namespace_allows_every_pod():
     assert validate(HOST, {}) == []
 
 
-def test_warnings_do_not_refuse():
+def test_warnings_do_not_reject():
     assert validate(HOST, labels(warn="baseline")) == [
         'would violate PodSecurity "baseline:latest": host namespaces (hostNetwork=true)'
     ]
@@ -90,7 +90,7 @@ def test_audit_is_logged():
         (("", "podtemplates"), {"template": HOST}),
     ],
 )
-def test_templates_are_warned_of_and_never_refused(resource, obj):
+def test_templates_are_warned_of_and_never_rejected(resource, obj):
     found = validate(obj, labels(enforce="baseline"), what=resource)
     assert found == ['would violate PodSecurity "baseline:latest": host namespaces (hostNetwork=true)']
     assert validate(obj, labels(enforce="baseline", warn="privileged"), what=resource) == []
@@ -110,7 +110,7 @@ def test_the_level_of_warnings_follows_the_enforce_label(configured, labelled, e
     assert str(PodSecurity(configured).policy(labelled, "warn")) == expected
 
 
-def test_what_cannot_change_the_verdict_is_not_asked_again():
+def test_an_irrelevant_update_is_not_checked_again():
     strict = labels(enforce="baseline")
     assert validate(HOST, strict, operation="UPDATE", old=HOST) == []
     assert validate(HOST, strict, operation="UPDATE", old=HOST, subresource="status") == []
@@ -125,7 +125,7 @@ def test_what_cannot_change_the_verdict_is_not_asked_again():
         (labels(warn_version="1.30"), 'must be "latest" or "v1.x"'),
     ],
 )
-def test_labels_that_name_no_level_are_refused(labelled, words):
+def test_labels_that_name_no_level_are_rejected(labelled, words):
     (key,) = labelled
     with pytest.raises(InvalidError) as refused:
         validate({"metadata": {"labels": labelled}}, {}, what=("", "namespaces"))
@@ -134,7 +134,7 @@ def test_labels_that_name_no_level_are_refused(labelled, words):
     assert [cause.field for cause in refused.value.details.causes] == [f"metadata.labels[{key}]"]
 
 
-def test_a_label_that_stood_there_before_means_the_strictest_level():
+def test_an_existing_invalid_label_means_the_strictest_level():
     with pytest.raises(ForbiddenError, match="restricted:latest"):
         validate({"spec": {"containers": [{"name": "main"}]}}, labels(enforce="strict"))
 
@@ -151,7 +151,7 @@ def test_a_namespaces_new_level_names_the_pods_that_break_it():
     assert validate(new, {}, what=("", "namespaces"), operation="UPDATE", old=new, pods=pods) == []
 
 
-def test_the_configuration_says_what_holds_where_namespaces_say_nothing():
+def test_the_configuration_sets_defaults_for_unlabelled_namespaces():
     config = PodSecuritySchema().load({"enforce": "baseline", "exempt_namespaces": ["kube-system"]})
     plugin = build(config)
     with pytest.raises(ForbiddenError, match="baseline:latest"):
@@ -175,7 +175,7 @@ def test_exemptions(exemptions):
     assert validate(pod, {}, plugin=plugin) == []
 
 
-def test_a_pod_does_not_come_by_the_host_s_file_system_by_a_change_of_its_image():
+def test_an_image_change_cannot_gain_access_to_the_host_file_system():
     before, after = (
         {"spec": {"containers": [{"name": "main", "image": image}]}} for image in ("host:5000/web", "host")
     )

@@ -95,17 +95,17 @@ RESTRICTED = [
 
 
 @pytest.mark.parametrize(("spec", "words"), BASELINE, ids=lambda value: value if isinstance(value, str) else "")
-def test_baseline_refuses(spec, words):
+def test_baseline_rejects(spec, words):
     assert violations(spec, {}, "baseline") == [words]
     assert violations(spec, {}, "privileged") == []
 
 
 @pytest.mark.parametrize(("spec", "words"), RESTRICTED, ids=lambda value: value if isinstance(value, str) else "")
-def test_restricted_refuses(spec, words):
+def test_restricted_rejects(spec, words):
     assert ", ".join(violations(spec, {}, "restricted")) == words
 
 
-def test_a_pod_that_says_nothing_is_baseline_and_not_restricted():
+def test_a_pod_without_settings_is_baseline_and_not_restricted():
     assert violations(PLAIN, {}, "baseline") == []
     assert violations(PLAIN, {}, "restricted") == [
         'allowPrivilegeEscalation != false (container "main" must set securityContext.allowPrivilegeEscalation=false)',
@@ -118,11 +118,11 @@ def test_a_pod_that_says_nothing_is_baseline_and_not_restricted():
     ]
 
 
-def test_a_pod_that_keeps_all_of_it_passes_every_level():
+def test_a_compliant_pod_passes_every_level():
     assert [violations(SAFE, {}, level) for level in LEVELS] == [[], [], []]
 
 
-def test_what_containers_say_stands_in_for_what_the_pod_does_not():
+def test_container_settings_replace_missing_pod_settings():
     context = {
         **SAFE["containers"][0]["securityContext"],
         "runAsNonRoot": True,
@@ -139,7 +139,7 @@ def test_an_annotation_counts_as_the_field_it_became():
     ]
 
 
-def test_the_stricter_rule_speaks_once_for_the_laxer_one():
+def test_the_stricter_rule_replaces_the_laxer_one():
     spec = {**SAFE, "volumes": [{"name": "host", "hostPath": {"path": "/"}}]}
     assert violations(spec, {}, "restricted") == [
         'restricted volume types (volume "host" uses restricted volume type "hostPath")'
@@ -148,7 +148,7 @@ def test_the_stricter_rule_speaks_once_for_the_laxer_one():
 
 
 @pytest.mark.parametrize("sort", ["initContainers", "ephemeralContainers"])
-def test_no_sort_of_container_is_overlooked(sort):
+def test_every_container_type_is_checked(sort):
     spec = pod(**{sort: [{"name": "side", "securityContext": {"privileged": True}}]})
     assert violations(spec, {}, "baseline") == [
         'privileged (container "side" must not set securityContext.privileged=true)'

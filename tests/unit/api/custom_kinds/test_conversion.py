@@ -60,7 +60,7 @@ async def test_objects_are_converted_both_ways(api, converted, webhook):
     assert (await api.get(f"{converted.collection}/web"))["spec"]["secretName"] == "other"
 
 
-async def test_a_webhook_that_fails_says_why(api, converted, webhook):
+async def test_a_failing_webhook_reports_the_cause(api, converted, webhook):
     await api.ok("POST", converted.collection, converted.certificate())
     webhook.answers["/convert"] = lambda _asked: {"result": {"status": "Failed", "message": "cannot"}}
     answer = await api.call("GET", f"{OLD}/web")
@@ -70,7 +70,7 @@ async def test_a_webhook_that_fails_says_why(api, converted, webhook):
     assert (await api.get(f"{converted.collection}/web"))["spec"]["secretName"] == "web-tls"
 
 
-async def test_a_stricter_schema_forgives_what_is_left_alone(api, certificates):
+async def test_a_stricter_schema_ratchets_unchanged_values(api, certificates):
     one = certificates.certificate(secretName="UPPER")
     one["metadata"]["finalizers"] = ["example.org/hold"]
     await api.ok("POST", certificates.collection, one)

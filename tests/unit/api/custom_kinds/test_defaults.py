@@ -47,7 +47,7 @@ async def test_a_new_default_is_read_but_not_stored(api, certificates, stored, r
     assert await api.get(web) == stored
 
 
-async def test_what_a_server_writes_that_is_behind_gets_it_too(api, certificates, stored, redeclare):
+async def test_writes_of_a_lagging_server_are_defaulted_too(api, certificates, stored, redeclare):
     await redeclare(default="gold")
     async with api.watch(f"{certificates.collection}?watch=1") as events:
         await events.next()
@@ -56,7 +56,7 @@ async def test_what_a_server_writes_that_is_behind_gets_it_too(api, certificates
         assert (await events.next())["object"]["spec"] == {**stored["spec"], "secretName": "other", "tier": "gold"}
 
 
-async def test_no_watch_goes_on_from_before_a_default(api, certificates, stored, redeclare):
+async def test_no_watch_resumes_from_before_a_new_default(api, certificates, stored, redeclare):
     since = f"{certificates.collection}?watch=1&resourceVersion={stored['metadata']['resourceVersion']}"
     await api.patch(f"{certificates.collection}/web", {"spec": {"replicas": 2}})
     await redeclare()
@@ -99,7 +99,7 @@ async def test_a_version_is_not_shown_defaults_of_fields_that_it_lacks(api, cust
     assert await api.patch(f"{older}/web?fieldValidation=Strict", {}) == made
 
 
-def test_defaults_go_where_their_objects_are():
+def test_defaults_apply_to_nested_objects():
     part = {"type": "object", "properties": {"a": {"default": 1}, "b": {"default": 2, "nullable": True}}}
     properties = {"list": {"items": part}, "map": {"additionalProperties": part}, "absent": part, "odd": part}
     defaults = defaults_of(compile_structure({"properties": properties}))

@@ -23,7 +23,7 @@ async def test_the_definitions_are_discovered(api):
     assert "customresourcedefinitions" in [resource["name"] for resource in listed["resources"]]
 
 
-async def test_a_custom_kind_is_discovered_and_goes(api, certificates):
+async def test_a_custom_resource_is_discovered_until_its_crd_is_deleted(api, certificates):
     """C026, C028"""
     found = await api.get("/apis", headers=AGGREGATED)
     (group,) = [item for item in found["items"] if item["metadata"]["name"] == "certs.example.org"]
@@ -131,7 +131,7 @@ async def test_a_name_that_is_taken_is_not_served(api, certificates):
     assert (await api.call("GET", "/apis/certs.example.org/v1/tickets")).status == 404
 
 
-async def test_of_two_at_once_one_gets_the_name(api, custom):
+async def test_one_of_two_concurrent_definitions_gets_the_name(api, custom):
     await api.ok("POST", custom.definitions, custom.definition("Certificate"))
     other = custom.definition("Certification")
     other["spec"]["names"]["kind"] = "Certificate"
@@ -224,7 +224,7 @@ WRONG = {
 
 
 @pytest.mark.parametrize("case", WRONG)
-async def test_a_bad_definition_is_refused_with_the_place(api, custom, case):
+async def test_a_bad_definition_is_rejected_with_its_path(api, custom, case):
     change, field, message = WRONG[case]
     one = custom.definition()
     change(one)
@@ -279,7 +279,7 @@ async def test_watches_end_when_their_version_is_served_no_more(api, certificate
         assert await events.next() is None
 
 
-async def test_no_watch_begins_of_a_version_that_went_while_it_waited(api, certificates, monkeypatch):
+async def test_no_watch_starts_on_a_version_that_was_removed_while_it_waited(api, certificates, monkeypatch):
     async def overtaken(_seconds):
         monkeypatch.undo()
         await stop_serving(api, certificates)

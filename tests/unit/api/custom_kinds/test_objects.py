@@ -25,7 +25,7 @@ async def test_an_object_is_defaulted_pruned_and_counted(api, certificates):
     }
 
 
-async def test_watch_tells_of_each_change(api, certificates):
+async def test_watch_reports_each_change(api, certificates):
     """C032"""
     async with api.watch(f"{certificates.collection}?watch=1") as events:
         await api.ok("POST", certificates.collection, certificates.certificate())
@@ -34,7 +34,7 @@ async def test_watch_tells_of_each_change(api, certificates):
         assert [event["type"] for event in await events.take(3)] == ["ADDED", "MODIFIED", "DELETED"]
 
 
-async def test_what_is_wrong_is_told_in_kubernetes_words(api, certificates):
+async def test_errors_use_kubernetes_messages(api, certificates):
     wrong = certificates.certificate(
         replicas="many",
         dnsNames=["a.org", "A", "a.org"],
@@ -132,7 +132,7 @@ async def test_columns_and_selectors(api, certificates):
     assert (await api.call("GET", f"{certificates.collection}?fieldSelector=spec.duration=1h")).status == 400
 
 
-async def test_apply_goes_by_the_list_types(api, certificates):
+async def test_apply_follows_the_list_types(api, certificates):
     path, apply = f"{certificates.collection}/web", {"content-type": "application/apply-patch+yaml"}
     ours = certificates.certificate(dnsNames=["a.org"])
     theirs = {**certificates.certificate(), "spec": {"dnsNames": ["b.org"], "replicas": 2}}
@@ -145,7 +145,7 @@ async def test_apply_goes_by_the_list_types(api, certificates):
     assert refused.json["details"]["causes"][0]["field"] == ".spec.secretName"
 
 
-async def test_a_strategic_merge_patch_is_refused(api, certificates):
+async def test_a_strategic_merge_patch_is_rejected(api, certificates):
     await api.ok("POST", certificates.collection, certificates.certificate())
     headers = {"content-type": "application/strategic-merge-patch+json"}
     answer = await api.call("PATCH", f"{certificates.collection}/web", {"spec": {}}, headers=headers)

@@ -60,7 +60,7 @@ def refused(api, custom):
 @pytest.mark.parametrize(
     "short", [{"maxLength": 2}, {"enum": ["a"]}, {"allOf": [{"pattern": "^a$"}]}, rule("size(self) < 3")]
 )
-async def test_values_are_forgiven_until_they_change(stricter, refused, short):
+async def test_values_are_ratcheted_until_they_change(stricter, refused, short):
     places = ("name", "inner a", "labels additionalProperties", "keyed items name", "plain items name")
     await stricter({f"spec {place}": short for place in places})
     assert await refused(other="x", inner={"b": "x"}, labels={"b": "a"}, keyed=[NEW, LONG]) == []
@@ -76,13 +76,13 @@ async def test_values_are_forgiven_until_they_change(stricter, refused, short):
     ("keywords", "field"),
     [({"required": ["b"]}, "spec.inner.b"), (rule("has(self.b)"), "spec.inner"), (rule("self.b != ''"), "spec.inner")],
 )
-async def test_an_object_answers_for_itself_when_anything_in_it_changes(stricter, refused, keywords, field):
+async def test_an_object_is_validated_when_any_of_its_fields_changes(stricter, refused, keywords, field):
     await stricter({"spec inner": keywords})
     assert await refused(other="x") == []
     assert await refused(inner={"a": "x"}) == [field]
 
 
-async def test_what_is_forgiven_switches_no_rule_off(stricter, refused):
+async def test_ratcheting_disables_no_rule(stricter, refused):
     await stricter(
         {"spec name": {"maxLength": 2}, "spec count": rule("self == oldSelf"), "spec other": rule("self != 'bad'")}
     )
@@ -90,12 +90,12 @@ async def test_what_is_forgiven_switches_no_rule_off(stricter, refused):
     assert await refused(other="bad") == ["spec.other"]
 
 
-async def test_rules_about_changes_forgive_nothing(stricter, refused):
+async def test_transition_rules_are_not_ratcheted(stricter, refused):
     await stricter({"spec count": rule("self > oldSelf")})
     assert await refused(other="x") == ["spec.count"]
 
 
-async def test_a_rule_that_meets_a_forgiven_type_fails_as_a_rule(stricter, refused):
+async def test_a_rule_on_a_ratcheted_type_fails_as_a_rule(stricter, refused):
     await stricter(
         {"spec count": {"type": "string", "format": "date-time"}, "spec": rule("self.count.getFullYear() > 0")}
     )
@@ -107,13 +107,13 @@ async def test_true_is_not_one(stricter, refused):
     assert await refused(count=True, other="x") == ["spec.count"]
 
 
-async def test_the_whole_is_not_changed_by_its_metadata(api, custom, stricter, refused):
+async def test_a_metadata_change_does_not_revalidate_the_root(api, custom, stricter, refused):
     await stricter({"": rule("has(self.spec.other)")})
     await api.patch(f"{custom.collection}/one", {"metadata": {"labels": {"a": "b"}}})
     assert len(await refused(count=2)) == 1
 
 
-async def test_a_status_does_not_answer_for_the_whole(api, custom, stricter, refused):
+async def test_a_status_update_does_not_revalidate_the_root(api, custom, stricter, refused):
     await stricter(
         {"": {"required": ["more"], "properties": {"spec": SPEC, "status": STATUS, "more": {"type": "string"}}}}
     )

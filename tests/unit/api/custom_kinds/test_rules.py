@@ -63,7 +63,7 @@ async def test_a_rule_is_obeyed(api, custom):
     assert (await api.call("POST", custom.collection, thing(min=1, max=2))).status == 201
 
 
-async def test_rules_about_changes(api, custom):
+async def test_transition_rules(api, custom):
     await custom.declare(ruled(custom, {"rule": "self == oldSelf", "message": "is immutable"}, at=("name",)))
     assert (await api.call("POST", custom.collection, thing())).status == 201
     assert (await put(api, custom, name="a")).status == 200
@@ -86,7 +86,7 @@ async def test_items_are_compared_by_their_keys(api, custom):
     assert found == {"spec.ports[0]": 'Invalid value: "object": failed rule: self.name == oldSelf.name'}
 
 
-async def test_a_rule_may_want_to_know_that_there_was_nothing(api, custom):
+async def test_a_rule_can_detect_a_missing_old_value(api, custom):
     rule = {"rule": "oldSelf.hasValue() || self == 'first'", "optionalOldSelf": True}
     await custom.declare(ruled(custom, rule, at=("name",)))
     assert "spec.name" in causes(await api.call("POST", custom.collection, thing(name="other")))
@@ -103,14 +103,14 @@ BAD = {
 
 
 @pytest.mark.parametrize("rule", BAD)
-async def test_a_bad_rule_is_refused_with_its_place(api, custom, rule):
+async def test_a_bad_rule_is_rejected_with_its_path(api, custom, rule):
     found = causes(await api.call("POST", custom.definitions, ruled(custom, {"rule": rule})))
     ((place, message),) = found.items()
     assert place == f"{SPEC}.x-kubernetes-validations[0].rule"
     assert BAD[rule] in message
 
 
-async def test_what_cannot_be_told_apart_is_not_compared(api, custom):
+async def test_uncorrelatable_items_are_not_compared(api, custom):
     one = ruled(custom, {"rule": "self == oldSelf"}, at=("ports", "items"), list_type="atomic")
     assert "uncorrelatable portion" in str(causes(await api.call("POST", custom.definitions, one)))
 

@@ -188,7 +188,7 @@ steps = st.lists(
 
 
 @given(steps, st.sampled_from([0, 2, 100]))
-def test_one_that_has_followed_agrees_with_one_that_begins(steps, remembers):
+def test_an_incrementally_updated_index_equals_a_new_one(steps, remembers):
     reader, follower = Reader(remembers), RbacAuthorizer()
     for step, name, place, what in steps:
         kinds = ("roles", "rolebindings") if place else ("clusterroles", "clusterrolebindings")

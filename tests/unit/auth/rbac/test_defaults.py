@@ -23,7 +23,7 @@ def test_every_default_is_valid():
         assert (decoded.errors, decoded.unknown, kind.strategy.validate(decoded.obj)) == ([], [], []), key
 
 
-def test_each_of_the_three_has_what_the_lesser_has():
+def test_admin_includes_edit_and_edit_includes_view():
     view, edit, admin = (RuleSet(ROLES[name]["rules"]) for name in ("view", "edit", "admin"))
     can = lambda rules, verb, resource, group="": any(verb in verbs for verbs in rules.verbs(group, resource, None))
     assert [can(one, "list", "pods") for one in (view, edit, admin)] == [True, True, True]
@@ -40,7 +40,7 @@ def test_the_controller_finds_nothing_to_do():
         assert ROLES[name]["rules"] == aggregated_rules(ROLES[name], ROLES.values())
 
 
-def test_what_was_taken_away_comes_back_and_what_was_added_stays():
+def test_removed_rules_are_restored_and_added_ones_kept():
     default = POLICY["rbac.authorization.k8s.io/clusterroles/_/system:basic-user"]
     assert repaired(copy.deepcopy(default), default) is None
     extra = {"apiGroups": [""], "resources": ["pods"], "verbs": ["get"]}
@@ -56,7 +56,7 @@ def test_what_was_taken_away_comes_back_and_what_was_added_stays():
     assert repaired(kept, default) is None
 
 
-def test_subjects_and_labels_come_back():
+def test_subjects_and_labels_are_restored():
     default = POLICY["rbac.authorization.k8s.io/clusterrolebindings/_/system:public-info-viewer"]
     ours = {"kind": "User", "name": "ann"}
     found = repaired({**default, "metadata": {"name": "x", "labels": {"a": "b"}}, "subjects": [ours]}, default)
@@ -64,7 +64,7 @@ def test_subjects_and_labels_come_back():
     assert found["metadata"]["labels"] == {"a": "b", "kubernetes.io/bootstrapping": "rbac-defaults"}
 
 
-def test_a_whole_keeps_the_rules_that_its_controller_gave_it():
+def test_an_aggregated_role_keeps_the_rules_from_its_controller():
     assert repaired({**ROLES["view"], "rules": []}, ROLES["view"]) is None
 
 

@@ -67,7 +67,7 @@ def test_a_set_allows_what_one_of_its_rules_does(rules):
 
 
 @given(rule_lists, rule_lists)
-def test_what_is_not_missing_is_held(held, wanted):
+def test_permissions_that_are_not_missing_are_allowed(held, wanted):
     """S48: with what is missing, and only with that, one has all that is wanted."""
     lacks = list(missing(RuleSet(held), wanted))
     assert allowed(wanted) <= allowed([*held, *lacks])
@@ -92,7 +92,7 @@ def test_what_is_not_missing_is_held(held, wanted):
          ['{APIGroups:[""], Resources:["pods"], ResourceNames:["b"], Verbs:["get"]}']),
     ],
 )  # fmt: skip
-def test_what_is_missing_is_said_in_kubernetes_words(held, wanted, lacks):
+def test_missing_permissions_use_kubernetes_format(held, wanted, lacks):
     whole = lambda rule: {**({"apiGroups": [""]} if "resources" in rule else {}), "verbs": ["get"], **rule}
     assert [compact(rule) for rule in missing(RuleSet([whole(held)]), [whole(wanted)])] == lacks
 

@@ -25,10 +25,12 @@ if TYPE_CHECKING:
     from windlass.store.cache.watchcache import KindCache, WatchCache
 
 FREQUENTLY_READ = frozenset({"namespaces", "serviceaccounts", PRIORITYCLASSES.qualified})
+"""Resources that admission reads for most creates. Their parsed objects are cached."""
 FREQUENTLY_LISTED = frozenset({PRIORITYCLASSES.qualified, MUTATING, VALIDATING, BINDINGS})
 """Small collections that admission lists for every write."""
 KNOWN_RESOURCES = 1024
 PARSE_COST = 20
+"""The estimated microseconds that it takes to parse one object."""
 
 
 @transient

@@ -24,17 +24,17 @@ def _details(kind: KindDefinition, name: str) -> ErrorDetails:
 
 
 def not_found(kind: KindDefinition, name: str) -> NotFoundError:
-    """Reject for want of an object of that name."""
+    """Return the 404 for a missing object."""
     return NotFoundError(f'{kind.resource.qualified} "{name}" not found', details=_details(kind, name))
 
 
 def already_exists(kind: KindDefinition, name: str) -> AlreadyExistsError:
-    """Reject a create that met an object of that name."""
+    """Return the 409 for a create whose name is taken."""
     return AlreadyExistsError(f'{kind.resource.qualified} "{name}" already exists', details=_details(kind, name))
 
 
 def conflict(kind: KindDefinition, name: str, why: str = MODIFIED) -> ConflictError:
-    """Reject a write to an object that is not what the caller took it for."""
+    """Return the 409 for a write to an object that has changed or fails a precondition."""
     return ConflictError(
         f'Operation cannot be fulfilled on {kind.resource.qualified} "{name}": {why}', details=_details(kind, name)
     )
@@ -46,7 +46,7 @@ def forbidden(kind: KindDefinition, name: str, why: str) -> ForbiddenError:
 
 
 def invalid(kind: KindDefinition, name: str, causes: Sequence[FieldError]) -> InvalidError:
-    """Reject wrong fields, listing all of them."""
+    """Return the 422 that lists all invalid fields."""
     listed = list(
         dict.fromkeys(f"{cause.field}: {cause.message}" if cause.field else cause.message for cause in causes)
     )
@@ -57,13 +57,13 @@ def invalid(kind: KindDefinition, name: str, causes: Sequence[FieldError]) -> In
 
 
 def invalid_option(options: str, cause: FieldError) -> InvalidError:
-    """Reject a request option. `options` is the type that declares it, such as `DeleteOptions`."""
+    """Return the 422 for a request option. `options` is the type that declares it, such as `DeleteOptions`."""
     details = ErrorDetails("meta.k8s.io", options, causes=(cause,))
     return InvalidError(f'{options}.meta.k8s.io "" is invalid: {cause.field}: {cause.message}', details=details)
 
 
 def cannot_handle(kind: KindDefinition, why: str, causes: Sequence[FieldError] = ()) -> BadRequestError:
-    """Reject a body that is no object of this kind."""
+    """Return the 400 for a body that is not an object of this kind."""
     return BadRequestError(
         f'{kind.kind} in version "{kind.version}" cannot be handled as a {kind.kind}: {why}',
         details=ErrorDetails(causes=tuple(causes)),
@@ -71,7 +71,7 @@ def cannot_handle(kind: KindDefinition, why: str, causes: Sequence[FieldError] =
 
 
 def expired(message: str, continue_: str = "") -> GoneError:
-    """Reject to reach back so far; `continue_` is a fresh token for an inconsistent rest of a list."""
+    """Return the 410 for an expired revision. `continue_` is a token that resumes the list without consistency."""
     return GoneError(message, metadata={"continue": continue_} if continue_ else None)
 
 

@@ -26,7 +26,7 @@ COMMIT_SECONDS = Histogram(
     buckets=(0.001, 0.005, 0.025, 0.1, 0.5, 2.5, 10),
 )
 CACHED_ATTEMPTS = 2
-"""A renewal fails all writes that are under way, hundreds perhaps; by then the cache mostly has it."""
+"""A renewal fails all writes in flight, possibly hundreds. Their second attempt usually finds it in the cache."""
 
 
 def _fenced_error(why: str) -> ConflictError:
@@ -52,7 +52,7 @@ class Fence:
         self._store, self._cache = backend.store, backend.cache
 
     def cached_guard(self) -> Guard | None:
-        """Return the guard that follows from the cache; None when the cache knows of no such leader."""
+        """Return the guard for the cached Lease, or None if that does not name this leader."""
         cached = self._cache.lookup(self._key)
         try:
             return None if cached is None else _guard(self._header, cached.encoded, cached.revision)
@@ -81,7 +81,7 @@ def _guard(header: str, lease: bytes, revision: int) -> Guard:
 
 
 class Commit(Protocol):
-    """A write of the store that lacks only its guard."""
+    """A store write that takes its guard as the only argument."""
 
     def __call__(self, *, guard: Guard | None) -> Awaitable[int]:
         """Commit and return the revision."""

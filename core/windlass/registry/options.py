@@ -18,7 +18,7 @@ _TYPE_NAMES = {int: "a 64-bit integer", str: "a string", bool: "a boolean", list
 
 
 class Target(NamedTuple):
-    """What a write is about."""
+    """The object and subresource that a write addresses."""
 
     kind: KindDefinition
     namespace: str
@@ -28,12 +28,12 @@ class Target(NamedTuple):
 
 @dataclass(slots=True)
 class RequestContext:
-    """Who writes, and how. `warnings` collects texts for Warning headers.
+    """The user and the options of a write. `warnings` collects texts for Warning headers.
 
     `field_validation`: Strict, Warn or Ignore. `fence`: `lease-namespace/lease-name/holder/transitions` of the leader
     on whose behalf the write is made, '' for none. `manager`: who owns the fields that the write sets. `force`: an
     apply takes fields from their owners. `authorize_create` raises when the caller may not create what it updates or applies.
-    `large`: the body or the stored object is, so the steps of the write are offloaded.
+    `large`: the body or the stored object is large, so the steps of the write are offloaded.
     """
 
     user: UserInfo
@@ -49,7 +49,7 @@ class RequestContext:
 
 @dataclass(slots=True)
 class Body:
-    """A parsed request body. `duplicates` are the paths of keys that stood twice in one object. `large`: see `is_large`."""
+    """A parsed request body. `duplicates` are the paths of keys that occur twice in one object. `large`: see `is_large`."""
 
     value: Any
     duplicates: Sequence[str] = ()

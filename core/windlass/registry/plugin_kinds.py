@@ -84,7 +84,7 @@ def add_defaults(kind: KindDefinition, obj: Obj) -> None:
 
 @dataclass(frozen=True, slots=True)
 class _Reader:
-    """Brings objects that are stored in one version up to date."""
+    """Defaults and converts the objects that are stored in one version."""
 
     kind: KindDefinition
     storage: KindDefinition

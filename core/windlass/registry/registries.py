@@ -20,6 +20,6 @@ class Registries:
         }
 
     async def find_custom(self, group: str, version: str, plural: str) -> Registry | None:
-        """Return the registry of a custom kind, None when nothing of that name is served."""
+        """Return the registry of a custom resource, or None if it is not served."""
         kind = await self._custom.find(group, version, plural)
         return None if kind is None else Registry(kind, self._backend, self._snapshots)

@@ -54,11 +54,11 @@ class Registry:
         return create.create(self.backend, context, Target(self.kind, namespace, ""), body)
 
     def update(self, context: RequestContext, target: Target, body: Body) -> Awaitable[Written]:
-        """Replace an object, or what a subresource shows of it ('status', 'ephemeralcontainers')."""
+        """Replace an object, or the part that a subresource writes ('status', 'ephemeralcontainers')."""
         return update.update(self.backend, context, target, body)
 
     def patch(self, context: RequestContext, target: Target, patch: Patch) -> Awaitable[Written]:
-        """Patch an object, or what a subresource shows of it ('status', 'ephemeralcontainers')."""
+        """Patch an object, or the part that a subresource writes ('status', 'ephemeralcontainers')."""
         if patch.media_type == APPLY_PATCH:
             return applying.apply_patch(self.backend, context, target, patch)
         transform = patch_transform(self.kind, context, patch)
@@ -72,7 +72,7 @@ class Registry:
     async def delete_collection(
         self, context: RequestContext, namespace: str, options: ListOptions, how: DeleteOptions
     ) -> reading.Listing:
-        """Delete all selected objects, some at a time; return them as they were. Objects that vanish meanwhile are fine."""
+        """Delete the selected objects concurrently, and return them as they were listed. Missing ones are skipped."""
         listing = await self.list(namespace, options)
         queue = iter(listing.items)
 
@@ -87,7 +87,7 @@ class Registry:
         return listing
 
     async def get_scale(self, namespace: str, name: str, *, resource_version: str = "") -> dict[str, Any]:
-        """Return the Scale that an object shows."""
+        """Return an object's Scale."""
         cached = await self.get(namespace, name, resource_version=resource_version)
         return scale.scale_of(self.kind, cached.obj)
 

@@ -24,7 +24,7 @@ MUTABLE_METADATA = ("labels", "annotations")
 
 
 class WebhookConversion:
-    """Converts between one version and the stored one. Raises InternalServerError when the webhook does not do its part."""
+    """Converts between one version and the stored one. Raises InternalServerError if the webhook fails."""
 
     def __init__(self, spec: Obj, served: str, stored: str, reader: ObjectReader) -> None:
         webhook = spec["conversion"]["webhook"]
@@ -44,7 +44,7 @@ class WebhookConversion:
         return self._converted(obj, self._stored)
 
     async def prepare(self, objects: Iterable[Obj], *, for_storage: bool = False) -> None:
-        """Have objects converted. What is prepared stays until something else is awaited."""
+        """Convert objects and cache the results. They are guaranteed to stay cached only until the caller's next await."""
         wanted = self._stored if for_storage else self._served
         review_request = {_key(obj, wanted): obj for obj in objects if obj["apiVersion"] != wanted}
         missing = {key: obj for key, obj in review_request.items() if key not in self._cache}

@@ -29,7 +29,7 @@ log = get_logger(__name__)
 
 
 class _CompiledDefinition(NamedTuple):
-    """A definition as it was looked at: what of it matters, encoded, and the kinds that it gave."""
+    """A definition as it was last synced, with its signature and the kinds that it declares."""
 
     cached: CachedObject
     signature: bytes
@@ -53,9 +53,9 @@ class CustomKinds:
         self._known: dict[str, _CompiledDefinition] = {}
 
     async def find(self, group: str, version: str, plural: str) -> KindDefinition | None:
-        """Return a custom kind. One that this server has not heard of may have been declared by another just now.
+        """Return a custom resource's kind. A miss waits for the cache, because another server may have just created the CRD.
 
-        Raises StoreUnavailableError while the definitions have not been read: after a 404 clients forget their objects.
+        Raises StoreUnavailableError while the definitions have not been read: a 404 would make clients drop objects.
         """
         await self.sync()
         kind = self._scheme.by_resource(group, version, plural)
@@ -69,7 +69,7 @@ class CustomKinds:
         return kind
 
     async def refresh(self) -> None:
-        """Bring the scheme up to all that was committed before the call; without the store, to what is known."""
+        """Sync the scheme with everything committed before the call, or only with the cache if the store is unavailable."""
         try:
             await self._cache.read_barrier(BARRIER_SECONDS)
         except StoreUnavailableError as error:
@@ -77,7 +77,7 @@ class CustomKinds:
         await self.sync()
 
     async def sync(self) -> None:
-        """Bring the scheme up to the cache. Concurrent callers wait, so that none sees a half-applied definition."""
+        """Sync the scheme with the cache. Concurrent callers wait, so that none sees a half-applied definition."""
         definitions = self._definitions
         if definitions is None or definitions.changes == self._seen:
             return
@@ -110,12 +110,12 @@ class CustomKinds:
         if signature != known.signature:
             kinds = self._replace(known.kinds, kinds)
             if ends_watches:
-                self._close_watchers(
-                    known.kinds
-                )  # of every version, as in Kubernetes: each shows objects by the old definition
+                self._close_watchers(known.kinds)  # in every version, as in Kubernetes: they use the old definition
             await self._redefine([*known.kinds, *kinds])
             if kinds and known.kinds and kinds[0].stored_defaults != known.kinds[0].stored_defaults:
-                self._cache.kind_cache(kinds[0]).forget_history(self._cache.revision)  # no event tells of it: list anew
+                self._cache.kind_cache(kinds[0]).forget_history(
+                    self._cache.revision
+                )  # no event reports this, so relist
         self._known[cached.name] = _CompiledDefinition(cached, signature, kinds)
 
     def _compile(self, cached: CachedObject, known: _CompiledDefinition) -> tuple[bytes, list[KindDefinition], bool]:
@@ -132,7 +132,7 @@ class CustomKinds:
         )
 
     def _converting(self, kind: KindDefinition, definition: Obj) -> KindDefinition:
-        """Return a kind as it is when the definition's webhook converts."""
+        """Return the kind with webhook conversion, if its definition has a conversion webhook."""
         spec = definition["spec"]
         if kind.from_storage is None or (spec.get("conversion") or {}).get("strategy") != "Webhook":
             return kind
@@ -143,7 +143,7 @@ class CustomKinds:
         )
 
     def _replace(self, old: list[KindDefinition], new: list[KindDefinition]) -> list[KindDefinition]:
-        """Put kinds in the place of others; return those that found one."""
+        """Replace kinds in the scheme. Return those that were added without a conflict."""
         for kind in old:
             self._scheme.remove(kind)
         added = []
@@ -166,7 +166,7 @@ class CustomKinds:
 
 
 def _kinds_of(definition: Obj) -> list[KindDefinition]:
-    """Return what a definition has served; nothing for one that was never checked, as a restored one may be."""
+    """Return the kinds that a definition serves. An invalid one, which a restored backup may contain, serves none."""
     try:
         return kinds_of(definition) if is_established(definition) and not is_built_in(definition) else []
     except (KeyError, TypeError, ValueError, AttributeError) as error:
@@ -175,7 +175,7 @@ def _kinds_of(definition: Obj) -> list[KindDefinition]:
 
 
 def _watch_signature(definition: Obj) -> tuple[object, ...]:
-    """Return what no watch outlasts. Deletion is not among it: watchers are to see the objects go."""
+    """Return the fields whose change ends all watches. Deletion is excluded, so that watchers get the DELETED events."""
     return definition["spec"], (definition.get("status") or {}).get("acceptedNames"), is_established(definition)
 
 

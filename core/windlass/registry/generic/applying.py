@@ -34,6 +34,7 @@ CONFLICT_CAUSE = "FieldManagerConflict"
 KUBECTL = "kubectl"
 LAST_APPLIED = "kubectl.kubernetes.io/last-applied-configuration"
 MAX_LAST_APPLIED = 256 * 1024
+"""Kubernetes' limit for the total size of an object's annotations."""
 ATTEMPTS = 8
 
 
@@ -96,7 +97,7 @@ class _Merge:
         return envelope.dump(created(self._shape, self._config, self._writer, self._now))
 
     def transform(self, old: Obj) -> tuple[Obj, list[FieldError]]:
-        """Return the object with the configuration laid over it, and the owners in its managed fields."""
+        """Return the object merged with the configuration, with the new owners in its managed fields."""
         entries = old["metadata"].pop("managedFields", [])
         applied = self._applied(old, entries)
         new = self._with_metadata(old, applied.obj)
@@ -165,7 +166,7 @@ def _unchanged(shape: FieldsShape, last: Obj, live: Obj) -> dict[str, Any]:
 
 
 def last_applied(config: Obj) -> dict[str, str]:
-    """Return the annotation in which kubectl keeps what was applied last; none when that is too long for one."""
+    """Return kubectl's last-applied annotation, or nothing if it would be too long."""
     metadata = dict(config["metadata"])
     others = {key: text for key, text in (metadata.pop("annotations", None) or {}).items() if key != LAST_APPLIED}
     text = orjson.dumps({**config, "metadata": {"annotations": others, **metadata}}).decode() + "\n"

@@ -21,6 +21,7 @@ if TYPE_CHECKING:
     from windlass.store.cache.watchcache import CachedObject
 
 SNAPSHOT_SECONDS = 300.0
+"""Kubernetes' default compaction interval, after which its continue tokens expire."""
 MAX_SNAPSHOTS = 512
 MAX_FINISHED = 16
 """A list that was read to its end is needed only if a client repeats a request."""
@@ -44,7 +45,7 @@ class Token:
 
 
 def decode_token(text: str) -> Token:
-    """Read a token. Raises 400 for anything that we did not write."""
+    """Decode a token. Raises 400 if it is malformed."""
     try:
         padded = text[:MAX_TOKEN_LENGTH].encode("ascii") + b"=" * (-len(text) % 4)
         raw = orjson.loads(base64.urlsafe_b64decode(padded))

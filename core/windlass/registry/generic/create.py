@@ -21,6 +21,7 @@ from windlass.registry.rbac.escalation import check_escalation
 from windlass.registry.services.allocation import allocated
 
 MAX_GENERATED_NAMES = 8
+"""The number of generated names that a create tries, as in Kubernetes."""
 
 
 async def create(

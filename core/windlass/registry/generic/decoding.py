@@ -22,7 +22,7 @@ WRONG_TYPE = "FieldValueTypeInvalid"
 
 
 def check_kind(kind: KindDefinition, value: Any) -> Obj:
-    """Return the body as an object of this kind; a missing kind or apiVersion is the endpoint's. Raises 400."""
+    """Return the body as an object of this kind; kind and apiVersion default to the endpoint's. Raises 400."""
     if not isinstance(value, dict):
         raise BadRequestError(f"the request body must be a JSON object, not {_json_type(value)}")
     sent_version, sent_kind = value.get("apiVersion") or kind.api_version, value.get("kind") or kind.kind
@@ -52,7 +52,7 @@ def decode_over(kind: KindDefinition, obj: Obj, old: Obj | None) -> Decoded:
 def decode_body(
     kind: KindDefinition, body: Body, context: RequestContext, old: Obj | None = None
 ) -> tuple[Obj, list[FieldError]]:
-    """Decode a body as `fieldValidation` says; return a private object and its schema errors.
+    """Decode a body according to `fieldValidation`; return a private object and its schema errors.
 
     Unknown and repeated fields are rejected (Strict, 400), reported in warnings (Warn) or ignored (Ignore). A value of
     the wrong JSON type is always a 400. `old` is the stored object, whose spec a patch may have left in the body.

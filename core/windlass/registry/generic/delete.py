@@ -32,7 +32,7 @@ PODS_ARE_KEPT = (
     "them without this warning"
 )
 MAX_GRACE_SECONDS = 100 * 365 * 86400
-"""A pod may ask for 64 bits of seconds; a timestamp ends with the year 9999."""
+"""A pod may request any 64-bit number of seconds, but a timestamp cannot be later than the year 9999."""
 
 
 async def delete(
@@ -106,13 +106,13 @@ def _set_finalizers(kind: KindDefinition, obj: Obj, policy: str) -> None:
 
 
 def _set_deletion(backend: Backend, kind: KindDefinition, obj: Obj, requested: int | None) -> None:
-    """Stamp the deletion, or shorten one that is under way; a grace period never grows."""
+    """Set the deletion timestamp, or shorten a deletion in progress. A grace period never grows."""
     strategy, metadata = kind.strategy, obj["metadata"]
     if kind.resource.qualified in CONTAINING:
         metadata.setdefault("deletionTimestamp", rfc3339(backend.clock.now()))
         return
     if requested is not None and requested < 0:
-        requested = 1
+        requested = 1  # as in Kubernetes
     graceful = strategy.default_grace_period_seconds is not None
     already = metadata.get("deletionTimestamp")
     if already:

@@ -12,6 +12,7 @@ from windlass.registry import errors
 
 MAX_NAME = 253
 MAX_GENERATED_BASE = 63 - SUFFIX_LENGTH
+"""With its suffix, a generated name must fit in a DNS label."""
 SERVER_OWNED = ("uid", "creationTimestamp", "deletionTimestamp", "deletionGracePeriodSeconds", "generation", "selfLink")
 DROPPED_ON_CREATE = frozenset(SERVER_OWNED) - {"generation"}
 """A kind without generations keeps the client's."""
@@ -84,7 +85,7 @@ def check_uid(kind: KindDefinition, new: Obj, old: Obj) -> None:
 
 
 def carry_over(kind: KindDefinition, new: Obj, old: Obj) -> None:
-    """Keep on update what only the server may set. Raises 409 when the caller means another object of that name."""
+    """Copy the server-owned fields from the old object. Raises 409 if the uid differs."""
     metadata, before = new["metadata"], old["metadata"]
     if metadata.get("uid") and metadata["uid"] != before.get("uid"):
         raise errors.conflict(

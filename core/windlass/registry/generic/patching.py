@@ -33,7 +33,7 @@ def check_patch_type(media_type: str, *, custom: bool = False) -> None:
 
 
 def patch_transform(kind: KindDefinition, context: RequestContext, patch: Patch) -> Transform:
-    """Return the transformation that a patch is. Raises 415 for other types."""
+    """Return the transform that applies a patch. Raises 415 for an unsupported patch type."""
     check_patch_type(patch.media_type, custom=kind.custom)
 
     def transform(old: Obj) -> tuple[Obj, list[FieldError]]:

@@ -33,7 +33,7 @@ class _Violation(NamedTuple):
 
 
 class _ExhaustiveReport(Report):
-    """Keeps errors out of the decoder's sight, because it skips the checks of an object that has an invalid field."""
+    """Hides errors from the decoder, which would otherwise skip the checks of an object that has an invalid field."""
 
     __slots__ = ("found",)
 

@@ -22,6 +22,7 @@ if TYPE_CHECKING:
     from windlass.store.cache.watchcache import CachedObject
 
 FUTURE_TIMEOUT_SECONDS = 3.0
+"""How long a read waits for a resourceVersion that the cache has not reached, as in Kubernetes."""
 MAX_SELECTOR_LENGTH = 64 * 1024
 COMPACTED = (
     "The provided continue parameter is too old to display a consistent list result. You can start a new list without "
@@ -52,7 +53,7 @@ class Selection:
 
 def parse_revision(text: str) -> int:
     """Read a resourceVersion. Raises 400."""
-    if not (text.isascii() and text.isdecimal() and len(text) <= 19):
+    if not (text.isascii() and text.isdecimal() and len(text) <= 19):  # the digits of a 64-bit integer
         raise BadRequestError(
             f'Invalid value: "{text}": resourceVersion must be a decimal number as the server gave it'
         )
@@ -92,7 +93,7 @@ async def wait_for_version(backend: Backend, resource_version: str) -> None:
             await backend.cache.wait_revision(revision, FUTURE_TIMEOUT_SECONDS)
         except (TimeoutError, StoreUnavailableError):
             raise too_large_resource_version(revision, backend.cache.revision) from None
-    elif not backend.cache.is_synced:  # any version will do, but half a listing is none
+    elif not backend.cache.is_synced:  # any version is acceptable, but not a partly loaded cache
         await backend.cache.read_barrier(backend.barrier_timeout_seconds)
 
 
@@ -165,7 +166,7 @@ class Lister:
         )
 
     def _unchanged_since(self, revision: int) -> bool:
-        """Whether the present is what was at that revision."""
+        """Return whether the cache is still at that revision."""
         return revision == self._backend.cache.revision
 
     def _check_exact(self, revision: int) -> None:

@@ -36,7 +36,7 @@ def _value(obj: Obj, path: str) -> Any:
 
 
 def scale_of(kind: KindDefinition, obj: Obj) -> Obj:
-    """Return the Scale that an object shows."""
+    """Return an object's Scale."""
     paths, metadata = _paths(kind), obj["metadata"]
     selector = _value(obj, paths.selector)
     text = format_label_selector(selector) if isinstance(selector, dict) else str(selector or "")
@@ -67,7 +67,7 @@ async def update_scale(backend: Backend, context: RequestContext, target: Target
 
 
 async def patch_scale(backend: Backend, context: RequestContext, target: Target, patch: Patch) -> Written:
-    """Patch the Scale that an object shows."""
+    """Patch an object's Scale."""
     check_patch_type(patch.media_type)
     if patch.media_type == APPLY_PATCH:
         return await _apply_scale(backend, context, target, patch)
@@ -80,7 +80,7 @@ async def patch_scale(backend: Backend, context: RequestContext, target: Target,
 
 
 async def _apply_scale(backend: Backend, context: RequestContext, target: Target, patch: Patch) -> Written:
-    """Apply a Scale: the replicas of the object become the applier's, through the subresource."""
+    """Apply a Scale. The manager then owns the object's replicas through the subresource."""
     scale = await offload(decode_plain, Scale, patch.body.value, "Scale", when=patch.body.large)
     config: Obj = {"metadata": {}}
     if (patch.body.value.get("spec") or {}).get("replicas") is not None:

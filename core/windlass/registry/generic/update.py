@@ -132,7 +132,7 @@ async def modify(
 
 
 def _in_normal_form(target: Target, current: Current, proposed: Obj) -> Current:
-    """Return the current object as it would be stored today, so that only real changes count as changes.
+    """Return the current object with the current defaults, so that only real changes count as changes.
 
     An earlier release may have stored it. A spec that the update leaves as it is needs no such work.
     """

@@ -36,6 +36,7 @@ from windlass.rules.disruption_budgets import DISRUPTION_ALLOWED, SYNC_FAILED, c
 
 EVICTION_VERSIONS = ("policy/v1", "policy/v1beta1", "")
 MAX_DISRUPTED_PODS = 2000
+"""As in Kubernetes. It limits the size of a budget whose controller does not confirm evictions."""
 RETRY_AFTER_SECONDS = 10
 IGNORED_PHASES = frozenset({"Pending", "Succeeded", "Failed"})
 VIOLATES = "Cannot evict pod as it would violate the pod's disruption budget."
@@ -51,7 +52,7 @@ async def evict(backend: Backend, context: RequestContext, target: Target, body:
 
 
 async def _evict(backend: Backend, context: RequestContext, target: Target, options: DeleteOptions) -> Written:
-    """Delete a pod within its budget. Raises 429 while that forbids it, 500 when there is more than one."""
+    """Delete a pod within its budget. Raises 429 if the budget is exhausted, and 500 if the pod has several."""
     current = await load(backend, target, fresh=True)
     if current is None:
         raise not_found(target.kind, target.name)
@@ -65,7 +66,7 @@ async def _evict(backend: Backend, context: RequestContext, target: Target, opti
 
 
 def is_subject_to_budget(pod: Mapping[str, Any]) -> bool:
-    """Return whether a budget may object: a pod that has not begun, has ended or is going is no loss."""
+    """Return whether budgets apply to a pod. Evicting a pending, finished or terminating pod disrupts nothing."""
     phase = (pod.get("status") or {}).get("phase") or "Pending"
     return phase not in IGNORED_PHASES and not pod["metadata"].get("deletionTimestamp")
 
@@ -81,7 +82,7 @@ async def _budget_of(backend: Backend, pod: Mapping[str, Any]) -> Mapping[str, A
 
 
 def can_evict_unready(budget: Mapping[str, Any], pod: Mapping[str, Any]) -> bool:
-    """Return whether a pod that is not ready may go without being counted, by the budget's unhealthyPodEvictionPolicy."""
+    """Return whether a pod that is not ready can be evicted without using the budget (unhealthyPodEvictionPolicy)."""
     if is_ready(pod):
         return False
     if budget["spec"].get("unhealthyPodEvictionPolicy") == ALWAYS_ALLOW:
@@ -121,7 +122,7 @@ async def _delete(backend: Backend, context: RequestContext, target: Target, opt
 async def _decrement_budget(
     backend: Backend, context: RequestContext, budget: Mapping[str, Any], pod_name: str
 ) -> None:
-    """Take one disruption off the budget; a dry run only looks."""
+    """Decrement the budget's allowed disruptions. A dry run only checks them."""
     kind = backend.scheme.by_resource(*PODDISRUPTIONBUDGETS[:3])
     assert kind is not None
     metadata = budget["metadata"]
@@ -130,11 +131,11 @@ async def _decrement_budget(
     try:
         await modify(backend, context, where, lambda old: (decremented(kind, old, pod_name, now), []))
     except NotFoundError:
-        return  # a budget that has gone forbids nothing
+        return  # a deleted budget does not apply
 
 
 def decremented(kind: KindDefinition, budget: Obj, pod_name: str, now: str) -> Obj:
-    """Return the budget with one disruption less, used by a pod. Raises 429 or 403 when it has none to give."""
+    """Return the budget after a pod's disruption. Raises 429 or 403 if it allows none."""
     metadata, status = budget["metadata"], dict(budget.get("status") or {})
     if int(status.get("observedGeneration") or 0) < int(metadata.get("generation") or 0):
         raise _still_processing_error(metadata["name"])

@@ -34,9 +34,9 @@ log = get_logger(__name__)
 def charged(
     backend: Backend, context: RequestContext, target: Target, new: Obj, old: Obj | None
 ) -> AbstractAsyncContextManager[None]:
-    """Charge `new` to its namespace's quotas around its commit. Raises ForbiddenError for what does not fit.
+    """Charge `new` to its namespace's quotas around its commit. Raises ForbiddenError if it exceeds one.
 
-    A commit with an unknown outcome keeps its charge: the quota controller knows when it sees the object, or never does.
+    A commit with an unknown outcome keeps its charge, until the quota controller sees the object or the charge expires.
     """
     group_resource = (target.kind.group, target.kind.plural)
     names = _quotas(backend, target) if old is None or group_resource in GROWING else []
@@ -86,14 +86,14 @@ class _Charges:
         async with self._lock():
             try:
                 for name in names:
-                    self._charged_quotas.append(name)  # first: whatever becomes of the write, a refund looks for it
+                    self._charged_quotas.append(name)  # before the write, which may commit even if it raises
                     await self._change(name, self._charged)
             except BaseException:
                 await self._refund_all()
                 raise
 
     async def refund(self) -> None:
-        """Undo what was charged. What cannot be undone now expires by itself."""
+        """Undo the charges. One that cannot be undone now expires later."""
         async with self._lock():
             await self._refund_all()
 

@@ -35,7 +35,7 @@ PORT_TAKEN = "provided port is already allocated"
 log = get_logger(__name__)
 
 ReservationKey = tuple[str, str]
-"""A sort of reservation (`clusterips`, `nodeports`) and the value."""
+"""A reservation's resource (`clusterips` or `nodeports`) and its value."""
 
 
 def is_service(kind: KindDefinition) -> bool:
@@ -59,10 +59,10 @@ def reservation_keys(service: Mapping[str, Any] | None) -> set[ReservationKey]:
 def allocated(
     backend: Backend, context: RequestContext, kind: KindDefinition, new: Obj | None, old: Obj | None
 ) -> AbstractAsyncContextManager[None]:
-    """Give `new` its addresses around its commit; None: it is being deleted. Other kinds pass.
+    """Allocate the addresses and ports of `new` around its commit. None means a deletion. Other kinds are ignored.
 
-    A commit that fails gives back what was taken for it; one with an unknown outcome keeps it, and so does a kill: the
-    repair pass decides when it is known. Raises InvalidError for what is taken already or lies outside the ranges.
+    A failed commit releases its reservations. After an unknown outcome or a crash they stay, and the repair controller
+    releases the unused ones. Raises InvalidError for a value that is already allocated or out of range.
     """
     if not is_service(kind) or not backend.service_cidrs:
         return nullcontext()
@@ -207,7 +207,7 @@ class _Allocation:
         return True
 
     async def _take(self, resource: str, value: str) -> bool:
-        """Reserve a free value; a dry run only looks."""
+        """Reserve a value if it is free. A dry run only checks it."""
         if self._dry_run:
             return await self._stores[resource].find(value) is None
         reservation = await self._stores[resource].take(value, self._owner)
@@ -223,7 +223,7 @@ class _Allocation:
         raise InternalServerError(f"Internal error occurred: failed to allocate {what}: range is full")
 
     async def unused(self, in_use: Collection[ReservationKey]) -> list[Reservation]:
-        """Return the reservations that the Service will need no more, as they are before the commit."""
+        """Return the reservations that the Service no longer needs, as they are before the commit."""
         gone = () if self._dry_run else sorted(self._kept.difference(in_use))
         found = [await self._stores[resource].find(value) for resource, value in gone]
         return [
@@ -245,5 +245,5 @@ class _Allocation:
 
 
 def _shared_node_port(ports: list[Obj], one: Obj) -> int | None:
-    """Return the node port of the same port number under another protocol: both have one, as in Kubernetes."""
+    """Return the node port of the same port number under another protocol: they share it, as in Kubernetes."""
     return next((other["nodePort"] for other in ports if other["port"] == one["port"] and other.get("nodePort")), None)

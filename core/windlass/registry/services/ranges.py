@@ -23,7 +23,7 @@ class ServiceRanges:
 
     @classmethod
     def parse(cls, cidrs: Sequence[str]) -> "ServiceRanges":
-        """Read the ranges. Raises ValueError when one is no network, or two are of one family."""
+        """Parse the ranges. Raises ValueError for an invalid CIDR, or for two of one family."""
         networks = tuple(ipaddress.ip_network(text) for text in cidrs)
         if len({network.version for network in networks}) != len(networks):
             raise ValueError(f"at most one service range of each address family: {', '.join(cidrs)}")
@@ -45,7 +45,7 @@ def family_of(address: str) -> str:
 
 
 def usable(network: Network) -> range:
-    """Return the numbers of the addresses that may be given out: neither the network's own nor the broadcast one."""
+    """Return the allocatable addresses as integers, without the network and broadcast addresses."""
     first = int(network.network_address) + 1
     size = min(network.num_addresses, 1 << 20)
     return range(first, first + size - (2 if network.version == 4 else 1))
@@ -57,8 +57,9 @@ def is_usable(network: Network, address: str) -> bool:
 
 
 def candidate_addresses(network: Network, taken: Collection[str]) -> Iterator[str]:
-    """Yield free addresses to try, at random: behind the front first, then the front; each at most once."""
+    """Yield each free address once, in random order. Those at the start of the range come last."""
     numbers = usable(network)
+    # The size of the band for explicit requests, by Kubernetes' formula (KEP-3070).
     static_band = min(max(16, len(numbers) // 16), 256) if len(numbers) > 16 else 0
     address_type = type(network.network_address)
     for part in (numbers[static_band:], numbers[:static_band]):
@@ -67,12 +68,13 @@ def candidate_addresses(network: Network, taken: Collection[str]) -> Iterator[st
 
 def candidate_node_ports(taken: Collection[str]) -> Iterator[str]:
     """Yield free node ports to try, as `candidate_addresses` does."""
+    # Kubernetes keeps the first 1/32 of the range, 86 ports, for explicit requests (KEP-3668).
     for part in (NODE_PORTS[86:], NODE_PORTS[:86]):
         yield from (str(number) for number in _shuffled(part) if str(number) not in taken)
 
 
 def _shuffled(numbers: range) -> Iterator[int]:
-    """Yield every number once, beginning with some dice so that large ranges need not be shuffled."""
+    """Yield every number once: a few random picks, then a scan from a random start. This avoids shuffling a large range."""
     generator = random.SystemRandom()
     tried: set[int] = set()
     for _ in range(min(RANDOM_ATTEMPTS, len(numbers))):

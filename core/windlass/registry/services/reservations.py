@@ -46,13 +46,13 @@ def key_of(resource: str, value: str) -> str:
 
 
 def encode_reservation(value: str, owner: Owner, created: str) -> bytes:
-    """Encode; in the shape of an object, as everything in the store is."""
+    """Encode a reservation. It has a name, because the watch cache reads every key as an object."""
     reference = {"namespace": owner.namespace, "name": owner.name, "uid": owner.uid}
     return orjson.dumps({"metadata": {"name": value, "creationTimestamp": created}, "owner": reference})
 
 
 def decode_reservation(resource: str, stored: Stored) -> Reservation:
-    """Decode what the store has."""
+    """Decode a stored reservation."""
     obj: dict[str, Any] = orjson.loads(stored.value)
     reference = obj["owner"]
     owner = Owner(reference["namespace"], reference["name"], reference["uid"])
@@ -60,7 +60,7 @@ def decode_reservation(resource: str, stored: Stored) -> Reservation:
 
 
 class Reservations:
-    """All reservations of one sort."""
+    """The reservations of one resource: cluster IPs or node ports."""
 
     def __init__(self, backend: Backend, resource: str) -> None:
         self._backend = backend
@@ -72,7 +72,7 @@ class Reservations:
         return decode_reservation(self.resource, stored) if stored else None
 
     async def take(self, value: str, owner: Owner) -> Reservation | None:
-        """Reserve a free value. None when it is held, be it by the owner."""
+        """Reserve a value. Return None if it is already reserved, even by the same owner."""
         created = rfc3339(self._backend.clock.now())
         try:
             revision = await self._backend.store.create(
@@ -95,7 +95,7 @@ class Reservations:
         return True
 
     async def drop(self, reservation: Reservation) -> bool:
-        """Free a reservation as it was read. False when it has changed since."""
+        """Release a reservation at its revision. Return False if it has changed since it was read."""
         try:
             await self._backend.store.delete(key_of(self.resource, reservation.value), revision=reservation.revision)
         except RevisionMismatchError:
@@ -113,7 +113,7 @@ class Reservations:
             after = page.items[-1].key
 
     def taken(self) -> "Taken":
-        """Return what the cache knows to be held: a hint that saves attempts, never the truth."""
+        """Return the reserved values in the cache. They may be outdated, and only save attempts."""
         return Taken(self._backend, self.resource)
 
 
@@ -124,7 +124,7 @@ class Taken:
         self._backend, self._resource = backend, resource
 
     def __contains__(self, value: object) -> bool:
-        """Whether the cache knows a reservation."""
+        """Return whether the cache has a reservation of the value."""
         return self._backend.cache.lookup(key_of(self._resource, str(value))) is not None
 
     def __iter__(self) -> Iterator[str]:

@@ -48,7 +48,7 @@ class Summary:
 
 
 class BackupWriter:
-    """Writes a backup into a binary file. Nothing is whole before `end`."""
+    """Writes a backup into a binary file. It is incomplete until `end` is called."""
 
     def __init__(self, file: IO[bytes], made: str) -> None:
         self._made = made
@@ -74,7 +74,7 @@ class BackupWriter:
         return Summary(self._made, self._objects, self._changes, revision)
 
     def close(self) -> None:
-        """Write nothing more. Without `end` before, what is in the file is no backup."""
+        """Stop writing. Unless `end` was called, the file is not a valid backup."""
         self._gzip.close()
 
     def _line(self, fields: dict[str, Any]) -> None:
@@ -86,7 +86,7 @@ class BackupWriter:
 
 
 class BackupReader:
-    """Reads a backup. Iterate once; `summary` is there when the iteration has ended without BackupError."""
+    """Reads a backup. Iterate once; `summary` is set once the iteration has finished without BackupError."""
 
     def __init__(self, file: IO[bytes]) -> None:
         self._gzip = gzip.GzipFile(fileobj=file, mode="rb")
@@ -94,7 +94,7 @@ class BackupReader:
         self.summary: Summary | None = None
 
     def __iter__(self) -> Iterator[Record]:
-        """Yield the records. Raises BackupError for whatever is not a whole, unbroken backup of a version we know."""
+        """Yield the records. Raises BackupError if the file is truncated, damaged or of an unknown version."""
         try:
             yield from self._records()
         except (OSError, EOFError, zlib.error) as error:

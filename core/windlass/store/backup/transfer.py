@@ -40,7 +40,7 @@ REVISIONS_PER_SECOND = 1 << 30
 MAX_CLOCK_REVISION = 1 << 62
 """Reached in the year 2106. It keeps a wrong clock from overflowing 64 bits."""
 UNFINISHED = "windlass.dev/restores/_/unfinished"
-"""Key that stands in a store while a restore is under way; no API server serves such a store."""
+"""This key exists while a restore is in progress. No API server serves a store that has it."""
 
 
 async def back_up(store: Store, file: IO[bytes], clock: Clock) -> Summary:
@@ -139,7 +139,7 @@ async def _mark(store: Store) -> int:
 
 
 async def _clear(store: Store) -> None:
-    """Delete everything but the mark."""
+    """Delete every key except `UNFINISHED`."""
     after, more = "", True
     while more:
         page = await store.list("", limit=PAGE, after=after)

@@ -25,8 +25,9 @@ class Draft:
     __slots__ = ("_encoded", "_end_of_metadata", "_revision", "labels", "name", "namespace", "selectable", "value")
 
     def __init__(self, obj: dict[str, Any], selectable: Mapping[str, str], managed: bytes = b"") -> None:
-        """Take an object without its managed fields, and those as they are encoded. Raises TypeError for what is no JSON."""
+        """Take an object and, separately, its encoded managed fields. Raises TypeError if it is not JSON."""
         obj = obj.copy()
+        # Move metadata to the end, so that `encoded` can insert the resourceVersion at a known offset.
         metadata = obj["metadata"] = obj.pop("metadata").copy()
         metadata.pop("resourceVersion", None)
         plain = envelope.dump_object(obj)
@@ -93,7 +94,7 @@ class CachedObject:
         return envelope.parse(self.encoded).obj
 
     def at(self, revision: int) -> "CachedObject":
-        """Return the same object with another resourceVersion, as the event of its going carries it."""
+        """Return the same object with another resourceVersion, for its DELETED event."""
         obj, managed = envelope.parse_as_sent(self.encoded)
         return CachedObject(Draft(obj, self.selectable, managed), revision, self.create_revision)
 
@@ -111,7 +112,7 @@ class DefaultedObject(CachedObject):
 
 
 def from_store(kinds: Sequence[KindDefinition], value: bytes, revision: int, create_revision: int) -> CachedObject:
-    """Return a stored object of these kinds as the cache keeps it: defaults are filled in here, once, so that no read pays."""
+    """Return the cache entry for a stored object. Defaults are filled in here, once, instead of on every read."""
     obj, managed = envelope.parse(value)
     if kinds and kinds[0].stored_defaults and kinds[0].default_stored(obj):
         defaulted = DefaultedObject(Draft(obj, selectable(kinds, obj), managed), revision, create_revision)
@@ -154,12 +155,12 @@ def _interned(text: str) -> str:
 def selectable(kinds: Sequence[KindDefinition], obj: dict[str, Any]) -> Mapping[str, str]:
     """Return the kind's own selectable fields, over all kinds that share the stored object; equal ones are one dict.
 
-    Empty ones are left out: to a selector that is the same.
+    Empty fields are omitted, because selectors treat a missing field as empty.
     """
     fields: dict[str, str] = {}
     for kind in kinds:
         if kind.conversion is not None:
-            continue  # nobody is asked for each change; the stored version has its fields
+            continue  # avoids a webhook call for each change; the storage version supplies the fields
         try:
             shown = kind.from_storage(obj) if kind.from_storage is not None else obj
             fields.update(kind.strategy.selectable_fields(shown))
@@ -169,7 +170,7 @@ def selectable(kinds: Sequence[KindDefinition], obj: dict[str, Any]) -> Mapping[
 
 
 class CacheEvent(NamedTuple):
-    """One event for a watcher. `line` is the encoded watch line, made once and shared by all watchers."""
+    """One event for a watcher. `line` is the encoded watch line, built once and shared by all watchers."""
 
     type: str
     object: CachedObject
@@ -195,7 +196,7 @@ class CacheChange:
 
 
 class ChangeEvents(dict[str, CacheEvent]):
-    """The events that one change is to different watchers, by type; each is encoded when the first of them wants it."""
+    """The events of one change, by type. Each is encoded when the first watcher needs it."""
 
     __slots__ = ("change",)
 

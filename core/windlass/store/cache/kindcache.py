@@ -16,7 +16,7 @@ from windlass.store.cache.watcher import Watcher
 HISTORY_CHANGES = 8192
 HISTORY_BYTES = 32 << 20
 MIN_HISTORY_CHANGES = 100
-"""So many changes stay however old they are, as in Kubernetes: a client without bookmarks can resume on a quiet kind."""
+"""This many changes never expire, as in Kubernetes, so that a client without bookmarks can resume on a quiet kind."""
 NOTHING: Mapping[str, str] = {}
 _NAMES = ("metadata.name", "metadata.namespace")
 MAX_CANDIDATES = 2000
@@ -24,13 +24,13 @@ MAX_CANDIDATES = 2000
 
 
 class _Index:
-    """Which objects have a (key, value) pair. A value that only one object has costs no set: most are such."""
+    """Maps (key, value) pairs to objects. Most values have only one object, which is stored without a set."""
 
     def __init__(self) -> None:
         self._positions: dict[str, dict[str, str | set[str]]] = {}
 
     def move(self, key: str, before: str | None, after: str | None, position: str) -> None:
-        """Note which value an object has now under a key instead of which; None is none."""
+        """Move an object from one value of a key to another. None means that it lacks the key."""
         if before == after:
             return
         values = self._positions.setdefault(key, {})
@@ -179,7 +179,7 @@ class KindCache:
         return {position for namespace in self._namespaces if (position := f"{namespace}/{name}") in self._objects}
 
     def changed_since(self, changes: int) -> Iterable[tuple[str, str]] | None:
-        """Return namespace and name of what has changed since there were so many `changes`; None when that is forgotten."""
+        """Return the namespace and name of each object changed since the count `changes`, or None if history is too short."""
         missed = self.changes - changes
         if not 0 <= missed <= len(self._history):
             return None
@@ -245,7 +245,7 @@ class KindCache:
             self._fields.move(name, old_fields.get(name), new_fields.get(name), position)
 
     def reset(self, history_start: int) -> None:
-        """Forget everything before a new listing; watchers end with CompactedError."""
+        """Discard everything before a relist. Watchers end with CompactedError."""
         for watcher in self._all_watchers():
             watcher.fail(CompactedError("the server had to relist its store"))
         changes = self.changes
@@ -253,7 +253,7 @@ class KindCache:
         self._history_start, self.changes = history_start, changes + 1
 
     def close_watchers(self) -> None:
-        """End all watchers after what they have not taken yet: the kind is no longer served."""
+        """Close all watchers once they have read their pending events, because the kind is no longer served."""
         for watcher in self._all_watchers():
             watcher.close()
 
@@ -261,7 +261,7 @@ class KindCache:
         return [*self._watchers, *(watcher for group in self._indexed_watchers.values() for watcher in group)]
 
     def begin_history(self, revision: int) -> None:
-        """State that history is complete from here on."""
+        """Record that the history is complete only after this revision."""
         self._history_start = max(self._history_start, revision)
 
     def expire_history(self, revision: int) -> None:

@@ -37,7 +37,7 @@ LIST_PAGE = 500
 CHANGES_AT_ONCE = 128
 """More than a slice, because the cache must keep up with all writers together."""
 DRAFTS, DRAFT_BYTES = 1024, 16 * 1024
-"""How many drafts wait for their commits, some of which never come, and how large they are at most."""
+"""The maximum number and size of drafts that wait for their commits. Some are never committed."""
 RETRY_SECONDS = (0.05, 0.1, 0.2, 0.5, 1.0)
 log = get_logger(__name__)
 
@@ -73,7 +73,7 @@ class WatchCache:
         self.bad_values: Counter[str] = Counter()
         """The keys whose current value is corrupt."""
         self.is_synced = False
-        """Whether everything is here that the last listing found."""
+        """Whether the cache has everything that the last listing found."""
         self._waiters: list[tuple[int, int, asyncio.Future[None]]] = []
         self._numbers = count()
         self._barrier: _Barrier | None = None
@@ -105,7 +105,7 @@ class WatchCache:
         return draft
 
     async def search(self, prefix: str, timeout_seconds: float) -> list[CachedObject]:
-        """Return what there is now under keys of one namespace that begin so: some stores would read all their names."""
+        """Return the current objects of one namespace under a key prefix. Some stores would read every key to list them."""
         await self.read_barrier(timeout_seconds)
         kind, position = split_key(prefix)
         namespace, _, name = position.partition("/")
@@ -161,7 +161,7 @@ class WatchCache:
         await self.wait_revision(0, None)
 
     async def wait_revision(self, revision: int, timeout_seconds: float | None) -> None:
-        """Wait until everything up to a revision is here. Raises TimeoutError."""
+        """Wait until the cache has every change up to a revision. Raises TimeoutError."""
         if self.revision >= revision and self.is_synced:
             return
         waiter = asyncio.get_running_loop().create_future()
@@ -176,9 +176,9 @@ class WatchCache:
         return known is not None and known <= self.revision and self.is_synced
 
     async def read_barrier(self, timeout_seconds: float) -> None:
-        """Wait until all that was committed before this call is here. Raises StoreUnavailableError.
+        """Wait until the cache has everything that was committed before this call. Raises StoreUnavailableError.
 
-        Callers that arrive while a barrier is under way share the next one.
+        Callers that arrive while a barrier is in flight share the next one, because the running one may miss their writes.
         """
         if self.is_current:
             return
@@ -207,7 +207,7 @@ class WatchCache:
         cache = self._caches.get(prefix)
         if cache is None:
             cache = self._caches[prefix] = KindCache()
-            cache.begin_history(max(self._newest, self._last_dropped))  # a later change would have made the cache
+            cache.begin_history(max(self._newest, self._last_dropped))  # a later change would have created the cache
         return cache
 
     def _kinds_of(self, prefix: str) -> list[KindDefinition]:
@@ -256,7 +256,7 @@ class WatchCache:
             self.bad_values.pop(item.key, None)
             if item.type is ChangeType.PUT:
                 new = self._decode(prefix, item.key, item.value, item.revision, item.create_revision)
-            # A bad value takes the place of what was there: that one is no longer true.
+            # A corrupt value removes the cached object, which is outdated.
             self._cache(prefix).apply(position, new, item.revision)
         self._advance(item.revision)
 

@@ -14,7 +14,7 @@ REPLAYED_AT_ONCE = 64
 
 
 class SlowWatcherError(WindlassError):
-    """The watcher did not take its events in time; its buffer was full and has been dropped."""
+    """The watcher read too slowly. Its buffer overflowed and was discarded."""
 
 
 class Watcher:
@@ -43,7 +43,7 @@ class Watcher:
 
     @property
     def pending(self) -> int:
-        """How many events wait to be taken, at most."""
+        """An upper bound on the number of unread events."""
         return len(self._events) + len(self._past)
 
     @property
@@ -114,7 +114,7 @@ class Watcher:
                 yield event
 
     def fail(self, error: CompactedError | SlowWatcherError) -> None:
-        """End the watcher with an error, dropping what it has not taken."""
+        """End the watcher with an error, and discard its unread events."""
         self._failure = error
         self._past.clear()
         self._events.clear()

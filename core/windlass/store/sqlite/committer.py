@@ -62,7 +62,7 @@ class Committer:
         self._thread.start()
 
     def commit(self, operation: Request) -> Awaitable[int]:
-        """Run an operation in the next group; return its revision (0 for what changes no key) when it is durable."""
+        """Run an operation in the next group. The result is its revision once it is durable, or 0 if it changes no key."""
         if not self._pending:
             self._loop.call_soon(self._enqueue_pending)
         future: asyncio.Future[int] = self._loop.create_future()
@@ -143,7 +143,7 @@ class Committer:
         try:
             self._connection.executescript("PRAGMA wal_checkpoint(PASSIVE)")
         except sqlite3.Error as error:
-            log.warning("sqlite_checkpoint_failed", error=str(error))  # the log still has it all
+            log.warning("sqlite_checkpoint_failed", error=str(error))  # the WAL still has the data
 
     def _complete(self, group: list[_Commit], outcomes: Sequence[Outcome]) -> None:
         self._on_commit([outcome for outcome in outcomes if isinstance(outcome, Change)])

@@ -22,10 +22,11 @@ INSERT INTO compaction VALUES (1, 0);
 """
 BUSY_TIMEOUT_MS = 5000
 PAGE_BYTES = 4096
-"""Of new files. Even the renewal of a Lease writes at least three pages, so larger ones wear out flash storage sooner."""
+"""The page size of new files. Even the renewal of a Lease writes at least three pages, so larger ones wear out flash storage sooner."""
 STATEMENTS = 160
-"""How many are kept prepared: inserts of 1 to 64 rows into two tables, and the few others."""
+"""The number of cached prepared statements: inserts of 1 to 64 rows into two tables, and the few others."""
 LAST = "\U0010ffff"
+"""The highest code point. Appended to a prefix, it is the upper bound of the keys with that prefix."""
 _SELECT = "SELECT key, CAST(value AS BLOB), revision, create_revision FROM objects"
 """A value that was edited with the `sqlite3` command is text."""
 _PAGE = _SELECT + " WHERE key {} ? AND key < ? ORDER BY key LIMIT ?"
@@ -87,7 +88,7 @@ def read_one(connection: sqlite3.Connection, key: str) -> Stored | None:
 
 
 def read_page(connection: sqlite3.Connection, prefix: str, after: str, limit: int) -> tuple[list[Stored], int, bool]:
-    """Read keys with a prefix in order, and the revision that they stand at: one snapshot."""
+    """Read the keys with a prefix in order, and the store's revision, from one snapshot."""
     connection.execute("BEGIN")
     try:
         # One lower bound: given two, SQLite seeks to the first and walks to the second, which makes paging quadratic.

@@ -66,6 +66,7 @@ def open_database(path: Path, *, verify: bool) -> sqlite3.Connection:
 
 def describe_failure(path: Path, action: str, error: sqlite3.Error | OSError) -> StoreUnavailableError:
     """Return the store's error for one of SQLite or of the file system."""
+    # The low byte of an extended result code is the primary code.
     if getattr(error, "sqlite_errorcode", 0) & 0xFF in (sqlite3.SQLITE_CORRUPT, sqlite3.SQLITE_NOTADB):
         return _corrupt(path, f"is corrupt ({error})")
     return StoreUnavailableError(f"SQLite could not {action} {path}: {error}")

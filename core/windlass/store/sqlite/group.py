@@ -24,7 +24,7 @@ WITH asked(position, key) AS (VALUES {})
 SELECT coalesce((SELECT seq FROM sqlite_sequence WHERE name = 'changes'), 0),
     (SELECT json_group_array(json_array(position, revision, create_revision)) FROM asked CROSS JOIN objects USING (key))
 """
-"""The newest revision, and what is there under some keys; CROSS has each of these looked up."""
+"""Selects the newest revision and the revisions of some keys. CROSS JOIN makes SQLite look up each key."""
 UPSERT = (
     " ON CONFLICT (key) DO UPDATE SET value = excluded.value, revision = excluded.revision, "
     "create_revision = excluded.create_revision"
@@ -51,7 +51,7 @@ class Compaction:
 
 @dataclass(frozen=True, slots=True)
 class Advance:
-    """Let later revisions be above this one."""
+    """Raise all later revisions above this one."""
 
     revision: int
 
@@ -77,7 +77,7 @@ class Group:
         self._newest: dict[str, Change] = {}
 
     def apply(self) -> list[Outcome]:
-        """Decide and write; return what became of each operation."""
+        """Check and write the operations, and return the outcome of each."""
         outcomes: list[Outcome] = []
         for operation in self._operations:
             try:
@@ -175,7 +175,7 @@ def _parts(rows: list[T]) -> Iterator[list[T]]:
 
 
 def _padded(keys: Collection[str]) -> list[str]:
-    """Return keys, some of them twice, as many as a power of two, so that few statements have to be prepared."""
+    """Pad keys with duplicates to a power of two, so that few distinct statements have to be prepared."""
     listed = list(keys) or [""]
     return listed + listed[:1] * ((1 << (len(listed) - 1).bit_length()) - len(listed))
 

@@ -21,7 +21,7 @@ RECENT_CHANGES = 2_000
 """How many changes stay in memory. A watch that is further behind reads from the file."""
 READ_CHANGES = 1_000
 POLL_DELAYS_SECONDS = (0.001, 0.002, 0.004, 0.01, 0.02, 0.05)
-"""Pauses after which to look for a commit whose write was noticed: it shows only after its fsync."""
+"""The pauses between polls after a write to the WAL. A commit becomes visible only after its fsync."""
 FALLBACK_POLL_SECONDS = 1.0
 T = TypeVar("T")
 log = get_logger(__name__)
@@ -179,7 +179,7 @@ class SqliteStore:
             raise failure from error
 
     def _committed(self, changes: Sequence[Change]) -> None:
-        """Take our own commits; what other processes committed in between is read from the table by the watch."""
+        """Record this process's commits. If another process committed in between, `_poll` reads them all from the table."""
         for change in changes:
             if change.revision == self._revision + 1:
                 self._append(change)
@@ -209,7 +209,7 @@ class SqliteStore:
         return found
 
     async def _follow_other_writers(self) -> None:
-        """Look after each write to the log, by whichever process; and now and then without one."""
+        """Poll after every write to the WAL by any process, and periodically in case no notification arrives."""
         while True:
             delays: Sequence[float] = POLL_DELAYS_SECONDS
             try:
@@ -226,7 +226,7 @@ class SqliteStore:
                 log.warning("sqlite_cannot_look_for_commits", reason=str(error))
 
     async def _poll(self) -> None:
-        """Read what other processes committed, all of it."""
+        """Read all changes that other processes have committed."""
         while True:
             found = await self._read(lambda reader: database.read_changes(reader, self._revision, READ_CHANGES))
             for change in found:

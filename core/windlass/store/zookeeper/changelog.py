@@ -72,7 +72,7 @@ class ChangeLog:
         return self.current, CheckVersion(self._paths.segment(self.current), OPEN)
 
     def note_entry(self, segment: int, sequence: int) -> None:
-        """Learn that an entry exists."""
+        """Record that an entry exists."""
         if segment > self.current:
             self.current, self.newest_sequence = segment, sequence
         elif segment == self.current:
@@ -80,15 +80,15 @@ class ChangeLog:
 
     @property
     def begun(self) -> int:
-        """The newest segment that is there for certain."""
+        """The newest segment that is known to exist."""
         return self.current if self.newest_sequence >= 0 else max(self.current - 1, 0)
 
     def note_sealed(self, segment: int) -> None:
-        """Move on from a segment that takes no further entry: the same step that sealed it began the next one."""
+        """Advance past a sealed segment. The transaction that sealed it also created the next one."""
         self.note_entry(segment + 1, -1)
 
     async def find(self, segment: int) -> None:
-        """Move on from a segment that is not there: it has been trimmed, or was never begun, and is now."""
+        """Recover from a missing segment: skip it if it was trimmed, or create it if it never existed."""
         newest = max(await self.segments())
         if newest < segment:
             await self.seal(newest)
@@ -101,7 +101,7 @@ class ChangeLog:
             SetData(self._paths.segment(segment), b"", OPEN),
             Create(self._paths.segment(segment + 1), b"", self._connection.acl, 0),
         ]
-        self.note_sealed(segment)  # not when the answer is here: what is sent until then would be refused
+        self.note_sealed(segment)  # before the reply: commits sent to the old segment meanwhile would fail
         results = await self._connection.call(Transaction(operations))
         unexpected = [result for result in results if isinstance(result, NodeExistsError)]
         if unexpected:
@@ -194,7 +194,7 @@ class ChangeLog:
 def _note(scan: _Scan, data: bytes, revision: int) -> None:
     try:
         scan.found[decode_entry(data).commit_id] = revision
-    except MalformedZnodeError:  # written by somebody else: not our commit, and the follower reports it
+    except MalformedZnodeError:  # not written by this store, so not this commit; the follower reports it
         return
 
 

@@ -36,7 +36,9 @@ from windlass.store.zookeeper.reply import ReplyLostError
 from windlass.store.zookeeper.versions import Known, Versions
 
 SEQUENTIAL = 2
+"""ZooKeeper's create flag that appends a sequence number to the znode's name."""
 SEAL_RETRY_ENTRIES = 64
+"""If sealing a full segment fails, it is tried again after this many more entries."""
 log = get_logger(__name__)
 
 
@@ -51,7 +53,7 @@ class _Plan:
 
 @dataclass(slots=True)
 class _CommitState:
-    """Whether a multi() is under way whose outcome is not known."""
+    """Records whether a multi() is in flight with an unknown outcome."""
 
     in_doubt: bool = False
 
@@ -204,7 +206,7 @@ class Committer:
                 await self._connection.wait_connected()
 
     async def _attempt(self, plan: _Plan, guard: Guard | None) -> int | None:
-        """Send one multi(). None: it certainly did not happen, and the reason has been dealt with: try again."""
+        """Send one multi(). Return None if it certainly failed and its cause was handled, so that it can be retried."""
         segment, check = self._log.check()
         operations: list[Any] = [check]
         if guard is not None:

@@ -17,7 +17,7 @@ from windlass.store.zookeeper.settings import ZooKeeperSettings
 from windlass.store.zookeeper.wire import Wire
 
 SILENT_CHECKS = 4
-"""Checks without a word from the server until it is left, and another one is tried."""
+"""After this many checks without data from the server, the client disconnects and tries another one."""
 RETRY_SECONDS = (0.05, 0.1, 0.2, 0.5)
 CLOSE_SECONDS = 1.0
 log = get_logger(__name__)
@@ -116,7 +116,7 @@ class Connection:
             failures += 1
 
     async def _connect(self, host: str, port: int) -> Wire | None:
-        """Begin a session with a server; None when it does not want to or takes too long."""
+        """Open a session with a server. Return None if the server rejects it or times out."""
         wire = Wire(lambda: self.offset)
         seconds = self._settings.session_timeout_seconds
         has_session = False
@@ -151,6 +151,7 @@ class Connection:
         while silent < SILENT_CHECKS and not wire.ended.done():
             wire.has_received = False
             wire.ping()
+            # The silent checks add up to two thirds of the session timeout, as in ZooKeeper's own client.
             await asyncio.wait((wire.ended,), timeout=self._settings.session_timeout_seconds / (SILENT_CHECKS + 2))
             silent = 0 if wire.has_received else silent + 1
         if not wire.ended.done():

@@ -27,7 +27,7 @@ log = get_logger(__name__)
 
 
 class _Parts:
-    """What lives as long as one opening of the store."""
+    """The components of an open store. They are created again each time it is opened."""
 
     def __init__(self, hosts: str, root: str, credentials: str, settings: ZooKeeperSettings) -> None:
         paths = Paths(root)
@@ -52,7 +52,7 @@ class _Parts:
         )
 
     def offer(self, segment: int, sequence: int, entry: EntryNode, revision: int) -> None:
-        """Spare the followers to read back what this process has just written."""
+        """Pass a local commit to the followers, so that they do not have to read it back."""
         for follower in self.followers:
             follower.offer(segment, sequence, entry, revision)
 
@@ -61,7 +61,7 @@ class ZooKeeperStore:
     """A store in an ensemble. Calls fail at once with StoreUnavailableError while the session is suspended.
 
     `hosts`: `host:port,.../root`. `credentials`: `user:password` of the digest scheme, the owner of every znode;
-    '' leaves the tree open to everybody.
+    '' leaves the tree open to every client.
     """
 
     max_value_bytes = VALUE_BYTES
@@ -175,14 +175,14 @@ class ZooKeeperStore:
         await self._open().trimmer.trim(keep)
 
     async def advance(self, revision: int) -> None:
-        """See `Store.advance`: zxids are ZooKeeper's own, so what is raised is what revisions have above them."""
+        """See `Store.advance`. ZooKeeper assigns the zxids, so this raises the offset that is added to them."""
         parts = self._open()
         missing = revision - await parts.log.barrier()
         if missing <= 0:
             return
         offset = parts.connection.offset + missing
         await parts.connection.call(SetData(parts.paths.objects, encode_offset(offset), -1))
-        await self.close()  # what the parts remember has revisions of before
+        await self.close()  # the cached revisions have the old offset
         await self.start()
 
     async def ping(self) -> None:

@@ -30,7 +30,7 @@ log = get_logger(__name__)
 
 
 class Follower:
-    """One watch of the whole store. Keeps its place over lost connections and sessions."""
+    """One watch of the whole store. It keeps its position across lost connections and sessions."""
 
     def __init__(
         self,
@@ -71,7 +71,7 @@ class Follower:
         self._wake.set()
 
     def expect(self, revision: int) -> None:
-        """Learn of a revision that there is: unless our own commits account for it, it is another's, so look now."""
+        """Record that a revision exists. Unless local commits account for it, read from ZooKeeper at once."""
         if revision > max(self._revision, self._newest_offered):
             self._must_read = True
             self._wake.set()
@@ -126,7 +126,7 @@ class Follower:
         return []
 
     async def _read(self) -> list[Change | Progress]:
-        """Read one window; at the end of what there is, watch for more and become idle."""
+        """Read one window of entries. At the end of the log, set a watch and become idle."""
         self._wake.clear()
         self._idle, self._must_read = False, True
         segment, first = self._place
@@ -142,7 +142,7 @@ class Follower:
         return await self._take_all(replies)
 
     async def _take_all(self, replies: list[Reply]) -> list[Change | Progress]:
-        """Take the entries up to the first that is not there. What was taken is returned even if a later one fails."""
+        """Process the entries up to the first missing one. Those before a failure are still returned."""
         changes: list[Change | Progress] = []
         for reply in replies:
             if isinstance(reply.error, NoNodeError):
@@ -159,7 +159,7 @@ class Follower:
         return changes
 
     def _note_segment(self, reply: Reply) -> None:
-        """Learn whether the segment is sealed. Sent before the entries: none can appear after them when it is."""
+        """Record whether the segment is sealed. This request precedes the reads, so they see all entries of a sealed one."""
         if isinstance(reply.error, NoNodeError):
             raise CompactedError("the current change log segment was deleted")
         _, stat = reply.get()
@@ -192,7 +192,7 @@ class Follower:
         return change
 
     async def _at_end(self) -> list[Change | Progress]:
-        """No entry at our place: move on from a sealed segment, or watch for the entry."""
+        """Handle the end of the entries: advance past a sealed segment, or watch for the next entry."""
         self._window = max(2, self._window // 2)
         if self._sealed:
             return await self._next_segment()
@@ -212,7 +212,7 @@ class Follower:
         return [Progress(self._revision)]
 
     def _on_entry_created(self, place: Place) -> None:
-        """Look at what has appeared, unless it was our own and has been taken already."""
+        """Schedule a read of a new entry, unless it was a local commit that has already been delivered."""
         if place >= self._place:
             self._must_read = True
             self._wake.set()

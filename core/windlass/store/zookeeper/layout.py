@@ -11,7 +11,7 @@ import orjson
 from windlass.store.interface import ChangeType
 
 SHARDS = tuple(f"{number:02x}" for number in range(256))
-"""A million objects make 4,000 names a shard: a `getChildren` reply of 250 kB, well under 1 MiB."""
+"""With a million objects, a shard has 4,000 names. Its `getChildren` reply is 250 kB, well under the 1 MiB limit."""
 
 PLAIN_KEY = re.compile(r"[a-z0-9_./-]*")
 """Nearly every key: only its slashes need quoting."""
@@ -22,7 +22,7 @@ VALUE_BYTES = (1 << 20) - 4096
 """The largest value: its blob, with path, ACL and encryption, fits the default `jute.maxbuffer` of 1 MiB."""
 
 INLINE_BYTES = 400 << 10
-"""A larger value goes to a blob: a commit carries its value twice, and a request ends at 1 MiB."""
+"""A larger value goes to a blob: a commit carries its value twice, and a request is limited to 1 MiB."""
 
 
 class MalformedZnodeError(ValueError):
@@ -31,7 +31,7 @@ class MalformedZnodeError(ValueError):
 
 @dataclass(frozen=True, slots=True)
 class Paths:
-    """Where everything is, under one root."""
+    """The paths of the znodes under one root."""
 
     root: str
 
@@ -72,7 +72,7 @@ class Paths:
 
 
 def encode_offset(offset: int) -> bytes:
-    """Return the content of the objects' parent: what revisions have above zxids, and the format version."""
+    """Return the content of the objects' parent: the offset from zxids to revisions, and the format version."""
     return orjson.dumps({"offset": offset, "version": FORMAT_VERSION})
 
 
@@ -93,7 +93,7 @@ def decode_offset(data: bytes) -> int:
 
 
 def shard_of(key: str) -> str:
-    """Spread keys evenly, the same way for ever."""
+    """Return a key's shard. The hash is part of the stored format and must never change."""
     return hashlib.blake2b(key.encode(), digest_size=1).hexdigest()
 
 

@@ -102,7 +102,7 @@ def _entry(reply: Reply) -> EntryNode | None:
         return None
     try:
         return decode_entry(reply.value[0])
-    except MalformedZnodeError:  # the follower has reported it; here it only has to go
+    except MalformedZnodeError:  # the follower has reported it, so it is only deleted here
         return None
 
 

@@ -39,8 +39,8 @@ def server_addresses(url: str) -> list[tuple[str, int]]:
 def parse_url(url: str, data_dir: Path) -> tuple[str, str]:
     """Return kazoo's hosts string and the digest credentials.
 
-    Credentials come from the URL, else from the environment, else from DATA_DIR/zookeeper.credentials, which is made at
-    the first start: a tree is never open to everybody. Raises ConfigError.
+    Credentials come from the URL, else from the environment, else from DATA_DIR/zookeeper.credentials, which is created
+    at the first start, so that a tree is never open to every client. Raises ConfigError.
     """
     credentials, servers, root = split_url(url)
     server_addresses(url)

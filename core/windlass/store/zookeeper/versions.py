@@ -32,7 +32,7 @@ class Versions:
     """Remembers versions from reads, own commits and followed entries, so that most updates need no read first.
 
     A remembered version is trusted while the log is in the same segment or the next: a tombstone outlives that span, so
-    no other object can have come to the same version under the same name (see the package's docstring).
+    no other object can have reached the same version under the same name (see the package's docstring).
     """
 
     def __init__(self, connection: Connection, change_log: ChangeLog, paths: Paths) -> None:
@@ -70,7 +70,7 @@ class Versions:
         return known
 
     def note_entry(self, entry: EntryNode, revision: int, segment: int) -> None:
-        """Learn from a change entry."""
+        """Update the cached version from a change entry."""
         known = self._known.get(entry.key)
         if known is not None and known.revision >= revision:
             return
@@ -81,7 +81,7 @@ class Versions:
         self._remember(entry.key, Known(revision, entry.version, created, segment, entry.blob))
 
     def forget(self, key: str) -> None:
-        """Drop what turned out to be stale."""
+        """Drop a key's outdated version."""
         self._known.pop(key, None)
 
     def _remember(self, key: str, known: Known) -> None:

@@ -21,6 +21,7 @@ REQUEST = struct.Struct("!iii")
 REPLY = struct.Struct("!iqi")
 """xid, zxid, error."""
 EVENT_XID, PING_XID, AUTH_XID, HELLO_XID = -1, -2, -4, 0
+"""ZooKeeper reserves the negative xids. The connect request has none, so 0 marks it among the pending requests."""
 MAX_XID = 2**31 - 1
 MAX_BATCH_FRAMES = 16
 """A batch of this size is sent at once, so that the server works while the rest is prepared."""
@@ -49,7 +50,7 @@ class Wire(asyncio.Protocol):
         self.ended: asyncio.Future[None] = self._loop.create_future()
 
     async def open_session(self, session_seconds: float, credentials: str, zxid: int) -> None:
-        """Begin a session with a server that knows at least `zxid`. Raises StoreUnavailableError."""
+        """Open a session with a server that has reached `zxid`. Raises StoreUnavailableError."""
         hello = Connect(0, zxid, int(session_seconds * 1000), 0, bytes(16), False)
         reply = self._submit(HELLO_XID, hello)
         self._write(LENGTH.pack(len(body := hello.serialize())) + body)
@@ -84,7 +85,7 @@ class Wire(asyncio.Protocol):
             self._transport.abort()
 
     def _write(self, frame: bytes) -> None:
-        """Send a frame with the others of this turn of the loop: one system call, and one sync of the server's disk."""
+        """Send a frame with the others of this loop iteration: one system call, and one sync of the server's disk."""
         if not self._unsent:
             self._loop.call_soon(self._flush)
         self._unsent.append(frame)
@@ -165,5 +166,5 @@ class Wire(asyncio.Protocol):
 
 
 def _resolve(future: "asyncio.Future[Reply]", reply: Reply) -> None:
-    if not future.done():  # else whoever asked has given up
+    if not future.done():  # otherwise the caller has timed out or was cancelled
         future.set_result(reply)

@@ -1,1 +1,1 @@
-"""The HTTP face: one generic handler for every kind, on Falcon. All decisions about objects are the registry's."""
+"""The HTTP layer: one generic Falcon handler for every kind. The registry makes all decisions about objects."""

@@ -196,7 +196,7 @@ class Extensions:
 
 
 def overridden_kinds(virtual: Iterable[KindDefinition], scheme: Scheme, plugins: PluginManager) -> list[KindDefinition]:
-    """Return the kinds with routes of their own that give way to a third party's kind, and warn about them."""
+    """Return the virtual kinds that a third-party kind overrides, and warn about them."""
     found = []
     for kind in virtual:
         other = scheme.by_name.get(kind.resource.qualified) or scheme.by_kind(kind.api_version, kind.kind)

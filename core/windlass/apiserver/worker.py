@@ -63,7 +63,7 @@ class Worker(UvicornWorker):  # type: ignore[misc]  # untyped library
             await asyncio.sleep(liveness.BEAT_SECONDS)
 
     async def _leave_keeper(self, path: Path | None) -> None:
-        """Have the listeners held, but only after a successful start: clients must not wait for a crash loop."""
+        """Start the socket keeper, but only after a successful start: clients must not wait for a crash loop."""
         if path is not None:
             await self._is_serving.wait()
             await handover.keep(path, self.sockets)

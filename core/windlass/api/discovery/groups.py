@@ -19,7 +19,7 @@ OTHER_PATHS = ("/healthz", "/livez", "/metrics", "/openapi/v2", "/openapi/v3", "
 READ_ONLY_VERBS = ("get", "list")
 READ_ONLY = frozenset({("windlass.dev", "plugins"), ("metrics.k8s.io", "nodes"), ("metrics.k8s.io", "pods")})
 SUBRESOURCES: dict[str, tuple[str, str, str, tuple[str, ...]]] = {
-    # name: (group, version, kind, verbs); '' means the parent's own
+    # name: (group, version, kind, verbs); '' means the same as the parent resource
     "status": ("", "", "", ("get", "patch", "update")),
     "scale": ("autoscaling", "v1", "Scale", ("get", "patch", "update")),
     "binding": ("", "v1", "Binding", ("create",)),

@@ -12,8 +12,9 @@ from windlass.api.http.request import ApiRequest
 from windlass.api.http.response import LongBody
 
 LEVEL = 1
+"""The fastest level, as in kube-apiserver: higher ones cost much more CPU time for little gain."""
 THREAD_BYTES = 128 * 1024
-"""More is compressed in a thread, where zlib releases the interpreter lock."""
+"""Larger data is compressed in a thread, where zlib releases the interpreter lock."""
 
 
 class Compression:

@@ -1,4 +1,4 @@
-"""What requests hold: a seat in their priority level while the server works on them, and a place in a pool if they last."""
+"""Seats in priority levels, which requests hold while they are served, and pools for long-running requests."""
 
 import asyncio
 from collections import Counter, deque

@@ -1,4 +1,4 @@
-"""One request's part of the server's capacity."""
+"""The seat and the pool places that one request holds."""
 
 from windlass.aio.turns import PARTY
 from windlass.api.flowcontrol.levels import Pool, RejectedError

@@ -1,4 +1,4 @@
-"""`req.context`: who sent a request, what it asks for, and a client that acts as the same user."""
+"""`req.context`: a request's user and attributes, and a client that acts as that user."""
 
 from typing import TYPE_CHECKING, Any
 

@@ -1,4 +1,4 @@
-"""Falcon's own ways of reading a body, for plugins' middleware. It sees the requests of every client, whatever they send."""
+"""Makes Falcon's body accessors work for plugins' middleware, which sees every client's requests in every format."""
 
 from typing import Any
 

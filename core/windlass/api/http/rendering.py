@@ -81,7 +81,7 @@ class Renderer:
         return self._response(self.view(obj), status)
 
     def view(self, obj: Mapping[str, Any], *, with_columns: bool = True) -> Mapping[str, Any]:
-        """Return one object in the wanted form. `with_columns` False: a later event of a watched Table."""
+        """Return one object in the requested form. A watched Table omits its columns after the first event."""
         if self.representation.form == "Table":
             empty = self.empty_list({"resourceVersion": obj["metadata"].get("resourceVersion", "")})
             return empty | {"rows": [self._row_builder()(obj)]} | ({} if with_columns else {"columnDefinitions": None})

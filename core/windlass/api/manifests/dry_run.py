@@ -27,7 +27,7 @@ _MISSING = {
 
 
 def missing_dependency(error: ApiError, namespace: str, earlier: Iterable[Result]) -> Manifest | None:
-    """Return the object that this dry run pretended to create and whose absence caused the error, if there is one."""
+    """Return the object that this dry run simulated creating and whose absence caused the error, if there is one."""
     for result in earlier:
         manifest = result.manifest
         message = _MISSING.get(manifest.kind)

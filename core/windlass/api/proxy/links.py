@@ -60,7 +60,7 @@ class Links:
         """Return an HTML page with its links rewritten, in the same Content-Encoding. An unreadable one is unchanged."""
         if encoding not in ("gzip", "deflate"):
             return self._html(body)
-        inflater = zlib.decompressobj(zlib.MAX_WBITS | 32)
+        inflater = zlib.decompressobj(zlib.MAX_WBITS | 32)  # 32 accepts both zlib and gzip headers
         try:
             plain = inflater.decompress(body, MAX_PAGE_BYTES)
         except zlib.error:

@@ -18,6 +18,7 @@ if TYPE_CHECKING:
     import aiohttp
 
 UNSENDABLE_CODES = frozenset({1004, 1005, 1006, 1015})
+"""RFC 6455, section 7.4.1, reserves these codes, so they cannot be forwarded in a close frame."""
 CLOSE_SECONDS = 2.0
 ABNORMAL_CLOSURE = 1006
 """aiohttp's close code after a cancelled read, which means that the client disconnected first."""

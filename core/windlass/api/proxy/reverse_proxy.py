@@ -122,7 +122,7 @@ class ReverseProxy:
                     await send(await _rewritten_page(response.content, links, encoding))
                 async for chunk in response.content.iter_any():
                     await send(chunk)
-            except Exception as error:  # aiohttp's parser has errors that are no ClientError
+            except Exception as error:  # aiohttp's parser has errors that are not a ClientError
                 raise StreamAbortedError(f"{target.origin}: {error!r}") from error
 
         async def close() -> None:
@@ -168,7 +168,7 @@ def _is_page(response: "aiohttp.ClientResponse", encoding: str) -> bool:
 
 
 async def _rewritten_page(content: "aiohttp.StreamReader", links: Links, encoding: str) -> bytes:
-    """Read a page and rewrite its links. Of a page that is too large, return the unchanged start."""
+    """Read a page and rewrite its links. If it is too large, return the part that was read, unchanged."""
     body = bytearray()
     while len(body) <= MAX_PAGE_BYTES:
         chunk = await content.readany()

@@ -32,7 +32,7 @@ class ProxyName(NamedTuple):
 
 
 def parse_name(text: str) -> ProxyName:
-    """Read the name of a proxy's path. Raises BadRequestError."""
+    """Parse the name in a proxy path. Raises BadRequestError."""
     parts = text.split(":")
     if len(parts) == 1:
         return ProxyName("", text, "")
@@ -46,7 +46,7 @@ def parse_name(text: str) -> ProxyName:
 def is_proxyable(text: str) -> bool:
     """Return whether an address may be proxied to. Loopback, link-local and other special addresses may not."""
     if "%" in text:
-        return False  # a zone may be any text, and would stand in the URL
+        return False  # an IPv6 zone may be any text, which would end up in the URL
     try:
         address: ipaddress.IPv4Address | ipaddress.IPv6Address = ipaddress.ip_address(text)
     except ValueError:

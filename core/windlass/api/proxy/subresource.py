@@ -80,7 +80,7 @@ class ProxyHandler:
         return random.choice(service_origins(service, slices, target, self._is_pod))  # noqa: S311 - no secret
 
     def _is_pod(self, reference: Mapping[str, Any] | None, address: str) -> bool:
-        """Whether an endpoint's address is that of the real pod that it claims to be."""
+        """Return whether an endpoint's address belongs to the pod that it refers to, and that pod is not simulated."""
         if reference is None or reference.get("kind") != "Pod":
             return False
         pod = self._reader.get("pods", reference.get("namespace") or "", reference.get("name") or "")
@@ -101,7 +101,7 @@ class ProxyHandler:
 
 
 async def _addresses(host: str) -> set[str]:
-    """Return the addresses of a host now; none when its name does not resolve."""
+    """Return the current addresses of a host, or none if its name does not resolve."""
     try:
         found = await asyncio.get_running_loop().getaddrinfo(host, None, type=socket.SOCK_STREAM)
     except OSError:

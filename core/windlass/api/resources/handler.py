@@ -112,7 +112,7 @@ class ResourceHandler:
         }
 
     def add_subresource(self, name: str, verb: str, handle: Handle) -> None:
-        """Serve one verb of a subresource, of every kind that lists it, by a handler of its own."""
+        """Register the handler for one verb of a subresource, for every kind that lists it."""
         self._sub[name, verb] = handle
 
     async def sink(self, req: ApiRequest, resp: falcon.asgi.Response, **_fields: Any) -> None:

@@ -37,6 +37,7 @@ from windlass.store.cache.watchcache import CachedObject, CacheEvent, SlowWatche
 
 SEND_TIMEOUT_SECONDS = 30.0
 BATCHING_MIN_WATCHES = 50
+"""From this many active watches on, each pump pauses between writes."""
 PAUSE_PER_WATCH_SECONDS = 0.0001
 MAX_PAUSE_SECONDS = 0.1
 EAGER_WATCHES = 100
@@ -72,7 +73,7 @@ class WatchHandler:
 
     @property
     def pause_seconds(self) -> float:
-        """How long a pump waits between two writes, so that events gather."""
+        """How long a pump waits between two writes, so that events accumulate."""
         return (
             0.0 if self.active < BATCHING_MIN_WATCHES else min(self.active * PAUSE_PER_WATCH_SECONDS, MAX_PAUSE_SECONDS)
         )
@@ -161,7 +162,7 @@ def too_old(since: int, error: CompactedError) -> GoneError:
 
 
 class _Lines:
-    """Encodes events. For plain objects the line is made once for all watchers, by the cache."""
+    """Encodes events. For plain objects the cache encodes the line once for all watchers."""
 
     def __init__(self, renderer: Renderer) -> None:
         self._renderer = renderer

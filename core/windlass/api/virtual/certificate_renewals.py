@@ -21,7 +21,7 @@ from windlass.registry.errors import invalid
 from windlass.registry.generic.decoding import decode_body
 
 RESOLUTION = timedelta(seconds=1)
-"""Of a certificate's times. Dated to the second of its Node's deletion, a renewal would escape the revocation."""
+"""The resolution of a certificate's times. A renewal in the second of its Node's deletion must not escape revocation."""
 
 
 class CertificateRenewalSpec(ObjectSchema):

@@ -154,11 +154,11 @@ class NodeJoinHandler:
 
 def _parsed(text: str) -> ipaddress.IPv4Address | ipaddress.IPv6Address:
     address = ipaddress.ip_address(text)
-    return getattr(address, "ipv4_mapped", None) or address  # in a certificate Go takes one for the other
+    return getattr(address, "ipv4_mapped", None) or address  # Go treats both forms as equal in a certificate
 
 
 def _addresses_of(node: Mapping[str, Any]) -> set[str]:
-    """Return a Node's IP addresses, each in its usual spelling."""
+    """Return a Node's IP addresses, in canonical form."""
     found = set()
     for one in (node.get("status") or {}).get("addresses") or ():
         with suppress(ValueError):  # a host's name

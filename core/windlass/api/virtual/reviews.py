@@ -86,7 +86,7 @@ class ReviewHandler:
 
 
 def attributes_of(spec: Mapping[str, Any], user: UserInfo) -> Attributes:
-    """Return the action that a review asks about."""
+    """Return the attributes of the action that a review checks."""
     requested = spec.get("resourceAttributes")
     if requested is None:
         path = spec["nonResourceAttributes"]

@@ -96,7 +96,7 @@ class TokenRequestHandler:
         return {"token": token, "expirationTimestamp": rfc3339(datetime.fromtimestamp(expiry, UTC))}
 
     async def _admitted(self, backend: Backend, context: RequestContext, target: Target, token_request: Obj) -> Obj:
-        """Return a TokenRequest as admission leaves it, with its audiences. Raises 422 and what admission does."""
+        """Return the admitted TokenRequest, with default audiences. Raises 422, or admission's error."""
         token_request["metadata"] = {
             **(token_request.get("metadata") or {}),
             "name": target.name,
@@ -218,7 +218,7 @@ def _invalid(field: str, value: Any, detail: str) -> FieldError:
 
 
 def _check_node(user: UserInfo, ref: Obj, namespace: str, reader: ObjectReader) -> None:
-    """Let a node have tokens only for pods that are bound to it."""
+    """Allow a node to request tokens only for the pods that are bound to it."""
     if not is_node(user):
         return
     node = user.name.removeprefix(NODE_PREFIX)

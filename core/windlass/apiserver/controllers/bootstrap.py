@@ -39,7 +39,7 @@ async def create_system_objects(store: Store, clock: Clock) -> None:
     Raises StoreUnavailableError, including while a restore is unfinished.
     """
     await check_restore_finished(store)
-    # A class that an administrator has removed stays away: only a store without namespaces is new.
+    # A class that an administrator has deleted is not created again: only a store without namespaces is new.
     if await store.get(FIRST_NAMESPACE) is None:
         await every(*(_create(store, clock, key, obj) for key, obj in _storage_classes()))
         initial = [*_system_objects(), *default_policy()]

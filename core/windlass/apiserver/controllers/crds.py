@@ -146,7 +146,7 @@ class CrdController:
         status = normal_status(definition, accepted(definition)[0]["status"])
         if status != definition.get("status"):
             await self._change(definition, "status", accepted)
-            definition["status"] = status  # the next one of the group has to see it
+            definition["status"] = status  # the next CRD of the group must see these names as taken
 
     async def _clean(self, definition: Obj) -> bool:
         """Delete a CRD's objects, then remove its finalizer. Return whether it is done."""

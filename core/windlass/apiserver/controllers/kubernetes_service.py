@@ -1,6 +1,6 @@
 """The Service `kubernetes` in namespace default: how pods reach this API.
 
-Each API server keeps it in place, with every server that lives as its endpoint: none takes out another's.
+Every API server maintains it and lists all live servers as endpoints, so that none removes another's address.
 """
 
 import ipaddress
@@ -27,9 +27,9 @@ log = get_logger(__name__)
 
 
 def advertised_address(host: str) -> str:
-    """Return the address under which pods reach a server that listens on `host`; '' when there is none.
+    """Return the address at which pods reach a server that listens on `host`, or '' if there is none.
 
-    A server on loopback is reached from this machine alone, and no endpoint may be a loopback address.
+    A server on loopback is reachable only from this machine, and no endpoint may be a loopback address.
     """
     try:
         address = ipaddress.ip_address(host.strip("[]"))
@@ -51,7 +51,7 @@ def _outgoing_address() -> str:
 
 
 class KubernetesService:
-    """Keeps the Service, its Endpoints and its EndpointSlices. `address`: '' is no endpoint itself."""
+    """Maintains the Service, its Endpoints and its EndpointSlices. With an empty `address`, this server is not an endpoint."""
 
     def __init__(self, backend: Backend, address: str, port: int) -> None:
         self._backend = backend
@@ -71,7 +71,7 @@ class KubernetesService:
             await self._backend.clock.sleep(INTERVAL_SECONDS)
 
     async def once(self) -> None:
-        """Write what is absent or lacks a server."""
+        """Create the missing objects, and update the endpoints."""
         uid = await self._ensure("core/services/default/kubernetes", self._service())
         await Reservations(self._backend, ADDRESSES).take(self.cluster_ip, Owner(NAMESPACE, NAME, uid))
         await self._servers.renew()
@@ -81,7 +81,7 @@ class KubernetesService:
             await self._write_slices(groups)
 
     async def _write_slices(self, groups: Sequence[Group]) -> None:
-        """Write a slice per port, as a slice's ports are those of all its endpoints. The first is called as the Service is."""
+        """Write a slice per port, because a slice's ports apply to all its endpoints. The first has the Service's name."""
         suffixes = ["", *(f"-ipv{version}-{port}" for version, port, _ in groups[1:])]
         for suffix, group in zip(suffixes, groups, strict=True):
             await self._ensure(SLICE_KEY + suffix, _slice(NAME + suffix, group))

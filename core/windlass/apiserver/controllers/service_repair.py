@@ -23,7 +23,7 @@ log = get_logger(__name__)
 
 
 class ServiceRepair:
-    """The pass, and the loop that repeats it."""
+    """Compares the reservations with the Services periodically."""
 
     def __init__(self, backend: Backend) -> None:
         self._backend = backend

@@ -15,7 +15,7 @@ log = get_logger(__name__)
 
 
 class UnservedObjects:
-    """Runs in every API server. It waits until the Namespace is gone, because another server may have the plugin."""
+    """Runs in every API server. It waits for the Namespace's removal, because another server may have the plugin."""
 
     def __init__(self, backend: Backend) -> None:
         self._backend = backend

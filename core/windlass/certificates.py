@@ -22,7 +22,7 @@ LIFETIME_SECONDS = 365 * 86400
 BACKDATE = timedelta(minutes=5)
 """Users' certificates, and all of earlier releases, are valid from this long before they were issued."""
 LONG_BACKDATE = timedelta(days=20 * 365)
-"""The same for the cluster's own, which must survive a clock that is set back. From 1970, X.509 can go no further."""
+"""The same for the cluster's own, which must survive a clock that is set back. From 1970, it reaches the earliest X.509 date."""
 RENEW_AFTER = 2 / 3
 """The fraction of its lifetime after which a certificate is renewed."""
 RELOAD_SECONDS = 2.0
@@ -91,6 +91,7 @@ def _elements(der: bytes) -> list[tuple[int, bytes]]:
 
 
 def _time(text: str) -> datetime:
+    # RFC 5280: a UTCTime has a two-digit year from 1950 to 2049, and a GeneralizedTime has four digits.
     century = "" if len(text) > UTC_TIME_LENGTH else "20" if text < "50" else "19"
     return datetime.strptime(century + text, "%Y%m%d%H%M%SZ").replace(tzinfo=UTC)
 

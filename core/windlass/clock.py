@@ -47,7 +47,7 @@ def rfc3339(moment: datetime) -> str:
 
 @lru_cache(maxsize=64)
 def _second(timestamp: int) -> str:
-    """Return a second as text: thousands of objects may be made in one."""
+    """Format a second. It is cached, because thousands of objects may be created in one."""
     return datetime.fromtimestamp(timestamp, UTC).replace(tzinfo=None).isoformat() + "Z"
 
 

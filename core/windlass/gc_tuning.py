@@ -17,7 +17,7 @@ from windlass.caches import clear_transient
 from windlass.libc import libc
 
 YOUNG = 50_000
-"""The first threshold of a process that has no latency to keep."""
+"""The first threshold of a process without latency requirements."""
 YOUNG_IN_BLOCKS = 500_000
 """The first threshold inside `seldom_collecting`."""
 OLDER = (50, 100)
@@ -34,6 +34,7 @@ SMALL_HEAP_BLOCKS = 300_000
 FULL_INTERVAL_SECONDS, FULL_GROWTH = 3600.0, 1.25
 """A larger heap is collected at most this often, and only if it has grown by this factor since the last time."""
 M_ARENA_MAX = -8
+"""The `mallopt` parameter for the number of heaps, from glibc's malloc.h."""
 _lock = threading.Lock()
 _thresholds: list[tuple[int, int, int]] = []
 """The thresholds that each open `seldom_collecting` block found."""

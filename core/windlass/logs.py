@@ -9,7 +9,7 @@ from collections.abc import Iterator, Mapping, MutableMapping
 from contextlib import contextmanager
 from typing import Any
 
-# structlog pulls in rich, five megabytes, wherever it is installed; the renderer that would use it is not ours.
+# structlog imports rich if it is installed, which costs five megabytes. Windlass does not use that renderer.
 _HIDE_RICH = "rich" not in sys.modules
 if _HIDE_RICH:
     sys.modules["rich"] = None  # type: ignore[assignment]

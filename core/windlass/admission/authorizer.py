@@ -21,7 +21,7 @@ def authorizer_of(request: AdmissionRequest) -> Authorizer:
         checks += 1
         if checks > MAX_CHECKS:
             raise EvaluationError(f"more than {MAX_CHECKS} authorization checks")
-        if request.authorize is None:  # a part of the API server writes
+        if request.authorize is None:  # the writer is one of the API server's own controllers
             return Decision(account is None, "")
         decision = on_loop(request.authorize, Attributes(_account(*account) if account else request.user, **action))
         return Decision(decision.allowed is True, decision.reason)

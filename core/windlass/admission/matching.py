@@ -30,7 +30,7 @@ def matches(match: Part | None, request: AdmissionRequest) -> bool:
 
 
 def matches_rule(rule: Part, request: AdmissionRequest, *, exact: bool) -> bool:
-    """Return whether a rule names a write. Unless `exact`, any version of a resource that it names counts."""
+    """Return whether a rule matches a write. Unless `exact`, it matches every version of its resources."""
     scope, names = rule.get("scope") or "*", rule.get("resourceNames")
     return (
         _includes(rule.get("operations"), request.operation)
@@ -72,7 +72,7 @@ def selects(match: Part, request: AdmissionRequest) -> bool:
 
 
 def namespace_of(request: AdmissionRequest) -> Part | None:
-    """Return the namespace that a write is about, None for other objects of the cluster."""
+    """Return the Namespace of a write, or None for a cluster-scoped object other than a Namespace."""
     if request.resource == "namespaces" and not request.group:
         return request.obj or request.old
     if not request.namespace:
@@ -85,7 +85,7 @@ def _labels(obj: Part) -> Mapping[str, str]:
 
 
 def request_attributes(request: AdmissionRequest) -> dict[str, Any]:
-    """Return what expressions and webhooks see of a write beside its objects."""
+    """Return the attributes of a write that expressions and webhooks see, without its objects."""
     kind = {"group": request.group, "version": request.version, "kind": request.kind}
     if (request.kind, request.subresource) == ("TokenRequest", "token"):
         kind["group"] = "authentication.k8s.io"  # not that of its resource

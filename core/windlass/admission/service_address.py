@@ -11,7 +11,7 @@ SLICES = "endpointslices.discovery.k8s.io"
 
 
 class ServiceError(Exception):
-    """A Service leads nowhere now. `reason` is Kubernetes' word for it in conditions."""
+    """A Service cannot be resolved to an endpoint. `reason` is the one that Kubernetes uses in conditions."""
 
     def __init__(self, reason: str, message: str) -> None:
         super().__init__(message)
@@ -40,6 +40,7 @@ def is_simulated(pod: Part | None, reader: ObjectReader) -> bool:
 def is_simulated_endpoint(endpoint: Part, reader: ObjectReader) -> bool:
     """Return whether an endpoint of an EndpointSlice is a simulated pod."""
     target = endpoint.get("targetRef") or {}
+    # The hollow runtime's addresses start at 100.64.0.0, so other endpoints need no pod lookup.
     if target.get("kind") != "Pod" or not endpoint["addresses"][0].startswith("100."):
         return False
     pod = reader.get("pods", target.get("namespace") or "", target.get("name") or "")
@@ -47,9 +48,9 @@ def is_simulated_endpoint(endpoint: Part, reader: ObjectReader) -> bool:
 
 
 def address_of(reference: Part, reader: ObjectReader) -> str:
-    """Return `host:port` of a ready endpoint of the Service that is referred to, or its external name. Raises ServiceError.
+    """Return `host:port` of a ready endpoint of the referenced Service, or its external name. Raises ServiceError.
 
-    An endpoint, not the cluster's address: whether this machine routes those does not matter.
+    It uses an endpoint instead of the cluster IP, because this machine may not route cluster IPs.
     """
     namespace, name, number = reference["namespace"], reference["name"], reference["port"]
     found = reader.get("services", namespace, name)

@@ -1,7 +1,7 @@
 """Keeps a server's listening sockets open from one process to the next, so that clients wait instead of being refused.
 
-The server leaves a *keeper* behind: a shell that has the sockets and waits for the server to exit. It costs no memory to
-speak of, and does not depend on a supervisor. When the server exits or is killed, the shell runs a Python module, which
+The server leaves a *keeper* behind: a shell that has the sockets and waits for the server to exit. It uses almost
+no memory, and does not depend on a supervisor. When the server exits or is killed, the shell runs a Python module, which
 lends the sockets to the next server over a Unix socket. A keeper exits once the file of that socket is replaced or deleted.
 
 A keeper that one release has left runs the module of the next, so the arguments of those modules must stay compatible.
@@ -94,7 +94,7 @@ async def keep(
 
 
 def borrow(path: Path) -> list[socket.socket]:
-    """Return the sockets of the keeper, which goes on holding them; none if there is no keeper. Blocks."""
+    """Return the sockets of the keeper, which keeps them open, or none if there is no keeper. Blocks."""
     with _connected(path) as connection, suppress(OSError):
         if connection is not None:
             _, descriptors, _, _ = socket.recv_fds(connection, 1, MAX_SOCKETS)

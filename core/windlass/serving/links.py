@@ -2,7 +2,7 @@
 
 A connection belongs to its source address until the application has authenticated a request on it, and to that user from
 then on. When there are too many, the owner with the most loses its oldest one. Rejecting the newest instead would let
-whoever came first lock out the others.
+the earliest clients lock out the others.
 """
 
 import asyncio
@@ -22,7 +22,7 @@ MAX_AUTHENTICATED = 32_768
 BUFFER_BYTES = 256 << 20
 """For the requests that are being received or served and the responses that are not yet read, together."""
 SMALL_BYTES = 16 << 10
-"""Less is not counted: an open TLS connection costs more than this anyway."""
+"""Smaller buffers are not counted: an open TLS connection costs more than this anyway."""
 RECORD_BYTES = 64 << 10
 """The TCP transport below TLS takes any one write whole, and hides it. Pieces of this size stay where they can be counted."""
 LOG_INTERVAL_SECONDS = 10.0

@@ -31,6 +31,7 @@ SETTINGS: Mapping[str, Any] = {"ws_ping_interval": 10.0, "ws_ping_timeout": None
 """uvicorn's settings for long streams: pings detect a vanished peer, but a slow reply does not close the connection."""
 NORMAL, GOING_AWAY, INTERNAL_ERROR = 1000, 1001, 1011
 MAX_REASON_BYTES = 120
+"""A close frame's payload has at most 125 bytes, including the code (RFC 6455, section 5.5)."""
 HANG_UP_SECONDS = 1.0
 FAILED_CLOSE_SECONDS = 10.0
 Message = bytes | str

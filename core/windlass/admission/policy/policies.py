@@ -83,7 +83,7 @@ class ValidatingAdmissionPolicies:
 
 
 def _parameters(policy: Part, binding: Part, request: AdmissionRequest) -> Iterator[Any]:
-    """Yield the objects with parameters, one after the other; None for a policy that has none."""
+    """Yield each parameter object, or None for a policy without parameters."""
     kind, reference = policy.get("paramKind"), binding.get("paramRef")
     if kind is None or reference is None:
         yield None

@@ -16,7 +16,7 @@ MAX_RESPONSE_BYTES = 3 << 20
 
 @lru_cache(maxsize=256)
 def _tls_context(bundle: str) -> ssl.SSLContext:
-    """Return what checks a server by these certificates (PEM in base64), by the system's without any. Raises WebhookError."""
+    """Return a TLS context that trusts a CA bundle (PEM in base64), or the system's CAs without one. Raises WebhookError."""
     try:
         return ssl.create_default_context(cadata=base64.b64decode(bundle).decode() or None)
     except (ssl.SSLError, ValueError) as error:
@@ -25,7 +25,7 @@ def _tls_context(bundle: str) -> ssl.SSLContext:
 
 async def call_webhook(client: Part, body: bytes, seconds: float, reader: ObjectReader) -> bytes:
     """Post a review and return the response body. Raises WebhookError on a timeout, an error status or an oversized body."""
-    import aiohttp  # noqa: PLC0415 - a server without webhooks does without
+    import aiohttp  # noqa: PLC0415 - a server without webhooks never needs it
 
     url, hostname = webhook_url(client, reader)
     tls = _tls_context(client.get("caBundle") or "")

@@ -15,7 +15,7 @@ def _compiled(expression: str) -> Program:
 
 
 def first_failure(expressions: Sequence[str], variables: Mapping[str, Any]) -> str | bool | None:
-    """Return False when some expression is false, else what went wrong with one, None when all are true."""
+    """Return False if any expression is false, else an evaluation error's message, or None if all are true."""
     budget, failure = Budget(), None
     for expression in expressions:
         try:

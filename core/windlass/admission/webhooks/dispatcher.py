@@ -23,7 +23,7 @@ log = get_logger(__name__)
 
 
 class Webhooks:
-    """Both sorts. Nothing is done while no configuration exists."""
+    """Calls the mutating and validating webhooks. It does nothing while no configuration exists."""
 
     async def admit(self, request: AdmissionRequest) -> bool:
         """Call the mutating webhooks in order, and return whether one changed `request.obj`.
@@ -95,7 +95,7 @@ def _encoded(request: AdmissionRequest) -> bytes:
 
 
 def _matching_webhooks(resource: str, request: AdmissionRequest) -> Iterator[Part]:
-    """Yield the webhooks of all configurations, by name, whose rules and selectors mean the write."""
+    """Yield the webhooks whose rules and selectors match the write, ordered by their configuration's name."""
     if is_exempt(request):
         return
     for configuration in sorted(request.reader.list(resource), key=lambda one: str(one["metadata"]["name"])):
@@ -122,7 +122,7 @@ async def _matches_conditions(webhook: Part, request: AdmissionRequest) -> bool:
 
 
 def _fail(webhook: Part, error: WebhookError) -> None:
-    """Reject the write, or note that the failure does not matter."""
+    """Reject the write, or only log the failure if the failure policy is Ignore."""
     if webhook.get("failurePolicy") != "Ignore":
         text = f'Internal error occurred: failed calling webhook "{webhook["name"]}": failed to call webhook: {error}'
         raise InternalServerError(text)

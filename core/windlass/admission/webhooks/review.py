@@ -31,7 +31,7 @@ class Response(NamedTuple):
 
 
 def build_review(request: AdmissionRequest, uid: str, versions: list[str]) -> bytes:
-    """Return the review that a webhook is sent, in the first version that both sides know."""
+    """Return the AdmissionReview for a webhook, in the first version that both sides support."""
     version = next(one for one in versions if one in ("v1", "v1beta1"))
     options: Obj = {"apiVersion": "meta.k8s.io/v1", "kind": OPTIONS.get(request.operation, "CreateOptions")}
     if request.dry_run:
@@ -49,7 +49,7 @@ def build_review(request: AdmissionRequest, uid: str, versions: list[str]) -> by
 
 
 def read_response(body: bytes, uid: str) -> Response:
-    """Read a review that came back. Raises WebhookError."""
+    """Parse a webhook's AdmissionReview response. Raises WebhookError."""
     try:
         response = orjson.loads(body)["response"]
         if response["uid"] != uid:
@@ -65,7 +65,7 @@ def read_response(body: bytes, uid: str) -> Response:
 
 
 def patched(obj: Obj, patch: list[Any]) -> Obj:
-    """Return an object as a webhook wants it; which object it is stays. Raises WebhookError."""
+    """Apply a webhook's patch. It cannot change the object's type or identity. Raises WebhookError."""
     try:
         changed = apply_json_patch(with_nulls(obj), patch)
     except ApiError as error:

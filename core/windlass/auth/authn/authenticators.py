@@ -24,7 +24,7 @@ class CertificateAuthenticator:
         self._users: dict[tuple[Any, ...], UserInfo] = {}
 
     def authenticate(self, credentials: Credentials) -> UserInfo | None:
-        """Return the certificate's user; None when there is no certificate."""
+        """Return the certificate's user, or None if there is no certificate."""
         certificate = credentials.peer_certificate
         if not certificate:
             return None

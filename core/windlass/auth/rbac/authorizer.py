@@ -65,7 +65,7 @@ def _namespace(attributes: Attributes) -> str:
 
 
 def _name(attributes: Attributes) -> str:
-    """Return the object that a request is about; a list or watch may name one by its field selector."""
+    """Return the name of the requested object. A list or watch may name one in its field selector."""
     if attributes.name or not attributes.field_selector or attributes.verb not in ("list", "watch"):
         return attributes.name
     for condition in attributes.field_selector.split(","):

@@ -12,6 +12,7 @@ from windlass.plugin.interfaces.authn import Attributes
 
 ALL = "*"
 MAX_COMBINATIONS = 10_000
+"""Limits the work of one comparison. Even a short rule can name thousands of combinations."""
 Rule = Mapping[str, Any]
 
 
@@ -90,7 +91,7 @@ def missing(held: RuleSet, wanted: Iterable[Rule]) -> Iterator[Rule]:
 
 
 def _missing_verbs(wanted: Sequence[str], held: Iterable[frozenset[str]]) -> list[str]:
-    """Return the verbs that none of the others has."""
+    """Return the wanted verbs that none of the held sets allows."""
     left = dict.fromkeys(wanted)
     for verbs in held:
         if ALL in verbs:

@@ -42,7 +42,7 @@ class ServiceAccountAuthenticator:
         self._verified.clear()
 
     def authenticate(self, credentials: Credentials) -> UserInfo | None:
-        """Return the account; None for no token or another issuer's. Raises 401, 503 before the caches are filled."""
+        """Return the account, or None for no token or another issuer's. Raises 401, or 503 before the caches are synced."""
         if not credentials.bearer_token:
             return None
         try:

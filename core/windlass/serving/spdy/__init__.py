@@ -1,1 +1,1 @@
-"""SPDY/3.1, as far as kubectl's port-forward speaks it inside a WebSocket. No I/O: bytes in, events out, and back."""
+"""The subset of SPDY/3.1 that kubectl uses. The session does no I/O: it converts between bytes and events."""

@@ -1,6 +1,6 @@
-"""Frames of SPDY/3.1: what is on the wire, read and written without state.
+"""Encode and decode SPDY/3.1 frames.
 
-Source: the SPDY protocol, draft 3.1, sections 2.2 and 2.6. All numbers are big-endian; a frame is eight bytes of head
+Source: the SPDY protocol, draft 3.1, sections 2.2 and 2.6. All numbers are big-endian; a frame is an eight-byte header
 (control bit, version and type, or stream id; flags; 24 bits of length) and a payload.
 """
 
@@ -85,7 +85,7 @@ class FrameReader:
         self._buffer = bytearray()
 
     def feed(self, data: bytes) -> Iterator[Frame]:
-        """Yield the frames that are now complete. Raises FrameError as soon as a head shows what cannot be."""
+        """Yield the frames that are now complete. Raises FrameError as soon as a frame's header is invalid."""
         self._buffer += data
         while len(self._buffer) >= HEAD_BYTES:
             first, second = struct.unpack_from(">II", self._buffer)

@@ -56,7 +56,7 @@ class HeaderWriter:
 
 
 class HeaderReader:
-    """Unpacks header blocks of one direction, bounded in size and count."""
+    """Unpacks header blocks of one direction, with limits on size and count."""
 
     def __init__(self) -> None:
         self._unpacker = zlib.decompressobj(zdict=DICTIONARY)

@@ -128,17 +128,17 @@ class SpdySession:
         if frame.type == FrameType.PING:
             self._handle_ping(frame)
         elif frame.type == FrameType.HEADERS:
-            self._reader.unpack(frame.payload)  # keeps the compression in step; nobody wants what it says
+            self._reader.unpack(frame.payload)  # unused, but it keeps the decompressor's state in sync
         elif frame.type == FrameType.GOAWAY:
             return GoAwayReceived()
-        # SETTINGS, WINDOW_UPDATE, answers to streams that nobody opened, and unknown types: nothing to do
+        # SETTINGS, WINDOW_UPDATE, SYN_REPLY (this side opens no streams), and unknown types: nothing to do
         return None
 
     def _handle_ping(self, frame: Frame) -> None:
         if len(frame.payload) != 4:
             raise FrameError("a PING frame has no valid ID")
         (number,) = struct.unpack(">I", frame.payload)
-        if number % 2:
+        if number % 2:  # the client's pings have odd IDs; an even one is the reply to ours
             self._out += frames.ping(number)
 
     def _handle_data(self, frame: Frame) -> Event | None:
@@ -153,7 +153,7 @@ class SpdySession:
         return DataReceived(frame.stream_id, frame.payload, frame.fin)
 
     def _handle_syn_stream(self, frame: Frame) -> Event | None:
-        headers = self._reader.unpack(frame.payload[6:])
+        headers = self._reader.unpack(frame.payload[6:])  # after the associated stream, priority and slot
         stream_id = frame.stream_id
         if stream_id % 2 == 0 or stream_id <= self._last_id:
             raise FrameError(f"stream {stream_id} was opened after stream {self._last_id}: stream IDs must increase")

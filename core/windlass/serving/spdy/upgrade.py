@@ -1,4 +1,4 @@
-"""A connection that asks for `Upgrade: SPDY/3.1`, presented to the application as an ASGI WebSocket.
+"""A connection that requests `Upgrade: SPDY/3.1`, presented to the application as an ASGI WebSocket.
 
 The application then authenticates, authorizes, rejects and cleans up both kinds of upgrade with the same code. The scope's
 subprotocols are the client's stream protocols, and its extension `SPDY` holds the HTTP method. Binary messages are the
@@ -20,7 +20,7 @@ VERSION_HEADER = b"x-stream-protocol-version"
 DRAIN = 4001
 """The close code that lets the client disconnect first. Closing here could reset the connection and discard unread data."""
 LINGER_SECONDS = 600.0
-PING = frames.ping(2)
+PING = frames.ping(2)  # a server's pings have even IDs
 
 
 class SpdyUpgrade(asyncio.Protocol):
@@ -133,7 +133,7 @@ class SpdyUpgrade(asyncio.Protocol):
             self._ping_timer = self._loop.call_later(self._ping_seconds, self._ping)
 
     def _ping(self) -> None:
-        """Provoke a reset from a client that has died. Its own close may be queued behind input that nobody reads."""
+        """Provoke a reset from a client that has died. Its own close may be queued behind unread input."""
         if self._linger is None and not self.transport.is_closing():
             self.transport.write(PING)
             self._schedule_ping()

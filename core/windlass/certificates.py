@@ -84,7 +84,9 @@ def _elements(der: bytes) -> list[tuple[int, bytes]]:
     while at < len(der):
         tag, length, at = der[at], der[at + 1], at + 2
         if length & 0x80:
-            length, at = int.from_bytes(der[at : at + (length & 0x7F)]), at + (length & 0x7F)
+            size = length & 0x7F  # the long form: this many bytes of length follow
+            length = int.from_bytes(der[at : at + size])
+            at += size
         found.append((tag, der[at : at + length]))
         at += length
     return found
@@ -92,8 +94,10 @@ def _elements(der: bytes) -> list[tuple[int, bytes]]:
 
 def _time(text: str) -> datetime:
     # RFC 5280: a UTCTime has a two-digit year from 1950 to 2049, and a GeneralizedTime has four digits.
-    century = "" if len(text) > UTC_TIME_LENGTH else "20" if text < "50" else "19"
-    return datetime.strptime(century + text, "%Y%m%d%H%M%SZ").replace(tzinfo=UTC)
+    if len(text) <= UTC_TIME_LENGTH:
+        century = "20" if text < "50" else "19"
+        text = century + text
+    return datetime.strptime(text, "%Y%m%d%H%M%SZ").replace(tzinfo=UTC)
 
 
 def replace_certificate(path: Path, renewed: bytes, kubeconfigs: Iterable[Path]) -> None:

@@ -126,7 +126,9 @@ class Link:
     def identify(self, user: str | None) -> None:
         """Assign the connection to an authenticated user. None exempts it from all limits."""
         roster = self._links.authenticated
-        if self.is_exempt if user is None else (self._roster is roster and user == self.owner):
+        if user is None and self.is_exempt:
+            return
+        if self._roster is roster and user == self.owner:
             return
         self._leave()
         self.is_exempt = user is None

@@ -65,11 +65,12 @@ class Connection:
 
         The request gives up its seat meanwhile, because the client may stall.
         """
-        ticket = self.ticket if self._more and self.ticket is not None and self.ticket.release_seat() else None
+        ticket = self.ticket
+        had_seat = self._more and ticket is not None and ticket.release_seat()
         while self._more and len(self._body) <= self.limit:
             self._body += await self._next_chunk()
         self.check_size(len(self._body))
-        if ticket is not None:
+        if ticket is not None and had_seat:
             await ticket.take_seat()
         return bytes(self._body)
 

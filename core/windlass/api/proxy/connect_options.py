@@ -67,7 +67,11 @@ def _check_types(options: Obj) -> None:
     for name, value in options.items():
         if name in LIST_FIELDS:
             valid = type(value) is list and all(type(item) is LIST_FIELDS[name] for item in value)
+        elif name in STREAM_FLAGS:
+            valid = type(value) is bool
+        elif name in TEXT_FIELDS:
+            valid = type(value) is str
         else:
-            valid = type(value) is (bool if name in STREAM_FLAGS else str if name in TEXT_FIELDS else type(value))
+            valid = True
         if value is not None and not valid:
             raise InternalServerError(f"a mutating webhook set {options['kind']}.{name} to a value of the wrong type")

@@ -44,8 +44,9 @@ class ServiceRepair:
         held = [one for resource in self._reservations.values() for one in await resource.all()]
         freed = 0
         async for one in each(held, 30):
-            if self._is_old(one) and not await self._is_in_use(one):
-                freed += await self._reservations[one.resource].drop(one)
+            is_leaked = self._is_old(one) and not await self._is_in_use(one)
+            if is_leaked and await self._reservations[one.resource].drop(one):
+                freed += 1
         made = await self._reserve_missing({(one.resource, one.value): one.owner for one in held})
         if freed or made:
             log.info("reservations_repaired", freed=freed, added=made)
@@ -73,7 +74,8 @@ class ServiceRepair:
             for resource, value in reservation_keys(service):
                 holder = known.get((resource, value))
                 if holder is None:
-                    made += await self._reservations[resource].take(value, owner) is not None
+                    if await self._reservations[resource].take(value, owner) is not None:
+                        made += 1
                 elif holder.uid != owner.uid:
                     log.warning("allocated_twice", what=resource, value=value, first=f"{holder.namespace}/{holder.name}",
                                 second=f"{owner.namespace}/{owner.name}")  # fmt: skip

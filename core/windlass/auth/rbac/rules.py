@@ -58,7 +58,9 @@ class RuleSet:
         _, slash, subresource = resource.partition("/")
         for key in (resource, ALL, f"{ALL}/{subresource}") if slash else (resource, ALL):
             for allowed in self._resources.get(key, ()):
-                if (group in allowed.groups or ALL in allowed.groups) and (not allowed.names or name in allowed.names):
+                matches_group = group in allowed.groups or ALL in allowed.groups
+                matches_name = not allowed.names or name in allowed.names
+                if matches_group and matches_name:
                     yield allowed.verbs
 
     def path_verbs(self, path: str) -> Iterator[frozenset[str]]:

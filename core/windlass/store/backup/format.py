@@ -112,8 +112,10 @@ class BackupReader:
                 self._finish(header, fields, (objects, changes, digest))
                 return
             yield self._record(fields)
-            objects += fields["t"] == OBJECT
-            changes += fields["t"] != OBJECT
+            if fields["t"] == OBJECT:
+                objects += 1
+            else:
+                changes += 1
 
     def _header(self) -> dict[str, Any]:
         header = self._line()

@@ -43,10 +43,8 @@ class Draft:
         """Return the object as clients see it."""
         if revision != self._revision:
             value, at = self.value, self._end_of_metadata
-            self._revision, self._encoded = (
-                revision,
-                b"".join((value[:at], b',"resourceVersion":"%d"' % revision, value[at:])),
-            )
+            self._encoded = b"".join((value[:at], b',"resourceVersion":"%d"' % revision, value[at:]))
+            self._revision = revision
         return self._encoded
 
 

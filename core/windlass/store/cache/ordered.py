@@ -57,8 +57,10 @@ class OrderedObjects:
     def put(self, new: CachedObject) -> None:
         """Add an object, or replace the one with its position."""
         number, page, index = self._locate(new.position)
-        replaces = index < len(page) and page[index].position == new.position
-        page[index : index + replaces] = (new,)
+        if index < len(page) and page[index].position == new.position:
+            page[index] = new
+        else:
+            page.insert(index, new)
         if len(page) > PAGE_SIZE:
             self._pages.insert(number + 1, page[PAGE_SIZE // 2 :])
             self._bounds.insert(number, page[PAGE_SIZE // 2].position)

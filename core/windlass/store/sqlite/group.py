@@ -177,7 +177,8 @@ def _parts(rows: list[T]) -> Iterator[list[T]]:
 def _padded(keys: Collection[str]) -> list[str]:
     """Pad keys with duplicates to a power of two, so that few distinct statements have to be prepared."""
     listed = list(keys) or [""]
-    return listed + listed[:1] * ((1 << (len(listed) - 1).bit_length()) - len(listed))
+    size = 1 << (len(listed) - 1).bit_length()
+    return listed + [listed[0]] * (size - len(listed))
 
 
 @lru_cache(maxsize=16)

@@ -146,7 +146,10 @@ class ChangeLog:
             stat = await self._connection.call(Exists(self._paths.entry(segment, middle), None))
             if stat is None:
                 raise CompactedError("the segment is being trimmed")
-            low, high = (middle + 1, high) if stat.czxid <= since else (low, middle)
+            if stat.czxid <= since:
+                low = middle + 1
+            else:
+                high = middle
         return low
 
     async def settle(self, commit_id: str, segment: int, start: int) -> int | None:

@@ -15,8 +15,8 @@ from windlass.logs import get_logger
 from windlass.serving.links import Link, Links
 
 BACKLOG = 2048
-ACCEPTED_AT_ONCE = 8
-"""Each is followed by a TLS handshake, which blocks the loop for about a millisecond."""
+ACCEPTED_AT_ONCE = 2
+"""Each is followed by a TLS handshake, which takes no turn and blocks the loop for a millisecond or two."""
 RETRY_SECONDS = 0.1
 log = get_logger(__name__)
 

@@ -1,6 +1,6 @@
 """How a cluster serves everybody else while one tenant stalls uploads, holds watches, lists and writes in a loop.
 
-The tenant is a ServiceAccount that may edit its own namespace, and runs in a process of its own. Meanwhile the
+The tenant is a ServiceAccount that may edit its own namespace. It runs in a process of its own. Meanwhile the
 administrator reads and writes, and another ServiceAccount rolls out a Deployment again and again. Everything runs on
 loopback. The exit code is 1 if a target is missed: a rollout completes, no Node turns NotReady, and the administrator's
 99th percentile is under 1 s.
@@ -15,7 +15,8 @@ import statistics
 import sys
 import time
 from collections import Counter
-from contextlib import asynccontextmanager
+from contextlib import asynccontextmanager, suppress
+from functools import partial
 from urllib.parse import urlsplit
 
 import aiohttp
@@ -31,8 +32,17 @@ from windlass.serving.open_files import raise_open_files_limit
 from windlass_cluster.api import admin_context
 
 NOISY = "/api/v1/namespaces/noisy/configmaps"
+POD = "/api/v1/namespaces/noisy/pods/web"
+MANIFESTS = "/apis/windlass.dev/v1/manifests"
+REVIEWS = "/apis/authorization.k8s.io/v1/selfsubjectaccessreviews"
 DEPLOYMENTS = "/apis/apps/v1/namespaces/quiet/deployments"
+RBAC = "/apis/rbac.authorization.k8s.io/v1"
 MERGE = "application/merge-patch+json"
+WEBSOCKET = b"Connection: Upgrade\r\nUpgrade: websocket\r\nSec-WebSocket-Version: 13\r\nSec-WebSocket-Key: %b==\r\n" % (
+    b"A" * 22
+)
+DEFAULT = "watches=5000 uploads=1000 lists=50 writes=1"
+UNREAD_SECONDS = 30
 OBJECTS, OBJECT_BYTES, REPLICAS = 1000, 2000, 10
 OPENED_AT_ONCE = 50
 QUIET_SECONDS = 5
@@ -40,62 +50,134 @@ SET_UP_SECONDS = 180
 
 
 class Tenant:
-    """The noisy tenant. `counts` has its open connections and its completed requests."""
+    """The noisy tenant. Each of `LOADS` is a method that keeps one connection busy. `counts` has the outcomes."""
 
-    def __init__(self, port, ca, token):
+    def __init__(self, port, ca, token, revision):
         self.port, self.tls, self.token = port, ssl.create_default_context(cafile=ca), token
+        self.watch = f"{NOISY}?watch=1&resourceVersion={revision}"
         self.counts = Counter()
         self._opening = asyncio.Semaphore(OPENED_AT_ONCE)
 
-    async def hold(self, name, request, *, is_answered):
+    def uploads(self):
+        """bodies that stall, on a path that needs no role"""
+        return self._hold("uploads", load.request("POST", REVIEWS, b" " * 1000, self.token)[:-500])
+
+    def manifests(self):
+        """the same on the manifests endpoint, after 1 MB"""
+        return self._hold("manifests", load.request("POST", MANIFESTS, b" " * 1_000_000, self.token)[:-500])
+
+    def watches(self):
+        """watches of the tenant's ConfigMaps"""
+        return self._hold("watches", self._get(self.watch), is_answered=True)
+
+    def websockets(self):
+        """the same over WebSockets"""
+        return self._hold("websockets", self._get(self.watch, WEBSOCKET), is_answered=True)
+
+    def logs(self):
+        """streams that follow a pod's log"""
+        return self._hold("logs", self._get(f"{POD}/log?follow=1"), is_answered=True)
+
+    def execs(self):
+        """commands that wait for input"""
+        upgrade = WEBSOCKET + b"Sec-WebSocket-Protocol: v5.channel.k8s.io\r\n"
+        return self._hold("execs", self._get(f"{POD}/exec?command=cat&stdin=1&stdout=1", upgrade), is_answered=True)
+
+    def unread(self):
+        """lists whose responses are never read"""
+        return self._hold("unread", self._get(NOISY) * 4, reads=False)
+
+    def idle(self):
+        """connections that send nothing"""
+        return self._hold("idle", b"")
+
+    def http2(self):
+        """connections that insist on HTTP/2"""
+        return self._hold("http2", b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n")
+
+    def lists(self):
+        """lists of 2 MB in a loop"""
+        return self._repeat("lists", lambda _: self._get(NOISY))
+
+    def writes(self):
+        """changes of one ConfigMap in a loop"""
+        patch = partial(load.request, "PATCH", f"{NOISY}/c0", token=self.token, content_type=MERGE)
+        return self._repeat("writes", lambda number: patch(b'{"data":{"n":"%d"}}' % number))
+
+    def applies(self):
+        """manifests of 500 objects in a loop"""
+        secret = b"apiVersion: v1\nkind: Secret\nmetadata: {name: s%d, namespace: noisy}\n"
+        body = b"---\n".join(secret % number for number in range(500))
+        request = load.request("POST", MANIFESTS, body, self.token, content_type="application/yaml")
+        return self._repeat("applies", lambda _: request)
+
+    def rejected(self):
+        """requests with a damaged token in a loop"""
+        return self._repeat("rejected", lambda _: load.request("GET", NOISY, token=f"{self.token[:-8]}AAAAAAAA"))
+
+    def _get(self, path, headers=b""):
+        return load.request("GET", path, token=self.token)[:-2] + headers + b"\r\n"
+
+    async def _hold(self, name, request, *, is_answered=False, reads=True):
         """Keep one request open and discard its response. Open it again if the server ends it."""
         while True:
-            async with self._opening:
-                reader, writer = await asyncio.open_connection(HOST, self.port, ssl=self.tls)
-                writer.write(request)
-                is_held = not is_answered or b" 200 " in await reader.readline()
-            self.counts[name] += is_held
-            while is_held and (data := await reader.read(1 << 20)) and is_answered and not data.endswith(b"0\r\n\r\n"):
-                continue
-            self.counts[name] -= is_held
-            self.counts[f"{name} that the server ended"] += 1
-            writer.transport.abort()
+            try:
+                async with self._opening:
+                    reader, writer = await asyncio.open_connection(HOST, self.port, ssl=self.tls)
+                    writer.write(request)
+                    status = (await reader.readline())[9:12].decode() if is_answered else "200"
+            except OSError as error:
+                self.counts[f"{name} with {type(error).__name__}"] += 1
+            else:
+                if status in ("101", "200"):
+                    self.counts[f"{name} open"] += 1
+                    await (_discard(reader, is_stream=is_answered) if reads else asyncio.sleep(UNREAD_SECONDS))
+                    self.counts[f"{name} open"] -= 1
+                self.counts[f"{name} ended" if status in ("101", "200") else f"{name} with status {status}"] += 1
+                writer.transport.abort()
             await asyncio.sleep(1)
 
-    async def repeat(self, name, request_of):
-        """Send requests one after another."""
-        numbers = itertools.count()
+    async def _repeat(self, name, request_of):
+        """Send requests one after another. Connect again if the server disconnects."""
+        numbers, loop = itertools.count(), asyncio.get_running_loop()
 
         def record(_seconds, status):
             self.counts[f"{name} with status {status}"] += 1
 
-        _, connection = await asyncio.get_running_loop().create_connection(
-            lambda: load.Connection(lambda: [request_of(next(numbers))], record), HOST, self.port, ssl=self.tls
-        )
-        connection.greeted.set_result(None)
-        connection.send()
-        await connection.done
+        connect = partial(load.Connection, lambda: [request_of(next(numbers))], record)
+        while True:
+            try:
+                async with self._opening:
+                    _, connection = await loop.create_connection(connect, HOST, self.port, ssl=self.tls)
+                connection.greeted.set_result(None)
+                connection.send()
+                await connection.done
+            except OSError as error:
+                self.counts[f"{name} with {type(error).__name__}"] += 1
+            await asyncio.sleep(1)
 
-    def write(self, number):
-        return load.request("PATCH", f"{NOISY}/c0", b'{"data":{"n":"%d"}}' % number, self.token, content_type=MERGE)
+    async def run(self, loads, pipe):
+        """Send a message once every load has started, and the counts when the other side replies."""
+        async with asyncio.TaskGroup() as tasks:
+            for name, count in loads.items():
+                for _ in range(count):
+                    tasks.create_task(getattr(self, name)())
+                await asyncio.sleep(0)
+                async with self._opening:  # first come, first served
+                    pass
+            pipe.send(None)
+            await asyncio.to_thread(pipe.recv)
+            pipe.send(+self.counts)
 
-    async def run(self, options, revision, pipe):
-        """Send a message once everything is open, and the counts when the other side replies."""
-        upload = load.request("POST", NOISY, b" " * 1000, self.token)[:-500]
-        watch = load.request("GET", f"{NOISY}?watch=1&resourceVersion={revision}", token=self.token)
-        listing = load.request("GET", NOISY, token=self.token)
-        work = [self.hold("watches", watch, is_answered=True) for _ in range(options.watches)]
-        work += [self.hold("uploads", upload, is_answered=False) for _ in range(options.uploads)]
-        tasks = [*map(asyncio.create_task, work)]
-        while self.counts["uploads"] < options.uploads:
-            await asyncio.sleep(0.1)
-        work = [self.repeat("lists", lambda _: listing) for _ in range(options.listers)]
-        work += [self.repeat("writes", self.write) for _ in range(options.writers)]
-        tasks += map(asyncio.create_task, work)
-        pipe.send(None)
-        await asyncio.to_thread(pipe.recv)
-        pipe.send(self.counts + Counter(repr(task.exception()) for task in tasks if task.done()))
-        await asyncio.sleep(SET_UP_SECONDS)  # until it is killed
+
+LOADS = [name for name in vars(Tenant) if not name.startswith("_") and name != "run"]
+
+
+async def _discard(reader, *, is_stream):
+    """Read until the response ends."""
+    with suppress(OSError):
+        while (data := await reader.read(1 << 20)) and is_stream and not data.endswith(b"0\r\n\r\n"):
+            continue
 
 
 def make_noise(address, *arguments):
@@ -124,8 +206,8 @@ async def api(port, tls, token="", *, reconnects=False):
         yield Api(session)
 
 
-async def create_tenant(admin, name):
-    """Return the token of a ServiceAccount that may edit a new namespace."""
+async def create_tenant(admin, name, *, has_role=True):
+    """Return the token of a ServiceAccount in a new namespace. With the role, it may edit that namespace."""
     metadata, accounts = {"metadata": {"name": name}}, f"/api/v1/namespaces/{name}/serviceaccounts"
     await admin.call("POST", "/api/v1/namespaces", metadata)
     await admin.call("POST", accounts, metadata)
@@ -133,7 +215,8 @@ async def create_tenant(admin, name):
         "roleRef": {"apiGroup": "rbac.authorization.k8s.io", "kind": "ClusterRole", "name": "edit"},
         "subjects": [{"kind": "ServiceAccount", "name": name, "namespace": name}],
     }
-    await admin.call("POST", f"/apis/rbac.authorization.k8s.io/v1/namespaces/{name}/rolebindings", metadata | binding)
+    if has_role:
+        await admin.call("POST", f"{RBAC}/namespaces/{name}/rolebindings", metadata | binding)
     return (await admin.call("POST", f"{accounts}/{name}/token", {"spec": {}}))["status"]["token"]
 
 
@@ -153,10 +236,8 @@ async def roll_out(tenant, seconds):
     while True:
         started = time.perf_counter()
         change = {"spec": {"template": {"metadata": {"annotations": {"at": str(started)}}}}}
-        status, generation = (
-            {},
-            (await tenant.call("PATCH", f"{DEPLOYMENTS}/web", change, MERGE))["metadata"]["generation"],
-        )
+        generation = (await tenant.call("PATCH", f"{DEPLOYMENTS}/web", change, MERGE))["metadata"]["generation"]
+        status = {}
         wanted = dict.fromkeys(("replicas", "updatedReplicas", "availableReplicas"), REPLICAS)
         while not (wanted | {"observedGeneration": generation}).items() <= status.items():
             await asyncio.sleep(0.2)
@@ -192,7 +273,9 @@ async def measure(data_dir, options):
     port = urlsplit(yaml.safe_load(data_dir.kubeconfig("admin").read_text())["clusters"][0]["cluster"]["server"]).port
     ca = str(data_dir.root / "pki" / "ca.crt")
     async with api(port, admin_context(data_dir), reconnects=True) as admin:
-        noisy_token, quiet_token = await create_tenant(admin, "noisy"), await create_tenant(admin, "quiet")
+        noisy_token = await create_tenant(admin, "noisy", has_role=not options.without_role)
+        quiet_token = await create_tenant(admin, "quiet")
+        await admin.call("POST", POD.removesuffix("/web"), objects.pod("web", 0, serviceAccountName="noisy"))
         await admin.call("POST", DEPLOYMENTS, objects.deployment("web", 0, REPLICAS))
         for number in range(OBJECTS):
             last = await admin.call(
@@ -203,7 +286,7 @@ async def measure(data_dir, options):
         async with api(port, ssl.create_default_context(cafile=ca), quiet_token) as tenant:
             await observe("Without the tenant", admin, tenant, data_dir, QUIET_SECONDS)
             pipe, other_end = multiprocessing.Pipe()
-            arguments = ((port, ca, noisy_token), options, last["metadata"]["resourceVersion"], other_end)
+            arguments = ((port, ca, noisy_token, last["metadata"]["resourceVersion"]), options.loads, other_end)
             noise = multiprocessing.get_context("spawn").Process(target=make_noise, args=arguments)
             noise.start()
             try:
@@ -218,14 +301,23 @@ async def measure(data_dir, options):
     return is_met
 
 
+def parse_load(text):
+    name, _, count = text.partition("=")
+    if name not in LOADS or not count.isdigit():
+        raise argparse.ArgumentTypeError(f"expected NAME=CONNECTIONS with one of the loads in --help, not {text!r}")
+    return name, int(count)
+
+
 def main():
-    parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--uploads", type=int, default=1000, help="requests whose body stalls")
-    parser.add_argument("--watches", type=int, default=5000, help="watches of the tenant's ConfigMaps")
-    parser.add_argument("--listers", type=int, default=50, help="connections that list those in a loop")
-    parser.add_argument("--writers", type=int, default=1, help="connections that change one of them in a loop")
+    known = "\n".join(f"  {name:<12}{getattr(Tenant, name).__doc__}" for name in LOADS)
+    parser = argparse.ArgumentParser(
+        description=__doc__, epilog=f"loads:\n{known}", formatter_class=argparse.RawDescriptionHelpFormatter
+    )
+    parser.add_argument("loads", nargs="*", type=parse_load, metavar="NAME=CONNECTIONS", help=f"default: {DEFAULT}")
+    parser.add_argument("--without-role", action="store_true", help="give the tenant no permissions")
     parser.add_argument("--seconds", type=int, default=90, help="longer than it takes to mark a silent Node NotReady")
     options = parser.parse_args()
+    options.loads = dict(options.loads or map(parse_load, DEFAULT.split()))
     raise_open_files_limit()
     clean_up_on_sigterm()
     with cluster("sqlite") as (root, _):

@@ -168,7 +168,7 @@ class BridgeDriver:
         return [address.partition("/")[0] for address in self._ready().gateways]
 
     async def add(self, sandbox_id: str, netns_path: str) -> Attachment:
-        """Reserve addresses, then attach; a failed attachment keeps its reservation for the next try or `delete`."""
+        """Reserve addresses, then attach. A failed attachment keeps its reservation for a retry or for `delete`."""
         node = self._ready()
 
         def work(netlink: Any) -> SandboxPlan:
@@ -199,7 +199,7 @@ class BridgeDriver:
         return known
 
     async def delete(self, sandbox_id: str, netns_path: str) -> None:  # noqa: ARG002 - the host's end is enough
-        """Remove the pair first, then free the addresses: never the other way round."""
+        """Remove the veth pair before freeing its addresses, so that no address is ever on two links."""
 
         def work(netlink: Any) -> None:
             links.remove_link(netlink, host_interface(sandbox_id))

@@ -102,7 +102,7 @@ class HostIntegration:
             problems = self._open_firewall(self._traffic(config, underlay, peers), force=force)
             found += [Degradation(DegradedCondition.NETWORK, "HostFirewall", problem) for problem in problems]
             for cidr in config.cluster_cidrs or config.pod_cidrs:
-                # In mode `none` the administrator makes the routes to other nodes' pods.
+                # In mode `none`, the administrator adds the routes to other nodes' pods.
                 found += overlap_degradations("pod", cidr, host.overlapping(cidr, on_link=self._mode == NO_OVERLAY))
             for one in set(found) - set(self.degradations):
                 log.warning("network_degraded", reason=one.reason, detail=one.message)

@@ -39,7 +39,7 @@ UNREACHABLE, UNREACHABLE_METRIC = 7, 4_278_198_272
 NO_MASTER = 0xFFFFFFFF
 """Filters a dump to links without a master, since Linux 5.15. An older kernel returns none."""
 NODE_MARK = "windlass-node:"
-"""A bridge's alias is this and the directory of the node that made it, as far as the kernel keeps it."""
+"""A bridge's alias is this prefix and the directory of the node that created it, cut to `ALIAS_LENGTH`."""
 ALIAS_LENGTH = 255
 
 
@@ -51,7 +51,7 @@ def inside(netns_path: str) -> Iterator[Any]:
 
 
 def _allow_ipv6() -> None:
-    """Switch IPv6 on in a sandbox: Docker makes namespaces without."""
+    """Enable IPv6 in a sandbox. Docker creates namespaces with IPv6 disabled."""
     for name in ("all", "lo", SANDBOX_INTERFACE):
         switch = Path(f"/proc/sys/net/ipv6/conf/{name}/disable_ipv6")
         if switch.read_text().strip() != "0":
@@ -61,7 +61,7 @@ def _allow_ipv6() -> None:
 def _forbid_ipv6(link: str) -> None:
     """Give a link no IPv6 address or route. A bridge still switches IPv6 through such a port."""
     switch = Path(f"/proc/sys/net/ipv6/conf/{link}/disable_ipv6")
-    if os.access(switch, os.W_OK):  # a kernel may have no IPv6, a container no /proc/sys to write
+    if os.access(switch, os.W_OK):  # the kernel may lack IPv6, and /proc/sys may be read-only in a container
         switch.write_text("1")
 
 
@@ -138,7 +138,7 @@ def ensure_bridge(netlink: Any, plan: NodePlan, mtu: int, state_dir: str) -> int
 
 
 def _strays(links: Iterable[Any], bridge: str, index: int) -> list[int]:
-    """Return which of the links are our sandboxes' and no ports of the bridge: those of one that was removed."""
+    """Return the sandbox links that are not ports of the bridge, as happens when the bridge was deleted."""
     mark = link_alias(bridge, "")
     return [
         int(link["index"])
@@ -186,7 +186,7 @@ def virtual_links(netlink: Any) -> list[str]:
 def find_underlay(netlink: Any, address: str) -> tuple[str, int]:
     """Return the name of the link that has an address, or '', and the MTU of the path to other machines.
 
-    A loopback, dummy or portless link carries no packets, so its MTU says nothing about that path.
+    A loopback, dummy or portless link carries no packets, so its MTU does not apply to that path.
     """
     for found in netlink.get_addr(family=socket.AF_INET6 if ":" in address else socket.AF_INET):
         if address in (found.get_attr("IFA_ADDRESS"), found.get_attr("IFA_LOCAL")):
@@ -217,9 +217,9 @@ def find_damage(netlink: Any, plan: NodePlan) -> str:
 
 
 def default_mtu(netlink: Any) -> int:
-    """Return the MTU of the link of the default route, 1500 when there is none.
+    """Return the MTU of the default route's link, or 1500 if there is none.
 
-    A default route that refuses names the loopback link, whose MTU no bridge takes.
+    Rejecting routes are skipped: they name the loopback link, whose MTU is too large for a bridge.
     """
     for route in netlink.get_default_routes():
         output = route.get_attr("RTA_OIF")
@@ -239,7 +239,7 @@ def attach(netlink: Any, plan: SandboxPlan, *, bridge: int, netns_path: str, mtu
         raise NetworkDriverError(f"host interface {plan.host_interface} is missing; the sandbox must be recreated")
     with inside(netns_path) as sandbox:
         _configure_inside(sandbox, plan)
-    _forbid_ipv6(plan.host_interface)  # or each pod would add three routes to every dump of the host's
+    _forbid_ipv6(plan.host_interface)  # otherwise each pod adds three entries to every dump of the host's routes
     netlink.link("set", index=index, master=bridge, state="up", ifalias=plan.alias)
     netlink.brport("set", index=index, mode=1)
 
@@ -297,14 +297,14 @@ def verify(netlink: Any, plan: SandboxPlan, *, bridge: int, netns_path: str) -> 
 
 
 def remove_link(netlink: Any, name: str) -> None:
-    """Remove a link with its peer; fine when there is none."""
+    """Remove a link and its peer, if it exists."""
     if (index := index_of(name)) is not None:
         with ignoring(*MISSING):
             netlink.link("del", index=index)
 
 
 def collect(netlink: Any, bridge: str, keep: Collection[str]) -> list[str]:
-    """Remove every veth of this bridge's but those named; return what was removed. Foreign links stay."""
+    """Remove this bridge's veth links except those in `keep`, and return their names. Other links are left alone."""
     removed: list[str] = []
     bridge_index = index_of(bridge)
     for link in netlink.get_links():

@@ -16,7 +16,7 @@ from windlass_network.netlink import MISSING, ignoring
 
 PERMANENT = 0x80
 SELF = 0x02
-"""The entry is the tunnel's own, not a bridge's: without it the kernel replaces nothing."""
+"""NTF_SELF: the entry is the tunnel's, not a bridge's. Without it, the kernel replaces nothing."""
 _FAMILIES = (socket.AF_INET, socket.AF_INET6)
 
 

@@ -1,8 +1,8 @@
-"""How to reach the pods of other nodes. Pure.
+"""Plans the routes to the pods of other nodes. Pure.
 
-`vxlan`: each node's tunnel interface has the first address of its pod range and a MAC that follows from the node's
-name, so that everything a peer needs to know of another stands in the Node object. `host-gw`: the peer itself is the
-gateway, which needs a link that both are on.
+`vxlan`: each node's tunnel interface has the first address of its pod range and a MAC derived from the node's name, so
+the Node object has everything that its peers need. `host-gw`: the peer itself is the gateway, which requires a shared
+link.
 """
 
 import hashlib
@@ -20,7 +20,7 @@ HOST_GATEWAY = "host-gw"
 NO_OVERLAY = "none"
 MODES = (VXLAN, HOST_GATEWAY, NO_OVERLAY)
 OVERHEAD = {4: 50, 6: 70}
-"""What the outer headers take from the MTU."""
+"""The size of the VXLAN encapsulation headers, by IP version."""
 VXLAN_ID, VXLAN_PORT = 1, 8472
 _SUFFIX = "-vx"
 Address = ipaddress.IPv4Address | ipaddress.IPv6Address
@@ -41,7 +41,7 @@ class OverlayPlan:
 
 @dataclass(frozen=True, slots=True)
 class PeerRoute:
-    """The way to one range. `mac` '' goes to the gateway directly, else through the tunnel to `remote`."""
+    """The route to one range: directly to `gateway` if `mac` is '', or else through the tunnel to `remote`."""
 
     target: str
     gateway: str
@@ -59,7 +59,10 @@ class PeersPlan:
 
 
 def overlay_interface(bridge: str) -> str:
-    """Name the tunnel interface that belongs to a bridge; long names that begin alike lead to different ones."""
+    """Return the name of a bridge's tunnel interface.
+
+    Long names are hashed, so that a common prefix does not collide.
+    """
     longest = MAX_INTERFACE_NAME - len(_SUFFIX)
     short = (
         bridge if len(bridge) <= longest else bridge[: longest - 4] + hashlib.sha256(bridge.encode()).hexdigest()[:4]

@@ -33,7 +33,7 @@ class SandboxPlan:
 
 
 def host_interface(sandbox_id: str) -> str:
-    """Name the host's end of a sandbox's veth: at most 15 characters, the same every time."""
+    """Return the deterministic name of the host's end of a sandbox's veth pair, at most 15 characters long."""
     digest = hashlib.sha256(sandbox_id.encode()).hexdigest()
     return (VETH_PREFIX + digest)[:MAX_INTERFACE_NAME]
 
@@ -50,7 +50,7 @@ def gateway(network: Network) -> str:
 
 
 def plan_node(bridge: str, pod_cidrs: Sequence[str]) -> NodePlan:
-    """Plan the node. Raises ValueError for ranges that are no ranges, or too small for a single pod."""
+    """Plan the node. Raises ValueError for a range that is invalid or too small for one pod."""
     ranges = [ipaddress.ip_network(text) for text in pod_cidrs]
     for network in ranges:
         if network.num_addresses < 4:

@@ -49,7 +49,7 @@ def ruleset(plan: TablePlan, host: HostRoutes) -> str:
     unrouted = [rule for version in versions for rule in _unrouted_rules(plan, host, version)]
     masquerade = [_masquerade_rule(plan, host, version) for version in versions if plan.masquerade]
     chains = {
-        # Connection tracking takes a connection that is older than itself for a new one.
+        # Conntrack treats a connection that predates it as new, so only SYN packets are rejected.
         "unrouted": ["tcp flags & (syn | ack) != syn accept", "reject with icmpx type host-unreachable"],
         "prerouting": ["type filter hook prerouting priority -150;", *_private_address_rules(plan, host)],
         "forward": ["type filter hook forward priority 10;", *unrouted, *_closed_link_rules(plan)],

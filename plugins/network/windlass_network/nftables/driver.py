@@ -38,7 +38,7 @@ log = get_logger(__name__)
 
 Frontends = Mapping[ServiceKey, list[Frontend]]
 PortUse = tuple[set[tuple[str, int]], frozenset[Place]]
-"""The ports of the node that a Service wants, and the host's listeners on them."""
+"""The node ports that a Service uses, and the host's listeners on them."""
 
 
 @dataclass(slots=True)
@@ -81,7 +81,7 @@ class NftablesProxy:
         return self._config
 
     async def setup(self, config: NodeProxyConfig) -> None:
-        """Route the Services' ranges; the rules come with the first `sync`."""
+        """Route the Service ranges. The rules are installed by the first `sync`."""
 
         def work(netlink: Any) -> bool:
             self._claim = self._claim or kernel.claim_node()
@@ -111,7 +111,7 @@ class NftablesProxy:
             return [*plan.problems, *taken, *await self._loopback.replace(plan.sockets)]
 
     async def apply(self, changes: Mapping[ServiceKey, Served | None]) -> Sequence[ProxyProblem]:
-        """Change elements."""
+        """Apply changes by updating the table's elements."""
         async with self._lock:
             self._ready()
             if self._state is None:
@@ -126,7 +126,7 @@ class NftablesProxy:
                 return problems
             lines, taken = self._state.change(rendered)
             if self._state.lacks(rendered.values()):
-                # nft cannot take a chain that looks up a map of an earlier transaction (typeof maps, nft 1.0).
+                # nft 1.0 rejects a new chain that looks up a `typeof` map from an earlier transaction.
                 await self._rebuild(self._state.rendered(), self._state)
             elif lines:
                 await self._commit(lines, self._state)

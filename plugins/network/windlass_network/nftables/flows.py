@@ -22,7 +22,7 @@ PROTOCOLS = {"tcp": socket.IPPROTO_TCP, "udp": socket.IPPROTO_UDP, "sctp": socke
 FAMILIES = {4: socket.AF_INET, 6: socket.AF_INET6}
 UNANSWERED = {"status": 0, "status_mask": IPS_SEEN_REPLY}
 FEW = 16
-"""So many filters cost less than a list of all flows does, which takes the kernel 20 ms even when there is none."""
+"""Up to this many filtered deletions cost less than one dump, which takes the kernel 20 ms even without flows."""
 SOCKET_REQUESTS = 1000
 """The sockets are replaced after so many requests, because pyroute2 keeps a message from each until they close."""
 Route = tuple[str, str, int, str]
@@ -79,9 +79,9 @@ class UdpFrontends:
 
 
 class FlowTable:
-    """The kernel's table, for one thread in one network namespace. All methods block.
+    """The kernel's conntrack table, for one thread in one network namespace. All methods block.
 
-    Its sockets stay open: whoever closes one waits until the kernel has freed what nftables has just removed.
+    Its sockets stay open, because closing one blocks until the kernel has freed what nftables has just removed.
     """
 
     def __init__(self) -> None:
@@ -121,14 +121,17 @@ class FlowTable:
             try:
                 for route in routes:
                     self._forget_filtered(route)
-            except NetlinkError:  # Linux before 6.11 takes no filter
+            except NetlinkError:  # Linux before 6.11 does not support the filter
                 self._filters = False
             else:
                 return
         self._forget_listed(routes)
 
     def _forget_filtered(self, route: Route) -> None:
-        """Name no IPv6 address here: Linux (6.18) then forgets all flows but those."""
+        """Delete by a kernel-side filter.
+
+        IPv4 only: with an IPv6 address, Linux 6.18 deletes all other flows instead.
+        """
         protocol, address, port, endpoint = route
         origin = NFCTAttrTuple(socket.AF_INET, daddr=address or None, proto=PROTOCOLS[protocol], dport=port)
         reply = NFCTAttrTuple(socket.AF_INET, saddr=endpoint)
@@ -161,7 +164,7 @@ class FlowTable:
 
 
 def _flags(key: Any) -> int:
-    """Return which fields of a tuple are set, as filters have it."""
+    """Return the filter flags for the fields that are set in a tuple."""
     key.attrs()
     return int(key.flags)
 

@@ -1,7 +1,7 @@
-"""libnftables, which the `nft` command is made of, in this process: for the small transactions that come often.
+"""Calls libnftables, the library behind the `nft` command, in this process for small, frequent transactions.
 
-Such a transaction takes a tenth of a millisecond. What it removes the kernel frees later, and whoever closes a netlink
-socket of netfilter meanwhile waits for that, some 15 ms: every command does at its end. Here the socket stays open.
+Such a transaction takes 0.1 ms. The kernel frees removed objects later, and closing a netfilter socket meanwhile blocks
+for about 15 ms. The command pays that on every exit; here the socket stays open.
 """
 
 import asyncio
@@ -27,7 +27,7 @@ FUNCTIONS: dict[str, tuple[Any, tuple[Any, ...]]] = {
     "nft_run_cmd_from_buffer": (ctypes.c_int, (ctypes.c_void_p, ctypes.c_char_p)),
 }
 _thread = ThreadPoolExecutor(1, thread_name_prefix="libnftables")
-"""Makes all calls: the library keeps some tables for the whole process."""
+"""Makes all calls, because the library has process-wide state."""
 
 
 @cache
@@ -67,13 +67,13 @@ class Session:
     def _run(self, text: bytes) -> tuple[int, str]:
         library = _load()
         if self._context is None:
-            # Where there is no such socket the library would end this process.
+            # Fail here if netfilter sockets are unavailable: the library would exit the process.
             socket.socket(socket.AF_NETLINK, socket.SOCK_RAW, NETLINK_NETFILTER).close()
             self._context = library.nft_ctx_new(0)
             library.nft_ctx_buffer_output(self._context)
             library.nft_ctx_buffer_error(self._context)
         code = library.nft_run_cmd_from_buffer(self._context, text)
-        library.nft_ctx_get_output_buffer(self._context)  # else it grows
+        library.nft_ctx_get_output_buffer(self._context)  # reading resets the buffer, which would otherwise grow
         return int(code), library.nft_ctx_get_error_buffer(self._context).decode(errors="replace")
 
     def _close(self) -> None:

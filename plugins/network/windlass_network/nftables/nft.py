@@ -16,7 +16,7 @@ from windlass_network.nftables.ruleset import TABLE
 TIMEOUT_SECONDS = 60.0
 SHOWN = 500
 SMALL = 65_536
-"""Up to so many characters the library is quicker; a larger text had better leave its memory to a process that ends."""
+"""The largest transaction for the library. Larger ones use the command, whose memory is freed when it exits."""
 log = get_logger(__name__)
 
 
@@ -61,9 +61,8 @@ class Nft:
     async def _commit(self, text: str) -> None:
         if self._session is not None and len(text) <= SMALL:
             code, err = await self._run_small(self._session, text)
-            if (
-                code
-            ):  # the library quotes the first line, whichever is wrong; a dry run of the command names the right one
+            # The library always quotes the first line. A dry run of the command names the faulty one.
+            if code:
                 with suppress(NetworkDriverError):
                     err = (await self._run("--check", "-f", "-", text=text))[2] or err
         else:
@@ -72,7 +71,7 @@ class Nft:
             raise NetworkDriverError(f"nft: {err.strip()[:SHOWN]}")
 
     async def _run_small(self, session: Session, text: str) -> tuple[int, str]:
-        """Use the library; where it is missing or does not come back, the command takes its place from now on."""
+        """Use the library. If it is missing or hangs, use the command from now on."""
         try:
             async with asyncio.timeout(TIMEOUT_SECONDS):
                 return await session.run(text)
@@ -112,7 +111,7 @@ class Nft:
         return found
 
     async def drop(self) -> None:
-        """Remove our table; fine when there is none."""
+        """Remove the table, if it exists."""
         await self.commit([f"add table {self._table}", f"delete table {self._table}"])
         if self._session is not None:
             await self._session.close()

@@ -1,7 +1,7 @@
 """Ports of the node itself: host ports, node ports, and load balancers on the Node address.
 
-A DNAT rule takes a port without asking who listens on it, so the host's sockets are checked first: a port that a host
-process listens on stays that process's.
+A DNAT rule takes over a port even if a process listens on it. So the host's sockets are checked first, and a host
+process keeps its port.
 
 Loopback addresses are served by sockets of the agent. A rule would need `route_localnet`, which exposes the host's
 loopback services to pods as soon as the rule that guards them is flushed.

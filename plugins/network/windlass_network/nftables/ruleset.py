@@ -1,9 +1,9 @@
-"""Frontends as elements of nft maps, and the table that looks them up. Pure.
+"""Renders frontends as elements of nft maps, and the table that looks them up. Pure.
 
-A packet's way costs the same with ten Services and with ten thousand: one lookup in a map keyed by address, protocol and
-port leads to the chain of the right *number* of endpoints (`pick4-3`), which looks up one of them under a random index.
-So a Service is elements only, and a change of it is a few of them taken out and put in. Chains of their own have only
-the frontends with session affinity. Kubernetes' own proxy makes a chain per Service and one per endpoint instead.
+A packet costs the same with ten Services as with ten thousand. One lookup in a map keyed by address, protocol and port
+selects the chain for the right *number* of endpoints (`pick4-3`), which looks up one of them by a random index. A
+Service therefore consists only of elements, and an update adds and removes a few of them. Only frontends with session
+affinity have their own chains. kube-proxy instead creates a chain per Service and per endpoint.
 """
 
 import ipaddress
@@ -56,9 +56,9 @@ class AffinityChain:
 
 @dataclass(slots=True)
 class Rendered:
-    """One Service's part. `members`: elements of sets, which Services may share.
+    """One Service's part of the table. `members` are set elements, which Services may share.
 
-    `places`: elements that one Service alone may have, by the place (family, protocol, address, port) that they speak of.
+    `places` are the elements that only one Service may own, by their place (family, protocol, address and port).
     """
 
     places: dict[str, dict[Element, str]] = field(default_factory=dict)
@@ -150,7 +150,7 @@ def _ip(family: str | int) -> str:
 
 
 def affinity_rules(chain: AffinityChain, serials: Mapping[str, int]) -> list[str]:
-    """Return the commands that make an affinity chain, whether or not it was there; clients that stay are kept.
+    """Return the commands that create or replace an affinity chain. Clients of the remaining endpoints are kept.
 
     One set holds each client with the serial number of its endpoint. A set per endpoint would cost quadratic time, because
     the kernel searches a list for each set that a rule names.
@@ -195,7 +195,7 @@ def skeleton(node: NodeProxyConfig, host: HostRoutes, *, sees_bridged: bool = Tr
     spared = [f"{match} accept" for match in shared]
     lines += [
         f"add chain {TABLE} refuse {{ meta l4proto tcp reject with tcp reset; reject; }}",
-        # Connection tracking takes a connection that is older than itself for a new one.
+        # Conntrack treats a connection that predates it as new, so only SYN packets are rejected.
         f"add chain {TABLE} unclaimed {{ tcp flags & (syn | ack) != syn accept; goto refuse; }}",
         f"add chain {TABLE} node-ports {{ {ports}}}",
         _base("allowed", "filter", "prerouting", -110, [r for f in (4, 6) for r in _source_rules(f)]),
@@ -232,7 +232,7 @@ def _host_network_matches(node: NodeProxyConfig, host: HostRoutes) -> list[str]:
 
 
 def _unclaimed_rules(cidr: str, host: HostRoutes) -> list[str]:
-    """Reject new connections to addresses of a Service range that neither a Service nor the host has a use for.
+    """Reject new connections to addresses of a Service range that neither a Service nor the host uses.
 
     The IPv4 rules match the route that a packet takes, so they spare a network from the moment that the host joins it.
     """
@@ -323,10 +323,10 @@ def _not_spared(family: int) -> str:
 
 
 def _source_rules(family: int) -> list[str]:
-    """Drop who is not in a place's source ranges.
+    """Drop packets from outside a frontend's source ranges.
 
-    A set for each protocol: with the protocol in a key of intervals, nft 1.0.6 has its one byte swapped as if it were
-    two, which Linux 7.3 refuses.
+    There is one set per protocol. With the protocol in an interval key, nft 1.0.6 byte-swaps its single byte as if it
+    were two, which Linux 7.3 rejects.
     """
     ip = _ip(family)
     restricted = f"meta l4proto . {ip} daddr . th dport @restricted{family}"

@@ -39,10 +39,13 @@ class TableState:
         self._members: Counter[Element] = Counter()
         self._picks = frozenset(picks)
         self._serials: dict[str, int] = defaultdict(itertools.count(1).__next__)
-        """By the chain of an affinity endpoint. One that returns gets a new number, and so not its former clients."""
+        """Serial numbers by the chain of an affinity endpoint.
+
+        One that returns gets a new number, and loses its clients.
+        """
 
     def keep_claims(self, former: "TableState") -> None:
-        """Take over who has and who waits for each place, before the same Services come by `change`."""
+        """Copy the owners and waiters of each place. Call it before passing the same Services to `change`."""
         self._owners, self._losers = former._owners, former._losers  # noqa: SLF001 - of this class
 
     def change(self, changes: Mapping[ServiceKey, Rendered | None]) -> tuple[list[str], list[ProxyProblem]]:
@@ -63,7 +66,7 @@ class TableState:
         return self._commands(delta), problems
 
     def _remove(self, key: ServiceKey, delta: _Delta, keep: Collection[str]) -> set[str]:
-        """Take a Service out; return the places that it leaves."""
+        """Remove a Service, and return the places that it frees."""
         former = self._services.pop(key, None)
         if former is None:
             return set()
@@ -122,7 +125,7 @@ class TableState:
         self._put_in(self._services[heir], place, delta)
 
     def _commands(self, delta: _Delta) -> list[str]:
-        """Write the transaction: what refers comes after what it refers to, and goes before it."""
+        """Return the transaction. Chains are added before the elements that refer to them, and deleted after them."""
         lines: list[str] = []
         for chain in delta.rebuilt.values():
             lines += affinity_rules(chain, self._serials)
@@ -134,7 +137,7 @@ class TableState:
         return lines
 
     def _drop_affinity(self, former: AffinityChain, now: AffinityChain | None) -> list[str]:
-        """Remove an affinity chain, or those of its endpoints that it has no more."""
+        """Remove an affinity chain, or only the chains of the endpoints that it no longer has."""
         kept = dict(now.members()) if now else {}
         gone = [name for name, _ in former.members() if name not in kept]
         for name in gone:
@@ -144,7 +147,7 @@ class TableState:
         return lines if now else [*lines, f"delete set {TABLE} {former.name}"]
 
     def lacks(self, rendered: Iterable[Rendered | None]) -> set[Pick]:
-        """Return the chains that these Services need and the table has not."""
+        """Return the chains that these Services need and the table lacks."""
         needed = set[Pick]().union(*(one.picks for one in rendered if one is not None))
         return needed - self._picks
 
@@ -157,7 +160,7 @@ class TableState:
         return dict(self._services)
 
     def statistics(self) -> dict[str, int]:
-        """Count what the table has."""
+        """Return the numbers of Services, elements and chains."""
         elements = sum(len(one) for rendered in self._services.values() for one in rendered.places.values())
         return {"services": len(self._services), "elements": elements, "chains": len(self._picks)}
 

@@ -52,7 +52,7 @@ async def test_rules_are_listed_again_only_after_a_transaction(table, namespace,
 
 @pytest.mark.parametrize("small", [0, 1000], ids=["command", "library"])
 async def test_an_error_has_nfts_message_and_changes_nothing(table, monkeypatch, small):
-    monkeypatch.setattr(nft, "SMALL", small)
+    monkeypatch.setattr(nft, "MAX_LIBRARY_CHARS", small)
     for wrong, words in (("delete chain {} none", "No such file or directory"), ("nonsense {}", "syntax error")):
         with pytest.raises(NetworkDriverError, match=words):
             await table.commit([f"add chain {TABLE} one", wrong.format(TABLE)])

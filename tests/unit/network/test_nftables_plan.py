@@ -78,7 +78,7 @@ def test_a_local_policy_without_local_endpoints(ends, without):
     whole = state(*ends, type="NodePort", externalTrafficPolicy="Local", ports=[{"port": 80, "nodePort": 30080}])
     cluster, node = frontends(whole)
     assert bool(cluster.endpoints) == bool(ends)
-    assert (node.endpoints, node.without) == ((), without)
+    assert (node.endpoints, node.no_endpoints_action) == ((), without)
 
 
 def test_both_families_have_their_own():

@@ -159,10 +159,10 @@ class HostIntegration:
         except NetworkDriverError as error:
             self._applied = ""
             effects = ["pods cannot reach addresses outside the cluster"] if plan.masquerade else []
-            effects += [f"neighbours with a route to {plan.private_address} can reach the API"] * bool(
-                plan.private_address
-            )
-            effects += ["the host routes between its links"] * any(plan.closed_links.values())
+            if plan.private_address:
+                effects.append(f"neighbours with a route to {plan.private_address} can reach the API")
+            if any(plan.closed_links.values()):
+                effects.append("the host routes between its links")
             if not effects:
                 return []
             message = f"Without nftables rules, {' and '.join(effects)} ({error}). Install the package nftables."

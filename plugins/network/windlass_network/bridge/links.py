@@ -131,13 +131,13 @@ def ensure_bridge(netlink: Any, plan: NodePlan, mtu: int, state_dir: str) -> int
     for address in plan.gateways:
         add_address(netlink, index, address)
     netlink.link("set", index=index, state="up", mtu=mtu, ifalias=_mark(state_dir))
-    for port in _strays(netlink.get_links(), plan.bridge, index):
+    for port in _detached_links(netlink.get_links(), plan.bridge, index):
         netlink.link("set", index=port, master=index, state="up")
         netlink.brport("set", index=port, mode=1)
     return index
 
 
-def _strays(links: Iterable[Any], bridge: str, index: int) -> list[int]:
+def _detached_links(links: Iterable[Any], bridge: str, index: int) -> list[int]:
     """Return the sandbox links that are not ports of the bridge, as happens when the bridge was deleted."""
     mark = link_alias(bridge, "")
     return [
@@ -212,8 +212,8 @@ def find_damage(netlink: Any, plan: NodePlan) -> str:
     if missing:
         return f"bridge {plan.bridge} has lost its address {missing[0]}"
     alone = netlink.link("dump", dump_filter=bool, master=NO_MASTER)
-    strays = _strays(alone, plan.bridge, index)
-    return f"{len(strays)} pod interfaces are detached from bridge {plan.bridge}" if strays else ""
+    detached = _detached_links(alone, plan.bridge, index)
+    return f"{len(detached)} pod interfaces are detached from bridge {plan.bridge}" if detached else ""
 
 
 def default_mtu(netlink: Any) -> int:
@@ -233,7 +233,7 @@ def attach(netlink: Any, plan: SandboxPlan, *, bridge: int, netns_path: str, mtu
     with entered(netns_path):
         has_pair = index_of(SANDBOX_INTERFACE) is not None
     if not has_pair:
-        _make_veth(netlink, plan, netns_path, mtu)
+        _create_veth(netlink, plan, netns_path, mtu)
     index = index_of(plan.host_interface)
     if index is None:
         raise NetworkDriverError(f"host interface {plan.host_interface} is missing; the sandbox must be recreated")
@@ -252,7 +252,7 @@ def finish_sandbox(netns_path: str, ips: Sequence[str]) -> None:
             _forbid_ipv6(SANDBOX_INTERFACE)
 
 
-def _make_veth(netlink: Any, plan: SandboxPlan, netns_path: str, mtu: int) -> None:
+def _create_veth(netlink: Any, plan: SandboxPlan, netns_path: str, mtu: int) -> None:
     """Create the pair with one end in the sandbox, after removing the leftover of an interrupted attempt."""
     remove_link(netlink, plan.host_interface)
     with Path(netns_path).open("rb", 0) as namespace:

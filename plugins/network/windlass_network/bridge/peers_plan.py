@@ -70,15 +70,15 @@ def overlay_interface(bridge: str) -> str:
     return short + _SUFFIX
 
 
-def choose_mtu(asked: int, beneath: int, *, overlay: OverlayPlan | None) -> int:
+def choose_mtu(configured: int, link_mtu: int, *, overlay: OverlayPlan | None) -> int:
     """Return the pods' MTU: the configured one, or for 0 the largest that fits. Raises ValueError if it does not fit."""
-    most = overlay.mtu if overlay else beneath
-    if asked > most:
-        taken = f", of which the tunnel uses {beneath - most}" if overlay else ""
+    max_mtu = overlay.mtu if overlay else link_mtu
+    if configured > max_mtu:
+        taken = f", of which the tunnel uses {link_mtu - max_mtu}" if overlay else ""
         raise ValueError(
-            f"mtu {asked} is too large: the host interface has MTU {beneath}{taken}; the maximum is {most}"
+            f"mtu {configured} is too large: the host interface has MTU {link_mtu}{taken}; the maximum is {max_mtu}"
         )
-    return asked or most
+    return configured or max_mtu
 
 
 def tunnel_mac(node_name: str) -> str:

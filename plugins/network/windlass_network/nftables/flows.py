@@ -21,7 +21,7 @@ from windlass_network.services.martians import is_loopback
 PROTOCOLS = {"tcp": socket.IPPROTO_TCP, "udp": socket.IPPROTO_UDP, "sctp": socket.IPPROTO_SCTP}
 FAMILIES = {4: socket.AF_INET, 6: socket.AF_INET6}
 UNANSWERED = {"status": 0, "status_mask": IPS_SEEN_REPLY}
-FEW = 16
+MAX_FILTERS = 16
 """Up to this many filtered deletions cost less than one dump, which takes the kernel 20 ms even without flows."""
 SOCKET_REQUESTS = 1000
 """The sockets are replaced after so many requests, because pyroute2 keeps a message from each until they close."""
@@ -117,7 +117,7 @@ class FlowTable:
 
         The kernel keeps those for two minutes. A client that retries, or reuses the source port, would reach the removed endpoint.
         """
-        if self._filters and len(routes) <= FEW and not any(":" in end for *_, end in routes):
+        if self._filters and len(routes) <= MAX_FILTERS and not any(":" in end for *_, end in routes):
             try:
                 for route in routes:
                     self._forget_filtered(route)

@@ -84,7 +84,8 @@ class TableMonitor:
         with self._lock:
             self._read(own=0)
             self._is_committing = True
-            self.is_tampered &= not replaces_table
+            if replaces_table:
+                self.is_tampered = False
         try:
             yield
         finally:

@@ -14,8 +14,8 @@ from windlass_network.nftables.monitor import TableMonitor
 from windlass_network.nftables.ruleset import TABLE
 
 TIMEOUT_SECONDS = 60.0
-SHOWN = 500
-SMALL = 65_536
+MAX_ERROR_CHARS = 500
+MAX_LIBRARY_CHARS = 65_536
 """The largest transaction for the library. Larger ones use the command, whose memory is freed when it exits."""
 log = get_logger(__name__)
 
@@ -59,7 +59,7 @@ class Nft:
             await self._commit("\n".join(lines) + "\n")
 
     async def _commit(self, text: str) -> None:
-        if self._session is not None and len(text) <= SMALL:
+        if self._session is not None and len(text) <= MAX_LIBRARY_CHARS:
             code, err = await self._run_small(self._session, text)
             # The library always quotes the first line. A dry run of the command names the faulty one.
             if code:
@@ -68,7 +68,7 @@ class Nft:
         else:
             code, _, err = await self._run("-f", "-", text=text)
         if code:
-            raise NetworkDriverError(f"nft: {err.strip()[:SHOWN]}")
+            raise NetworkDriverError(f"nft: {err.strip()[:MAX_ERROR_CHARS]}")
 
     async def _run_small(self, session: Session, text: str) -> tuple[int, str]:
         """Use the library. If it is missing or hangs, use the command from now on."""
@@ -101,7 +101,7 @@ class Nft:
         if code:
             if "No such file or directory" in err:
                 return None
-            raise NetworkDriverError(f"nft: {err.strip()[:SHOWN]}")
+            raise NetworkDriverError(f"nft: {err.strip()[:MAX_ERROR_CHARS]}")
         found: dict[str, int] = {}
         for item in json.loads(out)["nftables"]:
             if "chain" in item:

@@ -69,10 +69,10 @@ class Rendered:
 
 def render(frontends: Iterable[Frontend]) -> Rendered:
     """Return the elements of one Service."""
-    made = Rendered()
+    rendered = Rendered()
     for one in frontends:
-        _render_frontend(made, one)
-    return made
+        _render_frontend(rendered, one)
+    return rendered
 
 
 def place_of(one: Frontend) -> str:
@@ -84,34 +84,39 @@ def _element_key(one: Frontend) -> str:
     return f"{one.protocol} . {one.address} . {one.port}" if one.address else f"{one.protocol} . {one.port}"
 
 
-def _render_frontend(made: Rendered, one: Frontend) -> None:
+def _render_frontend(rendered: Rendered, one: Frontend) -> None:
     anywhere = not one.address
     kind = "node" if anywhere else "pick"
     place = _element_key(one)
-    values = made.places.setdefault(place_of(one), {})
-    made.members |= {(f"spared{one.family}", f"{one.protocol} . {address} . {one.port}") for address in one.spared}
+    values = rendered.places.setdefault(place_of(one), {})
+    rendered.members |= {(f"spared{one.family}", f"{one.protocol} . {address} . {one.port}") for address in one.spared}
     if one.sources and not anywhere:
         values[f"restricted{one.family}", place] = ""
         for source in _disjoint(one.sources):
             values[f"sources{one.family}{one.protocol}", f"{one.address} . {one.port} . {source}"] = ""
     if not one.endpoints:
         values[f"{'unservednode' if anywhere else 'unserved'}{one.family}", place] = (
-            "drop" if one.without == DROP else "goto refuse"
+            "drop" if one.no_endpoints_action == DROP else "goto refuse"
         )
         return
-    table_map = "nodeports" if anywhere else "hostports" if one.on_node else "services"
+    if anywhere:
+        table_map = "nodeports"
+    elif one.on_node:
+        table_map = "hostports"
+    else:
+        table_map = "services"
     entry = f"{table_map}{one.family}", place
-    made.members |= {(f"hairpin{one.family}", f"{address} . {address}") for address in one.near}
+    rendered.members |= {(f"hairpin{one.family}", f"{address} . {address}") for address in one.hairpin}
     if one.affinity_seconds:
         name = f"stay{one.family}-{short_name(place)}"
-        made.affinity[name] = AffinityChain(
+        rendered.affinity[name] = AffinityChain(
             name, one.family, one.protocol, one.affinity_seconds, one.masquerade, one.endpoints
         )
         values[entry] = f"goto {name}"
         return
     chain = f"{kind}{one.family}{'m' if one.masquerade else ''}"
     size = _pick_size(len(one.endpoints))
-    made.picks.add((chain, size))
+    rendered.picks.add((chain, size))
     values[entry] = f"goto {chain}-{size}"
     targets = f"{'nodeends' if anywhere else 'ends'}{one.family}"
     for index, end in enumerate(one.endpoints):

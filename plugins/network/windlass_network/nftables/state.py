@@ -34,7 +34,7 @@ class TableState:
     def __init__(self, picks: Iterable[Pick]) -> None:
         self._services: dict[ServiceKey, Rendered] = {}
         self._owners: dict[str, ServiceKey] = {}
-        self._losers: dict[str, dict[ServiceKey, None]] = {}
+        self._waiters: dict[str, dict[ServiceKey, None]] = {}
         """The Services that wait for each place, the oldest claim first."""
         self._members: Counter[Element] = Counter()
         self._picks = frozenset(picks)
@@ -46,7 +46,7 @@ class TableState:
 
     def keep_claims(self, former: "TableState") -> None:
         """Copy the owners and waiters of each place. Call it before passing the same Services to `change`."""
-        self._owners, self._losers = former._owners, former._losers  # noqa: SLF001 - of this class
+        self._owners, self._waiters = former._owners, former._waiters  # noqa: SLF001 - of this class
 
     def change(self, changes: Mapping[ServiceKey, Rendered | None]) -> tuple[list[str], list[ProxyProblem]]:
         """Apply changes. Return the commands, and a problem for each place that another Service already has.
@@ -62,7 +62,7 @@ class TableState:
                 problems += self._add(key, rendered, delta)
         for place in freed:
             if place not in self._owners:
-                self._inherit(place, delta)
+                self._reassign(place, delta)
         return self._commands(delta), problems
 
     def _remove(self, key: ServiceKey, delta: _Delta, keep: Collection[str]) -> set[str]:
@@ -73,12 +73,12 @@ class TableState:
         freed: set[str] = set()
         for place in former.places:
             if self._owners.get(place) == key:
-                self._take_out(former, place, delta)
+                self._remove_elements(former, place, delta)
                 if place not in keep:
                     del self._owners[place]
                     freed.add(place)
             elif place not in keep:
-                self._losers[place].pop(key, None)
+                self._waiters[place].pop(key, None)
         for member in former.members:
             self._members[member] -= 1
             if not self._members[member]:
@@ -86,7 +86,7 @@ class TableState:
                 delta.removed[member] = ""
         return freed
 
-    def _take_out(self, rendered: Rendered, place: str, delta: _Delta) -> None:
+    def _remove_elements(self, rendered: Rendered, place: str, delta: _Delta) -> None:
         delta.removed |= rendered.places[place]
         for chain in _affinity_at(rendered, place):
             delta.dropped[chain.name] = chain
@@ -97,10 +97,10 @@ class TableState:
         for place in rendered.places:
             owner = self._owners.setdefault(place, key)
             if owner == key:
-                self._losers.get(place, {}).pop(key, None)
-                self._put_in(rendered, place, delta)
+                self._waiters.get(place, {}).pop(key, None)
+                self._add_elements(rendered, place, delta)
                 continue
-            self._losers.setdefault(place, {})[key] = None
+            self._waiters.setdefault(place, {})[key] = None
             where = place.partition(" ")[2].replace(" . ", " ")
             text = f"{where} is not served: it belongs to {described(owner)}"
             problems.append(ProxyProblem(key, "AddressInUse", text))
@@ -110,19 +110,19 @@ class TableState:
                 delta.added[member] = ""
         return problems
 
-    def _put_in(self, rendered: Rendered, place: str, delta: _Delta) -> None:
+    def _add_elements(self, rendered: Rendered, place: str, delta: _Delta) -> None:
         delta.added |= rendered.places[place]
         for chain in _affinity_at(rendered, place):
             delta.rebuilt[chain.name] = chain
 
-    def _inherit(self, place: str, delta: _Delta) -> None:
-        waiting = self._losers.pop(place, {})
+    def _reassign(self, place: str, delta: _Delta) -> None:
+        waiting = self._waiters.pop(place, {})
         if not waiting:
             return
-        heir, *others = waiting
-        self._owners[place] = heir
-        self._losers[place] = dict.fromkeys(others)
-        self._put_in(self._services[heir], place, delta)
+        new_owner, *others = waiting
+        self._owners[place] = new_owner
+        self._waiters[place] = dict.fromkeys(others)
+        self._add_elements(self._services[new_owner], place, delta)
 
     def _commands(self, delta: _Delta) -> list[str]:
         """Return the transaction. Chains are added before the elements that refer to them, and deleted after them."""
@@ -139,10 +139,10 @@ class TableState:
     def _drop_affinity(self, former: AffinityChain, now: AffinityChain | None) -> list[str]:
         """Remove an affinity chain, or only the chains of the endpoints that it no longer has."""
         kept = dict(now.members()) if now else {}
-        gone = [name for name, _ in former.members() if name not in kept]
-        for name in gone:
+        removed = [name for name, _ in former.members() if name not in kept]
+        for name in removed:
             del self._serials[name]
-        chains = gone if now else [former.name, *gone]
+        chains = removed if now else [former.name, *removed]
         lines = [f"{verb} chain {TABLE} {name}" for verb in ("flush", "delete") for name in chains]
         return lines if now else [*lines, f"delete set {TABLE} {former.name}"]
 
@@ -169,7 +169,8 @@ class TableState:
         found: dict[str, int] = {}
         for place, owner in self._owners.items():
             for chain in _affinity_at(self._services[owner], place):
-                found[chain.name] = len(chain.endpoints) + 1 + chain.masquerade
+                # One rule per endpoint, one for new clients, and one for the masquerade mark.
+                found[chain.name] = len(chain.endpoints) + 1 + (1 if chain.masquerade else 0)
                 found |= {name: 2 for name, _ in chain.members()}
         return found
 

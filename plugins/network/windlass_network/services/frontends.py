@@ -39,10 +39,10 @@ class Frontend:
 
     - `masquerade`: replies must return through this node.
     - `affinity_seconds`: the session affinity timeout, or 0 for none.
-    - `without`: whether to reject or drop connections while there is no endpoint.
+    - `no_endpoints_action`: whether to reject or drop connections while there is no endpoint.
     - `sources`: the allowed source ranges. Empty allows all.
     - `on_node`: the address is served only if it is this node's, so that another machine's cannot be taken over.
-    - `near`: endpoints that may be on this node, whose connections to themselves must be masqueraded.
+    - `hairpin`: endpoints that may be on this node, whose connections to themselves must be masqueraded.
     - `spared`: node addresses on which a host process keeps the port of a frontend without `address`.
     """
 
@@ -53,10 +53,10 @@ class Frontend:
     endpoints: tuple[Endpoint, ...]
     masquerade: bool = False
     affinity_seconds: int = 0
-    without: str = REFUSE
+    no_endpoints_action: str = REFUSE
     sources: tuple[str, ...] = ()
     on_node: bool = False
-    near: tuple[str, ...] = ()
+    hairpin: tuple[str, ...] = ()
     spared: tuple[str, ...] = ()
 
 
@@ -94,7 +94,7 @@ def plan_pod_ports(pod: ObjView, node: NodeProxyConfig) -> tuple[list[Frontend],
             found += [
                 Frontend(
                     family, address, str(port.get("protocol") or "TCP").lower(), port["hostPort"],
-                    (Endpoint(ip, port["containerPort"]),), on_node=True, near=(ip,),
+                    (Endpoint(ip, port["containerPort"]),), on_node=True, hairpin=(ip,),
                 )
                 for family, ip in ips.items()
                 if not host_ip or family == family_of(host_ip)
@@ -168,7 +168,7 @@ class _FrontendBuilder:
         return Frontend(
             self._family, address, self._protocol, port, tuple(sorted({one.endpoint for one in chosen})),
             masquerade and bool(chosen), self._affinity, DROP if elsewhere else REFUSE,
-            near=tuple(sorted({one.endpoint.address for one in chosen if one.local or not one.node})),
+            hairpin=tuple(sorted({one.endpoint.address for one in chosen if one.local or not one.node})),
         )  # fmt: skip
 
     def cluster(self, addresses: Iterable[str]) -> list[Frontend]:

@@ -109,7 +109,6 @@ def test_up_rejects_a_runtime_that_is_not_installed_before_anything_is_created(t
     ],
 )
 def test_up_rejects_conflicting_ranges_before_anything_is_created(tmp_path, options, why):
-    """K83."""
     result = CliRunner().invoke(cli, ["up", "--runtime", "hollow", *options, "--data-dir", str(tmp_path / "d")])
     assert isinstance(result.exception, ConfigError)
     assert why in str(result.exception)

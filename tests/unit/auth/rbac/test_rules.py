@@ -68,7 +68,7 @@ def test_a_set_allows_what_one_of_its_rules_does(rules):
 
 @given(rule_lists, rule_lists)
 def test_permissions_that_are_not_missing_are_allowed(held, wanted):
-    """S48: with what is missing, and only with that, one has all that is wanted."""
+    """With what is missing, and only with that, one has all that is wanted."""
     lacks = list(missing(RuleSet(held), wanted))
     assert allowed(wanted) <= allowed([*held, *lacks])
     if not lacks:

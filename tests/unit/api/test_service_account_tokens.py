@@ -131,7 +131,7 @@ async def test_token_lifetime_and_binding_limits(api):
     assert (await api.call("GET", f"{ACCOUNTS}/app/token")).status == 405
 
 
-async def test_s50_a_node_gets_tokens_for_its_own_pods_only(api):
+async def test_a_node_gets_tokens_for_its_own_pods_only(api):
     """Not unbound, not of a pod elsewhere, not of an account that none of its pods uses."""
     mine, far = await make_pod(api), await make_pod(api, "far", "n2")
     await api.ok("POST", ACCOUNTS, {"metadata": {"name": "unused"}})

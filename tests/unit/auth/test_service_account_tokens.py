@@ -104,7 +104,7 @@ def refused(box, token, audiences=()):
         return True
 
 
-def test_s47_hostile_tokens_are_rejected(box):
+def test_hostile_tokens_are_rejected(box):
     """Alg none, HS256 with the public key, other audience and issuer, expired, future, kid out of the directory."""
     good = claims_of(box.token(**POD))
     kid = box.tokens.keys.key_id

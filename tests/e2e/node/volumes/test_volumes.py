@@ -408,7 +408,7 @@ done
 
 
 @pytest.mark.every_runtime
-def test_n67_a_container_that_swaps_directories_and_symlinks_never_sees_the_host(box):
+def test_a_container_that_swaps_directories_and_symlinks_never_sees_the_host(box):
     """Its neighbour mounts the swapped path by subPath, again and again."""
     canary = Path("/host")
     assert not canary.exists()

@@ -109,7 +109,7 @@ def test_a_file_in_the_way_is_an_error(top):
         make_directories(str(top), "f/x")
 
 
-def test_n67_a_thousand_looks_while_somebody_swaps(top):
+def test_a_thousand_looks_while_somebody_swaps(top):
     """A directory and a symlink to / take turns under the same name; nothing outside is ever opened or made."""
     (top / "real").mkdir()
     stop = threading.Event()

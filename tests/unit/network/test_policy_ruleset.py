@@ -2,13 +2,14 @@
 
 import re
 
+import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from tests.support.sizes import examples
 from windlass.plugin.interfaces.policy import Place, PolicyRule, PolicyState, PortRange
 from windlass_network.policy.plan import plan_changes
-from windlass_network.policy.ruleset import EMPTY, render_gates, render_policy, union
+from windlass_network.policy.ruleset import EMPTY, render_gates, render_policy, rules_of_skeleton, skeleton, union
 
 TABLE = "inet t"
 PODS = ["10.0.0.1", "10.0.0.2", "fd00::1"]
@@ -126,3 +127,81 @@ def test_ports_that_touch_or_overlap_become_one_range():
     ports = (PortRange("TCP", 80, 90), PortRange("TCP", 85, 95), PortRange("TCP", 96, 96), PortRange("UDP", 53, 53))
     made = render_policy(KEYS[0], PolicyState(frozenset(PODS), (PolicyRule(ports=ports),)))
     assert next(iter(made.chains.values())) == ("tcp dport { 80-96 } accept", "udp dport { 53 } accept")
+
+
+def rules_for(content, direction, pod):
+    """Return the rules that a pod's packets pass, with the jumps followed. None means that it is not isolated."""
+    verdict = content.maps[f"{direction}{6 if ':' in pod else 4}"].get(pod)
+    if verdict is None:
+        return None
+    rules = []
+    for rule in content.chains[verdict.removeprefix("goto ")]:
+        rules += content.chains[rule.removeprefix("jump ")] if rule.startswith("jump ") else [rule]
+    return rules
+
+
+@pytest.mark.parametrize(("isolated", "other"), [("ingress", "egress"), ("egress", "ingress")])
+@pytest.mark.parametrize("pod", ["10.0.0.1", "fd00::1"])
+def test_a_direction_without_rules_drops_everything(isolated, other, pod):
+    table = content({KEYS[0]: PolicyState(frozenset({pod}), **{isolated: ()})})
+    assert rules_for(table, isolated, pod) == ["drop"]
+    assert rules_for(table, other, pod) is None
+    assert rules_for(table, isolated, "10.0.0.2") is None
+
+
+def test_a_pod_gets_the_rules_of_all_its_policies_and_of_no_other():
+    def allow(port, pods):
+        return PolicyState(frozenset(pods), (PolicyRule(ports=(PortRange("TCP", port, port),)),))
+
+    table = content({KEYS[0]: allow(80, PODS), KEYS[2]: allow(443, PODS[:1])})
+    assert rules_for(table, "ingress", PODS[0]) == ["tcp dport { 80 } accept", "tcp dport { 443 } accept", "drop"]
+    assert rules_for(table, "ingress", PODS[1]) == ["tcp dport { 80 } accept", "drop"]
+    assert table.sets["self6"] == ("ipv6_addr . ipv6_addr", {"fd00::1 . fd00::1"})
+
+
+def rendered(direction, rule):
+    """Return a rule's lines, with the members of each set in place of its name."""
+    table = render_policy(KEYS[0], PolicyState(frozenset(PODS), **{direction: (rule,)}))
+    (lines,) = table.chains.values()
+    return [re.sub(r"@(\S+)", lambda name: f"[{', '.join(sorted(table.sets[name[1]][1]))}]", line) for line in lines]
+
+
+@pytest.mark.parametrize(
+    ("rule", "matches"),
+    [
+        (PolicyRule(), [""]),
+        (PolicyRule(blocks=()), []),
+        (PolicyRule(ports=()), []),
+        (PolicyRule(peers=frozenset(PODS)), ["ip saddr [10.0.0.1, 10.0.0.2]", "ip6 saddr [fd00::1]"]),
+        (PolicyRule(blocks=("10.0.0.0/8", "fd00::/8")), ["ip saddr { 10.0.0.0/8 }", "ip6 saddr { fd00::/8 }"]),
+        (PolicyRule(blocks=("fd00::/8",), ports=(PortRange("UDP"),)), ["ip6 saddr { fd00::/8 } meta l4proto udp"]),
+        (PolicyRule(ports=(PortRange("TCP", 82, 82), PortRange("TCP", 80, 80))), ["tcp dport { 80, 82 }"]),
+        (PolicyRule(ports=(PortRange("TCP", 80, 90), PortRange("TCP", 82, 83))), ["tcp dport { 80-90 }"]),
+        (
+            PolicyRule(places=frozenset({Place("fd00::1", "TCP", 80)})),
+            ["meta l4proto . ip daddr . th dport []", "meta l4proto . ip6 daddr . th dport [tcp . fd00::1 . 80]"],
+        ),
+        (
+            PolicyRule(blocks=("10.0.0.0/8",), places=frozenset({Place("10.0.0.1", "UDP", 53)})),
+            ["ip saddr { 10.0.0.0/8 } meta l4proto . ip daddr . th dport [udp . 10.0.0.1 . 53]"],
+        ),
+    ],
+)
+def test_a_rule_accepts_only_its_peers_and_ports(rule, matches):
+    lines = [f"{match} accept".strip() for match in matches]
+    assert rendered("ingress", rule) == lines
+    assert rendered("egress", rule) == [line.replace("saddr", "daddr") for line in lines]
+
+
+@pytest.mark.parametrize(("direction", "side", "priority"), [("egress", "saddr", -20), ("ingress", "daddr", -19)])
+def test_a_base_chain_looks_up_the_pod_in_both_families(direction, side, priority):
+    (chain,) = (line for line in skeleton(TABLE) if f" forward-{direction} " in line)
+    hook, _policy, *rules = chain.partition(" { ")[2].removesuffix("; }").split("; ")
+    assert hook == f"type filter hook forward priority {priority}"
+    assert rules[-2:] == [f"ip {side} vmap @{direction}4", f"ip6 {side} vmap @{direction}6"]
+    assert len(rules) == rules_of_skeleton()[f"forward-{direction}"]
+
+
+def test_the_skeleton_declares_the_sets_and_maps_of_an_empty_table():
+    declared = re.findall(rf"add (?:set|map) {TABLE} (\S+)", "\n".join(skeleton(TABLE)))
+    assert sorted(declared) == sorted([*EMPTY.sets, *EMPTY.maps])

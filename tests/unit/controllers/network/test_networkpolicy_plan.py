@@ -1,0 +1,80 @@
+"""Which pods the NetworkPolicy controller publishes, and which slices it writes."""
+
+import pytest
+
+from windlass.rules.policy_peers import PodPeer, all_pod_peers
+from windlass_controllers.networkpolicy.plan import plan_policy
+
+DB = {"matchLabels": {"app": "db"}}
+TO_DB = {"to": [{"podSelector": DB}]}
+
+
+def policy(*egress):
+    return {
+        "apiVersion": "networking.k8s.io/v1",
+        "kind": "NetworkPolicy",
+        "metadata": {"name": "p", "namespace": "default", "uid": "p"},
+        "spec": {"policyTypes": ["Egress"], "egress": list(egress)},
+    }
+
+
+def pod(address, phase="Running", app="db", **spec):
+    metadata = {"name": address, "namespace": "default", "uid": address, "labels": {"app": app}}
+    return {"metadata": metadata, "spec": spec, "status": {"phase": phase, "podIP": address}}
+
+
+def addresses(slices):
+    return [endpoint["addresses"] for one in slices for endpoint in one["endpoints"]]
+
+
+def published(owner, pods):
+    created = plan_policy(owner, pods, {"default": {}}, []).create
+    return [{**one, "metadata": {**one["metadata"], "name": f"p-{n}"}} for n, one in enumerate(created)]
+
+
+def test_a_pod_with_other_labels_is_not_a_peer():
+    assert addresses(published(policy(TO_DB), [pod("10.0.0.1"), pod("10.0.0.2", app="web")])) == [["10.0.0.1"]]
+
+
+def test_terminated_and_host_network_pods_are_not_peers():
+    """Their addresses belong to the node, or may belong to another pod by now."""
+    pods = [pod("10.0.0.1"), pod("10.0.0.2", "Succeeded"), pod("10.0.0.3", "Failed"), pod("10.9.0.1", hostNetwork=True)]
+    assert addresses(published(policy(TO_DB), pods)) == [["10.0.0.1"]]
+
+
+def test_a_named_port_is_published_only_for_its_protocol():
+    ports = [{"name": "dns", "containerPort": 53, "protocol": "UDP"}]
+    rule = {"ports": [{"port": "dns", "protocol": "UDP"}, {"port": "dns"}]}
+    (found,) = published(policy(rule), [pod("10.0.0.1", containers=[{"ports": ports}])])
+    assert found["ports"] == [{"name": "dns", "protocol": "UDP", "port": 53}]
+
+
+def test_slices_follow_the_pods_and_the_rules():
+    everyone = {"to": [{"podSelector": {}}]}
+    both, pods = policy(TO_DB, everyone), [pod("10.0.0.1")]
+    existing = published(both, pods)
+    unchanged = plan_policy(both, pods, {}, existing)
+    assert (unchanged.create, unchanged.update, unchanged.delete) == ([], [], [])
+    assert addresses(plan_policy(both, [pod("10.0.0.2")], {}, existing).update) == [["10.0.0.2"]] * 2
+    assert len(plan_policy(both, [], {}, existing).delete) == 2
+    assert len(plan_policy(policy(TO_DB), pods, {}, existing).delete) == 1
+
+
+@pytest.mark.parametrize(
+    ("spec", "peers"),
+    [
+        ({}, []),
+        ({"policyTypes": ["Ingress"], "egress": [TO_DB]}, []),
+        ({"policyTypes": ["Egress"], "egress": [{}, {"to": [{"ipBlock": {"cidr": "10.0.0.0/8"}}]}]}, []),
+        ({"policyTypes": ["Egress"], "egress": [{"to": [{"namespaceSelector": DB}]}]}, [PodPeer({}, DB)]),
+        ({"policyTypes": ["Egress"], "egress": [{"ports": [{"port": "a"}]}]}, [PodPeer({}, {}, (("a", "TCP"),))]),
+        ({"policyTypes": ["Ingress"], "ingress": [{"ports": [{"port": "http"}]}]}, []),
+    ],
+)
+def test_only_selectors_in_force_are_peers(spec, peers):
+    assert list(all_pod_peers({"spec": spec})) == peers
+
+
+def test_the_name_of_a_peer_is_stable():
+    """The controller and the agents compute it separately, and may run different releases."""
+    assert PodPeer({"matchLabels": {"b": "2", "a": "1"}}, None).name == "78fef45fce9de7c3"

@@ -6,7 +6,7 @@ from windlass.errors import GuardError, KeyExistsError, RevisionMismatchError
 from windlass.store.interface import Change, ChangeType, Guard
 from windlass.store.sqlite import database
 from windlass.store.sqlite.file import open_database
-from windlass.store.sqlite.group import ROWS, Compaction, Group, Operation
+from windlass.store.sqlite.group import ROWS, Advance, Compaction, Group, Operation
 
 PUT, DELETE = ChangeType.PUT, ChangeType.DELETE
 
@@ -117,3 +117,17 @@ def test_a_late_page_costs_no_more_than_an_early_one(connection):
         early, late = cost(prefix, "key-00010"), cost(prefix, "key-04900")
         assert late < 2 * early
     connection.set_progress_handler(None, 1)
+
+
+def test_compaction_keeps_the_newest_changes(connection):
+    changes = run(connection, Operation("a", b"1"), Operation("b", b"2"), Operation("c", b"3"))
+    run(connection, Compaction(2))
+    assert database.read_changes(connection, 0, 10) == changes[1:]
+    assert database.compacted_revision(connection) == 1
+
+
+def test_advancing_drops_the_history(connection):
+    run(connection, Operation("a", b"1"))
+    run(connection, Advance(10))
+    assert database.read_changes(connection, 0, 10) == []
+    assert run(connection, Operation("b", b"2"))[0].revision == 11

@@ -5,6 +5,7 @@ import asyncio
 import pytest
 
 from windlass.clock import rfc3339
+from windlass.registry.pods import eviction
 
 PODS = "/api/v1/namespaces/default/pods"
 BUDGETS = "/apis/policy/v1/namespaces/default/poddisruptionbudgets"
@@ -178,3 +179,61 @@ async def test_listed_deleted_and_reported(api, budget):
     assert (await api.get(f"{BUDGETS}/c"))["status"]["disruptedPods"] == {"p": moment}
     await api.patch(f"{BUDGETS}/c/status", {"status": {"disruptedPods": {"q": moment}}})
     assert (await api.get(f"{BUDGETS}/c"))["status"]["disruptedPods"] == {"p": moment, "q": moment}
+
+
+async def test_the_eviction_must_name_an_existing_pod_of_the_namespace(pod, evict):
+    assert (await evict()).status == 404
+    await pod()
+    assert (await evict(metadata={"name": "p0", "namespace": "other"})).status == 400
+
+
+async def test_a_budget_that_was_never_counted_protects_even_unready_pods(api, pod, evict):
+    await pod(ready=False)
+    await api.ok("POST", BUDGETS, {"metadata": {"name": "b"}, "spec": {"selector": {}, "minAvailable": 1}})
+    assert cause(await evict())[1] == "The disruption budget b is still being processed by the server."
+
+
+@pytest.mark.parametrize(("has_precondition", "code"), [(False, 429), (True, 409)])
+async def test_a_pod_that_becomes_ready_during_its_eviction_stays(
+    api, pod, budget, evict, monkeypatch, *, has_precondition, code
+):
+    version = (await pod(ready=False))["metadata"]["resourceVersion"]
+    await budget(allowed=0)
+    delete = eviction.delete
+
+    async def delete_after_it_is_ready(*arguments, **options):
+        await api.patch(f"{PODS}/p0/status", {"status": {"conditions": [{"type": "Ready", "status": "True"}]}})
+        return await delete(*arguments, **options)
+
+    monkeypatch.setattr(eviction, "delete", delete_after_it_is_ready)
+    options = {"preconditions": {"resourceVersion": version}} if has_precondition else {}
+    assert (await evict(deleteOptions=options)).status == code
+    assert not await is_going(api)
+
+
+async def test_a_terminating_pod_is_not_marked_as_evicted(api, pod, evict):
+    await pod()
+    await api.ok("DELETE", f"{PODS}/p0")
+    assert (await evict(deleteOptions={"gracePeriodSeconds": 1})).status == 201
+    assert [one["type"] for one in (await api.get(f"{PODS}/p0"))["status"]["conditions"]] == ["Ready"]
+
+
+@pytest.mark.parametrize(("unconfirmed", "code"), [(2000, 201), (2001, 403)])
+async def test_unconfirmed_evictions_are_limited(api, pod, budget, evict, *, unconfirmed, code):
+    await pod()
+    await budget(allowed=1)
+    disrupted = {f"old-{number}": "2026-01-01T00:00:00Z" for number in range(unconfirmed)}
+    await api.patch(f"{BUDGETS}/b/status", {"status": {"disruptedPods": disrupted}})
+    assert (await evict()).status == code
+
+
+async def test_a_budget_that_an_eviction_exhausted_reports_its_counts(api, pod, budget, evict):
+    for name in ("p0", "p1"):
+        await pod(name)
+    await budget(allowed=1, healthy=0, desired=0)
+    await evict()
+    (condition,) = (await api.get(f"{BUDGETS}/b"))["status"]["conditions"]
+    assert condition["observedGeneration"] == 1
+    denied = await evict("p1")
+    assert cause(denied)[1] == "The disruption budget b needs 0 healthy pods and has 0 currently"
+    assert "retryAfterSeconds" not in denied.json["details"]

@@ -48,11 +48,15 @@ def test_what_is_short(changes, expected):
 def test_a_file_system_that_counts_no_inodes_is_never_short_of_them():
     bare = FilesystemSample("/data", GIB, GIB, 0, 0, 0)
     looked = NodeSample(0.0, 0, MemorySample(GIB, GIB), bare, bare, 10, 1)
-    assert shortages(looked, parse_thresholds("nodefs.inodesFree<5%")) == []
+    assert shortages(looked, parse_thresholds("nodefs.inodesFree<5%,imagefs.inodesFree<100")) == []
+
+
+def test_the_image_file_system_can_run_out_of_inodes():
+    assert crossed(shortages(sample(inodes=4), parse_thresholds("imagefs.inodesFree<0.5%"))) == ["imagefs.inodesFree"]
 
 
 @pytest.mark.parametrize(
-    "text", ["memory.available", "memory<1Gi", "memory.available<much", "pid.available<0%", "pid.available<120%"]
+    "text", ["memory.available", "memory<1Gi", "memory.available<much", "pid.available<0%", "pid.available<100%"]
 )
 def test_nonsense_is_named(text):
     with pytest.raises(ConfigError, match="eviction threshold"):
@@ -79,3 +83,17 @@ def test_soft_thresholds_and_their_grace():
 def test_a_soft_threshold_and_its_grace_belong_together(soft, grace):
     with pytest.raises(ConfigError, match="eviction"):
         parse_soft_thresholds(soft, grace)
+
+
+def test_empty_settings_mean_no_thresholds():
+    assert parse_soft_thresholds("", "") == []
+
+
+def test_a_grace_period_may_be_zero():
+    assert parse_soft_thresholds("memory.available<1Gi", "memory.available=0s")[0].grace_seconds == 0
+
+
+@pytest.mark.parametrize("grace", ["memory.available=-1s", "memory=1m"])
+def test_an_invalid_grace_period_is_named(grace):
+    with pytest.raises(ConfigError, match=f"eviction grace period '{grace}'"):
+        parse_soft_thresholds("memory.available<1Gi", grace)

@@ -36,7 +36,7 @@ def restarts(cluster, namespace):
     return sorted(s["restartCount"] for pod in pods(cluster, namespace) for s in pod["status"]["containerStatuses"])
 
 
-def test_three_pods_answer_from_the_host(process_cluster, namespace, kubectl, web):
+def test_three_pods_are_reachable_from_the_host(process_cluster, namespace, kubectl, web):
     running = pods(process_cluster, namespace)
     ips = {pod["status"]["podIP"] for pod in running}
     assert [pod["status"]["phase"] for pod in running] == ["Running"] * 3

@@ -28,7 +28,7 @@ async def cleaned(runtime, data_dir, **options):
     return await clean_up(runtime, None, CONFIG, data_dir, **options)
 
 
-async def test_sandboxes_and_mounts_go_files_stay(tmp_path):
+async def test_sandboxes_and_mounts_are_removed_and_files_are_kept(tmp_path):
     runtime = build({"clock": FakeClock(), "node_name": "n"})
     await runtime.run_pod_sandbox(SandboxConfig("web", "default", "uid"))
     volume = tmp_path / "pods/uid/volumes/empty-dir"
@@ -101,7 +101,7 @@ async def container(runtime, name, grace, **behaviour):
     return made
 
 
-async def test_containers_have_their_pods_grace_to_end_up_to_a_bound(monkeypatch):
+async def test_containers_get_their_grace_period_up_to_a_limit(monkeypatch):
     """A database closes its files; what has ended is not asked again; whoever is cut short is named."""
     clock = FakeClock()
     runtime = build({"clock": clock, "node_name": "n"})
@@ -146,7 +146,7 @@ async def test_a_network_that_cannot_be_set_up_is_torn_down_all_the_same(tmp_pat
     network.teardown.assert_awaited_once()
 
 
-def test_volumes_stay_staged_beneath_containers_whose_runtime_has_gone(tmp_path, monkeypatch):
+def test_volumes_stay_staged_if_the_runtime_is_missing(tmp_path, monkeypatch):
     monkeypatch.setattr(last_start, "release_volumes", release := AsyncMock(return_value=[]))
     write_in_use(tmp_path, {"runtimes/toy": "toys"}, PluginsConfig())
     with pytest.raises(ConfigError, match=r"containers were not removed.*plugin toys is no longer installed$"):

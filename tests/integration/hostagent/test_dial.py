@@ -40,6 +40,6 @@ async def test_a_port_in_a_namespace_of_its_own(address):
         server.stdout.close()
 
 
-async def test_a_namespace_that_is_gone():
+async def test_a_deleted_network_namespace():
     with pytest.raises(OSError):
         await dial.connect(SandboxStatus("s", True, 1.0, {}, netns_path="/proc/none/ns/net"), 80)

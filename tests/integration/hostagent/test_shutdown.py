@@ -158,7 +158,7 @@ async def locked(manager):
 
 
 @pytest.mark.parametrize("error", [None, UnavailableError("the API server is down")])
-async def test_the_shutdown_waits_for_the_pods_and_then_goes_on(address, drop_in, manager, running, error):
+async def test_the_shutdown_waits_for_the_pods_and_then_continues(address, drop_in, manager, running, error):
     node = Node(address, drop_in, ("critical", 2_000_000_000), ("web", 0))
     node.report_error = error
     running(node)

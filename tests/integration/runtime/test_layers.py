@@ -142,7 +142,7 @@ def test_an_image_without_a_name_has_its_id(store, load):
     assert store.find(name).id == name
 
 
-def test_removal_takes_the_layers_that_nobody_needs(store, load):
+def test_removal_deletes_unused_layers(store, load):
     base = layer(entry("base", b"x"))
     load(Saved([base, layer(entry("one", b"1"))], ["one:1"]), Saved([base, layer(entry("two", b"2"))], ["two:1"]))
     base_id, two_id = store.find("two:1").layers
@@ -176,7 +176,7 @@ def hostile():
 
 
 @pytest.mark.parametrize("entries", [pytest.param(entries, id=name) for name, entries in hostile()])
-def test_a_hostile_layer_is_refused_and_leaves_nothing(tmp_path, entries):
+def test_a_hostile_layer_is_rejected_and_leaves_nothing(tmp_path, entries):
     store = ImageStore(tmp_path / "state", 4000)
     store.prepare()
     path = tmp_path / "image.tar"
@@ -269,7 +269,7 @@ def test_many_layers(store, load):
 
 
 @pytest.mark.parametrize("record", [None, ""], ids=["never written", "cut short"])
-def test_a_layer_that_a_crash_left_without_its_record_is_imported_anew(store, load, record):
+def test_a_layer_without_a_record_is_imported_again(store, load, record):
     image = Saved([layer(entry("file", b"whole"))])
     load(image)
     (top(store) / "file").write_bytes(b"")
@@ -282,7 +282,7 @@ def test_a_layer_that_a_crash_left_without_its_record_is_imported_anew(store, lo
     assert (top(store) / "file").read_bytes() == b"whole"
 
 
-def test_a_layer_that_was_half_removed_is_imported_anew(store, load, monkeypatch):
+def test_a_layer_that_was_half_removed_is_imported_again(store, load, monkeypatch):
     image = Saved([layer(entry("file", b"whole"), entry("other", b"1"))])
     load(image)
     directory, rmtree = top(store), shutil.rmtree

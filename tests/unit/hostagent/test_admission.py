@@ -51,7 +51,7 @@ def listening(phase="Running", **port):
         (listening(), [listening("Failed")], None),
     ],
 )
-def test_refusal(new, others, reason):
+def test_rejection(new, others, reason):
     found = rejection_of(new, taken(*others), ALLOCATABLE, NODE)
     assert (found.reason if found else None) == reason
 

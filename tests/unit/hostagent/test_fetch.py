@@ -33,7 +33,7 @@ async def asked_together(fetch, count):
     return tasks
 
 
-async def test_those_who_ask_together_share_one_read():
+async def test_concurrent_callers_share_one_read():
     api = SlowApi()
     tasks = await asked_together(ObjectFetcher(api), 3)
     api.answers.put_nowait({"handler": "runc"})
@@ -41,7 +41,7 @@ async def test_those_who_ask_together_share_one_read():
     assert api.asked == [("runtimeclasses", "", "fast")]
 
 
-async def test_an_object_made_anew_under_its_name_is_read_anew():
+async def test_a_recreated_object_is_read_again():
     """C286: a pod may not get the handler of a class that was deleted before the pod was made."""
     api = SlowApi()
     fetch = ObjectFetcher(api)
@@ -65,7 +65,7 @@ async def test_who_is_cancelled_takes_nothing_from_the_others():
     assert len(api.asked) == 1
 
 
-async def test_an_error_reaches_all_who_wait_and_the_next_one_asks_again():
+async def test_an_error_reaches_all_waiters_and_is_not_cached():
     api = SlowApi()
     fetch = ObjectFetcher(api)
     tasks = await asked_together(fetch, 2)

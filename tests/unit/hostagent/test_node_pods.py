@@ -45,7 +45,7 @@ async def running(node):
     return sorted(c.image for c in await node.runtime.list_containers() if c.state == "running")
 
 
-async def test_a_pod_too_large_for_the_node_fails_and_disturbs_nobody(box, pod):
+async def test_a_pod_too_large_for_the_node_fails_without_affecting_others(box, pod):
     await box.start()
     box.api.put(PODS, pod("first", uid="u1"))
     large = [{"name": "main", "image": "app:1", "resources": {"requests": {"cpu": "3"}}}]
@@ -60,7 +60,7 @@ async def test_a_pod_too_large_for_the_node_fails_and_disturbs_nobody(box, pod):
     assert await running(box) == ["app:1"]
 
 
-async def test_a_pod_that_runs_is_never_refused_by_a_new_agent(boxes, box, pod):
+async def test_a_pod_that_runs_is_never_rejected_by_a_new_agent(boxes, box, pod):
     await box.start()
     box.api.put(PODS, pod())
     await box.settle()
@@ -128,7 +128,7 @@ async def test_a_changed_file_replaces_the_pod_after_its_end(box):
     assert gate.released == [static_pod()["metadata"]["uid"]]
 
 
-async def test_nothing_is_remembered_of_static_pods_that_have_gone(box):
+async def test_nothing_is_remembered_of_removed_static_pods(box):
     """A node that runs for a year."""
     await box.start()
     for image in ("app:1", "app:2"):

@@ -62,7 +62,7 @@ async def test_init_containers_run_one_after_another(boxes, pod):
     assert all(s["state"]["terminated"]["exitCode"] == 0 for s in status["initContainerStatuses"])
 
 
-async def test_never_ends_failed_and_keeps_its_count(boxes, pod):
+async def test_restart_policy_never_fails_and_keeps_its_count(boxes, pod):
     """C232, C250."""
     node = boxes()
     await node.start()
@@ -188,7 +188,7 @@ async def test_a_pod_deleted_before_it_started_is_simply_deleted(boxes, pod):
     assert node.api.stored("pods", "web") is None
 
 
-async def test_nothing_is_remembered_of_pods_that_have_gone(boxes, pod):
+async def test_nothing_is_remembered_of_deleted_pods(boxes, pod):
     """A node that runs for a year."""
     node = boxes()
     await node.start()
@@ -240,7 +240,7 @@ async def test_a_new_agent_removes_what_has_no_pod(boxes, pod):
     assert await second.runtime.list_pod_sandboxes() == []
 
 
-async def test_a_lost_sandbox_is_made_anew_with_the_count_kept(boxes, pod):
+async def test_a_lost_sandbox_is_recreated_with_the_count_kept(boxes, pod):
     """Someone removed the sandbox behind our back."""
     node = boxes()
     await node.start()
@@ -255,7 +255,7 @@ async def test_a_lost_sandbox_is_made_anew_with_the_count_kept(boxes, pod):
     assert status["containerStatuses"][0]["restartCount"] == 1
 
 
-async def test_a_failing_sandbox_is_tried_again_and_told(boxes, pod):
+async def test_a_failing_sandbox_is_retried_and_reported(boxes, pod):
     node = boxes({"faults": {"run_pod_sandbox": {"reason": "Broken", "message": "no space", "times": 2}}})
     await node.start()
     node.api.put(PODS, pod())

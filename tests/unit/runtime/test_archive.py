@@ -66,7 +66,7 @@ def test_of_several_platforms_this_machines_is_taken(path):
     assert [name for image in found for name in image.names] == ["app:mine"]
 
 
-def test_an_image_for_another_machine_is_refused(path):
+def test_an_image_for_another_machine_is_rejected(path):
     with pytest.raises(ArchiveError, match="s390x"):
         images_of(path, docker_archive(Saved([LAYER], architecture="s390x")))
     with pytest.raises(ArchiveError, match="the archive has no image for this platform"):
@@ -136,13 +136,13 @@ def broken_archives():
 
 
 @pytest.mark.parametrize("data", [pytest.param(data, id=name) for name, data in broken_archives()])
-def test_what_is_no_image_archive_is_said_to_be_none(path, data):
+def test_a_file_that_is_not_an_image_archive_is_rejected(path, data):
     """Whatever it is, it is one clear error."""
     with pytest.raises(ArchiveError):
         images_of(path, data)
 
 
-def test_an_index_that_contains_itself_ends(path):
+def test_a_recursive_index_is_rejected(path):
     body = b""
     index = {"manifests": [{"digest": "sha256:" + "0" * 64}]}
     members = [
@@ -154,7 +154,7 @@ def test_an_index_that_contains_itself_ends(path):
     assert body == b""
 
 
-def test_a_blob_that_is_not_its_digest_is_refused(path):
+def test_a_blob_with_the_wrong_digest_is_rejected(path):
     """A mismatch never runs."""
     data = oci_archive(Saved([LAYER])).replace(b'"schemaVersion": 2, "config"', b'"schemaVersion": 3, "config"')
     with pytest.raises(ArchiveError, match="digest mismatch: blob"):

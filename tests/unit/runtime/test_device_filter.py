@@ -66,7 +66,7 @@ RULES = st.tuples(
     st.integers(1, 3),
     st.integers(1, 3),
 )
-def test_rules_answer_as_written(rules, kind, access, major, minor):
+def test_rules_are_applied_as_written(rules, kind, access, major, minor):
     expected = any(
         k == kind and ma in ("*", str(major)) and mi in ("*", str(minor)) and set(access) <= set(a)
         for k, ma, mi, a in rules

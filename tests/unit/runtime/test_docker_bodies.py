@@ -22,7 +22,7 @@ def sandbox(place=PLACE, **options):
     return translate.sandbox_body(SandboxConfig("p", "d", "u", **options), place)
 
 
-def test_a_plain_container_asks_for_nothing():
+def test_a_plain_container_has_no_extra_options():
     plain = host()
     assert not {"PidMode", "GroupAdd", "CapAdd", "Devices", "Runtime", "Ulimits"} & plain.keys()
     assert plain["SecurityOpt"] == []
@@ -44,7 +44,7 @@ def test_security_options(options, expected):
     assert host(**options)["SecurityOpt"] == expected
 
 
-def test_a_profile_of_the_node_goes_as_its_content():
+def test_a_local_profile_is_sent_as_its_content():
     found = host(Place("n", 0, seccomp="{}"), seccomp_profile="localhost//x")
     assert found["SecurityOpt"] == ["seccomp={}"]
 
@@ -149,7 +149,7 @@ def test_containers_follow_their_sandbox(options, pid, ipc):
     assert not set(translate.user_labels(body["Labels"])) - {translate.NODE}
 
 
-def test_cgroup_parents_in_both_drivers_words():
+def test_cgroup_parents_for_both_drivers():
     assert pod_cgroups.docker_parent("/kubepods/burstable/podu-1", systemd=False) == "/kubepods/burstable/podu-1"
     named = pod_cgroups.docker_parent("/kubepods/burstable/podu-1", systemd=True)
     assert named == "kubepods-burstable-podu_1.slice"

@@ -50,13 +50,13 @@ async def engine(tmp_path, monkeypatch):
     await runner.cleanup()
 
 
-async def test_answers(engine):
+async def test_responses(engine):
     assert await engine.request("POST", "/a", params={"p": "1"}, body={"b": 2}) == {"Id": "x"}
     assert await engine.request("DELETE", "/empty") is None
     assert engine.calls[0] == ("POST", "/v1.41/a", {"p": "1"}, '{"b": 2}')
 
 
-async def test_refusals_and_silence(engine):
+async def test_errors_and_timeouts(engine):
     with pytest.raises(NotFound, match="No such thing"):
         await engine.request("GET", "/missing")
     with pytest.raises(RuntimeDriverError, match=r"did not respond within 0\.05 s"):

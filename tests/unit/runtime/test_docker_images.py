@@ -27,7 +27,7 @@ def test_credentials(auth, expected):
     assert images.auth_config(auth) == expected
 
 
-def test_names_that_docker_says_it_has_loaded():
+def test_loaded_names_are_parsed():
     assert images.loaded_names("Loaded image: app:1\nLoaded image ID: sha256:0\nother\n") == ["app:1", "sha256:0"]
 
 
@@ -70,7 +70,7 @@ def test_a_damaged_record_owns_nothing(tmp_path, content):
 IMAGE = Saved([layer(entry("file", b"content"))])
 
 
-def test_what_docker_knows_goes_as_it_is(tmp_path):
+def test_a_docker_archive_is_sent_unchanged(tmp_path):
     whole = docker_archive(IMAGE)
     (tmp_path / "a.tar").write_bytes(whole)
     with loadable(str(tmp_path / "a.tar")) as data:

@@ -61,12 +61,12 @@ async def names(inventory):
     return sorted(attrs["Id"] for attrs in await inventory.containers())
 
 
-async def test_without_events_every_look_asks(engine, inventory):
+async def test_without_events_every_read_queries_the_daemon(engine, inventory):
     assert await names(inventory) == await names(inventory) == ["one", "two"]
     assert engine.asked["/containers/json"] == engine.asked["/containers/one/json"] == 2
 
 
-async def test_with_events_a_second_look_costs_nothing(engine, inventory):
+async def test_with_events_a_second_read_is_cached(engine, inventory):
     inventory.set_live(live=True)
     assert await names(inventory) == await names(inventory) == ["one", "two"]
     assert set(engine.asked.values()) == {1}
@@ -81,14 +81,14 @@ async def test_with_events_a_second_look_costs_nothing(engine, inventory):
     assert engine.asked["/containers/json"] == 2, "what happened while no events came is not known"
 
 
-async def test_a_listing_finds_what_no_event_told(engine, inventory):
+async def test_a_listing_finds_changes_without_an_event(engine, inventory):
     inventory.set_live(live=True)
     await names(inventory)
     engine.states["one"] = "exited"
     assert {attrs["State"]["Status"] for attrs in await inventory.list_attrs("container")} == {"exited"}
 
 
-async def test_what_goes_during_a_listing_is_asked_for_once(engine, inventory):
+async def test_a_container_removed_during_a_listing_is_queried_once(engine, inventory):
     def remove():
         del engine.states["one"]
         inventory.changed("one", "destroy")

@@ -72,7 +72,7 @@ def test_heads():
         status_of(b"SSH-2.0 x y\r\n")
 
 
-def test_refusals_are_the_sdks_errors():
+def test_error_statuses_raise_api_errors():
     raise_for(200, "")
     with pytest.raises(NotFound) as caught:
         raise_for(404, '{"message": "No such container"}')
@@ -82,7 +82,7 @@ def test_refusals_are_the_sdks_errors():
     assert caught.value.status_code == 409
 
 
-async def test_exec_sync_joins_and_bounds(serve):
+async def test_exec_sync_joins_and_limits_the_output(serve):
     async def script(head, body, reader, writer):
         assert b"POST /v1.41/exec/e/start HTTP/1.1" in head
         assert json.loads(body) == {"Detach": False, "Tty": False}
@@ -118,7 +118,7 @@ async def test_a_command_without_end_times_out(serve):
 
 
 @pytest.mark.parametrize(("answer", "reason"), [(404, "NotFound"), (409, "ContainerNotRunning"), (500, "RuntimeError")])
-async def test_refused_commands(serve, answer, reason):
+async def test_rejected_commands(serve, answer, reason):
     def problem():
         try:
             raise_for(answer, "why")
@@ -183,7 +183,7 @@ async def test_attaching_sends_no_body(serve):
     await stream.close()
 
 
-async def test_docker_hears_of_the_inputs_end_only_where_the_containers_ends_too(serve):
+async def test_stdin_is_closed_only_with_stdin_once(serve):
     """It ends the output of a client whose input ends, unless the container's own stdin ends with it."""
 
     async def script(head, body, reader, writer):
@@ -202,7 +202,7 @@ async def test_docker_hears_of_the_inputs_end_only_where_the_containers_ends_too
     await asyncio.gather(once.close(), lasting.close())
 
 
-async def test_a_refused_upgrade_and_a_server_that_is_none(serve):
+async def test_a_rejected_upgrade_and_a_server_that_is_not_docker(serve):
     async def script(head, body, reader, writer):
         writer.write(b'HTTP/1.1 409 Conflict\r\n\r\n{"message": "is paused"}')
 

@@ -12,7 +12,7 @@ def test_numbered_nodes_share_no_block():
     assert len({AddressBlock(f"node{number + 1}").take() for number in range(BLOCKS)}) == BLOCKS
 
 
-async def test_an_address_is_given_again_only_when_its_sandbox_has_ended():
+async def test_an_address_is_reused_only_after_its_sandbox_has_stopped():
     driver = build({})
 
     def run(name):

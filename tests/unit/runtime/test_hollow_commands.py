@@ -33,7 +33,7 @@ async def start(clock):
     return start
 
 
-async def test_commands_succeed_unless_told(start):
+async def test_commands_succeed_by_default(start):
     driver, container = await start()
     assert (await driver.exec_sync(container, ["true"], timeout_seconds=1)).exit_code == 0
 
@@ -57,7 +57,7 @@ async def test_a_command_that_takes_too_long(start, clock):
         running.result()
 
 
-async def test_verbs_fail_as_told(start):
+async def test_verbs_fail_as_configured(start):
     driver, container = await start({"fail-exec-sync": "Broken"})
     with pytest.raises(RuntimeDriverError) as caught:
         await driver.exec_sync(container, ["x"], timeout_seconds=1)
@@ -88,7 +88,7 @@ async def test_attach_ends_with_the_container(start):
         await driver.attach(container, stdin=False)
 
 
-async def test_figures_are_made_up(start):
+async def test_stats_are_simulated(start):
     driver, _ = await start(
         {"cpu-millis": "500", "memory-bytes": "1000", "rootfs-bytes.main": "7", "log-bytes.other": "9"}
     )

@@ -79,7 +79,7 @@ async def test_a_log_that_is_a_symlink_is_neither_read_nor_written(log, tmp_path
     assert "mine" not in secret.read_text()
 
 
-async def test_a_log_that_becomes_a_fifo_hangs_nobody(log):
+async def test_a_log_that_becomes_a_fifo_does_not_block(log):
     writer = LogWriter(log, rotate_bytes=100)
     writer.feed("stdout", b"before\n")
     log.unlink()
@@ -90,7 +90,7 @@ async def test_a_log_that_becomes_a_fifo_hangs_nobody(log):
     assert [line.content[:1] for line in await read(log)][-1:] == [b"y"]
 
 
-async def test_foreign_and_endless_content_is_skipped(log):
+async def test_malformed_and_overlong_lines_are_skipped(log):
     """Binary, and ten megabytes without an end of line."""
     log.write_bytes(
         os.urandom(1 << 16) + b"\n" + b"z" * (10 << 20) + b"\n2026-01-01T00:00:00.000000000Z stdout F good\n"
@@ -234,7 +234,7 @@ def test_usage_of_version_2(unified):
     assert stats.group_usage("windlass/none", unified) == stats.Usage()
 
 
-def test_a_look_at_one_pod_reads_its_own_containers_only(tmp_path, monkeypatch):
+def test_listing_one_pod_reads_only_its_own_containers(tmp_path, monkeypatch):
     """A node with many pods looks at each of them again and again."""
     found = records.Records(tmp_path)
     found.prepare()
@@ -353,7 +353,7 @@ def record(isolated=True, **options):
     return translate.container_record(container(**options), HOST, {}, translate.Settings(isolated=isolated))
 
 
-def test_a_commands_words_come_from_the_image_unless_given():
+def test_the_command_comes_from_the_image_unless_given():
     image = {"Entrypoint": ["e"], "Cmd": ["c"]}
     assert translate.command_line(container(command=None), image) == ["e", "c"]
     assert translate.command_line(container(command=None, args=["a"]), image) == ["e", "a"]
@@ -372,20 +372,20 @@ def test_what_the_node_cannot_give_is_named():
         assert caught.value.reason == "CreateContainerError"
 
 
-def test_plain_processes_refuse_what_needs_root():
+def test_plain_processes_reject_what_needs_root():
     assert record(isolated=False, mounts=[Mount("/tmp/x", "/dev/termination-log")])["namespaces"] is False
     with pytest.raises(RuntimeDriverError, match="requires root to mount volumes"):
         record(isolated=False, mounts=[Mount("/tmp", "/data")])
 
 
-def test_a_default_pids_bound():
+def test_a_default_pids_limit():
     settings = translate.Settings(pids_limit=99)
     assert translate.container_record(container(), HOST, {}, settings)["resources"]["pids_limit"] == 99
     mine = container(resources=ContainerResources(pids_limit=7))
     assert translate.container_record(mine, HOST, {}, settings)["resources"]["pids_limit"] == 7
 
 
-async def test_only_isolation_is_refused_without_sys_ptrace(tmp_path, monkeypatch):
+async def test_only_isolation_is_rejected_without_sys_ptrace(tmp_path, monkeypatch):
     monkeypatch.setattr(syscalls, "permitted_capabilities", lambda: ~(1 << capabilities.NAMES.index("SYS_PTRACE")))
     plain = build({"state_dir": tmp_path, "isolated": False})
     await plain.start()

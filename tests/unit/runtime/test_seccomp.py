@@ -67,7 +67,7 @@ def test_the_default_allows_what_programs_need(default, name):
     ["mount", "umount2", "reboot", "kexec_load", "init_module", "bpf", "keyctl", "add_key", "setns", "unshare", "swapon",
      "perf_event_open", "open_by_handle_at", "userfaultfd", "pivot_root", "settimeofday", "acct"],
 )  # fmt: skip
-def test_the_default_refuses_what_reaches_the_node(default, name):
+def test_the_default_denies_calls_that_affect_the_node(default, name):
     assert answer(default, CALLS[name]) == ERRNO | EPERM
 
 
@@ -79,7 +79,7 @@ def test_a_capability_gives_its_calls_back():
     assert answer(program, CALLS["kexec_load"]) == ERRNO | EPERM
 
 
-def test_new_namespaces_are_refused_by_their_flags(default):
+def test_new_namespaces_are_denied_by_their_flags(default):
     assert answer(default, CALLS["clone"], 0x11) == ALLOW
     assert answer(default, CALLS["clone"], 0x10000000 | 0x11) == ERRNO | EPERM, "a user namespace"
     assert answer(default, CALLS["clone3"]) == ERRNO | ENOSYS, "so that libraries fall back to clone"
@@ -101,7 +101,7 @@ def test_what_the_table_does_not_know_is_not_there(default):
     assert answer(default, CALLS["read"], architecture=0x40000003) == ERRNO | ENOSYS, "another architecture"
 
 
-def test_every_refused_name_is_a_call_of_some_machine():
+def test_every_denied_name_is_a_call_of_some_machine():
     table = json.loads((seccomp.resources.files("windlass_runtime.linux") / "syscalls.json").read_text())
     known = {name for calls in table.values() for name in calls}
     old = {
@@ -128,7 +128,7 @@ def test_every_refused_name_is_a_call_of_some_machine():
     st.dictionaries(st.integers(0, 500), st.sampled_from([ALLOW, ERRNO | 1, ERRNO | 38]), max_size=60),
     st.integers(0, 600),
 )
-def test_plain_rules_answer_as_written(rules, number):
+def test_plain_rules_are_applied_as_written(rules, number):
     program = compile_filter(ARCHITECTURE, 0, rules, {})
     assert answer(program, number) == rules.get(number, 0)
 

@@ -36,7 +36,7 @@ def test_version_2(tmp_path):
     assert read_usage(7, root=tmp_path, proc=tmp_path / "proc") == Usage(9000, 1000, 0, 500, 0)
 
 
-def test_a_process_that_has_gone(tmp_path):
+def test_an_exited_process(tmp_path):
     assert read_usage(7, root=tmp_path, proc=tmp_path) is None
 
 

@@ -40,7 +40,7 @@ async def test_nor_is_that_of_a_later_command(box, tmp_path):
 
 
 @pytest.mark.parametrize("name", ["proc", "sys", "dev"])
-async def test_an_image_does_not_choose_where_the_kernels_files_go(box, tmp_path, name):
+async def test_an_image_cannot_redirect_kernel_mounts(box, tmp_path, name):
     """With a volume over the link in between, nothing under /real would be masked or read-only."""
     image = box.root / "images/busybox%3Alocal/rootfs"
     for folder in (image / "real", image / "v", image / name, tmp_path / "empty"):

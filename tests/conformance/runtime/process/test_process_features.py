@@ -48,7 +48,7 @@ async def test_a_container_does_not_outlive_its_shim(box):
     os.close(process)
 
 
-async def test_figures_of_a_container(box):
+async def test_container_stats(box):
     container = await box.start("busybox dd if=/dev/zero of=/file bs=1M count=3; echo done; exec sleep 1000")
     async with asyncio.timeout(WAIT_SECONDS):
         async for line in box.driver.container_logs(container, follow=True):
@@ -85,7 +85,7 @@ async def test_an_ephemeral_container_sees_its_targets_processes(box):
     assert "sleep 1111" in await box.run(UNTIL_LISTED % "sleep 111[1]", target_container_id=target)
 
 
-async def test_the_nodes_processes_when_asked(box):
+async def test_host_pid_shows_the_nodes_processes(box):
     await box.pod(host_pid=True)
     container = await box.start("(sleep 3333 &); exec sleep 1000")
     assert str(os.getpid()) in (await box.exec(container, "cd /proc; echo [0-9]*")).output.decode().split()
@@ -257,7 +257,7 @@ async def test_a_dangling_link_is_completed_inside_and_a_loop_is_reported(box, t
         await box.start(mounts=[Mount("/etc/passwd", "/loop")])
 
 
-async def test_mounts_travel_as_asked(box, tmp_path):
+async def test_mount_propagation(box, tmp_path):
     """Bidirectional and HostToContainer; None sees nothing of later mounts."""
     from windlass_runtime.linux import syscalls
 
@@ -285,7 +285,7 @@ async def test_mounts_travel_as_asked(box, tmp_path):
                 syscalls.unmount(str(shared / name))
 
 
-async def test_a_mount_that_cannot_travel_back_is_refused(box, tmp_path):
+async def test_bidirectional_propagation_needs_a_shared_mount(box, tmp_path):
     from windlass_runtime.linux import syscalls
 
     place = tmp_path / "private"
@@ -299,7 +299,7 @@ async def test_a_mount_that_cannot_travel_back_is_refused(box, tmp_path):
         syscalls.unmount(str(place))
 
 
-async def test_a_fork_bomb_meets_its_bound(box):
+async def test_a_fork_bomb_hits_the_pids_limit(box):
     """The pids limit holds, and the container can still be stopped."""
     bomb = (
         "b() { b & b & exec sleep 1000; }; b & exec sleep 1000"  # a shell that cannot fork ends: the first forks once
@@ -320,7 +320,7 @@ async def test_a_child_that_runs_out_of_memory_is_the_reason_of_a_clean_exit(box
     assert status.reason == "OOMKilled"
 
 
-async def test_out_of_memory_is_said_and_told(box):
+async def test_an_oom_kill_sets_the_reason_and_emits_an_event(box):
     """OOMKilled, and an event while it happens."""
     seen = []
 
@@ -372,7 +372,7 @@ async def test_no_descriptor_of_ours_reaches_a_container(box):
     assert (await box.exec(other, "ls /proc/self/fd | busybox wc -l")).output == b"4\n"
 
 
-async def test_a_start_that_fails_says_why_and_leaves_nothing(box):
+async def test_a_failed_start_reports_its_reason_and_leaves_nothing(box):
     for options, message in (
         ({"command": ["/nope"]}, "no such file"),
         ({"mounts": [Mount("/no/such/path", "/x")]}, "/no/such/path"),
@@ -397,7 +397,7 @@ async def test_the_nodes_own_files_copy_on_write(box):
     assert stat.S_ISDIR(Path("/etc").stat().st_mode)
 
 
-async def test_a_start_whose_caller_gives_up_goes_on_and_can_be_stopped(box):
+async def test_a_cancelled_start_continues_and_can_be_stopped(box):
     """A pod is deleted while its container starts: `sleep` as a first process ignores TERM, so that only KILL ends it."""
     config = ContainerConfig("c", 0, image="busybox:local", command=["sleep", "1000"])
     container = await box.driver.create_container(await box.pod(), config)

@@ -89,7 +89,7 @@ async def test_output_of_a_command_is_bounded(box):
     assert result.output == b"y\n" * 50
 
 
-async def test_closing_a_stream_ends_its_command(box):
+async def test_closing_a_stream_terminates_its_command(box):
     container = await box.start()
     stream = await box.driver.exec(container, ["sleep", "1234"], stdin=False, tty=False)
     await stream.close()

@@ -108,7 +108,7 @@ async def test_a_pod_waits_for_its_claim_and_is_woken(box, pod, disk):
         ({"nodeAffinity": {"required": {"nodeSelectorTerms": []}}}, "no matching NodeSelectorTerms"),
     ],
 )
-async def test_a_volume_that_the_pod_cannot_have_is_refused_with_the_reason(box, pod, disk, fields, words):
+async def test_an_unusable_volume_is_rejected_with_the_reason(box, pod, disk, fields, words):
     disk(**fields)
     web = pod(CLAIM, mounts=[{"name": "vol", "mountPath": "/v"}])
     assert not (await box.mount(web)).ready
@@ -141,7 +141,7 @@ async def test_a_volume_is_staged_with_its_first_pod_and_unstaged_with_its_last(
 
 
 @pytest.mark.parametrize("bug", [KeyError("a bug"), TimeoutError("no answer")])
-async def test_a_volume_that_its_driver_does_not_unstage_is_told_on_the_pod_each_time(box, pod, disk, bug):
+async def test_each_failed_unstage_records_an_event(box, pod, disk, bug):
     disk(source={"csi": {"driver": "disks.example.com", "volumeHandle": "h"}})
     await box.mount(pod(CLAIM))
     box.drivers["disks"].bug = bug

@@ -42,7 +42,7 @@ async def test_a_volume_is_set_up_only_when_a_container_uses_it(box, pod):
     assert box.events == []
 
 
-async def test_what_fails_is_told_backed_off_and_tried_again(box, pod):
+async def test_a_failed_mount_records_an_event_and_is_retried_with_back_off(box, pod):
     web = pod(CONFIG, {"emptyDir": {}})
     found = await box.mount(web)
     assert (found.ready, found.retry_seconds) == (False, 0.5)
@@ -95,7 +95,7 @@ async def test_changes_are_followed(box, pod):
         await box.until(lambda: key.read_text() == "3")
 
 
-async def test_one_watch_for_many_pods_and_none_when_they_are_gone(box, pod):
+async def test_pods_share_one_watch_until_they_are_deleted(box, pod):
     box.client.put("configmaps", "config", data={"k": "1"})
     async with box.running():
         for i in range(5):
@@ -137,7 +137,7 @@ async def test_an_immutable_object_is_not_watched(box, pod):
     assert [r[0] for r in box.client.requests] == ["get"]
 
 
-async def test_an_object_that_goes_between_read_and_watch_is_noticed(box, pod):
+async def test_a_deletion_between_read_and_watch_is_noticed(box, pod):
     box.client.put("configmaps", "config", data={"k": "1"})
     optional = {"configMap": {"name": "config", "optional": True}}
     await box.mount(pod(optional))
@@ -196,7 +196,7 @@ async def test_a_failing_renewal_leaves_the_old_token_and_is_tried_again(box, po
         await box.until(lambda: (box.volume("projected") / "token").read_text() == "token-2")
 
 
-async def test_a_new_agent_takes_over_and_a_reboot_is_made_good(box, pod):
+async def test_volumes_are_adopted_by_a_new_agent_and_restored_after_a_reboot(box, pod):
     box.client.put("secrets", "secret", data={"k": "dg=="})
     web = pod(SECRET, MEMORY)
     await box.mount(web)
@@ -213,7 +213,7 @@ async def test_a_new_agent_takes_over_and_a_reboot_is_made_good(box, pod):
     assert box.mounted() == []
 
 
-async def test_pods_that_went_while_nobody_looked_are_collected(box, pod):
+async def test_orphaned_volumes_are_collected(box, pod):
     box.client.put("secrets", "secret", data={"k": "dg=="})
     for uid in ("uid-1", "uid-2", "uid-3"):
         await box.mount(pod(SECRET, uid=uid, name=uid))
@@ -224,7 +224,7 @@ async def test_pods_that_went_while_nobody_looked_are_collected(box, pod):
     assert len(box.mounted()) == 2
 
 
-async def test_a_busy_volume_is_told_and_tried_again(box, pod):
+async def test_a_busy_volume_records_an_event_and_is_retried(box, pod):
     box.client.put("secrets", "secret", data={"k": "dg=="})
     await box.mount(pod(SECRET))
     with open(box.volume("secret") / "k"):
@@ -459,7 +459,7 @@ async def test_host_paths_on_a_file_server_that_is_down_block_no_other_pod(box, 
         await hung
 
 
-async def test_a_driver_that_never_answers_is_given_up(box, pod, broken, monkeypatch):
+async def test_a_hung_driver_times_out(box, pod, broken, monkeypatch):
     monkeypatch.setattr("windlass_hostagent.pods.volumes.manager.MOUNT_SECONDS", 0.01)
     broken.fault = None
     assert not (await box.mount(pod(BROKEN))).ready

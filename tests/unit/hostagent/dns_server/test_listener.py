@@ -66,7 +66,7 @@ async def test_several_messages_on_one_connection(listening):
     writer.close()
 
 
-async def test_a_broken_connection_ends_alone(listening):
+async def test_a_broken_connection_does_not_affect_others(listening):
     port, _ = listening
     for hostile in (b"\x00", b"\x00\x00", b"\xff\xff" + b"x" * 100, b"\x00\x05hello"):
         reader, writer = await asyncio.open_connection("127.0.0.1", port)

@@ -89,7 +89,7 @@ def test_a_name_that_nothing_has_does_not_exist(ask, name):
     "name",
     ["example.com", "cluster.local.example.com", "local", "1.1.1.1.in-addr.arpa", "10.in-addr.arpa", "xcluster.local"],
 )
-def test_other_names_are_somebody_elses(ask, name):
+def test_other_names_are_not_resolved_locally(ask, name):
     assert ask(name) is None
 
 
@@ -111,7 +111,7 @@ def test_nothing_is_denied_before_the_cluster_is_known(view, ask):
     assert ask("example.com") is None
 
 
-def test_srv_answers_bring_their_targets_addresses(resolver):
+def test_srv_responses_include_their_targets_addresses(resolver):
     answer = resolver.resolve(labels_of(f"_sql._tcp.db.shop.{SVC}"), "SRV")
     assert {(r.name[0], r.type, r.values[0]) for r in answer.additional} == {
         ("db-0", "A", "10.244.1.5"), ("db-0", "AAAA", "fd00:10::5"), ("db-1", "A", "10.244.1.6"),

@@ -73,7 +73,7 @@ async def ask(server, data, tcp=False):
     return reply if reply is None else DNSRecord.parse(reply)
 
 
-async def test_an_answer_is_authoritative_short_lived_and_in_the_askers_letters(server):
+async def test_a_response_is_authoritative_short_lived_and_keeps_the_querys_case(server):
     reply = await ask(server, query(f"Web.SHOP.{SVC}"))
     assert (reply.header.id, reply.header.aa, reply.header.ra, reply.header.rd, reply.header.rcode) == (
         4711,
@@ -106,14 +106,14 @@ async def test_an_alias_is_followed_into_the_cluster_and_out_of_it(server, forwa
     assert [name for name, _ in forwarder.asked] == ["example.com."]
 
 
-async def test_other_names_go_upstream_over_the_same_protocol(server, forwarder):
+async def test_other_names_are_forwarded_over_the_same_protocol(server, forwarder):
     for tcp in (False, True):
         reply = await ask(server, query("example.com"), tcp)
         assert str(reply.rr[0].rdata) == "192.0.2.80"
     assert forwarder.asked == [("example.com.", False), ("example.com.", True)]
 
 
-async def test_without_an_answer_from_upstream_there_is_an_error(server, forwarder):
+async def test_an_upstream_failure_returns_an_error(server, forwarder):
     assert (await ask(server, query("example.org"))).header.rcode == 2
     forwarder.configured = False
     assert (await ask(server, query("example.org"))).header.rcode == 5
@@ -121,7 +121,7 @@ async def test_without_an_answer_from_upstream_there_is_an_error(server, forward
 
 @pytest.mark.parametrize("kind", ["ANY", "AXFR", "IXFR"])
 @pytest.mark.parametrize("name", ["cluster.local", "example.com", f"web.shop.{SVC}"])
-async def test_the_zone_is_handed_to_nobody(server, kind, name):
+async def test_zone_transfers_are_refused(server, kind, name):
     """ANY and transfers are refused, over both protocols."""
     for tcp in (False, True):
         reply = await ask(server, query(name, kind), tcp)
@@ -200,7 +200,7 @@ async def test_what_is_remembered_is_forgotten_when_its_service_changes(view, se
     assert await answers() == ["10.96.0.99", 0, "10.96.0.30", 0, 3, 3]
 
 
-async def test_edns_is_answered_in_kind(server):
+async def test_an_edns_query_gets_an_edns_response(server):
     reply = await ask(server, query(f"web.shop.{SVC}", size=4096))
     assert [rr.rclass for rr in reply.ar if rr.rtype == QTYPE.OPT] == [1232]
     data = bytearray(query(f"web.shop.{SVC}", size=4096))
@@ -222,7 +222,7 @@ def test_silence_and_errors_for_what_is_no_question(server):
     assert DNSRecord.parse(server.respond_now(bytes(two.pack()))).header.rcode == 1
 
 
-def test_only_the_cluster_may_ask(server):
+def test_only_the_cluster_may_query(server):
     assert server.is_allowed("10.244.9.9")
     assert server.is_allowed("127.0.0.1")
     assert server.is_allowed("::ffff:10.244.9.9")
@@ -377,7 +377,7 @@ async def test_the_first_server_is_used_again_after_an_outage(upstream):
     assert DNSRecord.parse(await forwarder.query(query("db.corp"))).header.rcode == 0
 
 
-async def test_no_server_at_all_is_told_apart():
+async def test_having_no_upstream_is_a_distinct_error():
     with pytest.raises(UpstreamError) as caught:
         await Forwarder(list, FakeClock()).query(query("example.com"))
     assert not caught.value.configured

@@ -11,7 +11,7 @@ def _object(name, version, **labels):
     return {"metadata": metadata, "spec": {}}
 
 
-def test_a_service_changes_by_itself_and_by_slices_that_come_and_go():
+def test_service_and_slice_events_mark_the_service_as_changed():
     changed = []
     services, slices = (Informer(None, resource, clock=FakeClock()) for resource in (SERVICES, ENDPOINTSLICES))
     InformerView(services, slices, Informer(None, NAMESPACES, clock=FakeClock())).on_change(

@@ -107,7 +107,7 @@ class Box:
         return [name for name, _, _ in self.evicted]
 
 
-async def test_nothing_short_nobody_goes():
+async def test_no_eviction_without_pressure():
     assert await Box([pod("a")]).check([stats("a", GIB)]) == []
 
 
@@ -118,7 +118,7 @@ async def test_one_pod_per_round_the_greediest_first():
     assert box.manager.pressure.conditions(box.clock.monotonic())["MemoryPressure"]
 
 
-async def test_a_soft_threshold_is_crossed_for_a_while_before_a_pod_goes_and_then_in_peace():
+async def test_a_soft_threshold_evicts_gracefully_after_its_grace_period():
     box, short = Box([pod("a")]), {"memory": GIB * 3 // 2}
     assert await box.check([stats("a")], **short) == []
     assert box.manager.pressure.conditions(box.clock.monotonic())["MemoryPressure"]
@@ -139,7 +139,7 @@ async def test_a_hard_threshold_leaves_no_time():
     assert box.conditions == ["DisruptionTarget"]
 
 
-async def test_idle_images_go_before_pods():
+async def test_idle_images_are_removed_before_pods():
     box = Box([pod("a")], images={"old": 3 * GIB, "new": 3 * GIB})
     await box.image_gc.collect(0)
     await box.clock.advance(600)
@@ -153,7 +153,7 @@ def container(pod_name, attempt, state):
     )
 
 
-async def test_ended_containers_go_before_images_and_pods():
+async def test_exited_containers_are_removed_before_images_and_pods():
     """All of a pod that is done, earlier attempts of one that runs; never the last word of a pod that may go on."""
     done = {**pod("done"), "status": {"phase": "Succeeded"}}
     box = Box([pod("runs"), pod("crashes"), done], images={"old": 3 * GIB, "new": 3 * GIB})
@@ -179,7 +179,7 @@ async def test_what_was_freed_is_measured_before_any_threshold_of_the_disk_costs
     assert await box.check([stats("a", rootfs=GIB)], disk=8 * GIB) == ["a"]
 
 
-async def test_a_container_that_cannot_be_removed_keeps_nobody_from_freeing_the_disk():
+async def test_a_failed_container_removal_does_not_block_reclaiming():
     done = {**pod("done"), "status": {"phase": "Succeeded"}}
     box = Box([pod("a"), done])
     box.runtime.containers = [container("done", attempt, ContainerState.EXITED) for attempt in range(2)]
@@ -221,7 +221,7 @@ async def test_who_exceeds_its_own_limit_does_not_hide_what_the_node_is_short_of
     assert box.manager.pressure.conditions(box.clock.monotonic())["MemoryPressure"]
 
 
-async def test_a_pod_that_has_ended_is_left_alone():
+async def test_a_terminated_pod_is_left_alone():
     ended = {**pod("a"), "status": {"phase": "Failed"}}
     assert await Box([ended]).check([], memory=0) == []
 

@@ -22,7 +22,7 @@ def order(pods, used, resource="memory"):
     return [p["metadata"]["name"] for p in rank(pods, usage, resource)]
 
 
-def test_those_over_their_request_go_before_those_within():
+def test_pods_over_their_request_are_evicted_first():
     pods = [pod("within", memory="100Mi"), pod("over", memory="10Mi", priority=1000)]
     assert order(pods, {"within": 90, "over": 20}) == ["over", "within"]
 
@@ -42,7 +42,7 @@ def test_critical_static_and_mirror_pods_stay():
 
 
 @given(st.dictionaries(st.sampled_from("abcdefgh"), st.tuples(st.integers(0, 99), st.integers(-5, 5)), min_size=1))
-def test_ranking_loses_nobody_and_is_stable(found):
+def test_ranking_is_complete_and_stable(found):
     pods = [pod(name, memory="50Mi", priority=priority) for name, (_, priority) in found.items()]
     used = {name: n for name, (n, _) in found.items()}
     ranked = order(pods, used)
@@ -81,7 +81,7 @@ def test_sidecars_and_init_containers_count_as_for_the_scheduler():
     assert order([one, pod("other", memory="10Mi")], {"p": 110, "other": 11}) == ["other", "p"]
 
 
-def test_the_message_says_what_is_short_and_who_took_it():
+def test_the_message_names_the_resource_and_its_consumer():
     message = eviction_message(pod("p", memory="1Mi"), PodUsage(memory=5 * MIB), "memory", 7, 9)
     assert message.startswith("The node was low on resource: memory. Threshold quantity: 9, available: 7. ")
     assert f"Container(s) main was using {5 * MIB}, request is {MIB}" in message

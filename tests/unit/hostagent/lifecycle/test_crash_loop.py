@@ -53,7 +53,7 @@ async def test_ten_good_minutes_forgive(boxes, pod):
     assert [round(b - a) for a, b in itertools.pairwise(times)] == [700, 700, 700, 700]
 
 
-async def test_a_wall_clock_that_goes_back_an_hour_holds_nobody_up(boxes, pod):
+async def test_a_backward_clock_jump_delays_no_restart(boxes, pod):
     """Back-off and grace go by the steady clock."""
     node = boxes()
     times = starts_of(node)

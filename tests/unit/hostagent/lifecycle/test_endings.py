@@ -82,7 +82,7 @@ async def test_a_deleted_pod_in_a_crash_loop_shows_its_last_exit(boxes, pod):
 
 
 @pytest.mark.parametrize(("code", "reason"), [("0", "PodCompleted"), ("1", "PodFailed")])
-async def test_the_conditions_of_an_ended_pod(boxes, pod, code, reason):
+async def test_the_conditions_of_a_terminated_pod(boxes, pod, code, reason):
     node = await run(boxes, pod(restartPolicy="Never", annotations={RUN: "1", CODE: code}))
     await node.advance(1)
     assert conditions(last_status(node)) == {

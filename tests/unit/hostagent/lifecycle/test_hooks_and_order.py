@@ -105,7 +105,7 @@ async def test_a_sidecar_has_started_when_its_startup_probe_has_passed(boxes, po
     assert status_of(node)["initContainerStatuses"][0]["started"]
 
 
-async def test_a_finished_pod_ends_its_sidecars(boxes, pod):
+async def test_a_finished_pod_stops_its_sidecars(boxes, pod):
     """The pod of a Job with a sidecar completes."""
     node, _ = await begin(boxes)
     node.api.put(
@@ -124,7 +124,7 @@ async def test_a_finished_pod_ends_its_sidecars(boxes, pod):
     assert "terminated" in status["initContainerStatuses"][0]["state"]
 
 
-async def test_a_pod_that_is_done_at_once_ends_its_sidecars(boxes, pod, monkeypatch):
+async def test_a_pod_that_completes_at_once_stops_its_sidecars(boxes, pod, monkeypatch):
     """Its container has ended before the agent looks: the pod is not called finished while a sidecar runs."""
     node, journal = await begin(boxes)
 
@@ -273,7 +273,7 @@ async def test_a_second_delete_cuts_a_hook_short(boxes, pod):
     assert journal.order("exec") == ["drain"], "a hook runs once"
 
 
-async def test_a_runtime_that_does_not_stop_containers_is_not_asked_without_a_pause(boxes, pod, monkeypatch):
+async def test_an_ineffective_stop_is_retried_with_back_off(boxes, pod, monkeypatch):
     node = boxes()
     await node.start()
     node.api.put(PODS, pod())
@@ -312,7 +312,7 @@ async def test_a_grace_period_of_zero_skips_neither_the_hook_nor_sigterm(boxes, 
     assert [name for name, _ in journal.of("stop")] == ["main 2"]
 
 
-async def test_a_failing_pre_stop_hook_is_told_and_changes_nothing(boxes, pod):
+async def test_a_failing_pre_stop_hook_only_records_an_event(boxes, pod):
     node, journal = await begin(boxes)
     journal.exec_codes["drain"] = 1
     node.api.put(PODS, pod(containers=[container("main", lifecycle={"preStop": hook("drain")})]))

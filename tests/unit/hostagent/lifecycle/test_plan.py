@@ -81,7 +81,7 @@ def test_a_sidecar_does_not_keep_a_finished_pod_alive():
 
 
 @pytest.mark.parametrize("policy", ["Always", "OnFailure", "Never"])
-def test_a_sidecar_that_ended_runs_again_in_all_policies(policy):
+def test_an_exited_sidecar_restarts_under_all_policies(policy):
     one = pod(container("main"), init=[SIDECAR], policy=policy)
     plan = plan_pod(one, seen(status("proxy", EXITED), status("main")), {}, 10.0)
     assert [(s.spec["name"], s.attempt) for s in plan.start] == [("proxy", 1)]
@@ -150,7 +150,7 @@ def test_a_back_off_counts_from_the_steady_end():
 
 
 @pytest.mark.parametrize("now", [-1e9, 0.0, 99.0])
-def test_a_clock_that_went_back_holds_nobody_up_longer_than_the_delay(now):
+def test_a_backward_clock_jump_does_not_extend_the_delay(now):
     ended = seen(status("main", EXITED, code=1), ended={"main-0": 100.0})
     assert plan_pod(pod(container("main")), ended, {"main": BackOff(10.0, 95.0)}, now).wake_seconds == 10.0
 

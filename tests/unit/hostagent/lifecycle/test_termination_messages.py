@@ -98,7 +98,7 @@ async def test_the_message_file_is_no_way_out_of_the_pods_directory(writing, pod
     assert "message" not in status_of(node)["containerStatuses"][0]["state"]["terminated"]
 
 
-async def test_the_files_go_with_the_attempts_and_the_pod(writing, pod):
+async def test_the_files_are_removed_with_the_attempts_and_the_pod(writing, pod):
     node = writing()
     await node.start()
     node.api.put(PODS, pod(annotations={RUN: "1", CODE: "1"}))

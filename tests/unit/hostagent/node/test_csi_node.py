@@ -30,11 +30,11 @@ def entry(name, count=None, node="node1"):
         ),
     ],
 )
-def test_drivers_say_their_limits_and_others_keep_what_they_were_given(known, wanted):
+def test_drivers_report_their_limits_and_other_entries_are_kept(known, wanted):
     assert desired_drivers("node1", [PLAIN, DISKS, FEW], known) == wanted
 
 
-def test_it_follows_the_drivers_and_goes_with_the_node(windlass_cluster):
+def test_the_csi_node_follows_the_drivers_and_is_owned_by_the_node(windlass_cluster):
     node = windlass_cluster.get("nodes", "node1", "")
 
     def write(*drivers):

@@ -31,7 +31,7 @@ def test_how_much(available, wanted):
     ("in_use", "wanted", "expected"),
     [(set(), 5, ["b"]), (set(), 25, ["b", "a"]), ({"b"}, 25, ["a", "c"]), ({"b:1", "a"}, 1000, ["c"]), (set(), 0, [])],
 )
-def test_the_longest_unused_go_first(in_use, wanted, expected):
+def test_least_recently_used_images_are_removed_first(in_use, wanted, expected):
     used = {"a": 200.0, "b": 100.0, "c": 300.0}
     assert [i.id for i in choose_images(IMAGES, in_use, used, 1000.0, wanted)] == expected
 

@@ -30,7 +30,7 @@ class Client:
         return lease
 
 
-async def test_a_lease_that_somebody_else_made_is_renewed_at_once():
+async def test_an_existing_lease_is_renewed_at_once():
     client, clock = Client(), FakeClock()
     await clock.advance(5)
     lease = NodeLease(client, {"metadata": {"name": "n1", "uid": "u"}}, clock)

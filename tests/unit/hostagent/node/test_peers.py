@@ -93,7 +93,7 @@ async def test_the_own_range_is_waited_for():
         assert (await waiting)["spec"]["podCIDRs"] == ["10.0.0.0/24"]
 
 
-async def test_the_driver_hears_of_comings_and_goings_and_tries_again():
+async def test_peer_changes_reach_the_driver_and_are_retried():
     nodes, driver, clock = Nodes(), Driver(failures=1), FakeClock()
     nodes.put(node("a", "10.0.1.0/24", "192.0.2.2"))
     running = asyncio.ensure_future(NodePeers(nodes, "me", clock).run(driver))

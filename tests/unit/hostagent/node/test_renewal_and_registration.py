@@ -68,7 +68,7 @@ class Restored:
 @pytest.mark.parametrize(
     ("rejections", "requested"), [((), [["10.244.1.0/24"]]), ((RANGE_IN_USE,), [["10.244.1.0/24"], None])]
 )
-async def test_a_lost_node_asks_for_its_range_again_and_restarts(rejections, requested):
+async def test_a_lost_node_requests_its_range_again_and_restarts(rejections, requested):
     api, clock = Restored(*rejections), FakeClock()
     task = asyncio.create_task(until_replaced(api, lambda: NODE, clock, pytest.fail))
     await eventually(task.done, step=lambda: clock.advance(CHECK_SECONDS))

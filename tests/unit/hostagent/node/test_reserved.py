@@ -29,6 +29,6 @@ def test_nonsense_is_named(text):
 
 
 @pytest.mark.parametrize("text", ["cpu=2", "memory=1Gi"])
-def test_nothing_left_is_refused(text):
+def test_reserving_everything_is_rejected(text):
     with pytest.raises(ConfigError, match="nothing"):
         allocatable(CAPACITY, [parse_reserved(text)], [])

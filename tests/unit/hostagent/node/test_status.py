@@ -19,7 +19,7 @@ def test_the_largest_named_images_are_shown():
     assert len(shown) == MAX_IMAGES
 
 
-async def test_a_node_that_got_a_label_takes_pods_that_ask_for_it(boxes, pod):
+async def test_a_newly_labeled_node_admits_pods_that_select_it(boxes, pod):
     """Also when there was no reason to write its status meanwhile."""
     box = boxes()
 
@@ -64,7 +64,7 @@ class Network:
         """Find nothing to free."""
 
 
-def test_a_node_whose_network_cannot_be_made_says_so(windlass_cluster, tmp_path):
+def test_a_failed_network_setup_is_reported(windlass_cluster, tmp_path):
     """It is no silent node, and Ready as soon as there is a network."""
     clock, network = FakeClock(), Network()
     runtime = build({"clock": clock, "node_name": "lame"})

@@ -13,7 +13,7 @@ def main(node, name):
     return node.api.stored("pods", name)["status"]["containerStatuses"][0]["state"]
 
 
-async def test_a_pod_that_takes_long_says_that_it_is_being_made(boxes, pod):
+async def test_a_slow_pod_reports_container_creating(boxes, pod):
     node = boxes(SLOW)
     await node.start()
     node.api.put(PODS, pod())
@@ -27,7 +27,7 @@ async def test_a_pod_that_takes_long_says_that_it_is_being_made(boxes, pod):
     assert node.api.stored("pods", "web")["status"]["startTime"] == begun
 
 
-async def test_of_many_pods_those_that_run_before_their_turn_say_only_that(boxes, pod):
+async def test_pods_that_run_before_their_turn_report_only_running(boxes, pod):
     node = boxes(SLOW)
     await node.start()
     released, patch = asyncio.Event(), node.api.patch
@@ -48,7 +48,7 @@ async def test_of_many_pods_those_that_run_before_their_turn_say_only_that(boxes
     assert "running" in main(node, "first")
 
 
-async def test_what_the_api_refused_is_said_again(boxes, pod):
+async def test_a_rejected_status_is_reported_again(boxes, pod):
     node = boxes(SLOW)
     await node.start()
     patch = node.api.patch

@@ -46,7 +46,7 @@ def test_files_are_mounted_and_follow_the_pods_address(context, pod, tmp_path):
     assert not hosts.exists()
 
 
-def test_a_file_that_a_container_has_filled_is_written_anew(context, pod, tmp_path):
+def test_a_file_that_a_container_has_filled_is_written_again(context, pod, tmp_path):
     """And not read, for it may be larger than the memory."""
     node_files(context, pod(), container(), ["10.0.0.2"])
     hosts = tmp_path / "pods/uid-1/etc-hosts"
@@ -179,13 +179,13 @@ async def test_runtime_classes(context, pod):
         ({"hostname": "a" * 60, "subdomain": "b", "setHostnameAsFQDN": True}, "is too long"),
     ],
 )
-async def test_sandboxes_that_cannot_be_are_told(context, pod, spec, message):
+async def test_an_invalid_sandbox_records_an_event(context, pod, spec, message):
     with pytest.raises(RuntimeDriverError, match=message):
         await run_sandbox(context, pod(**spec), 0)
     assert context.recorder.reasons() == ["FailedCreatePodSandBox"]
 
 
-async def test_a_cluster_without_dns_is_told_once_per_sandbox(context, pod):
+async def test_missing_cluster_dns_is_reported_once_per_sandbox(context, pod):
     await run_sandbox(context, pod(), 0)
     assert context.recorder.reasons() == ["MissingClusterDNS"]
     context.options = PodOptions(dns=ClusterDns(("10.96.0.10",)))

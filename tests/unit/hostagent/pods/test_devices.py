@@ -94,7 +94,7 @@ def waiting(box, name):
     return box.api.stored("pods", name)["status"]["containerStatuses"][0]["state"]["waiting"]["message"]
 
 
-async def test_two_gpus_go_to_two_pods_and_a_third_is_rejected(start, created):
+async def test_two_gpus_are_assigned_to_two_pods_and_a_third_is_rejected(start, created):
     box = await start()
     own = container(env=[{"name": "MODE", "value": "own"}])
     await run(box, gpu_pod("a"), gpu_pod("b", containers=[own]), gpu_pod("c"), make_pod("plain"))

@@ -69,13 +69,13 @@ def test_dns_policies(spec, servers, searches):
     assert (config.nameservers, config.searches, warned) == (servers, searches, [])
 
 
-def test_host_network_may_ask_for_the_clusters_dns():
+def test_host_network_may_use_the_clusters_dns():
     config, _ = pod_dns(pod(hostNetwork=True, dnsPolicy="ClusterFirstWithHostNet"), CLUSTER, NODE)
     assert config.nameservers == ["10.96.0.10"]
     assert config.options == ["ndots:5"]
 
 
-def test_no_cluster_dns_falls_back_and_says_so():
+def test_no_cluster_dns_falls_back_with_a_warning():
     config, (warned,) = pod_dns(pod(), ClusterDns(), NODE)
     assert config.nameservers == ["192.0.2.53"]
     assert warned.reason == "MissingClusterDNS"

@@ -97,7 +97,7 @@ async def test_a_new_agent_reports_a_pod_that_was_deleted_meanwhile(boxes, liste
     assert events[1].pod == {"metadata": {"name": "web", "namespace": "default", "uid": "uid-1"}}
 
 
-async def test_a_listener_that_hangs_is_named_and_delays_nobody(boxes, listen, monkeypatch):
+async def test_a_hung_listener_is_reported_and_delays_nothing(boxes, listen, monkeypatch):
     box, release = boxes(), threading.Event()
     stuck, other = Recorder(release.wait), Recorder()
     box.context.listeners = listen(box.clock, stuck, other)

@@ -28,7 +28,7 @@ async def node(boxes, pod, monkeypatch):
     return node
 
 
-async def test_a_death_that_no_event_told_is_found(node):
+async def test_an_exit_without_an_event_is_found(node):
     container = (await node.runtime.list_containers())[0]
     await node.runtime.stop_container(container.id, 0)
     await node.settle()
@@ -37,7 +37,7 @@ async def test_a_death_that_no_event_told_is_found(node):
     assert len([c for c in await node.runtime.list_containers() if c.state == "running"]) == PODS_HERE
 
 
-async def test_a_lost_sandbox_that_no_event_told_is_found(node):
+async def test_a_sandbox_lost_without_an_event_is_found(node):
     sandbox = (await node.runtime.list_pod_sandboxes())[0]
     await node.runtime.stop_pod_sandbox(sandbox.id)
     await node.advance(RELIST_SECONDS)
@@ -69,9 +69,7 @@ class Addresses:
         self.kept = valid
 
 
-async def test_a_sandbox_of_a_vanished_pod_that_cannot_be_removed_keeps_its_address_and_goes_later(
-    boxes, pod, monkeypatch
-):
+async def test_an_orphan_sandbox_keeps_its_address_until_its_removal_succeeds(boxes, pod, monkeypatch):
     former = boxes()
     await former.start()
     former.api.put(PODS, pod())

@@ -22,7 +22,7 @@ def secure(outer=None, inner=None, image_user="", defaults=None):
     return container_security(pod(**(outer or {})), {"name": "c", "securityContext": inner or {}}, image_user, defaults)
 
 
-def test_nothing_said_is_kubelets_default():
+def test_the_defaults_are_the_kubelets():
     found = secure()
     assert (found.user, found.seccomp_profile, found.no_new_privileges) == ("", UNCONFINED, False)
     assert container_security(pod(), {"name": "c"}) == found
@@ -54,7 +54,7 @@ def test_users(outer, inner, image, user):
         ({"runAsNonRoot": True}, {}, "app", r"image has non-numeric user \(app\)"),
     ],
 )
-def test_root_is_refused_where_it_may_not_be(outer, inner, image, message):
+def test_run_as_non_root_rejects_root(outer, inner, image, message):
     with pytest.raises(SecurityError, match=message) as caught:
         secure(outer, inner, image)
     assert '(pod: "p_d(u)", container: c)' in str(caught.value)
@@ -68,7 +68,7 @@ def test_root_is_refused_where_it_may_not_be(outer, inner, image, message):
         ({"runAsNonRoot": True}, {}, "1000:0"),
     ],
 )
-def test_others_are_not_refused(outer, inner, image):
+def test_other_users_are_accepted(outer, inner, image):
     secure(outer, inner, image)
 
 

@@ -99,7 +99,7 @@ async def test_a_certificate_is_not_checked(tmp_path):
         assert (await probe_http(target(port, scheme="HTTPS"), 5)).result == "success"
 
 
-async def test_nobody_listens():
+async def test_a_closed_port():
     async with server(lambda _, w: None) as (port, _):
         pass
     outcome = await probe_http(target(port), 5)
@@ -155,7 +155,7 @@ async def endless(writer, head):
         (b"", "failure"),
     ],
 )
-async def test_an_endless_answer_is_cut(head, result):
+async def test_an_endless_response_is_truncated(head, result):
     """Bounded bytes, whatever the container sends."""
     async with server(lambda _, w: endless(w, head)) as (port, requests):
         assert (await probe_http(target(port), 20)).result == result
@@ -163,7 +163,7 @@ async def test_an_endless_answer_is_cut(head, result):
             await asyncio.sleep(0)
 
 
-async def test_a_server_that_says_nothing_is_a_failure():
+async def test_a_silent_server_is_a_failure():
     async with server(lambda _, w: asyncio.sleep(30)) as (port, _):
         outcome = await probe_http(target(port), 0.05)
     assert outcome.message.endswith("context deadline exceeded")
@@ -215,12 +215,12 @@ async def test_grpc_to_something_else():
 
 
 @pytest.mark.parametrize("body", [b"", b"\1\0\0\0\0", b"\0\0\0\0\x09x", b"\0\0\0\0\2\x10\1", b"\0\0\0\0\1\x08"])
-def test_a_malformed_grpc_answer_is_no_crash(body):
+def test_a_malformed_grpc_response_is_a_failure(body):
     with pytest.raises(ProbeError):
         decode_status(body)
 
 
-def test_an_http_error_is_no_grpc_answer():
+def test_an_http_error_is_not_a_grpc_response():
     assert outcome_of({":status": "502"}, b"").result == "failure"
     assert decode_status(b"\0\0\0\0\0") == 0
 

@@ -94,7 +94,7 @@ def test_the_initial_delay_counts_from_the_start():
     assert first_delay(spec, -1e9) == 30.0, "a clock that went back makes nobody wait longer"
 
 
-def test_a_container_that_has_just_started_is_asked_again_soon():
+def test_a_new_container_is_probed_again_soon():
     ready, unready = Health(ready=True), Health(ready=False)
     spec = parse_probe("readiness", {})
     assert next_delay(spec, unready, 0.1) == 0.5

@@ -195,7 +195,7 @@ async def test_a_startup_probe_that_never_passes_kills(boxes, pod):
     assert ("Normal", "Killing", "Container main failed startup probe") in node.recorder.events
 
 
-async def test_a_command_that_times_out_failed_and_a_runtime_that_fails_says_nothing(boxes, pod):
+async def test_a_timeout_is_a_failure_and_a_runtime_error_is_unknown(boxes, pod):
     liveness = probe("alive", periodSeconds=1, failureThreshold=3)
     node, commands, create = await run(boxes, pod, container={"livenessProbe": liveness})
     commands.results["alive"] = RuntimeDriverError("no answer")
@@ -211,7 +211,7 @@ async def test_a_command_that_times_out_failed_and_a_runtime_that_fails_says_not
     assert ("Warning", "Unhealthy", timed_out) in node.recorder.events
 
 
-async def test_a_probe_never_overlaps_itself_and_bounds_the_others(boxes, pod):
+async def test_a_probe_never_overlaps_itself_and_concurrency_is_limited(boxes, pod):
     """A command that hangs is asked once; probes of other containers go on."""
     node = boxes()
     commands = Commands(node)
@@ -236,7 +236,7 @@ async def test_a_probe_never_overlaps_itself_and_bounds_the_others(boxes, pod):
     gate.set()
 
 
-async def test_a_pod_that_ends_is_not_killed_for_its_liveness(boxes, pod):
+async def test_a_terminating_pod_is_not_killed_for_its_liveness(boxes, pod):
     liveness = probe("alive", periodSeconds=1, failureThreshold=1)
     node, commands, create = await run(
         boxes,

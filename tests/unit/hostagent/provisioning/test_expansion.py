@@ -98,7 +98,7 @@ async def test_a_volume_in_use_grows_at_once(world):
     assert world.writes == 2
 
 
-async def test_one_that_nobody_uses_grows_with_the_next_pod(world):
+async def test_an_unused_volume_is_expanded_with_the_next_pod(world):
     await world.expand()
     await world.expand()
     assert pending(world)
@@ -110,7 +110,7 @@ async def test_one_that_nobody_uses_grows_with_the_next_pod(world):
     assert world.claim["status"]["capacity"] == {"storage": "5Gi"}
 
 
-async def test_what_fails_is_told_and_nothing_is_promised(world):
+async def test_a_failure_records_an_event_and_keeps_the_capacity(world):
     world.staging, world.driver.fault = "/staging/pv", True
     with pytest.raises(VolumeDriverError):
         await world.expand()

@@ -41,7 +41,7 @@ def claim(annotations=None, *, gone=False, **spec):
     st.booleans(),
     st.sampled_from([None, "pv"]),
 )
-def test_a_node_makes_only_what_it_was_chosen_for(node, provisioner, gone, volume):
+def test_a_node_provisions_only_claims_that_select_it(node, provisioner, gone, volume):
     annotations = {key: value for key, value in ((SELECTED, node), (ASKED, provisioner)) if value}
     asked = requested_provisioner(claim(annotations, gone=gone, volumeName=volume), "n1")
     assert bool(asked) == (node == "n1" and bool(provisioner) and not gone and not volume)
@@ -61,7 +61,7 @@ def test_the_volume_is_the_claims_own_and_valid(size, mode, node_local):
         assert fits_node(made, there) == (node == "n1" or not node_local)
 
 
-def test_what_is_asked_of_the_driver_has_one_name_at_every_try():
+def test_the_request_has_the_same_name_at_every_attempt():
     request = volume_request(claim(), {**CLASS, "parameters": {"a": "b"}})
     assert (request.name, request.capacity_bytes, request.parameters) == ("pvc-u", 1 << 30, {"a": "b"})
 

@@ -33,7 +33,7 @@ def bound(it):
     return it.get("status", {}).get("phase") == "Bound"
 
 
-def test_the_class_of_a_fresh_cluster_makes_a_volume_and_removes_it(windlass_cluster, select):
+def test_the_default_class_provisions_and_deletes_a_volume(windlass_cluster, select):
     """From the claim to the claim's end, with nothing set up before."""
     (standard,) = windlass_cluster.list("storageclasses.storage.k8s.io", "")
     assert (standard["provisioner"], standard["volumeBindingMode"]) == ("windlass.dev/hostpath", "WaitForFirstConsumer")
@@ -82,7 +82,7 @@ def test_a_volume_that_is_to_be_kept_is_kept(windlass_cluster, select):
 
 
 @pytest.mark.windlass(nodes=2)
-def test_pods_with_claims_run_where_there_is_room(windlass_cluster):
+def test_pods_with_claims_run_where_there_is_capacity(windlass_cluster):
     """The whole way: scheduler, binder, node; the second volume does not fit beside the first."""
     for name in ("one", "two"):
         volume = {"name": "v", "persistentVolumeClaim": {"claimName": name}}
@@ -109,7 +109,7 @@ def test_a_class_that_binds_at_once_needs_no_pod(windlass_cluster):
     assert made["metadata"]["annotations"][SELECTED] in {"node1", "node2"}
 
 
-def test_a_claim_grows_as_far_as_there_is_room(windlass_cluster):
+def test_a_claim_expands_up_to_the_free_capacity(windlass_cluster):
     windlass_cluster.apply(IMMEDIATE, claim(storageClassName="now", size="1Gi"))
     windlass_cluster.wait_for("persistentvolumeclaims", "data", bound)
     windlass_cluster.apply(claim(storageClassName="now", size="5Gi"))
@@ -128,7 +128,7 @@ def test_a_claim_grows_as_far_as_there_is_room(windlass_cluster):
 
 
 @pytest.mark.windlass(nodes=3)
-def test_a_copy_is_made_where_its_source_is_once_that_is_there(windlass_cluster, select):
+def test_a_clone_is_provisioned_on_its_sources_node_once_that_exists(windlass_cluster, select):
     """Whatever node the scheduler would have taken."""
     source = {"kind": "PersistentVolumeClaim", "name": "data"}
     windlass_cluster.apply(claim("copy", size="1Gi", dataSource=source), claim(size="1Gi"))

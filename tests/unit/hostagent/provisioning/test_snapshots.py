@@ -52,7 +52,7 @@ def test_a_snapshot_outlives_its_claim_and_is_restored_where_it_is(windlass_clus
     windlass_cluster.wait_for(CONTENT, content, lambda it: not it, namespace="")
 
 
-def test_what_is_missing_is_said_and_picked_up_when_it_comes(windlass_cluster):
+def test_a_missing_dependency_is_reported_and_picked_up_later(windlass_cluster):
     windlass_cluster.apply(snapshot(volumeSnapshotClassName="keep"))
 
     def says(words):
@@ -98,7 +98,7 @@ class Busy:
         (TimeoutError(), "timed out"),
     ],
 )
-async def test_a_copy_that_cannot_be_removed_says_so(fault, why):
+async def test_a_failed_snapshot_deletion_is_reported(fault, why):
     """Whatever the driver raises."""
     busy = Busy()
     busy.fault = fault

@@ -149,7 +149,7 @@ async def test_without_a_certificate_only_health(server, pki, path):
     assert (await ask(server, pki, "", path))[0] == 401
 
 
-async def test_another_nodes_certificate_is_refused(server, pki):
+async def test_another_nodes_certificate_is_rejected(server, pki):
     status, body = await ask(server, pki, "stranger", "/pods")
     assert status == 403
     assert '"reason":"Forbidden"' in body
@@ -200,7 +200,7 @@ async def test_the_summary_shows_node_and_pods(server, pki):
     assert [c["name"] for c in summary["pods"][0]["containers"]] == ["main"]
 
 
-async def test_a_container_that_waits_says_why(server, pki):
+async def test_a_waiting_container_reports_its_reason(server, pki):
     status, body = await ask(server, pki, "apiserver", "/containerLogs/default/slow/main")
     assert status == 400
     assert 'container \\"main\\" in pod \\"slow\\" is waiting to start: ImagePullBackOff' in body

@@ -64,7 +64,7 @@ def test_what_the_node_has(client):
     }
 
 
-def test_a_runtime_that_does_not_answer(client, runtime):
+def test_an_unresponsive_runtime(client, runtime):
     runtime.error = RuntimeDriverError("the daemon is down")
     answer = client.simulate_get("/images")
     assert answer.status_code == 503
@@ -79,20 +79,20 @@ def test_an_archive_reaches_the_runtime_and_is_removed(client, runtime, uploads)
     assert list(uploads.iterdir()) == []
 
 
-def test_what_is_wrong_with_it_is_said(client, runtime, uploads):
+def test_an_invalid_archive_is_reported(client, runtime, uploads):
     runtime.error = RuntimeDriverError("not an image archive: it has neither manifest.json nor index.json")
     assert lines(client.simulate_post("/images/import", body=b"x")) == [{"error": str(runtime.error)}]
     assert list(uploads.iterdir()) == []
 
 
-def test_more_than_the_bound_is_refused(client, runtime, uploads):
+def test_an_upload_over_the_limit_is_rejected(client, runtime, uploads):
     answer = client.simulate_post("/images/import", body=b"x" * 1001)
     assert answer.status_code == 413
     assert runtime.seen == []
     assert not uploads.exists()
 
 
-def test_a_disk_without_room_is_named(client, monkeypatch, uploads):
+def test_a_full_disk_is_reported(client, monkeypatch, uploads):
     """Disk full: said before a byte has come."""
     usage = shutil.disk_usage("/")._replace(free=images.RESERVE_BYTES + 10)
     monkeypatch.setattr(images.shutil, "disk_usage", lambda _path: usage)
@@ -124,7 +124,7 @@ async def test_a_long_import_gives_signs_of_life(runtime, uploads, monkeypatch, 
     assert not archive.exists()
 
 
-async def test_a_client_that_goes_away_ends_the_import(runtime, uploads, monkeypatch, tmp_path):
+async def test_a_disconnect_cancels_the_import(runtime, uploads, monkeypatch, tmp_path):
     monkeypatch.setattr(images, "HEARTBEAT_SECONDS", 0.001)
     runtime.gate = asyncio.Event()
     archive = tmp_path / "a.tar"

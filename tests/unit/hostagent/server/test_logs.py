@@ -44,7 +44,7 @@ def test_since_time_is_an_rfc3339_time():
     "params",
     [{"tailLines": "-1"}, {"tailLines": "x"}, {"limitBytes": "0"}, {"sinceSeconds": "0"}, {"sinceTime": "yesterday"}],
 )
-def test_nonsense_is_refused_by_name(params):
+def test_an_invalid_parameter_is_rejected_by_name(params):
     with pytest.raises(BadRequestError, match=next(iter(params))):
         parse_options(params, FakeClock())
 

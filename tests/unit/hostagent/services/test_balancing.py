@@ -116,7 +116,7 @@ async def test_health_is_whether_there_are_endpoints_here(health):
     assert (await ask(port))[0] == 503
 
 
-async def test_ports_move_and_one_that_is_taken_is_told_and_had_later(health, monkeypatch):
+async def test_ports_move_and_one_in_use_is_reported_and_retried(health, monkeypatch):
     monkeypatch.setattr("windlass_hostagent.services.health_checks.RETRY_SECONDS", 0.01)
     services, _, reports, ask = health
     first, second = free_port(), free_port()

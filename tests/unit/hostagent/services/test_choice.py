@@ -17,7 +17,7 @@ from windlass_hostagent.services.choice import choose_policies, choose_proxy, fa
         (None, "userspace", "nft is not installed"),
     ],
 )
-def test_what_nft_says(tmp_path, monkeypatch, script, proxy, why):
+def test_the_choice_depends_on_nft(tmp_path, monkeypatch, script, proxy, why):
     monkeypatch.setenv("PATH", str(tmp_path))
     if script is not None:
         nft = tmp_path / "nft"

@@ -107,7 +107,7 @@ async def test_what_is_not_served_is_an_event_once(setup):
     assert [event[:2] for event in setup.events] == [("web", "InvalidEndpoint")]
 
 
-async def test_a_service_that_went_during_a_failure_is_told_anew_when_it_comes_again(setup):
+async def test_a_recreated_service_is_reported_again_after_a_failure(setup):
     setup.web("127.0.0.1")
     await setup.until(lambda: setup.events)
     setup.proxy.failures = [NetworkDriverError("no")]
@@ -122,7 +122,7 @@ async def test_services_of_another_proxy_are_left_to_it(setup):
     await setup.until(lambda: WEB not in setup.proxy.services)
 
 
-async def test_host_ports_come_with_the_pods_address_and_go_with_its_end(setup):
+async def test_host_ports_are_served_from_the_pods_first_address_until_it_terminates(setup):
     pod = pod_ports(ONE).pod
     setup.pods.put({**pod, "status": {"phase": "Pending"}})
     setup.pods.put(pod)

@@ -10,7 +10,7 @@ def pod(name, *, priority=0, grace=5, phase="Running"):
     return build_pod(uid=name, priority=priority, terminationGracePeriodSeconds=grace, status={"phase": phase})
 
 
-def test_ordinary_pods_go_first_each_within_its_own_grace():
+def test_ordinary_pods_terminate_first_each_within_its_own_grace():
     found = phases([pod("critical", priority=2_000_000_000), pod("web"), pod("slow", grace=600)], POLICY)
     assert [(list(p.pods), p.seconds) for p in found] == [
         ([("web", 5), ("slow", 20)], 20),
@@ -18,7 +18,7 @@ def test_ordinary_pods_go_first_each_within_its_own_grace():
     ]
 
 
-def test_pods_that_have_ended_are_left_alone():
+def test_terminated_pods_are_left_alone():
     assert phases([pod("done", phase="Succeeded"), pod("broken", phase="Failed")], POLICY) == []
 
 

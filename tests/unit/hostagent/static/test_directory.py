@@ -43,7 +43,7 @@ def box(tmp_path):
     return Box(tmp_path)
 
 
-async def test_come_change_go(box):
+async def test_added_changed_and_removed_manifests(box):
     assert await box.after("web.json", manifest(image="a:1")) == [("+", "a:1")]
     assert await box.after("note.txt", "not a manifest") == []
     assert await box.after("web.json", manifest(image="a:22")) == [("-", "a:1"), ("+", "a:22")]

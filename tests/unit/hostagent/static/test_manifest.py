@@ -61,7 +61,7 @@ spec:
         (json.dumps({**POD, "metadata": {"name": "w", "namespace": "a/b"}}).encode(), "metadata.namespace"),
     ],
 )
-def test_what_is_no_pod_is_refused(content, said):
+def test_a_manifest_that_is_not_a_pod_is_rejected(content, said):
     with pytest.raises(ConfigError, match=r"static pod web\.json") as refusal:
         read_manifest("web.json", content, "n1")
     assert said in str(refusal.value)

@@ -121,7 +121,7 @@ async def test_the_end_of_the_file_is_the_end_of_the_mirror(api, keeper):
     assert api.pods == {}
 
 
-async def test_somebody_elses_pod_of_that_name_is_left_alone(api, keeper):
+async def test_an_unrelated_pod_of_that_name_is_left_alone(api, keeper):
     api.pods["web-n1"] = {"metadata": {"name": "web-n1", "uid": "other"}, "spec": {}}
     keeper.note(static())
     await settle(keeper)

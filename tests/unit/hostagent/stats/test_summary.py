@@ -33,7 +33,7 @@ def node(at, cpu, *containers):
     return NodeSample(at, cpu, MemorySample(100, 30), FS, FS, 50, 7, containers)
 
 
-def test_rates_come_from_two_looks():
+def test_rates_come_from_two_samples():
     before = node(100.0, 5_000_000_000, stats("a", 100.0, 1_000_000_000, 20), stats("b", 100.0, 0, 20))
     now = node(110.0, 15_000_000_000, stats("a", 110.0, 6_000_000_000, 30), stats("b", 110.0, 1_000_000_000, 10))
     summary = build_summary("n1", now, before, PODS, {"u1": [{"name": "scratch", "usedBytes": 100}]})
@@ -74,7 +74,7 @@ async def test_the_nodes_files_count_as_the_pods(tmp_path):
     assert 3_000_000 <= pod["ephemeral-storage"]["usedBytes"] < 3_100_000
 
 
-def test_no_rate_without_an_earlier_look():
+def test_no_rate_without_an_earlier_sample():
     summary = build_summary("n1", node(1.0, 1, stats("a", 1.0, 9, 9)), None, PODS, {})
     assert "usageNanoCores" not in summary["node"]["cpu"]
     assert "usageNanoCores" not in summary["pods"][0]["cpu"]

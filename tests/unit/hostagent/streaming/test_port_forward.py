@@ -117,7 +117,7 @@ async def test_spdy_connections_side_by_side(kubectl, pod, running):
         kubectl.socket.leave()
 
 
-async def test_the_clients_half_ends_first(kubectl, pod, running):
+async def test_the_client_half_closes_first(kubectl, pod, running):
     async with running(SpdyForward(kubectl.socket.peer, connect).run()):
         data, error = kubectl.pair(pod.port)
         for piece in (b"echo\n", b"one ", b"two"):
@@ -128,7 +128,7 @@ async def test_the_clients_half_ends_first(kubectl, pod, running):
         kubectl.socket.leave()
 
 
-async def test_a_closed_port_is_told_on_the_error_stream(kubectl, running, unused_tcp_port):
+async def test_a_closed_port_is_reported_on_the_error_stream(kubectl, running, unused_tcp_port):
     async with running(SpdyForward(kubectl.socket.peer, connect).run()):
         data, error = kubectl.pair(unused_tcp_port)
         await kubectl.until(lambda: {data, error} <= kubectl.ended)
@@ -149,7 +149,7 @@ async def test_a_reset_ends_the_pods_side_and_the_error_stream(kubectl, pod, run
 
 
 @pytest.mark.parametrize(("kind", "port"), [("data", 0), ("data", 70000), ("data", "x"), ("other", 80), ("", 80)])
-async def test_streams_that_make_no_sense_are_reset(kubectl, running, kind, port):
+async def test_invalid_streams_are_reset(kubectl, running, kind, port):
     async with running(SpdyForward(kubectl.socket.peer, connect).run()):
         number = kubectl.stream(kind, port)
         await kubectl.until(lambda: number in kubectl.resets)
@@ -164,7 +164,7 @@ async def test_lonely_streams_are_bounded(kubectl, running):
         kubectl.socket.leave()
 
 
-async def test_the_client_goes_and_takes_everything_with_it(kubectl, pod, running):
+async def test_a_disconnect_closes_all_connections(kubectl, pod, running):
     async with running(SpdyForward(kubectl.socket.peer, connect).run()):
         data, _ = kubectl.pair(pod.port)
         kubectl.say(frames.data(data, b"hold\n"))

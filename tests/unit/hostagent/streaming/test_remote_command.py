@@ -39,7 +39,7 @@ async def test_success_in_every_protocol(make_socket, container, running, protoc
     assert heard[-1].startswith(last) if isinstance(last, str) else heard[-1] == last
 
 
-async def test_attach_does_not_tell_an_exit_code(socket, container, running):
+async def test_attach_reports_no_exit_code(socket, container, running):
     async with running(command(socket, container, tells=False)):
         container.end(9)
         assert json.loads((await socket.hear_all())[-1][1:])["status"] == "Success"
@@ -60,7 +60,7 @@ async def test_input_resize_and_the_end_of_stdin(socket, container, running):
     assert container.sizes == [(100, 40)]
 
 
-async def test_only_what_was_asked_for(socket, container, running):
+async def test_only_requested_streams_are_sent(socket, container, running):
     options = StreamOptions(stdout=True)
     async with running(command(socket, container, options)):
         socket.say(b"\0unasked")
@@ -114,7 +114,7 @@ async def test_large_chunks_are_cut(socket, container, running):
     assert b"".join(message[1:] for message in heard[:-1]) == b"y" * 100_000
 
 
-async def test_a_broken_runtime_is_told(socket, container, running):
+async def test_a_runtime_error_is_reported(socket, container, running):
     async with running(command(socket, container)):
         container.produced.put_nowait(RuntimeDriverError("the daemon went away"))
         status = json.loads((await socket.hear_all())[-1][1:])
@@ -122,7 +122,7 @@ async def test_a_broken_runtime_is_told(socket, container, running):
     assert (status["status"], status["code"]) == ("Failure", 500)
 
 
-async def test_nonsense_ends_the_stream(socket, container, running):
+async def test_an_invalid_message_ends_the_stream(socket, container, running):
     async with running(command(socket, container)):
         socket.say(b"\x09what")
         heard = await socket.hear_all()

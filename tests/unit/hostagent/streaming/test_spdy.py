@@ -64,13 +64,13 @@ def test_header_blocks_come_back(blocks):
         struct.pack(">I", 2) + (struct.pack(">I", 1) + b"a" + struct.pack(">I", 0)) * 2,
     ],
 )
-def test_bad_header_blocks_are_refused(plain):
+def test_bad_header_blocks_are_rejected(plain):
     packer = zlib.compressobj(zdict=DICTIONARY)
     with pytest.raises(HeaderBlockError):
         HeaderReader().unpack(packer.compress(plain) + packer.flush(zlib.Z_SYNC_FLUSH))
 
 
-def test_a_header_bomb_is_refused():
+def test_a_header_bomb_is_rejected():
     packer = zlib.compressobj(zdict=DICTIONARY)
     with pytest.raises(HeaderBlockError, match="larger"):
         HeaderReader().unpack(packer.compress(b"\0" * 50_000_000) + packer.flush(zlib.Z_SYNC_FLUSH))
@@ -110,7 +110,7 @@ def test_garbage_never_surprises(junk):
     ],
     ids=["version 2", "huge control frame", "huge data frame", "short reset"],
 )
-def test_impossible_frames_are_refused_at_their_head(wire):
+def test_invalid_frames_are_rejected_by_their_header(wire):
     with pytest.raises(FrameError):
         list(FrameReader().feed(wire))
 
@@ -145,7 +145,7 @@ def test_large_data_is_cut(client, session):
     assert max(len(frame.payload) for frame in got) <= 32 * 1024
 
 
-def test_pings_are_answered_and_answers_are_not(session):
+def test_pings_are_echoed_and_replies_are_not(session):
     assert session.receive(frames.ping(1) + frames.ping(2) + frames.ping(3)) == []
     assert session.to_send() == frames.ping(1) + frames.ping(3)
 
@@ -177,13 +177,13 @@ def test_stream_ids_only_grow_and_are_odd(client, session, order):
         session.receive(client.open(last))
 
 
-def test_data_of_a_stream_that_nobody_opened(client, session):
+def test_data_for_an_unopened_stream(client, session):
     session.receive(client.open(1))
     with pytest.raises(FrameError):
         session.receive(frames.data(5, b"x"))
 
 
-def test_too_many_streams_are_refused(client):
+def test_too_many_streams_are_rejected(client):
     session = SpdySession(max_streams=2)
     events = session.receive(client.open(1) + client.open(3) + client.open(5))
     assert [event.stream_id for event in events] == [1, 3]

@@ -88,7 +88,7 @@ async def test_a_volume_is_staged_once_it_is_attached_and_in_use_until_it_is_uns
         assert staged == {}
 
 
-async def test_a_node_whose_api_server_is_away_says_later_what_it_has_let_go(box, pod, node):
+async def test_a_release_is_reported_once_the_api_server_is_back(box, pod, node):
     node(volumesAttached=[{"name": NAME, "devicePath": ""}])
     async with box.running():
         assert (await box.mount(pod(CLAIM))).ready
@@ -101,7 +101,7 @@ async def test_a_node_whose_api_server_is_away_says_later_what_it_has_let_go(box
         assert node()["volumesInUse"] == []
 
 
-async def test_volumes_that_nobody_attaches_are_not_waited_for(box, pod, node):
+async def test_volumes_without_an_attacher_are_not_waited_for(box, pod, node):
     box.client.put("csidrivers", DRIVER, namespace="", spec={"attachRequired": False})
     await asyncio.wait_for(box.mount(pod(CLAIM)), 30)
     assert box.drivers["disks"].staged == {"pv": None}

@@ -119,7 +119,7 @@ class HostAgent:
         self._node_network: NodeNetwork | None = None
         self._clock = clock
         self.registered: Obj | None = None
-        """The Node as the agent started with it."""
+        """The Node as it was when the agent started."""
         self._registry = CollectorRegistry()
         self._registry.register(REGISTRY)  # the metrics of DNS, the API client and plugins
         self._recorder = EventRecorder(client, "kubelet", clock, host=settings.node_name)

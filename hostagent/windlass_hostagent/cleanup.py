@@ -86,8 +86,7 @@ async def clean_up(
 ) -> Sequence[str]:
     """Remove every sandbox, the mounts of pods' volumes, the rules for Services and policies, and the node's network.
 
-    Files of emptyDirs on the disk stay, for pods that come back. Return what could not be removed, empty when nothing is
-    left.
+    The files of disk-backed emptyDirs are kept, for pods that start again. Return a message for each failure.
     """
     problems: list[str] = []
     if runtime is not None:

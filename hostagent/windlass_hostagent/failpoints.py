@@ -32,7 +32,7 @@ NAMES = (
     "agent.after_unmount_volumes",
     "agent.after_delete_pod",
 )
-"""Every place, in the order in which a pod passes them."""
+"""All failpoints, in the order in which a pod passes them."""
 
 _armed: dict[str, tuple[str, int]] = {}
 _hits: dict[str, int] = {}

@@ -1,6 +1,7 @@
 """A simulated node for tests: the whole agent on a hollow runtime, with configurable resources.
 
-Found through the entry point `hollow-node` of the group `windlass.testing`, for the core imports no agent.
+It is loaded through the entry point `hollow-node` of the group `windlass.testing`, because the core does not import the
+agent.
 """
 
 from collections.abc import Mapping

@@ -105,7 +105,7 @@ def run_cleanup(config: main.AgentConfig, *, grace_seconds: float = 0.0) -> Sequ
         left = await clean_up(
             used, network, node, config.data_dir, [one for one in (proxy, policies) if one is not None]
         )
-        if used is not None or not last.in_use:  # else containers may still write to them
+        if used is not None or not last.in_use:  # otherwise containers may still write to the volumes
             left = [*left, *await release_volumes(config.data_dir, volumes)]
         return killed_early, [*last.problems, *left]
 

@@ -110,7 +110,7 @@ def choose_runtime(name: str) -> str:
 
 
 def default_node_ip() -> str:
-    """Return the address of this machine that its default route uses; the loopback address when there is none."""
+    """Return the source address of the default route, or the loopback address if there is no such route."""
     with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as probe:
         try:
             probe.connect(("192.0.2.1", 9))  # a documentation address: nothing is sent

@@ -11,7 +11,7 @@ from windlass.plugin.interfaces.devices import DeviceAllocation, DeviceInfo
 from windlass.plugin.interfaces.runtime import Device
 
 SHARED = "shared"
-"""The id of the one device of a resource that has only `paths`."""
+"""The id of the single device of a resource that has only `paths`."""
 log = get_logger(__name__)
 
 

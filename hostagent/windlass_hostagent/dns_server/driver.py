@@ -31,7 +31,7 @@ STANDBY_SOCKET, JOURNAL = "standby.sock", "services.jsonl"
 
 
 def networks(cidrs: Sequence[str]) -> list[Network]:
-    """Parse ranges."""
+    """Parse CIDRs, without duplicates."""
     return [ipaddress.ip_network(cidr, strict=False) for cidr in dict.fromkeys(cidrs)]
 
 

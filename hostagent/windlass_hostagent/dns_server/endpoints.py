@@ -1,4 +1,4 @@
-"""A Service's endpoints as names see them. Pure."""
+"""The endpoints of a Service that get DNS records. Pure."""
 
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass
@@ -26,7 +26,7 @@ class Endpoint:
 
 
 def ports_of(items: Iterable[ObjView] | None) -> tuple[Port, ...]:
-    """Read the ports of a Service or an EndpointSlice; one without a number is no port."""
+    """Return the ports of a Service or an EndpointSlice. Those without a valid number are skipped."""
     return tuple(
         Port(str(item.get("name") or "").lower(), str(item.get("protocol") or "TCP").lower(), int(item["port"]))
         for item in items or ()
@@ -35,7 +35,7 @@ def ports_of(items: Iterable[ObjView] | None) -> tuple[Port, ...]:
 
 
 def endpoints_of(service: ObjView, slices: Iterable[ObjView]) -> list[Endpoint]:
-    """Return the endpoints that names may show: ready ones, or all when the Service publishes them unready."""
+    """Return the ready endpoints, or all of them if the Service has `publishNotReadyAddresses`."""
     everything = bool((service.get("spec") or {}).get("publishNotReadyAddresses"))
     found: dict[tuple[str, str], Endpoint] = {}
     for one in slices:

@@ -24,7 +24,7 @@ ENDPOINT_FIELDS = ("addresses", "hostname", "conditions")
 MIN_GROWTH_BYTES = 1024 * 1024
 LINE_COST = 50
 PAUSE_FACTOR = 10
-"""The journal rests this many times as long as a write took, so that a large rollout cannot occupy the agent."""
+"""After a write, the journal pauses this many times as long, so that a large rollout cannot occupy the agent."""
 RETRY_SECONDS = 5.0
 log = get_logger(__name__)
 
@@ -43,7 +43,7 @@ class Journal:
         self._wake = asyncio.Event()
 
     def note(self, services: Iterable[ServiceKey]) -> None:
-        """Have these Services written again."""
+        """Queue these Services to be written again."""
         self._changed.update(services)
         self._wake.set()
 
@@ -140,7 +140,7 @@ class SavedView:
         return self._services_at.get(address, ())
 
     def slices_with(self, address: str) -> Sequence[ObjView]:
-        """Return the EndpointSlices that hold that address."""
+        """Return the EndpointSlices that contain that address."""
         return self._slices_with.get(address, ())
 
     def on_change(self, callback: Callable[[Iterable[ServiceKey]], None]) -> None:

@@ -14,6 +14,7 @@ MAX_PENDING_QUERIES = 2048
 MAX_CONNECTIONS = 256
 IDLE_SECONDS = 10.0
 IPV6_FREEBIND = 78
+"""From linux/in6.h. Python's socket module does not define it."""
 log = get_logger(__name__)
 
 
@@ -112,7 +113,7 @@ class StreamEndpoint:
 
 
 def _bound(address: str, kind: socket.SocketKind, port: int) -> socket.socket:
-    """Bind a socket; an IPv6 address even while the kernel still looks for duplicates of it. Raises OSError."""
+    """Bind a socket, even to an IPv6 address whose duplicate address detection is still running. Raises OSError."""
     sock = socket.socket(socket.AF_INET6 if ":" in address else socket.AF_INET, kind)
     try:
         if sock.family == socket.AF_INET6:
@@ -139,7 +140,7 @@ class Listener:
         self.sockets: list[socket.socket] = []
 
     async def open(self, group: asyncio.TaskGroup, inherited: Sequence[socket.socket] = ()) -> int:
-        """Listen on every address over both protocols; returns the port. Raises OSError and leaves nothing bound.
+        """Listen on every address over UDP and TCP, and return the port. Raises OSError, and then leaves nothing bound.
 
         `inherited` are the `sockets` of an earlier listener, which are used instead of new ones.
         """
@@ -150,6 +151,7 @@ class Listener:
             for address in () if inherited else self._addresses:
                 for kind in (socket.SOCK_STREAM, socket.SOCK_DGRAM):
                     self.sockets.append(_bound(address, kind, self._port))
+                    # With port 0, all further sockets must use the port that the kernel chose for the first.
                     self._port = int(self.sockets[-1].getsockname()[1])
             for one in self.sockets:
                 if one.type == socket.SOCK_STREAM:

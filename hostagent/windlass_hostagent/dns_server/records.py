@@ -1,15 +1,16 @@
-"""Zones, records and answers, before they have a wire format. Pure."""
+"""DNS zones, records and answers, independent of the wire format. Pure."""
 
 import ipaddress
 from collections.abc import Sequence
 from dataclasses import dataclass, field
 
 Labels = tuple[str, ...]
-"""A name in lower case, label by label: a dot inside a label cannot pass for a border."""
+"""The lower-case labels of a name. A tuple, so that a dot inside a label is not mistaken for a separator."""
 Value = str | int
 Address = ipaddress.IPv4Address | ipaddress.IPv6Address
 Network = ipaddress.IPv4Network | ipaddress.IPv6Network
 TTL_SECONDS = 5
+"""The default of CoreDNS's `kubernetes` plugin."""
 SPECIFICATION = "1.1.0"
 NOERROR, FORMERR, SERVFAIL, NXDOMAIN, NOTIMP, REFUSED = 0, 1, 2, 3, 4, 5
 
@@ -26,7 +27,7 @@ class Zone:
 
     @property
     def labels(self) -> Labels:
-        """The domain, label by label."""
+        """The labels of the domain."""
         return labels_of(self.domain)
 
     def owns(self, address: Address) -> bool:
@@ -45,7 +46,7 @@ class Record:
 
 @dataclass(frozen=True, slots=True)
 class Answer:
-    """What is known of a name. `chase` is a CNAME's target that is still to be looked up."""
+    """The result of a lookup. `chase` is the target of a CNAME that still has to be resolved."""
 
     code: int = NOERROR
     records: Sequence[Record] = ()
@@ -54,7 +55,7 @@ class Answer:
 
 
 def labels_of(name: str) -> Labels:
-    """Split a name."""
+    """Split a name into lower-case labels."""
     return tuple(label for label in name.lower().split(".") if label)
 
 
@@ -64,7 +65,7 @@ def is_within(address: Address, ranges: Sequence[Network]) -> bool:
 
 
 def address_record(name: Labels, address: str) -> Record:
-    """Make an A or AAAA record."""
+    """Build an A or AAAA record."""
     return Record(name, "AAAA" if ":" in address else "A", (address,))
 
 
@@ -82,15 +83,16 @@ def reverse_address(labels: Labels) -> Address | None:
 
 
 def dashed(address: str) -> str:
-    """Write an address as a label: 10-0-0-1, or fd00--1."""
+    """Format an address as a label: 10-0-0-1, or fd00--1."""
     if ":" in address and "." in address:  # ::ffff:10.0.0.1, whose dots and colons would both become dashes
         address = ipaddress.IPv6Address(address).packed.hex(":", 2)
     text = address.replace(".", "-").replace(":", "-")
+    # A host name's label cannot start or end with a dash.
     return ("0" if text.startswith("-") else "") + text + ("0" if text.endswith("-") else "")
 
 
 def undashed(label: str) -> Address | None:
-    """Read an address that was written as a label; None when it is none."""
+    """Parse a label that `dashed` has formatted. Return None for any other label."""
     for separator in (".", ":"):
         try:
             return ipaddress.ip_address(label.replace("-", separator))

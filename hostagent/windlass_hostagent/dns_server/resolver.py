@@ -1,4 +1,4 @@
-"""From names to records, as the Kubernetes DNS specification has it. Pure: reads the view, waits for nothing.
+"""Maps names to records according to the Kubernetes DNS specification. Pure: it reads the view and never blocks.
 
     SERVICE.NAMESPACE.svc.DOMAIN              A, AAAA: cluster IPs; headless: every ready endpoint; ExternalName: CNAME
     HOST.SERVICE.NAMESPACE.svc.DOMAIN         A, AAAA of one endpoint, by its hostname or its address with dashes
@@ -142,7 +142,7 @@ class Resolver:
         return [port for one in self._endpoints(service) for port in one.ports]
 
     def _srv(self, name: Labels, service: ObjView, wanted: tuple[str, str] | None) -> tuple[list[Record], list[Record]]:
-        """Return SRV records of the wanted port, of all with None, and their targets' addresses."""
+        """Return the SRV records of a port, or of all ports if `wanted` is None, and their targets' addresses."""
         targets = [
             (target, address, port)
             for target, address, ports in self._targets(service)
@@ -176,7 +176,7 @@ class Resolver:
     # -- reverse lookups
 
     def _names_of(self, address: Address) -> list[Labels]:
-        """Return the Service's name, else the endpoint's under every headless Service, or Service that names it."""
+        """Return the PTR targets of a cluster IP, or of an endpoint that has a hostname or belongs to a headless Service."""
         text = str(address)
         services = self._view.services_at(text)
         if services:
@@ -198,7 +198,7 @@ _Found = tuple[list[Record], list[Record]] | None
 
 
 def _select(found: _Found, kind: str) -> Answer:
-    """Choose what a question of that type gets."""
+    """Select the records for a query type."""
     if found is None:
         return Answer(NXDOMAIN)
     records, additional = found

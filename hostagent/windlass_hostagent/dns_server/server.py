@@ -33,6 +33,7 @@ from windlass_hostagent.dns_server.wire import (
 )
 
 ORDERS = 8
+"""The most shuffled orders that are cached of one response, so that cached responses still spread the load."""
 LONGEST_CHAIN = 8
 ADDRESS_TYPES = ("A", "AAAA")
 QUERIES = Counter(
@@ -71,6 +72,7 @@ class DnsServer:
 
     def respond_now(self, data: bytes) -> bytes | Question | None:
         """Return the response to a datagram, None to drop it, or its Question if that needs `respond_later`."""
+        # The first two bytes are the message id, which differs between otherwise equal queries.
         known = self._responses.get(data[2:])
         reply = self._respond_locally(data) if known is None else data[:2] + known
         if isinstance(reply, bytes):

@@ -36,7 +36,7 @@ log = get_logger(__name__)
 
 
 class UpstreamError(Exception):
-    """No upstream resolver answered; `configured` is False when there is none at all."""
+    """No upstream resolver responded. `configured` is False if the node has none."""
 
     def __init__(self, message: str, *, configured: bool = True) -> None:
         super().__init__(message)
@@ -96,7 +96,7 @@ class ReplyCache:
 
 
 class _Exchange(asyncio.DatagramProtocol):
-    """One question over UDP."""
+    """One query and its response over UDP."""
 
     def __init__(self, query: bytes) -> None:
         self._query = query

@@ -20,7 +20,7 @@ BY_SERVICE = "dns-service"
 
 
 def cluster_ips(service: ObjView) -> list[str]:
-    """Return a Service's addresses; none for a headless one or one that is only a name."""
+    """Return a Service's cluster IPs. Headless and ExternalName Services have none."""
     spec = service.get("spec") or {}
     if spec.get("type") == "ExternalName":
         return []
@@ -91,5 +91,5 @@ class InformerView:
         return self._services.by_index(BY_ADDRESS, address)
 
     def slices_with(self, address: str) -> Sequence[ObjView]:
-        """Return the EndpointSlices that hold that address."""
+        """Return the EndpointSlices that contain that address."""
         return self._slices.by_index(BY_ADDRESS, address)

@@ -15,16 +15,19 @@ HEADER_SIZE = 12
 RESPONSE_BIT, TRUNCATED_BIT = 0x8000, 0x0200
 OPCODE_MASK, RECURSION_DESIRED_BIT = 0x7800, 0x0100
 PLAIN_SIZE = 512
+"""The maximum size of a UDP message without EDNS (RFC 1035, section 4.2.1)."""
 LARGEST_UDP = 1232
 """The maximum size of a UDP response, whatever the client accepts. A larger one could be fragmented."""
 LARGEST_QUESTION = 1024
 """A name has at most 255 bytes. Queries are parsed on the agent's event loop, and are keys of the response cache."""
 LARGEST_TCP = 0xFFFF
 LARGEST_POINTER = 0x3FFF
+"""A compression pointer has 14 bits for its offset (RFC 1035, section 4.1.4)."""
 CLASS_IN = 1
 OPT = 41
 OPTIONS = struct.pack("!BHHIH", 0, OPT, LARGEST_UDP, 0, 0)
 BAD_VERSION_HIGH = 1
+"""The upper eight bits of the extended response code BADVERS, 16 (RFC 6891)."""
 REFUSED_TYPES = ("ANY", "AXFR", "IXFR", "MAILA", "MAILB")
 
 
@@ -55,10 +58,11 @@ def header_reply(data: bytes, code: int) -> bytes:
 
 
 def parse_question(data: bytes) -> Question:
-    """Read a query. Raises RefusedQuestionError for everything that is not one plain question of class IN."""
+    """Parse a query. Raises RejectedQueryError unless it is a standard query with one question of class IN."""
     if len(data) < HEADER_SIZE:
         raise RejectedQueryError
     _, flags, questions, answers, _, _ = HEADER.unpack_from(data)
+    # Replying to a response could start a loop between two servers.
     if flags & RESPONSE_BIT:
         raise RejectedQueryError
     if flags & OPCODE_MASK:
@@ -72,6 +76,7 @@ def parse_question(data: bytes) -> Question:
     except Exception as error:  # any parser error results in FORMERR
         raise RejectedQueryError(header_reply(data, FORMERR)) from error
     options = next((rr for rr in request.ar if rr.rtype == OPT), None)
+    # An OPT record stores the EDNS version in its TTL field, and the client's UDP size in its class field.
     if options is not None and (options.ttl >> 16) & 0xFF:
         reply = new_reply(request, NOERROR, authoritative=False)
         reply.add_ar(EDNS0(udp_len=LARGEST_UDP, ext_rcode=BAD_VERSION_HIGH))
@@ -90,7 +95,7 @@ def parse_question(data: bytes) -> Question:
 
 
 def new_reply(request: Any, code: int, *, authoritative: bool) -> Any:
-    """Begin the reply to a request."""
+    """Return a reply that has only the header and the question."""
     header = DNSHeader(
         id=request.header.id, bitmap=0, qr=1, aa=int(authoritative), rd=request.header.rd, ra=1, rcode=code
     )
@@ -156,13 +161,14 @@ def fit(question: Question, packed: bytes, *, tcp: bool = False) -> bytes:
 
 
 def code_of(data: bytes) -> int:
-    """Return a reply's code."""
+    """Return the response code of a message."""
     return int(HEADER.unpack_from(data)[1]) & 0xF
 
 
 def _skip_name(data: bytes, at: int) -> int:
     while True:
         length = data[at]
+        # A compression pointer takes two bytes and ends the name.
         if length & 0xC0:
             return at + 2
         at += 1 + length
@@ -171,7 +177,7 @@ def _skip_name(data: bytes, at: int) -> int:
 
 
 def question_end(data: bytes) -> int:
-    """Return where a message's only question ends. Raises IndexError for a cut message."""
+    """Return the offset after a message's only question. Raises IndexError for a truncated message."""
     return _skip_name(data, HEADER_SIZE) + 4
 
 

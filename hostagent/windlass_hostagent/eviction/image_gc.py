@@ -12,6 +12,7 @@ from windlass.plugin.interfaces.runtime import Image, RuntimeDriver
 from windlass_hostagent.stats.sample import NodeSample
 
 PERIOD_SECONDS = 300.0
+"""This and the minimum age are the kubelet's defaults."""
 MIN_AGE_SECONDS = 120.0
 UNAVAILABLE = "RuntimeUnavailable"
 log = get_logger(__name__)
@@ -36,9 +37,10 @@ def bytes_to_free(sample: NodeSample, policy: ImageGcPolicy) -> int:
 def choose_images(
     images: Sequence[Image], in_use: set[str], last_used: Mapping[str, float], now: float, wanted: int
 ) -> list[Image]:
-    """Return the images to remove, the longest unused first, until `wanted` bytes are free.
+    """Return the images to remove, least recently used first, until `wanted` bytes are free.
 
-    `in_use` holds image ids and names; `last_used` UNIX seconds by image id, first seen counts as used.
+    `in_use` has image ids and names. `last_used` has Unix seconds by image id. An image counts as used when it is first
+    seen.
     """
     idle = [
         i
@@ -86,7 +88,7 @@ class ImageGarbageCollector:
             await self._clock.sleep(PERIOD_SECONDS)
 
     async def collect(self, wanted: int) -> int:
-        """Note what is used; free at least `wanted` bytes if that many are idle. Returns the bytes freed."""
+        """Record which images are in use, and remove unused ones until `wanted` bytes are free. Return the bytes freed."""
         images = await self._runtime.list_images()
         containers = await self._runtime.list_containers()
         in_use = {c.image for c in containers} | {c.image_id for c in containers}

@@ -16,6 +16,7 @@ from windlass_hostagent.stats.collector import StatsCollector
 
 CHECK_SECONDS = 10.0
 TRANSITION_SECONDS = 300.0
+"""The kubelet's default. It keeps a condition from flapping while a signal oscillates around its threshold."""
 RELEASE_SECONDS = 30.0
 """How long an evicted pod has, after its grace period, to release its resources before the next pod is evicted."""
 EVICTED = "Evicted"
@@ -25,12 +26,12 @@ log = get_logger(__name__)
 
 @dataclass(slots=True)
 class Pressure:
-    """The node's pressure conditions. A condition holds for `TRANSITION_SECONDS` after its last shortage."""
+    """The node's pressure conditions. A condition stays true for `TRANSITION_SECONDS` after its last shortage."""
 
     seen: dict[str, float] = field(default_factory=dict)
 
     def note(self, found: Sequence[Shortage], now: float) -> None:
-        """Take one round's shortages."""
+        """Record the shortages of one check."""
         for shortage in found:
             self.seen[CONDITIONS[shortage.signal]] = now
 
@@ -72,7 +73,7 @@ class EvictionManager:
         self._policy = policy
         self._since: dict[tuple[str, float], float] = {}
         self._evicted: dict[str, float] = {}
-        """By uid, when each evicted pod that has not ended yet should have released its resources."""
+        """By uid, when each evicted pod that is still terminating should have released its resources."""
         self._clock = clock
         self._pods = pods
         self._fail = fail
@@ -105,6 +106,7 @@ class EvictionManager:
                 # No DisruptionTarget: a Job would retry for free a pod that fails by its own fault.
                 self._evict(pod, TerminationReason(EVICTED, breach, grace_seconds=0.0))
         due = self._due(found)
+        # The shortage may end once an evicted pod has released its resources.
         if any(self._clock.monotonic() < at for at in self._evicted.values()):
             return
         is_freed = False
@@ -118,7 +120,7 @@ class EvictionManager:
             return
 
     def _due(self, found: Sequence[Shortage]) -> list[Shortage]:
-        """Return the shortages that have outlasted their grace, and forget those that are over."""
+        """Return the shortages that have outlasted their grace period, and forget those that are resolved."""
         now = self._clock.monotonic()
         self._since = {key: self._since.get(key, now) for key in ((s.signal, s.grace_seconds) for s in found)}
         return [s for s in found if now - self._since[s.signal, s.grace_seconds] >= s.grace_seconds]

@@ -1,7 +1,7 @@
 """Ranks pods for eviction under resource pressure, and finds pods that exceed their own limits. Pure.
 
-Order, as kubelet's: pods that use more than they asked for, then the lower priority, then the larger excess. Critical
-pods (system priority) and static pods without a lower priority are never chosen.
+The order is the kubelet's: pods that exceed their request come first, then those with the lower priority, then those
+with the larger excess. Static pods and pods with a system priority are never evicted.
 """
 
 from collections.abc import Mapping, Sequence
@@ -19,7 +19,7 @@ STORAGE = "ephemeral-storage"
 
 @dataclass(frozen=True, slots=True)
 class PodUsage:
-    """What a pod uses, in bytes (`pids`: processes). `containers` is written layer plus log, by container name."""
+    """A pod's usage in bytes, or in processes for `pids`. `containers` has the writable layer plus the log, by name."""
 
     memory: int = 0
     ephemeral_storage: int = 0
@@ -57,7 +57,7 @@ def rank(pods: Sequence[Obj], usage: Mapping[str, PodUsage], resource: str) -> l
 
 
 def limit_breach(pod: Obj, used: PodUsage) -> str:
-    """Return the message of the local storage limit that a pod has broken, empty when none.
+    """Return the message for a local storage limit that a pod exceeds, or '' if there is none.
 
     Checked: `emptyDir.sizeLimit`, the containers' `ephemeral-storage` limits, and their sum against the pod's usage.
     As in the kubelet, that sum applies even if some containers have no limit.

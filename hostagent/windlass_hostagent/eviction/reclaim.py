@@ -16,9 +16,10 @@ log = get_logger(__name__)
 
 
 def choose_containers(containers: Sequence[ContainerStatus], pods: Sequence[Obj]) -> list[str]:
-    """Return the ended containers that are kept for their logs only, by id. Pure.
+    """Return the ids of the exited containers that are kept only for their logs. Pure.
 
-    They are all of a pod that has ended, and of the others every attempt but the newest, from which its status is made.
+    These are all containers of a terminated pod. In other pods the newest attempt stays, because the status is built
+    from it.
     """
     ended = {p["metadata"]["uid"]: is_terminal(p) for p in pods}
     newest: dict[tuple[str, str], int] = {}
@@ -35,7 +36,7 @@ def choose_containers(containers: Sequence[ContainerStatus], pods: Sequence[Obj]
 
 
 class DiskReclaimer:
-    """Frees disk for `EvictionManager`."""
+    """Frees disk space for `EvictionManager`."""
 
     def __init__(self, runtime: RuntimeDriver, images: ImageGarbageCollector) -> None:
         self._runtime = runtime

@@ -1,7 +1,7 @@
-"""Eviction signals and their thresholds: what is short on this node. Pure.
+"""Parses eviction thresholds, and finds those that the node has crossed. Pure.
 
-A threshold is written as kubelet's: `memory.available<100Mi`, `nodefs.available<10%`, several joined by commas. A soft one
-has a grace period, written apart: `memory.available=1m30s`.
+The syntax is the kubelet's: `memory.available<100Mi,nodefs.available<10%`. The grace period of a soft threshold is a
+separate option: `memory.available=1m30s`.
 """
 
 from collections.abc import Mapping, Sequence
@@ -35,9 +35,9 @@ RESOURCES: Mapping[str, str] = {
 
 @dataclass(frozen=True, slots=True)
 class Threshold:
-    """A signal must not fall below `minimum` (absolute), or below `fraction` of what there is.
+    """A signal must not fall below the absolute `minimum`, or below `fraction` of the capacity.
 
-    A soft one may be crossed for `grace_seconds` before a pod has to go; a hard one has none.
+    A soft threshold may be crossed for `grace_seconds` before a pod is evicted. For a hard one it is 0.
     """
 
     signal: str
@@ -46,13 +46,13 @@ class Threshold:
     grace_seconds: float = 0.0
 
     def floor(self, capacity: int) -> int:
-        """Return the least that must be available."""
+        """Return the minimum amount that must be available."""
         return self.minimum or int(capacity * self.fraction)
 
 
 @dataclass(frozen=True, slots=True)
 class Shortage:
-    """A threshold that is crossed: `available` of `capacity`, where at least `floor` should be."""
+    """A crossed threshold: `available` is below `floor`."""
 
     signal: str
     available: int
@@ -62,7 +62,7 @@ class Shortage:
 
     @property
     def resource(self) -> str:
-        """The resource as users name it."""
+        """The name of the resource in pod specs and messages."""
         return RESOURCES[self.signal]
 
 
@@ -122,13 +122,13 @@ def signals(sample: NodeSample) -> dict[str, tuple[int, int]]:
         "pid.available": (sample.max_pids - sample.pids, sample.max_pids),
     }
     for name, filesystem in (("nodefs.inodesFree", sample.nodefs), ("imagefs.inodesFree", sample.imagefs)):
-        if filesystem.inodes:  # some file systems count none
+        if filesystem.inodes:  # some file systems report no inode counts
             found[name] = (filesystem.inodes_free, filesystem.inodes)
     return found
 
 
 def shortages(sample: NodeSample, thresholds: Sequence[Threshold]) -> list[Shortage]:
-    """Return the thresholds that are crossed, memory first, as kubelet evicts."""
+    """Return the crossed thresholds. Memory comes first, as in the kubelet."""
     found = []
     known = signals(sample)
     for threshold in thresholds:

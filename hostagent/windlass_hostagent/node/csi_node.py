@@ -15,7 +15,8 @@ log = get_logger(__name__)
 def desired_drivers(node_name: str, drivers: Iterable[NodeVolumeDriver], known: Iterable[Obj]) -> list[Obj]:
     """Return the entries of a CSINode. Pure.
 
-    `known` is what is there: limits that somebody gave a driver which has none of its own stay, and so do others' drivers.
+    `known` has the existing entries. Those of other drivers are kept, and so is a limit that an administrator set for a
+    driver that reports none.
     """
     found = {entry["name"]: entry for entry in known}
     for driver in drivers:
@@ -59,9 +60,9 @@ async def _write(client: Any, node: Obj, drivers: list[NodeVolumeDriver]) -> Non
         wanted = desired_drivers(name, drivers, known)
         if wanted == known and owner in (existing["metadata"].get("ownerReferences") or ()):
             return
-        # That of a former Node of this name would go with it.
+        # If a former Node of this name still owned the CSINode, it would be garbage collected.
         existing = {**existing, "metadata": {**existing["metadata"], "ownerReferences": [owner]}}
-        # An entry never changes: one that is to be another goes first.
+        # Entries are immutable, so a changed one is removed first and then added again.
         kept = [entry for entry in known if entry in wanted]
         existing = await client.update(CSINODES, {**existing, "spec": {"drivers": kept}})
         await client.update(CSINODES, {**existing, "spec": {"drivers": wanted}})

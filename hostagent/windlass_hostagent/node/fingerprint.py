@@ -1,4 +1,4 @@
-"""What this machine is and has: read from /proc, /etc and the file system. Blocking, quick, run once."""
+"""Reads the machine's capacity and system information. The calls block briefly, and run once at the start."""
 
 import os
 import platform
@@ -16,7 +16,7 @@ KUBELET_VERSION = f"v1.32.0+windlass.{__version__}"
 
 
 def read_capacity(data_dir: Path, max_pods: int = MAX_PODS) -> NodeCapacity:
-    """Measure cpu, memory and disk."""
+    """Measure CPU, memory and disk."""
     memory_kib = parse_meminfo(Path("/proc/meminfo").read_text()).get("MemTotal", 0)
     disk = os.statvfs(data_dir)
     return NodeCapacity(

@@ -1,4 +1,4 @@
-"""The node's heartbeat: a Lease in kube-node-lease, renewed four times per duration whatever the runtime does."""
+"""The node's heartbeat: a Lease in kube-node-lease, renewed four times per duration even if the runtime is down."""
 
 from typing import Any
 
@@ -9,6 +9,7 @@ from windlass.logs import get_logger
 
 NAMESPACE = "kube-node-lease"
 DURATION_SECONDS = 40
+"""The kubelet's default."""
 RENEWALS_PER_DURATION = 4
 RETRY_SECONDS = 1.0
 log = get_logger(__name__)
@@ -24,7 +25,7 @@ class NodeLease:
         self._clock = clock
         self._lease: Obj | None = None
         self.renewed_at = float("-inf")
-        """When the API last took a heartbeat, by the monotonic clock."""
+        """When the last successful renewal was sent, on the monotonic clock."""
 
     async def run(self) -> None:
         """Renew until cancelled."""
@@ -59,7 +60,7 @@ class NodeLease:
             raise
 
     async def _create(self, name: str, spec: Obj) -> Obj:
-        """Create the Lease, owned by the Node so that it goes with it."""
+        """Create the Lease. The Node owns it, so that it is deleted with the Node."""
         owner = {"apiVersion": "v1", "kind": "Node", "name": name, "uid": self._node["metadata"]["uid"]}
         lease = {
             "apiVersion": "coordination.k8s.io/v1",

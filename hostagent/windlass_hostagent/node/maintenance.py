@@ -18,7 +18,7 @@ from windlass_hostagent.stats.collector import StatsCollector, VolumeUsageReader
 
 @dataclass(frozen=True, slots=True)
 class MaintenanceSettings:
-    """Their settings. `reserved` is not allocatable to pods. `static_pods` is the directory of static pod manifests."""
+    """The tasks' settings. `reserved` is not allocatable to pods. `static_pods` is the directory of static pod manifests."""
 
     eviction: EvictionPolicy = field(default_factory=lambda: EvictionPolicy(parse_thresholds(DEFAULT_HARD)))
     reserved: Sequence[Mapping[str, str]] = ()
@@ -70,7 +70,7 @@ class NodeMaintenance:
         return self.evictions.pressure.conditions(self._clock.monotonic())
 
     def start(self, group: asyncio.TaskGroup) -> None:
-        """Begin the loops in the agent's task group."""
+        """Start the tasks in the agent's task group."""
         group.create_task(self.stats.run(), name="stats")
         group.create_task(self.images.run(), name="image-gc")
         group.create_task(self.evictions.run(), name="eviction")

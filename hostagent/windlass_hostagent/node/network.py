@@ -20,7 +20,7 @@ log = get_logger(__name__)
 
 
 def api_addresses(client: Any) -> list[str]:
-    """Return the API server's address, if the client names it by one."""
+    """Return the API server's IP address, unless the client uses a host name."""
     host = urlsplit(getattr(getattr(client, "transport", None), "server", "")).hostname or ""
     return [] if validate_ip_address(host) else [host]
 

@@ -32,7 +32,7 @@ def remember_pod_cidrs(data_dir: Path, cidrs: Sequence[str]) -> None:
 
 
 def remembered_pod_cidrs(data_dir: Path) -> list[str]:
-    """Return what was kept; nothing when the node's network has never been set up."""
+    """Return the stored ranges. There are none if the node's network has never been set up."""
     memory = data_dir / MEMORY
     return memory.read_text().split() if memory.exists() else []
 

@@ -52,9 +52,9 @@ def node_object(name: str, pod_cidrs: Sequence[str], status: Obj, labels: Mappin
 
 
 def joining_patch(node: Obj, wanted: Obj) -> Obj:
-    """Return what an existing Node lacks: our labels, and a podCIDR if it has none. Pure; empty when nothing.
+    """Return the patch that adds our labels and a missing podCIDR to an existing Node; empty if none is needed. Pure.
 
-    Labels of provisioners that the node no longer has go.
+    It also removes the labels of provisioners that the node no longer has.
     """
     patch: Obj = {}
     labels = node["metadata"].get("labels") or {}

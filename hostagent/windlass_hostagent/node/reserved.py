@@ -1,4 +1,4 @@
-"""Allocatable: what is left of the node's capacity for pods. Pure."""
+"""Computes the node's allocatable resources. Pure."""
 
 from collections.abc import Mapping, Sequence
 

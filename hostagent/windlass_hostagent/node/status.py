@@ -16,6 +16,7 @@ from windlass_hostagent.pods.context import AgentContext
 from windlass_hostagent.pods.status.conditions import condition, merge
 
 CHECK_SECONDS = 10.0
+"""This, `REPORT_SECONDS` and `MAX_IMAGES` are the kubelet's defaults."""
 REPORT_SECONDS = 300.0
 MAX_IMAGES = 50
 START_REPORT_SECONDS = 5.0
@@ -38,7 +39,7 @@ _PRESSURE = {
 
 @dataclass(frozen=True, slots=True)
 class NodeHealth:
-    """What was measured. `problems` keep the node from being Ready; `degraded` states do not."""
+    """The result of a health check. `problems` keep the node from being Ready; `degraded` states do not."""
 
     pressure: Mapping[str, bool]
     problems: Sequence[str] = ()
@@ -86,13 +87,13 @@ def static_status(context: AgentContext, port: int, node_info: Mapping[str, Any]
 
 
 def shown_images(images: Sequence[Image]) -> list[Obj]:
-    """Return the largest images as a Node shows them, for the scheduler; those without a name are left out."""
+    """Return the largest named images for the Node's status, where the scheduler reads them."""
     named = sorted((image for image in images if image.repo_tags), key=lambda i: (-i.size_bytes, i.id))
     return [{"names": list(image.repo_tags), "sizeBytes": image.size_bytes} for image in named[:MAX_IMAGES]]
 
 
 class NodeStatusReporter:
-    """Measures every 10 s; writes when something changed here or in the Node, images once in 5 min.
+    """Checks the node every 10 s, and writes its status if that differs. Images are compared every 5 min.
 
     The Lease is the heartbeat, so an unchanged Node is not written.
     """
@@ -108,9 +109,9 @@ class NodeStatusReporter:
         self._checked_at = float("-inf")
 
     async def run(self, started: asyncio.Event) -> None:
-        """Report until cancelled: problems only, until all of the node has started.
+        """Report until cancelled. Until all parts of the agent have started, only problems are reported.
 
-        Nothing else is known before, and a node whose agent is replaced stays Ready.
+        So the Node stays Ready while its agent restarts.
         """
         clock = self._context.clock
         await wait_event(started, clock, START_REPORT_SECONDS)
@@ -123,7 +124,7 @@ class NodeStatusReporter:
             await (clock.sleep(CHECK_SECONDS) if has_started else wait_event(started, clock, CHECK_SECONDS))
 
     async def report(self, *, only_problems: bool = False) -> None:
-        """Measure once, and write if it is time. Raises ApiError."""
+        """Check the node once, and write its status if needed. Raises ApiError."""
         clock: Clock = self._context.clock
         health = await self._measure()
         if only_problems and not health.problems:

@@ -73,7 +73,7 @@ def _shortage(pod: Obj, others: Collection[Admitted], allocatable: Mapping[str, 
         return _out_of("pods", 1, len(active), max_pods)
     for name, amount in sorted(wanted.items(), key=lambda item: (item[0] not in ("cpu", "memory"), item[0])):
         if is_extended(name) and name not in allocatable:
-            continue  # an operator's or a device plugin's: counted by the scheduler from the Node object
+            continue  # an administrator or a device plugin added it to the Node, where the scheduler counts it
         capacity = resource_amount(name, allocatable.get(name, "0"))
         used = sum(requests.get(name, 0) for requests in active)
         if amount and used + amount > capacity:

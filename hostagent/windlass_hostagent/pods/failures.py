@@ -34,7 +34,7 @@ class Failures:
     entries: dict[str, Failure] = field(default_factory=dict)
 
     def add(self, container: str, image: str, waiting: Waiting, *, now: float, attempt: int) -> None:
-        """Note a failure; the retry backs off from 10 s to 5 min, except for `QUICK_RETRY_REASONS`."""
+        """Record a failure. The retry backs off from 10 s to 5 min, except for `QUICK_RETRY_REASONS`."""
         old = self.entries.get(container)
         delay = QUICK_RETRY_SECONDS
         if waiting.reason not in QUICK_RETRY_REASONS:
@@ -42,7 +42,7 @@ class Failures:
         self.entries[container] = Failure(image, waiting, now + delay, delay, now + SHOW_SECONDS, attempt)
 
     def forget(self, container: str) -> None:
-        """Note that the container has started."""
+        """Clear a container's failure."""
         self.entries.pop(container, None)
 
     def is_about(self, container: str, attempt: int) -> bool:
@@ -58,7 +58,7 @@ class Failures:
         return entry is not None and now < entry.retry_at
 
     def waiting(self, now: float) -> dict[str, Waiting]:
-        """Return what each failed container shows."""
+        """Return the waiting state of each failed container."""
         shown: dict[str, Waiting] = {}
         for name, entry in self.entries.items():
             if entry.waiting.reason in IMAGE_REASONS and now >= entry.shown_until:

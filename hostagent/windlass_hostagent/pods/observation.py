@@ -20,7 +20,7 @@ LABEL_HASH = "windlass.dev/container-hash"
 KILLED = 137
 """The exit code after SIGKILL."""
 LOST, LOST_MESSAGE = "ContainerStatusUnknown", "The container could not be located when the pod was terminated"
-"""The reason and message of a container whose exit nobody saw."""
+"""The reason and message of a container whose exit was not observed."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -121,9 +121,9 @@ class PodObservation(NamedTuple):
         return container is not None and container.state is ContainerState.RUNNING and self.health_of(container).started
 
     def ended_at(self, container: ContainerStatus) -> float:
-        """Return when a container ended, on the planner's clock."""
+        """Return when a container exited, on the planner's clock."""
         return self.ended.get(container.id, container.finished_at)
 
     def running(self) -> list[ContainerStatus]:
-        """Return every container that runs."""
+        """Return the running containers."""
         return [c for c in self.containers if c.state is ContainerState.RUNNING]

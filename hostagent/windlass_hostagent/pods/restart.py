@@ -34,7 +34,7 @@ def next_back_off(entry: BackOff | None, now: float) -> BackOff:
 
 
 def remaining_seconds(entry: BackOff | None, ended_at: float, now: float) -> float:
-    """Return how long the next start still has to wait; 0 means not at all."""
+    """Return the remaining delay before the next start, or 0."""
     if entry is None or ended_at - entry.updated_at > RESET_SECONDS:
         return 0.0
     return min(entry.delay_seconds, max(0.0, ended_at + entry.delay_seconds - now))
@@ -43,7 +43,7 @@ def remaining_seconds(entry: BackOff | None, ended_at: float, now: float) -> flo
 def recovered_back_off(attempt: int, started_at: float) -> BackOff | None:
     """Rebuild an entry from a container's attempt number, for an agent that has just started.
 
-    All times of this module are seconds of one steady clock: a jump of the wall clock must not hold anybody up.
+    All times in this module are on the monotonic clock, so that a jump of the wall clock delays no restart.
     """
     if attempt <= 0:
         return None

@@ -7,7 +7,7 @@ from typing import Any
 
 @dataclass(frozen=True, slots=True)
 class TerminationReason:
-    """A pod that fails has this reason. `grace_seconds` None: the pod's own; `conditions` are added to its own.
+    """The reason in a failed pod's status. `grace_seconds` overrides its grace period, and `conditions` are added.
 
     `is_rejection` means that the node never admitted the pod.
     """

@@ -33,7 +33,7 @@ log = get_logger(__name__)
 
 
 class PolicySources(NamedTuple):
-    """What is followed: all policies, all EndpointSlices, this node's pods. The caller runs the informers."""
+    """The informers for all policies, all EndpointSlices and this node's pods. The caller runs them."""
 
     policies: "Informer"
     slices: "Informer"
@@ -41,7 +41,7 @@ class PolicySources(NamedTuple):
 
 
 def peer_of(one: Mapping[str, Any]) -> list[str]:
-    """Return which selection of which policy a slice was published for. Only those in its own namespace count."""
+    """Return the index key of the policy and peer that a slice was published for. Only policies in its namespace count."""
     labels = one["metadata"].get("labels") or {}
     if POLICY_LABEL not in labels or PEER_LABEL not in labels:
         return []
@@ -53,7 +53,7 @@ def _pod_selection(policy: Mapping[str, Any]) -> list[Selection]:
 
 
 class PolicyEnforcer:
-    """The loop, and the gate that new pods pass."""
+    """Applies policies as they change, and to each new pod before it starts."""
 
     def __init__(
         self, driver: PolicyDriver, sources: PolicySources, clock: Clock, degraded: Degradations | None = None
@@ -63,9 +63,9 @@ class PolicyEnforcer:
         self._sources = sources
         self._clock = clock
         self._attached: dict[str, LocalPod] = {}
-        """Pods whose network was made here, by uid, until they have ended: the API may not show them yet, or no longer."""
+        """The pods that were attached here and have not terminated, by uid. The informer may not have them yet, or any more."""
         self._applied: dict[PolicyKey, PolicyState] | None = None
-        """What the driver has; None while that is being changed, and after a failure until the next `sync`."""
+        """The driver's state. It is None during a change, and after a failure until the next `sync`."""
         self._has_begun = False
         self._dirty: set[PolicyKey] = set()
         self._wake = asyncio.Event()
@@ -126,7 +126,7 @@ class PolicyEnforcer:
             del self._attached[pod["metadata"]["uid"]]
 
     async def run(self) -> None:
-        """Work until cancelled; what was applied holds on."""
+        """Enforce policies until cancelled. The applied rules stay in effect afterwards."""
         for informer in self._sources:
             await informer.wait_synced()
         await first(self._enforce(), follow_damage(self._driver, self._clock, self._on_damage))
@@ -210,9 +210,9 @@ class PolicyEnforcer:
         )
 
     def _addresses(self, pod: Mapping[str, Any]) -> tuple[str, ...]:
-        """Return a pod's own addresses: none on the host's network, nor when it has ended.
+        """Return a pod's own addresses. It has none on the host network, or after it has terminated.
 
-        Those that it was given here come first: its status may still show a former sandbox's.
+        The addresses from `admit` take precedence, because the status may still show those of an earlier sandbox.
         """
         if pod["spec"].get("hostNetwork") or _policy_inputs(pod)[-1]:
             return ()
@@ -221,5 +221,5 @@ class PolicyEnforcer:
 
 
 def _policy_inputs(pod: Mapping[str, Any]) -> tuple[Any, tuple[str, ...], bool]:
-    """Return what of a pod policies depend on: its labels, its addresses, whether it has ended."""
+    """Return the fields of a pod that policies depend on: its labels, its addresses, and whether it has terminated."""
     return pod["metadata"].get("labels"), tuple(pod_ips(pod)), is_terminal(pod)

@@ -1,4 +1,4 @@
-"""What a NetworkPolicy means for the pods of this node, in addresses and ports. Pure."""
+"""Resolves a NetworkPolicy to addresses and ports for the pods of this node. Pure."""
 
 import ipaddress
 from collections.abc import Callable, Iterable, Sequence
@@ -13,7 +13,7 @@ from windlass_hostagent.pod_fields import declared_containers
 
 Network = ipaddress.IPv4Network | ipaddress.IPv6Network
 Slices = Callable[[str], Sequence[ObjView]]
-"""Gives the EndpointSlices that were published for a selection of pods, by its name."""
+"""Returns the EndpointSlices that were published for a peer, by the peer's name."""
 FAMILIES = ("IPv4", "IPv6")
 
 
@@ -25,7 +25,7 @@ class LocalPod(NamedTuple):
 
 
 def plan_policy(policy: ObjView, pods: Iterable[LocalPod], slices: Slices) -> PolicyState | None:
-    """Return the policy's part here; None when it selects no pod of this node. `pods` are those of its namespace."""
+    """Return a policy's state on this node; None if it selects no local pod. `pods` are those of its namespace."""
     spec = policy["spec"]
     selector = from_label_selector(spec.get("podSelector") or {})
     selected = [one for one in pods if one.addresses and selector.matches(one.pod["metadata"].get("labels"))]
@@ -66,7 +66,7 @@ def _addresses(slices: Iterable[ObjView]) -> Iterable[str]:
 
 
 def _published_ports(slices: Iterable[ObjView]) -> Iterable[Place]:
-    """Return where published pods have the ports that a rule names."""
+    """Return the address, protocol and number of the named ports in published slices."""
     return (
         Place(address, port.get("protocol") or "TCP", port["port"])
         for one in slices
@@ -77,7 +77,7 @@ def _published_ports(slices: Iterable[ObjView]) -> Iterable[Place]:
 
 
 def _local_ports(names: Sequence[tuple[str, str]], pods: Iterable[LocalPod]) -> Iterable[Place]:
-    """Return where this node's own pods have them."""
+    """Return the address, protocol and number of the named ports of local pods."""
     for one in pods:
         for container in declared_containers(one.pod["spec"]):
             for port in container.get("ports") or ():
@@ -93,7 +93,7 @@ def _range(port: ObjView) -> PortRange:
 
 
 def blocks_of(blocks: Iterable[ObjView]) -> tuple[str, ...]:
-    """Return ranges without their exceptions, as ranges that do not overlap."""
+    """Return the CIDRs of `ipBlock`s minus their exceptions, without overlap."""
     kept: list[Network] = []
     for block in blocks:
         whole, *holes = (
@@ -108,7 +108,7 @@ def blocks_of(blocks: Iterable[ObjView]) -> tuple[str, ...]:
 
 
 def _without(whole: Network, holes: Iterable[Network]) -> Iterable[Network]:
-    """Yield what lies between the holes, in one pass; the API keeps them within the whole."""
+    """Yield the ranges between the holes, in one pass. The API has validated that each hole is within `whole`."""
     address, start, end = type(whole[0]), int(whole[0]), int(whole[-1]) + 1
     for first, last in (*sorted((int(one[0]), int(one[-1])) for one in holes), (end, end)):
         if start < first:

@@ -1,7 +1,7 @@
 """Expands the volumes that this node provisioned to the size their claims request, online or offline.
 
-First the volume grows, then its file system where it has one: at once while a pod uses it, else before the next pod does.
-The claim says how far that is, with Kubernetes' conditions, and has the new capacity when there is nothing left to do.
+The volume is expanded first, and then its file system, if it has one: at once while a pod uses it, otherwise when the
+next pod does. The claim's conditions show the progress, as in Kubernetes. Its capacity is updated last.
 """
 
 import asyncio
@@ -42,7 +42,7 @@ def plan_expansion(claim: Obj, volume: Obj) -> ExpansionStep:
 
 
 def expanded_status(claim: Obj, volume: Obj, now: str, *, pending: bool) -> Obj:
-    """Return the patch of a claim's status: larger, or larger with the next pod. Pure."""
+    """Return the patch for a claim's status: the new capacity, or a condition if the resize is `pending`. Pure."""
     conditions = [c for c in (claim["status"].get("conditions") or ()) if c["type"] not in (PENDING, "Resizing")]
     if pending:
         wanted = {"type": PENDING, "status": "True", "message": PENDING_MESSAGE}
@@ -51,16 +51,16 @@ def expanded_status(claim: Obj, volume: Obj, now: str, *, pending: bool) -> Obj:
 
 
 class VolumeExpansion:
-    """`staging_of` returns where a volume is staged for pods of this node, None when none uses it; it may block."""
+    """Expands volumes. `staging_of` returns a volume's staging path, or None if no pod uses it. It may block."""
 
     def __init__(self, client: Any, recorder: Any, clock: Clock, staging_of: Callable[[str], str | None]) -> None:
         self._client, self._recorder, self._clock = client, recorder, clock
         self._staging_of = staging_of
 
     async def expand(self, claim: Obj, volume: Obj, driver: Any) -> str:
-        """Do what is left to do; return the version of the PersistentVolume if it was written, else ''.
+        """Run the remaining steps. Return the PersistentVolume's resource version if it was written, otherwise ''.
 
-        Safe to repeat. Raises VolumeDriverError, after telling of it, and ApiError.
+        Safe to repeat. Raises ApiError, and VolumeDriverError after recording an Event.
         """
         plan, version = plan_expansion(claim, volume), ""
         if plan is ExpansionStep.NOTHING:
@@ -74,7 +74,7 @@ class VolumeExpansion:
             text = f'resize volume "{volume["metadata"]["name"]}" failed: {error}'
             self._recorder.event(claim, "Warning", "VolumeResizeFailed", text)
             if capacity(volume) >= requested(claim):
-                # The file system may have to wait until no pod uses it: not every kernel lets it grow before.
+                # Not every kernel supports online expansion, so the file system may have to wait until no pod uses it.
                 await self._patch_status(
                     claim, expanded_status(claim, volume, rfc3339(self._clock.now()), pending=True)
                 )

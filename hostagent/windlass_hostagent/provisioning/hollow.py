@@ -22,7 +22,7 @@ class HollowProvisioner:
         return CreatedVolume(self._reserved[request.name], {"local": {"path": f"/hollow/{request.name}"}})
 
     async def delete_volume(self, persistent_volume: Obj) -> None:
-        """Forget it."""
+        """Release the capacity."""
         self._reserved.pop(persistent_volume["metadata"]["name"], None)
 
     async def get_capacity(self, parameters: Mapping[str, str]) -> int:  # noqa: ARG002 - one disk for all classes

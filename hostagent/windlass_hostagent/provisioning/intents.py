@@ -11,7 +11,7 @@ from windlass.plugin.hostfs.files import write_atomically
 
 
 class Intents:
-    """Claims, with their classes, whose volumes may be there without a PersistentVolume; by the volume's name."""
+    """The claims and classes of volumes that may exist without a PersistentVolume, by volume name."""
 
     def __init__(self, folder: Path) -> None:
         self._folder = folder
@@ -21,11 +21,11 @@ class Intents:
         write_atomically(self._folder / name, json.dumps([claim, storage_class]))
 
     def end(self, name: str) -> None:
-        """Forget it: the API knows the volume, or there is none."""
+        """Remove a record, because the volume has a PersistentVolume or was not created."""
         (self._folder / name).unlink(missing_ok=True)
 
     def left(self) -> list[tuple[Obj, Obj]]:
-        """Return what was begun and not ended. A record that a power loss cut short is of a volume not begun."""
+        """Return the remaining records. One that a power failure truncated is removed: its volume was not created."""
         found = []
         for path in sorted(self._folder.glob("[!.]*")):
             try:

@@ -23,16 +23,16 @@ from windlass.rules.volume_matching import capacity, claim_ref, content_to_resto
 
 
 class Reclaim(Enum):
-    """What becomes of a volume that this node made."""
+    """The next step for a volume that this node provisioned."""
 
     KEEP = "keep"
     DELETE = "delete"
     RELEASE = "let go"
-    """The object may go, its content stays."""
+    """Remove the finalizer, so that the object is deleted. The data is kept."""
 
 
 def requested_provisioner(claim: Mapping[str, Any], node_name: str) -> str:
-    """Return whose volume a claim waits for on this node; '' when it waits for none."""
+    """Return the provisioner that a claim waits for on this node, or '' if it waits for none."""
     annotated = annotations(claim)
     if claim["spec"].get("volumeName") or is_being_deleted(claim) or annotated.get(SELECTED_NODE) != node_name:
         return ""
@@ -40,13 +40,13 @@ def requested_provisioner(claim: Mapping[str, Any], node_name: str) -> str:
 
 
 def volume_name(claim: Mapping[str, Any]) -> str:
-    """Return the name of the volume that is made for a claim: the same at every try."""
+    """Return the name of a claim's volume, which is the same at every attempt."""
     return f"pvc-{claim['metadata']['uid']}"
 
 
 @dataclass(frozen=True, slots=True)
 class Content:
-    """What a new volume starts with: a volume of this node, the handle of a snapshot, or neither. `size` in bytes."""
+    """The data source of a new volume: a volume of this node, a snapshot's handle, or neither. `size` is in bytes."""
 
     volume: Obj | None = None
     snapshot: str = ""
@@ -54,9 +54,9 @@ class Content:
 
 
 def find_content(claim: Mapping[str, Any], volumes: Iterable[Obj], snapshots: Iterable[Obj]) -> Content:
-    """Return what a claim's volume is to start with. `snapshots` are VolumeSnapshotContents.
+    """Return the data source of a claim's volume. `snapshots` are VolumeSnapshotContents.
 
-    Raises VolumeDriverError when it is not on this node, or larger than what the claim asks for.
+    Raises VolumeDriverError if the source is not on this node, or is larger than the claim's request.
     """
     wanted = claim["spec"].get("dataSourceRef") or claim["spec"].get("dataSource")
     if not wanted:
@@ -115,7 +115,7 @@ def can_reschedule(claim: Mapping[str, Any], storage_class: Mapping[str, Any]) -
 
 
 def persistent_volume(claim: Obj, storage_class: Obj, created: CreatedVolume, node_name: str) -> Obj:
-    """Return the PersistentVolume of a volume that was made for a claim, already named by it."""
+    """Build the PersistentVolume for a provisioned volume, pre-bound to its claim."""
     metadata, policy = claim["metadata"], storage_class.get("reclaimPolicy") or "Delete"
     spec: Obj = {
         **created.source,

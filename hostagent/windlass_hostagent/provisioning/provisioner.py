@@ -42,7 +42,7 @@ IN_USE_SECONDS = 5.0
 STALE_CACHE_SECONDS = 0.2
 EXHAUSTED = "ResourceExhausted"
 WORKERS = 16
-"""Most of them may wait for long copies, while the others make small volumes."""
+"""Enough workers to provision small volumes while most of them wait for long copies."""
 log = get_logger(__name__)
 
 
@@ -57,10 +57,9 @@ def node_labels(provisioners: Iterable[str]) -> dict[str, str]:
 
 
 class Provisioner:
-    """One key is one claim, one volume or one snapshot's content.
+    """Reconciles claims, volumes and snapshot contents, each under its own key.
 
-    `staging_of` returns where a volume is staged for pods of this node, '' without staging, None when none uses it; it may
-    block.
+    `staging_of` returns a volume's staging path: '' if it has none, and None if no pod uses it. It may block.
     """
 
     def __init__(
@@ -91,7 +90,7 @@ class Provisioner:
         self._volumes.on_event(lambda _type, old, new: self._queue.add(VOLUME + key_of(new or old or {})))
 
     async def run(self) -> None:
-        """Work until cancelled."""
+        """Reconcile until cancelled."""
         async with asyncio.TaskGroup() as group:
             for informer in (self._volumes, self._contents):
                 group.create_task(informer.run())
@@ -116,6 +115,7 @@ class Provisioner:
         if claim is None:
             await self._finish()
             return None
+        # Until the cache has our last write, a volume that was just provisioned or expanded would be handled again.
         if not self._volumes.has_seen(self._written):
             return STALE_CACHE_SECONDS
         await self._serve(claim)
@@ -218,7 +218,7 @@ class Provisioner:
             return None
         if plan is Reclaim.DELETE:
             if await asyncio.to_thread(self._staging_of, name) is not None:
-                return IN_USE_SECONDS  # a pod that was deleted by force still ends
+                return IN_USE_SECONDS  # a force-deleted pod is still terminating
             await self._delete(volume)
         if PROVISIONER_FINALIZER in finalizers(volume):
             kept = [one for one in finalizers(volume) if one != PROVISIONER_FINALIZER]

@@ -1,4 +1,4 @@
-"""Copies the volumes of this node for snapshots, and removes the copies that no snapshot is left of."""
+"""Creates and deletes the snapshots of this node's volumes."""
 
 from collections.abc import Callable, Mapping
 from typing import Any
@@ -15,7 +15,7 @@ NANOSECONDS = 1_000_000_000
 
 
 class NodeSnapshots:
-    """`drivers` by the name that snapshot classes write; `volume_of` finds a volume of this node by name."""
+    """`drivers` is keyed by the driver name in snapshot classes. `volume_of` returns a volume of this node by name."""
 
     def __init__(
         self, client: Any, clock: Clock, drivers: Mapping[str, Any], volume_of: Callable[[str], Obj | None]
@@ -23,7 +23,7 @@ class NodeSnapshots:
         self._client, self._clock, self._drivers, self._volume_of = client, clock, drivers, volume_of
 
     async def reconcile(self, content: Obj) -> None:
-        """Make a content's copy, or remove it. Raises VolumeDriverError, which the content's status shows, and ApiError."""
+        """Create or delete a content's snapshot. Raises ApiError, and VolumeDriverError after writing it to the status."""
         driver = self._drivers.get(content["spec"]["driver"])
         handle = (content.get("status") or {}).get("snapshotHandle")
         is_deleted = is_being_deleted(content)

@@ -66,7 +66,7 @@ class ContainerLogs:
     async def on_get(
         self, req: falcon.asgi.Request, resp: falcon.asgi.Response, namespace: str, pod: str, container: str
     ) -> None:
-        """Stream the output; the names only select among labels and never become a path."""
+        """Stream the log. The names are only compared with labels, and never become a path."""
         try:
             options = parse_options({k: v if isinstance(v, str) else v[0] for k, v in req.params.items()}, self._clock)
             chosen = await self._find(namespace, pod, container, previous=options.previous)
@@ -101,7 +101,7 @@ class ContainerLogs:
 
 
 async def _with_error_line(chunks: AsyncIterator[bytes]) -> AsyncIterator[bytes]:
-    """End the stream with a readable line when the runtime fails in its middle: the headers are long gone."""
+    """Append an error line if the runtime fails mid-stream, when it is too late for an HTTP error."""
     yield b""  # sends the headers: the API server would time out while it follows a container that prints nothing
     try:
         async for chunk in chunks:
@@ -135,7 +135,7 @@ def build_app(  # noqa: PLR0913 - the parts of the agent that the routes use
     runtime: RuntimeDriver, pods: PodManager, clock: Clock, registry: CollectorRegistry, stats: StatsCollector,
     data_dir: Path, *, access: Access | None = None,
 ) -> Callable[..., Awaitable[None]]:  # fmt: skip
-    """Build the ASGI application. `data_dir` is where uploads are kept while they come."""
+    """Build the ASGI application. Uploads are stored below `data_dir` until they are imported."""
     app: Any = falcon.asgi.App(middleware=[access or Access()])
     app.add_error_handler(falcon.HTTPError, _on_error)
     for name in ("healthz", "metrics", "pods"):

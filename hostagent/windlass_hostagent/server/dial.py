@@ -1,4 +1,4 @@
-"""Connect to a port inside a pod: from its network namespace, to its loopback address, whatever the pod listens on there."""
+"""Connects to a port on a pod's loopback address, from inside its network namespace."""
 
 import asyncio
 import socket
@@ -14,7 +14,7 @@ Connection = tuple[asyncio.StreamReader, asyncio.StreamWriter]
 
 
 async def connect(sandbox: SandboxStatus, port: int) -> Connection:
-    """Connect to a port of a pod. Raises RuntimeDriverError when the pod has no network of this machine, OSError else."""
+    """Connect to a pod's port. Raises RuntimeDriverError if the pod has no network on this machine, and OSError."""
     if not sandbox.netns_path and sandbox.ips:
         raise RuntimeDriverError("cannot forward ports: the pod has no network on this node")
     first_error: OSError | None = None

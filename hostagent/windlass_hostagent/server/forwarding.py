@@ -1,4 +1,4 @@
-"""One forwarded connection: a bounded queue of what the client sends, and a socket to the pod."""
+"""One forwarded connection: a bounded queue for the client's data, and a socket to the pod."""
 
 import asyncio
 import errno
@@ -12,7 +12,7 @@ QUEUE_CHUNKS = 16
 READ_BYTES = 32 * 1024
 Connect = Callable[[int], Awaitable[Connection]]
 SendData = Callable[[bytes, bool], Awaitable[None]]
-"""Send data to the client; True with the last of it."""
+"""Sends data to the client. The second argument is True for the last chunk."""
 SendError = Callable[[str], Awaitable[None]]
 Taken = Callable[[int], Awaitable[None]]
 
@@ -20,7 +20,7 @@ Taken = Callable[[int], Awaitable[None]]
 class ForwardedConnection:
     """One connection to a pod's port. `send_data` and `send_error` write to the client; `taken` acknowledges its data.
 
-    `supports_half_close`: the client can end its own half and go on reading; otherwise the pod's end is the end.
+    With `supports_half_close`, the client may keep sending after the pod has closed its side.
     """
 
     def __init__(
@@ -41,12 +41,12 @@ class ForwardedConnection:
         self._ended = False
 
     async def put(self, data: bytes) -> None:
-        """Take data from the client; waits while the pod does not read. Dropped once the connection has ended."""
+        """Queue the client's data, and wait while the queue is full. Data for a closed connection is dropped."""
         if data and not self._ended:
             await self._incoming.put(data)
 
     async def put_end(self) -> None:
-        """Take the end of the client's data."""
+        """Queue the end of the client's data."""
         if not self._ended:
             await self._incoming.put(None)
 

@@ -14,7 +14,7 @@ from windlass.serving.websocket import SETTINGS, PeerWebSocketProtocol
 
 
 def make_config(app: Any, tls: tuple[Path, Path, Path]) -> uvicorn.Config:
-    """Configure uvicorn. `tls` is (certificate, key, client CA); a client may come without a certificate (/healthz)."""
+    """Configure uvicorn. `tls` is (certificate, key, client CA). Client certificates are optional, as for /healthz."""
     certificate, key, client_ca = tls
     return uvicorn.Config(
         app,

@@ -1,4 +1,4 @@
-"""`/images` and `/images/import`: the node's images, and a saved image put on this node without a registry."""
+"""`/images` and `/images/import`: list the node's images, and import an archive without a registry."""
 
 import asyncio
 import errno
@@ -21,7 +21,7 @@ MAX_ARCHIVE_BYTES = 20 << 30
 WRITE_BYTES = 1 << 20
 HEARTBEAT_SECONDS = 5.0
 RESERVE_BYTES = 64 << 20
-"""What an upload leaves free on the node's disk."""
+"""The disk space that an upload must leave free."""
 FULL = (errno.ENOSPC, errno.EDQUOT)
 log = get_logger(__name__)
 
@@ -46,9 +46,9 @@ class Images:
 class ImageImport:
     """`/images/import`: the request's body is an archive of `docker save`, or an OCI image layout in a tar.
 
-    The body goes to disk as it comes, up to a bound and never into the disk's last reserve. The answer is one JSON
-    object per line: `{}` now and then while the runtime unpacks, at the end `{"images": [names]}` or `{"error": why}`;
-    whatever is wrong with the upload itself is an HTTP error.
+    The body is streamed to disk, up to a size limit. The response has one JSON object per line: `{}` as a heartbeat
+    while the runtime unpacks, and finally `{"images": [names]}` or `{"error": message}`. A problem with the upload
+    itself is an HTTP error.
     """
 
     def __init__(self, runtime: RuntimeDriver, directory: Path, *, limit: int = MAX_ARCHIVE_BYTES) -> None:

@@ -1,4 +1,4 @@
-"""From a runtime's log lines to the bytes that `kubectl logs` shows: bounds, timestamps, follow."""
+"""Formats a runtime's log lines for `kubectl logs`, with limits and timestamps."""
 
 from collections.abc import AsyncIterator, Mapping
 from dataclasses import dataclass
@@ -41,7 +41,7 @@ def _number(params: Mapping[str, str], name: str, least: int) -> int | None:
 
 
 def parse_options(params: Mapping[str, str], clock: Clock) -> LogOptions:
-    """Read the query. Raises BadRequestError naming the parameter."""
+    """Parse the query. Raises BadRequestError that names the parameter."""
     tail = _number(params, "tailLines", 0)
     limit = _number(params, "limitBytes", 1)
     seconds = _number(params, "sinceSeconds", 1)

@@ -54,7 +54,7 @@ class ChannelForward:
         self._connections = [self._connection(index, port) for index, port in enumerate(ports)]
 
     async def run(self) -> None:
-        """Forward until the client goes. The end of one connection is an empty message on its error channel."""
+        """Forward until the client disconnects. A connection's failure is sent on its error channel."""
         try:
             await self._announce()
             await first(self._run_connections(), self._receive_input(), self._peer.lost())
@@ -103,7 +103,7 @@ class ChannelForward:
 
 @dataclass(slots=True)
 class _Pair:
-    """The streams of one connection, until both are there."""
+    """The ids of a connection's data and error streams; 0 until the client has opened them."""
 
     port: int
     data: int = 0
@@ -111,7 +111,7 @@ class _Pair:
 
 
 class SpdyForward:
-    """kubectl's way: SPDY frames inside binary messages; each connection is a data and an error stream of one requestID."""
+    """kubectl's protocol: SPDY frames in binary messages. A connection is a data and an error stream with one requestID."""
 
     def __init__(self, peer: WebSocketPeer, connect: Connect, session: SpdySession | None = None) -> None:
         self._peer = peer
@@ -124,7 +124,7 @@ class SpdyForward:
         self._sending = asyncio.Lock()
 
     async def run(self) -> None:
-        """Forward until the client goes."""
+        """Forward until the client disconnects."""
         try:
             async with asyncio.TaskGroup() as group:
                 await first(self._receive_frames(group), self._peer.lost())

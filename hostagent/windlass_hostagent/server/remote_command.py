@@ -1,6 +1,6 @@
-"""exec and attach: a container's streams and a WebSocket, joined until one of them ends.
+"""exec and attach: copies between a container's streams and a WebSocket until one of them closes.
 
-Nothing is kept in between: a chunk is read from one side only when the other has taken the one before.
+Nothing is buffered: a chunk is read from one side only after the other has accepted the previous one.
 """
 
 import asyncio
@@ -35,7 +35,7 @@ log = get_logger(__name__)
 
 @dataclass(frozen=True, slots=True)
 class StreamOptions:
-    """Which streams a client wants."""
+    """The streams that a client has requested."""
 
     stdin: bool = False
     stdout: bool = False
@@ -66,7 +66,7 @@ class RemoteCommand:
         self._tells_exit_code = reports_exit_code
 
     async def run(self) -> None:
-        """Join them until either ends; closes both."""
+        """Copy until either side closes, and then close both."""
         try:
             await self._peer.send(self._codec.encode(STDOUT if self._options.stdout else STDERR, b""))
             await first(self._send_output(), self._receive_input(), self._peer.lost())
@@ -75,7 +75,7 @@ class RemoteCommand:
         except ChannelError as error:
             await self._send_failure(str(error))
         finally:
-            # The close of an exec is what ends its process: it happens even when this task is being cancelled.
+            # Closing an exec stream terminates its process, so it must happen even if this task is cancelled.
             await asyncio.shield(self._close())
 
     async def _close(self) -> None:
@@ -111,7 +111,7 @@ class RemoteCommand:
             log.debug("streaming_client_went_away")
 
     async def _receive_input(self) -> None:
-        """Pass the client's messages on. Returns when the client is gone."""
+        """Forward the client's messages until it disconnects."""
         stdin = self._options.stdin
         while (message := await self._peer.receive()) is not None:
             channel, data = self._codec.decode(message)

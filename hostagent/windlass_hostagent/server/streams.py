@@ -59,7 +59,7 @@ class StreamRequest:
 
     @property
     def options(self) -> StreamOptions:
-        """Which streams are wanted. Raises BadRequestError when none is."""
+        """The requested streams. Raises BadRequestError if there are none."""
         options = StreamOptions(self.flag("stdin"), self.flag("stdout"), self.flag("stderr"), self.flag("tty"))
         if not (options.stdin or options.stdout or options.stderr):
             raise BadRequestError("you must specify at least 1 of stdin, stdout, stderr")
@@ -83,7 +83,7 @@ class StreamRoutes:
         }
 
     async def __call__(self, scope: Mapping[str, Any], receive: Any, send: Any) -> None:
-        """Serve one WebSocket from its opening to its end."""
+        """Serve one WebSocket until it is closed."""
         peer = WebSocketPeer(scope, receive, send)
         await peer.connect()
         self._open += 1

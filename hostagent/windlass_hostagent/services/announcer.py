@@ -23,7 +23,7 @@ log = get_logger(__name__)
 
 
 def announced_here(services: list[Any], node_name: str) -> list[str]:
-    """Return the balancers' addresses that belong to a node. Pure."""
+    """Return the load balancer addresses that are assigned to a node. Pure."""
     return sorted(
         {
             one["ip"]
@@ -36,7 +36,7 @@ def announced_here(services: list[Any], node_name: str) -> list[str]:
 
 
 class AddressAnnouncer:
-    """The loop. `last_heartbeat` gives the (monotonic) time of the node's last renewed Lease.
+    """Renews the announcements. `last_heartbeat` returns the monotonic time of the last Lease renewal.
 
     The periods above are for a Lease of the default duration. They scale with `lease_seconds`, so that the node always
     gives an address up before the control plane declares the node lost.
@@ -65,14 +65,14 @@ class AddressAnnouncer:
             self._changed.set()
 
     async def run(self) -> None:
-        """Work until cancelled; what was announced ends soon after."""
+        """Announce until cancelled. The announcements expire soon afterwards."""
         await self._services.wait_synced()
         while True:
             self._changed.clear()
             await wait_event(self._changed, self._clock, await self.once())
 
     async def once(self) -> float:
-        """Announce what is to be announced now; return after how many seconds to do so again."""
+        """Announce the current addresses, and return the seconds until the next renewal."""
         addresses = announced_here(self._services.list(), self._node_name)
         if not addresses and not self._held:
             return RENEW_SECONDS * self._scale

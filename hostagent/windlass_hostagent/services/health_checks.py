@@ -1,4 +1,4 @@
-"""The health check of each Service with `healthCheckNodePort`: whether this node has endpoints of it, for balancers outside."""
+"""Serves each `healthCheckNodePort`, from which external load balancers learn whether this node has endpoints."""
 
 import asyncio
 from collections.abc import Callable, Sequence
@@ -66,7 +66,7 @@ class HealthChecks:
             self._changes.put_nowait(((service["metadata"]["namespace"], service["metadata"]["name"]), before, now))
 
     async def run(self) -> None:
-        """Work until cancelled."""
+        """Serve until cancelled."""
         try:
             while True:
                 key, before, now = await self._changes.get()
@@ -87,11 +87,11 @@ class HealthChecks:
 
         service = self._services.get(*key)
         if service is None or health_port(service) != port or self._owners.get(port) == key:
-            return  # what has changed since is in the queue
+            return  # a later change is in the queue
         if self._runner is None:
             self._runner = web.ServerRunner(web.Server(self._respond), shutdown_timeout=1)
             await self._runner.setup()
-        if port in self._owners:  # its former Service has gone, and the event of that is still to come
+        if port in self._owners:  # its former Service was deleted, and that event is still queued
             await self._close(port)
         site = web.TCPSite(self._runner, None, port)
         try:

@@ -1,4 +1,4 @@
-"""Which pods of this node have ports of the node (`hostPort`). Pure."""
+"""Finds the pods whose `hostPort`s the proxy must forward. Pure."""
 
 from windlass import ObjView
 from windlass.plugin.interfaces.proxy import POD_PREFIX, ServiceKey
@@ -18,5 +18,5 @@ def has_host_ports(pod: ObjView) -> bool:
 
 
 def serves_host_ports(pod: ObjView) -> bool:
-    """Whether connections can go there: from the pod's first address until it has ended."""
+    """Return whether a pod's host ports are forwarded: from its first address until it has terminated."""
     return bool(pod_ips(pod)) and not is_terminal(pod) and has_host_ports(pod)

@@ -16,7 +16,7 @@ def node_addresses(node: Mapping[str, Any]) -> list[str]:
 
 
 class ProtectedAddresses(Container[str]):
-    """Nodes' addresses and those behind the Service `kubernetes`, as they are now."""
+    """The current addresses of the nodes, and of the endpoints of the Service `kubernetes`."""
 
     def __init__(self, nodes: "Informer", slices: "Informer") -> None:
         """`slices` must have the index `service` before the first lookup."""
@@ -24,7 +24,7 @@ class ProtectedAddresses(Container[str]):
         self._nodes, self._slices = nodes, slices
 
     def __contains__(self, address: object) -> bool:
-        """Whether it is one of them."""
+        """Return whether an address is protected."""
         if self._nodes.by_index("address", str(address)):
             return True
         slices = self._slices.by_index("service", API)

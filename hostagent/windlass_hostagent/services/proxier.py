@@ -42,16 +42,17 @@ log = get_logger(__name__)
 
 
 def service_of(endpoint_slice: Mapping[str, Any]) -> list[str]:
-    """Return the key of a slice's Service, as the index has it."""
+    """Return the index key of an EndpointSlice's Service."""
     meta = endpoint_slice["metadata"]
     name = (meta.get("labels") or {}).get(SERVICE_LABEL)
     return [f"{meta['namespace']}/{name}"] if name else []
 
 
 class ServiceProxier:
-    """The loop. The informers (Services, EndpointSlices, the node's pods) are run by the caller.
+    """Applies changes to the proxy driver. The caller runs the informers: Services, EndpointSlices, the node's pods.
 
-    `configure` gives the node as it is after its network is set up. `dns_addresses` are the endpoints of `kube-dns`.
+    `configure` returns the node's configuration after its network is set up. `dns_addresses` are the endpoints of
+    `kube-dns`.
     """
 
     def __init__(  # noqa: PLR0913 - the optional ones by keyword
@@ -85,11 +86,11 @@ class ServiceProxier:
 
     @property
     def is_healthy(self) -> bool:
-        """Whether all that is known has been applied."""
+        """Whether a full sync has succeeded, and no step has failed since."""
         return bool(self._counts["syncs"]) and not self._failures
 
     def statistics(self) -> dict[str, int]:
-        """Count steps and what waits."""
+        """Return the number of syncs, changes, failures and pending keys."""
         return {**self._counts, "waiting": len(self._dirty)}
 
     def _on_service(self, _event_type: str, old: Obj | None, new: Obj | None) -> None:
@@ -111,7 +112,7 @@ class ServiceProxier:
         self._wake.set()
 
     async def run(self) -> None:
-        """Work until cancelled; what was applied stays."""
+        """Sync until cancelled. The applied rules stay in effect afterwards."""
         await self._services.wait_synced()
         await self._slices.wait_synced()
         await self._pods.wait_synced()
@@ -174,7 +175,7 @@ class ServiceProxier:
         self._report_problems(changes.keys(), problems)
 
     def _state(self, key: ServiceKey) -> Served | None:
-        """Return what is to be served under a key now; None when nothing is."""
+        """Return the desired state for a key, or None if nothing is served for it."""
         found = self._find(key)
         if found is None:
             return None
@@ -213,7 +214,7 @@ def _is_ours(service: Mapping[str, Any]) -> bool:
 
 
 def _pod_changed(old: Obj, new: Obj) -> bool:
-    """Whether a pod's ports may lead elsewhere than before."""
+    """Return whether the target of a pod's host ports may have changed."""
     before, now = old.get("status") or {}, new.get("status") or {}
     return old["metadata"]["uid"] != new["metadata"]["uid"] or any(
         before.get(field) != now.get(field) for field in ("podIPs", "phase")

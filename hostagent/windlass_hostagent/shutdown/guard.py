@@ -24,7 +24,7 @@ log = get_logger(__name__)
 
 
 class ShutdownGuard:
-    """Waits for logind's word. `terminate(uid, cause)` returns when that pod has ended; `report` writes the Node's status.
+    """Handles logind's shutdown signal. `terminate(uid, cause)` waits for a pod's exit; `report` writes the Node's status.
 
     `shutting_down` keeps the node NotReady and new pods out.
     """
@@ -96,7 +96,7 @@ class ShutdownGuard:
                 logind.release()
 
     async def terminate_pods(self) -> None:
-        """End all pods, phase by phase, each within its time."""
+        """Terminate all pods, phase by phase."""
         log.warning("node_shutting_down", pods=len(self._pods()))
         await every(self._try_report(), self._run_phases())
 
@@ -112,7 +112,7 @@ class ShutdownGuard:
             await self._run_phase(phase)
 
     async def _run_phase(self, phase: Phase) -> None:
-        """End the pods of a phase; go on after its time, whatever has not ended."""
+        """Terminate the pods of a phase. Return at its deadline, even if some are still running."""
         causes = [
             (uid, TerminationReason(REASON, MESSAGE, grace_seconds=grace, conditions=(DISRUPTED,)))
             for uid, grace in phase.pods

@@ -1,4 +1,4 @@
-"""systemd-logind over D-Bus: hears of the machine's shutdown, and delays it while pods end."""
+"""A D-Bus client for systemd-logind: receives the shutdown signal, and delays the shutdown while pods terminate."""
 
 import asyncio
 import os
@@ -13,7 +13,7 @@ from dbus_fast.errors import DBusError
 
 
 class Target(NamedTuple):
-    """Where a D-Bus call goes."""
+    """The target of a D-Bus call."""
 
     destination: str
     path: str
@@ -72,7 +72,7 @@ class Logind:
         await self._call(SYSTEMD, "KillUnit", ["systemd-logind.service", "main", int(signal.SIGHUP)])
 
     async def announcements(self) -> AsyncIterator[bool]:
-        """Yield True when a shutdown begins, False when it was called off. Raises LogindUnavailableError at its end."""
+        """Yield True when a shutdown begins, and False when it is cancelled. Raises LogindUnavailableError at a disconnect."""
         lost = asyncio.ensure_future(self._bus.wait_for_disconnect())  # type: ignore[no-untyped-call]
         try:
             while True:
@@ -86,7 +86,7 @@ class Logind:
             lost.cancel()
 
     def release(self) -> None:
-        """Let a shutdown go on. Safe to repeat."""
+        """Release the delay lock, so that a shutdown continues. Safe to repeat."""
         if self._lock >= 0:
             os.close(self._lock)
             self._lock = -1

@@ -1,7 +1,7 @@
-"""In which order pods end when the machine shuts down, and how long each may take. Pure.
+"""Plans the order and the grace periods in which pods terminate at a node shutdown. Pure.
 
-As kubelet's: of `grace_seconds` in all, the last `critical_seconds` belong to pods of system priority, the rest to all
-others, who go first.
+As in the kubelet, ordinary pods terminate first. The last `critical_seconds` of `grace_seconds` are reserved for pods
+with a system priority.
 """
 
 from collections.abc import Sequence
@@ -15,7 +15,7 @@ from windlass_hostagent.pods.steps.termination import pod_grace
 
 @dataclass(frozen=True, slots=True)
 class ShutdownPolicy:
-    """How long a shutdown of the machine may be held up for its pods; 0 not at all."""
+    """How long a node shutdown may be delayed for its pods. 0 disables the delay."""
 
     grace_seconds: float = 0.0
     critical_seconds: float = 0.0
@@ -29,14 +29,14 @@ class ShutdownPolicy:
 
 @dataclass(frozen=True, slots=True)
 class Phase:
-    """Pods that end at the same time: (uid, grace in seconds) of each. `seconds` is the longest that it takes."""
+    """Pods that terminate concurrently, as (uid, grace period in seconds). `seconds` is the phase's timeout."""
 
     pods: Sequence[tuple[str, float]]
     seconds: float
 
 
 def phases(pods: Sequence[Obj], policy: ShutdownPolicy) -> list[Phase]:
-    """Return the phases of a shutdown: ordinary pods, then critical ones; pods that have ended are in none."""
+    """Return the phases of a shutdown: ordinary pods, then critical ones. Terminated pods are omitted."""
     live = [p for p in pods if not is_terminal(p)]
     critical = [p for p in live if int(p["spec"].get("priority") or 0) >= SYSTEM_CRITICAL_PRIORITY]
     others = [p for p in live if p not in critical]

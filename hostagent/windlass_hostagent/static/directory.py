@@ -15,10 +15,9 @@ log = get_logger(__name__)
 
 
 class StaticPodDirectory:
-    """Watches one directory. `on_add`/`on_remove` get a static pod; a changed file is one of each.
+    """Watches one directory. `on_add` and `on_remove` receive a static pod. A changed file causes both calls.
 
-    A file that cannot be read as a pod keeps its last good pod running, is named in the log once, and is tried again
-    when it changes.
+    An invalid file is logged once and read again when it changes. Its last valid pod keeps running.
     """
 
     def __init__(
@@ -39,7 +38,7 @@ class StaticPodDirectory:
         self._pods: dict[str, Obj] = {}
 
     async def run(self) -> None:
-        """Check until cancelled. Call `check` once before, so that nothing of a static pod counts as an orphan."""
+        """Check until cancelled. Call `check` once before, so that a static pod's sandbox is not removed as an orphan."""
         while True:
             await self._clock.sleep(CHECK_SECONDS)
             await self.check()

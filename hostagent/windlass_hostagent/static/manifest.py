@@ -1,4 +1,4 @@
-"""From a file to a static pod. Pure: the same bytes on the same node give the same pod, uid included."""
+"""Parses a manifest into a static pod. Pure: the same bytes on the same node give the same pod and uid."""
 
 import hashlib
 
@@ -21,7 +21,7 @@ def is_static(pod: Obj) -> bool:
 
 
 def is_mirror(pod: Obj) -> bool:
-    """Return whether a pod in the API only shows a node's static pod."""
+    """Return whether a pod in the API is the mirror of a static pod."""
     return MIRROR in (pod["metadata"].get("annotations") or {})
 
 
@@ -58,7 +58,7 @@ def _is_one_pod(manifest: Manifest) -> bool:
 
 
 def _bind_to_node(pod: Obj, file_name: str, digest: str, node_name: str) -> Obj:
-    """Bind the pod to the node: name with the node's as its end, uid and hash from the content."""
+    """Append the node's name to the pod's, and derive the uid and hash from the file's content."""
     metadata = dict(pod.get("metadata") or {})
     uid = hashlib.sha256(f"{node_name}\0{file_name}\0{digest}".encode()).hexdigest()[:32]
     metadata["name"] = f"{metadata.get('name', '')}-{node_name}"
@@ -66,6 +66,7 @@ def _bind_to_node(pod: Obj, file_name: str, digest: str, node_name: str) -> Obj:
     metadata["uid"] = "-".join((uid[:8], uid[8:12], uid[12:16], uid[16:20], uid[20:]))
     metadata["annotations"] = {**(metadata.get("annotations") or {}), SOURCE: "file", HASH: uid}
     spec = {**pod["spec"], "nodeName": node_name}
+    # As in the kubelet, so that a static pod's mirror is not evicted when the node has problems.
     spec["tolerations"] = [*(spec.get("tolerations") or ()), {"operator": "Exists", "effect": "NoExecute"}]
     return {"apiVersion": "v1", "kind": "Pod", "metadata": metadata, "spec": spec, "status": {"phase": "Pending"}}
 
@@ -77,7 +78,7 @@ def _metadata_problems(pod: Obj) -> list[str]:
 
 
 def _api_references(pod: Obj) -> list[str]:
-    """Name what refers to objects of the API: a static pod has to run without it."""
+    """Return a problem for each reference to an API object. A static pod must run without the API server."""
     found = [
         f"spec.volumes[{i}].{source}: a static pod cannot refer to API objects"
         for i, volume in enumerate(pod["spec"].get("volumes") or ())

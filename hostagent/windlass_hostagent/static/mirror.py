@@ -1,4 +1,4 @@
-"""Mirror pods: what the API shows of this node's static pods. Deleting one changes nothing on the node: it comes back."""
+"""Maintains the mirror pods of this node's static pods. A deleted mirror is recreated, and its pod keeps running."""
 
 import asyncio
 from typing import Any
@@ -57,7 +57,7 @@ class MirrorKeeper:
         self._wake.set()
 
     async def run(self) -> None:
-        """Write until cancelled; what fails is tried again."""
+        """Sync mirror pods until cancelled, and retry failures."""
         while True:
             await self._wake.wait()
             self._wake.clear()
@@ -77,7 +77,7 @@ class MirrorKeeper:
         return True
 
     async def reconcile(self, namespace: str, name: str) -> None:
-        """Bring one mirror in line. Raises ApiError."""
+        """Sync one mirror pod. Raises ApiError."""
         pod = self._wanted.get((namespace, name))
         try:
             found: Obj | None = await self._client.get(PODS, name, namespace)

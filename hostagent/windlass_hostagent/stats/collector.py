@@ -14,7 +14,7 @@ from windlass_hostagent.stats.summary import build_summary
 
 HOUSEKEEPING_SECONDS = 10.0
 FILES_SECONDS = 60.0
-"""How long a measure of the files is good for that the node gave its pods."""
+"""How long the measured size of the pods' node files, such as /etc/hosts, is reused."""
 RUNTIME_TIMEOUT_SECONDS = 8.0
 VolumeUsageReader = Callable[[], Awaitable[Mapping[str, Sequence[Obj]]]]
 log = get_logger(__name__)
@@ -71,7 +71,7 @@ class StatsCollector:
         return now
 
     async def _measure_files(self) -> Mapping[str, int]:
-        """Return what the files take that the node gave each pod."""
+        """Return the disk usage of each pod's node files, by uid."""
         if self._clock.monotonic() - self._files_at >= FILES_SECONDS:
             uids = [pod["metadata"]["uid"] for pod in self._pods()]
             folder = self._data_dir / "pods"

@@ -13,20 +13,20 @@ NANOSECONDS_PER_TICK = 1_000_000_000 // os.sysconf("SC_CLK_TCK")
 
 @dataclass(frozen=True, slots=True)
 class MemorySample:
-    """The machine's memory in bytes. `working_set` is what is not available any more."""
+    """The machine's memory in bytes."""
 
     total: int
     available: int
 
     @property
     def working_set(self) -> int:
-        """Return what processes use and cannot be taken back."""
+        """The memory that is in use and cannot be reclaimed."""
         return max(0, self.total - self.available)
 
 
 @dataclass(frozen=True, slots=True)
 class FilesystemSample:
-    """One file system: bytes and inodes, all and available (to users without special rights)."""
+    """The bytes and inodes of one file system. `available` excludes the blocks that are reserved for root."""
 
     path: str
     capacity: int
@@ -40,7 +40,7 @@ class FilesystemSample:
 class NodeSample:
     """The machine at one moment. `cpu_nanoseconds` counts busy time of all cores since boot; `time` is UNIX seconds.
 
-    `files` is what each pod, by uid, has made of the files that the node gave it, in bytes.
+    `files` has the disk usage of each pod's node files in bytes, by uid.
     """
 
     time: float
@@ -55,7 +55,7 @@ class NodeSample:
 
 
 def read_filesystem(path: Path | str) -> FilesystemSample:
-    """Measure the file system on which a path lies. Raises OSError."""
+    """Measure the file system that contains a path. Raises OSError."""
     found = os.statvfs(path)
     return FilesystemSample(
         path=str(path),

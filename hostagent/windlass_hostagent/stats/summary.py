@@ -16,12 +16,12 @@ from windlass_hostagent.stats.sample import FilesystemSample, NodeSample
 
 
 def stamp(seconds: float) -> str:
-    """Format UNIX seconds for the wire."""
+    """Format Unix seconds as an API timestamp."""
     return rfc3339(datetime.fromtimestamp(seconds, UTC))
 
 
 def nano_cores(used: int, used_before: int, seconds: float) -> int:
-    """Return the rate between two counters; 0 when the counter went back (a restart) or no time went by."""
+    """Return the rate between two counter values; 0 if the counter was reset or no time has passed."""
     return int((used - used_before) / seconds) if seconds > 0 and used >= used_before else 0
 
 
@@ -38,7 +38,7 @@ def _filesystem(sample: FilesystemSample, when: float, used: int | None = None) 
 
 
 def container_summary(now: ContainerStats, before: ContainerStats | None, node: NodeSample) -> Obj:
-    """Summarise one container. The rate needs an earlier look; without one it covers the container's whole life."""
+    """Summarise one container. Without an earlier sample, the CPU rate is omitted."""
     summary: Obj = {
         "name": now.name,
         "cpu": {"time": stamp(now.timestamp), "usageCoreNanoSeconds": now.cpu_usage_nanoseconds},
@@ -68,7 +68,7 @@ def pod_summary(
 ) -> Obj:
     """Add up a pod's containers. `volumes` are `{"name", "usedBytes"}` entries; those with a `pvcRef` outlive the pod.
 
-    What lies in a claim is not the pod's ephemeral storage: it is no reason to evict it.
+    A claim's data does not count as the pod's ephemeral storage, so it causes no eviction.
     """
     when = stamp(node.time)
     used = _total(containers, "rootfs", "usedBytes") + _total(containers, "logs", "usedBytes")
@@ -132,7 +132,7 @@ def build_summary(
 
 
 def pod_reference(pod: Obj) -> Obj:
-    """Name a pod as the Summary does."""
+    """Return a pod's `podRef`."""
     meta = pod["metadata"]
     return {"name": meta["name"], "namespace": meta["namespace"], "uid": meta["uid"]}
 

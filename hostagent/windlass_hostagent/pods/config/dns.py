@@ -9,6 +9,7 @@ from windlass import ObjView
 from windlass_hostagent.pod_fields import log_name
 
 MAX_NAMESERVERS = 3
+"""The limit of glibc and musl. The two limits of the search list are the kubelet's."""
 MAX_SEARCHES = 32
 MAX_SEARCH_CHARACTERS = 2048
 MUSL_SEARCH_CHARACTERS = 246
@@ -39,7 +40,7 @@ class DnsConfig:
 
 @dataclass(frozen=True, slots=True)
 class ClusterDns:
-    """What the node knows of the cluster's DNS. Without `addresses` pods get the node's own resolver."""
+    """The cluster's DNS settings. Without `addresses`, pods get the node's own resolver."""
 
     addresses: Sequence[str] = ()
     domain: str = "cluster.local"
@@ -47,7 +48,7 @@ class ClusterDns:
 
 @dataclass(frozen=True, slots=True)
 class DnsWarning:
-    """What a user should know about a pod's DNS: an event's reason and message."""
+    """The reason and message of a warning Event about a pod's DNS configuration."""
 
     reason: str
     message: str
@@ -119,7 +120,7 @@ def _unique(items: Iterable[str]) -> list[str]:
 
 
 def _base(pod: ObjView, cluster: ClusterDns, node: DnsConfig) -> tuple[DnsConfig, list[DnsWarning]]:
-    """Return what the policy alone gives."""
+    """Return the configuration from `dnsPolicy`, before `dnsConfig` is merged into it."""
     spec, meta = pod["spec"], pod["metadata"]
     policy = spec.get("dnsPolicy") or "ClusterFirst"
     if policy == "None":
@@ -139,7 +140,7 @@ def _base(pod: ObjView, cluster: ClusterDns, node: DnsConfig) -> tuple[DnsConfig
 
 
 def merge_options(first: Sequence[str], more: Sequence[ObjView]) -> list[str]:
-    """Join resolver options by name; the later value counts."""
+    """Merge resolver options by name. The later value wins."""
     merged = {option.partition(":")[0]: option for option in first}
     for option in more:
         name, value = str(option["name"]), option.get("value")
@@ -148,7 +149,7 @@ def merge_options(first: Sequence[str], more: Sequence[ObjView]) -> list[str]:
 
 
 def pod_dns(pod: ObjView, cluster: ClusterDns, node: DnsConfig) -> tuple[DnsConfig, list[DnsWarning]]:
-    """Return the pod's resolver, and what had to be left out of it."""
+    """Return the pod's DNS configuration, and warnings about what was omitted."""
     base, warnings = _base(pod, cluster, node)
     own = pod["spec"].get("dnsConfig") or {}
     nameservers = _unique([*base.nameservers, *(own.get("nameservers") or ())])
@@ -171,7 +172,7 @@ def pod_dns(pod: ObjView, cluster: ClusterDns, node: DnsConfig) -> tuple[DnsConf
 
 
 def fitting_searches(searches: Sequence[str], characters: int = MAX_SEARCH_CHARACTERS) -> list[str]:
-    """Keep as many search domains as the resolver takes."""
+    """Return the leading search domains that fit the resolver's limits."""
     kept: list[str] = []
     length = 0
     for search in searches[:MAX_SEARCHES]:

@@ -13,7 +13,7 @@ REFERENCE = re.compile(r"\$\$|\$\(([^)]*)\)")
 
 
 class EnvError(Exception):
-    """The environment cannot be made: users see CreateContainerConfigError with this message."""
+    """The environment cannot be built. Users see the message with CreateContainerConfigError."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -42,9 +42,9 @@ def sources(container: Obj) -> list[tuple[str, str]]:
 
 
 def build_env(container: Obj, context: EnvContext) -> dict[str, str]:
-    """Build the environment: `envFrom` in order, then `env`, which may refer to what stands before it.
+    """Build the environment: `envFrom` in order, then `env`, whose entries may refer to earlier ones.
 
-    The Services' variables are there too, behind everything that the container says itself.
+    The Services' variables are included. The container's own variables override them.
     """
     env: dict[str, str] = {}
     for entry in container.get("envFrom") or ():

@@ -1,4 +1,4 @@
-"""A pod's host name, domain and /etc/hosts, as kubelet writes them. Pure."""
+"""A pod's host name, domain and /etc/hosts, as the kubelet builds them. Pure."""
 
 from collections.abc import Sequence
 
@@ -6,6 +6,7 @@ from windlass import ObjView
 
 LABEL_LENGTH = 63
 KERNEL_LENGTH = 64
+"""Linux's HOST_NAME_MAX."""
 HEADER = "# Kubernetes-managed hosts file.\n"
 HOST_NETWORK_HEADER = "# Kubernetes-managed hosts file (host network).\n"
 LOCAL = (
@@ -23,18 +24,18 @@ class HostnameError(Exception):
 
 
 def short_name(pod: ObjView) -> str:
-    """Return the host name: the pod's own wish or its name, cut to a label."""
+    """Return `spec.hostname` or else the pod's name, truncated to the length of a DNS label."""
     return str(pod["spec"].get("hostname") or pod["metadata"]["name"])[:LABEL_LENGTH].rstrip("-.")
 
 
 def domain(pod: ObjView, cluster_domain: str) -> str:
-    """Return the domain that `subdomain` gives; empty without one."""
+    """Return the pod's domain, or '' if it has no `subdomain`."""
     subdomain = pod["spec"].get("subdomain")
     return f"{subdomain}.{pod['metadata']['namespace']}.svc.{cluster_domain}" if subdomain else ""
 
 
 def kernel_name(pod: ObjView, cluster_domain: str) -> str:
-    """Return what `hostname` prints inside. Raises HostnameError for a name that is too long."""
+    """Return the host name inside the pod. Raises HostnameError if it is too long."""
     name, where = short_name(pod), domain(pod, cluster_domain)
     if not pod["spec"].get("setHostnameAsFQDN") or not where:
         return name
@@ -48,7 +49,7 @@ def kernel_name(pod: ObjView, cluster_domain: str) -> str:
 
 
 def hosts_file(pod: ObjView, ips: Sequence[str], cluster_domain: str, node_hosts: str = "") -> str:
-    """Write /etc/hosts; a pod in the node's network gets the node's, `node_hosts`."""
+    """Return the content of /etc/hosts. A pod on the host network gets the node's, `node_hosts`."""
     if pod["spec"].get("hostNetwork"):
         text = HOST_NETWORK_HEADER + node_hosts
         if not text.endswith("\n"):

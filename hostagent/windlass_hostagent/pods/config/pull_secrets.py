@@ -23,7 +23,7 @@ def registry_of(image: str) -> tuple[str, str]:
 
 
 def _entries(secret: Obj) -> Mapping[str, Any]:
-    """Return a secret's entries by server; none when it is no pull secret or cannot be read."""
+    """Return a Secret's entries by server. There are none if it is not a valid pull secret."""
     data = secret.get("data") or {}
     try:
         if DOCKER_CONFIG_JSON in data:
@@ -67,7 +67,7 @@ def _auth(entry: Any, server: str) -> RegistryAuth | None:
 
 
 def credentials(image: str, secrets: Sequence[Obj]) -> Iterator[RegistryAuth]:
-    """Yield what fits the image, the longest path first, in the order of the secrets."""
+    """Yield the credentials that match an image: the longest path first, then in the order of the Secrets."""
     registry, path = registry_of(image)
     found: list[tuple[int, int, RegistryAuth]] = []
     for position, secret in enumerate(secrets):

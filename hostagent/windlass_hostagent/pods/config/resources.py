@@ -11,6 +11,7 @@ from windlass.rules.pod_resources import pod_limits, pod_requests
 from windlass_hostagent.pod_fields import declared_containers, is_terminal
 
 OOM_GUARANTEED = -997
+"""The kubelet's value: just above the sandbox's -998, so that the sandbox is killed last."""
 OOM_BEST_EFFORT = 1000
 MIN_CPU_MILLIS = 2
 """Gives the lowest CPU weight. A cgroup without one would weigh as much as a request for a whole core or more."""
@@ -26,6 +27,7 @@ def oom_score_adj(pod: Obj, memory_request: int, memory_capacity: int) -> int:
     if qos == "BestEffort":
         return OOM_BEST_EFFORT
     adj = 1000 - (1000 * memory_request) // max(memory_capacity, 1)
+    # A Burstable container must rank above Guaranteed ones and below BestEffort ones, whatever its request.
     if adj < 1000 + OOM_GUARANTEED:
         return 1000 + OOM_GUARANTEED
     return adj - 1 if adj == OOM_BEST_EFFORT else adj
@@ -50,7 +52,7 @@ def container_resources(pod: Obj, container: Obj, memory_capacity: int) -> Conta
 
 
 def pod_resources(pod: Obj, max_pids: int = 0) -> ContainerResources:
-    """Return the limits of a pod's cgroup: a resource that one container may take freely has none."""
+    """Return the limits of a pod's cgroup. A resource is unlimited if any container has no limit for it."""
     return _pod_resources(pod["spec"], max_pids)
 
 
@@ -70,7 +72,7 @@ def _pod_resources(spec: Obj, max_pids: int) -> ContainerResources:
 
 
 def cgroup_parent(pod: Obj, root: str) -> str:
-    """Return the pod's cgroup below the node's: guaranteed pods at the top, the others by class; empty without root."""
+    """Return the path of a pod's cgroup, or '' without a root. Guaranteed pods have no parent for their QoS class."""
     if not root:
         return ""
     quality = pod_qos_class(pod)

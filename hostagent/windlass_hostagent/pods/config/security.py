@@ -44,7 +44,7 @@ class SecurityDefaults:
 
 
 def effective(pod: ObjView, container: ObjView) -> dict[str, Any]:
-    """Return a container's security context with what it takes from its pod's."""
+    """Return a container's security context, including the fields that it inherits from its pod."""
     outer = pod["spec"].get("securityContext") or {}
     inner = container.get("securityContext") or {}
     taken = {key: value for key, value in outer.items() if key in SHARED and value is not None}
@@ -82,7 +82,7 @@ def user_of(context: ObjView, image_user: str = "") -> str:
 
 
 def groups_of(pod: ObjView) -> tuple[int, ...]:
-    """Return the groups that every container's first process is in besides its own."""
+    """Return the supplemental groups of all containers of a pod."""
     context = pod["spec"].get("securityContext") or {}
     groups = [int(group) for group in context.get("supplementalGroups") or ()]
     if context.get("fsGroup") is not None:

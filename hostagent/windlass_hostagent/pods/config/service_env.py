@@ -8,7 +8,7 @@ MASTER = ("default", "kubernetes")
 
 
 def service_env(services: Iterable[ObjView], namespace: str, *, links: bool) -> dict[str, str]:
-    """Return the variables for a pod of a namespace: the API's own Service, and with `links` its namespace's."""
+    """Return a pod's variables for the Service `kubernetes`, and with `links` for all Services of its namespace."""
     chosen: dict[str, ObjView] = {}
     for service in services:
         meta = service["metadata"]

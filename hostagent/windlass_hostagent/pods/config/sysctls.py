@@ -1,4 +1,4 @@
-"""Which sysctls a pod may set on this node: those that change nothing outside it, and those the node allows. Pure."""
+"""Checks a pod's sysctls. Each must be safe, or be namespaced and allowed by the node. Pure."""
 
 from collections.abc import Sequence
 
@@ -22,7 +22,7 @@ def normal(name: str) -> str:
 
 
 def sysctls_of(pod: ObjView) -> dict[str, str]:
-    """Return what the pod sets."""
+    """Return the pod's sysctls by normalized name."""
     context = pod["spec"].get("securityContext") or {}
     return {normal(str(entry["name"])): str(entry["value"]) for entry in context.get("sysctls") or ()}
 

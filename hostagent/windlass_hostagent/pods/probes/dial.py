@@ -1,4 +1,4 @@
-"""Connections to pods: the tcpSocket probe, and what users read when a connection fails."""
+"""Connections to pods: the tcpSocket probe, and the messages for failed connections."""
 
 import asyncio
 import errno
@@ -80,7 +80,7 @@ def _family(host: str) -> socket.AddressFamily | None:
 
 
 async def probe_tcp(host: str, port: int, timeout_seconds: float) -> Outcome:
-    """Connect and hang up. Never raises for what the other side does."""
+    """Connect and disconnect. Errors of the server are returned, not raised."""
     try:
         async with asyncio.timeout(timeout_seconds), connect(host, port):
             return Outcome(Result.SUCCESS)

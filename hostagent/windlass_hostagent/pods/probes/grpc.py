@@ -28,8 +28,9 @@ STATUSES = {0: "UNKNOWN", 1: "SERVING", 2: "NOT_SERVING", 3: "SERVICE_UNKNOWN"}
 
 
 def encode_request(service: str) -> bytes:
-    """Write a HealthCheckRequest with gRPC's length prefix. Pure."""
+    """Encode a HealthCheckRequest with gRPC's length prefix. Pure."""
     name = service.encode()
+    # 0x0a is the protobuf tag of field 1, `service`, a string.
     message = b"\x0a" + _varint(len(name)) + name if name else b""
     return b"\0" + struct.pack(">I", len(message)) + message
 
@@ -49,6 +50,7 @@ def decode_status(body: bytes) -> int:
     message = body[5 : 5 + int.from_bytes(body[1:5], "big")]
     if not message:
         return 0
+    # 0x08 is the protobuf tag of field 1, `status`, a varint.
     if len(message) < 2 or message[0] != 0x08 or message[1] > 0x7F:
         raise ProbeError("malformed HealthCheckResponse")
     return message[1]

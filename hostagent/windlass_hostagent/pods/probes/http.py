@@ -20,6 +20,7 @@ from windlass_hostagent.pods.probes.spec import ProbeError, http_headers, resolv
 
 MAX_RESPONSE_BYTES = 64 * 1024
 MAX_BODY_BYTES = 10 * 1024
+"""The kubelet reads no more of a probe's response."""
 MAX_REDIRECTS = 10
 DEFAULTS = {"User-Agent": "kube-probe/1.32", "Accept": "*/*"}
 SAFE = "/%?&=:;,+~@!$'()*#[]-._"
@@ -27,7 +28,7 @@ SAFE = "/%?&=:;,+~@!$'()*#[]-._"
 
 @dataclass(frozen=True, slots=True)
 class HttpTarget:
-    """Where a request goes. `headers` are the user's."""
+    """The target of a request. `headers` are those from the pod spec."""
 
     scheme: str
     host: str
@@ -89,7 +90,7 @@ def http_target(action: Mapping[str, Any], container: Mapping[str, Any], ip: str
 
 
 def request_bytes(target: HttpTarget) -> bytes:
-    """Write the request. Raises ProbeError for a header that would be more than one. Pure."""
+    """Encode the request. Raises ProbeError for a header with a line break or NUL. Pure."""
     given = {name.lower() for name, _ in target.headers}
     # An empty value removes one of the default headers.
     headers = [(n, v) for n, v in target.headers if n.lower() != "connection" and (v or n.title() not in DEFAULTS)]
@@ -115,7 +116,7 @@ def _tls() -> ssl.SSLContext:
 
 
 async def get(target: HttpTarget) -> Response:
-    """Send one GET and read the response. The caller bounds the time. Raises ProbeError and OSError."""
+    """Send one GET and read the response. The caller sets the timeout. Raises ProbeError and OSError."""
     request, response = request_bytes(target), Response()
     try:
         await exchange(target.host, target.port, _tls() if target.scheme == "https" else None, request, response.feed)
@@ -132,7 +133,7 @@ async def get(target: HttpTarget) -> Response:
 
 
 def redirected(target: HttpTarget, response: Response) -> HttpTarget | None:
-    """Return where a response sends us, None when it does not, or sends us to another host. Raises ProbeError."""
+    """Return the target of a redirect to the same host, or None for any other response. Raises ProbeError."""
     if response.status not in (301, 302, 303, 307, 308) or not response.location:
         return None
     try:

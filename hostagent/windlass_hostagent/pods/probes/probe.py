@@ -1,4 +1,4 @@
-"""One try of one probe, whatever its sort."""
+"""Runs one attempt of a probe of any type."""
 
 import asyncio
 import shlex
@@ -15,7 +15,7 @@ from windlass_hostagent.pods.probes.spec import ProbeError, ProbeSpec, resolve_p
 
 MAX_OUTPUT_BYTES = 10 * 1024
 RUNTIME_SLACK_SECONDS = 10.0
-"""How much longer than its timeout a command may keep the runtime busy before we stop waiting for the runtime."""
+"""How long to wait for the runtime after the command's timeout has expired."""
 
 
 async def probe_exec(
@@ -41,7 +41,7 @@ async def probe_exec(
 async def probe_once(
     runtime: RuntimeDriver, spec: ProbeSpec, container: Mapping[str, Any], container_id: str, ip: str
 ) -> Outcome:
-    """Try a probe; never raises for what the pod does."""
+    """Run a probe once. Failures of the pod are returned, not raised."""
     handler = spec.handler
     try:
         if handler.get("exec"):

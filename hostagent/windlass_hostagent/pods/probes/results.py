@@ -26,14 +26,14 @@ class Outcome:
 
 @dataclass(frozen=True, slots=True)
 class Tally:
-    """The last outcome and how often in a row it came."""
+    """The last outcome, and how many consecutive attempts had it."""
 
     passed: bool | None = None
     run: int = 0
 
 
 def count(tally: Tally, outcome: Outcome) -> Tally:
-    """Return the tally after one more try."""
+    """Return the tally after one more attempt."""
     if outcome.result is Result.UNKNOWN:
         return tally
     passed = outcome.result is not Result.FAILURE

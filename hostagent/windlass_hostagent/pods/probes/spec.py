@@ -11,7 +11,7 @@ MIN_PERIOD_SECONDS = 1.0
 
 
 class ProbeError(Exception):
-    """The probe cannot be made, e.g. it names a port that the container does not have."""
+    """The probe cannot run, for example because it names a port that the container does not have."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -29,7 +29,7 @@ class ProbeSpec:
 
 
 def parse_probe(kind: str, probe: ObjView) -> ProbeSpec:
-    """Read one probe; a period or timeout of zero (an object that was never defaulted) becomes the default."""
+    """Parse one probe. A missing or zero period or timeout gets the API's default."""
     return ProbeSpec(
         kind=kind,
         handler=probe,

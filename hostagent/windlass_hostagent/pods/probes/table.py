@@ -161,6 +161,7 @@ class ProbeTable:
     def _push(self, probe: _Probe, delay: float) -> None:
         due = self._context.clock.monotonic() + delay
         first = not self._heap or due < self._heap[0][0]
+        # The sequence number breaks ties, because probes cannot be compared.
         self._sequence += 1
         heapq.heappush(self._heap, (due, self._sequence, probe))
         if first:
@@ -185,7 +186,7 @@ class ProbeTable:
         return not watched.gone and (probe.spec.kind == "readiness" or not stopping)
 
     async def _try(self, probe: _Probe) -> None:
-        """Try once, count, and set the next time."""
+        """Run a probe once, record its outcome, and schedule the next attempt."""
         watched, spec = probe.watched, probe.spec
         slots = self._execs if spec.handler.get("exec") else self._connections
         async with slots:
@@ -224,7 +225,7 @@ class ProbeTable:
         return round((elapsed + delay) / BEAT_SECONDS) * BEAT_SECONDS - elapsed
 
     def _after_startup(self, watched: _Watched, age: float) -> None:
-        """Begin the probes that waited for the startup probe."""
+        """Schedule the probes that waited for the startup probe."""
         for spec in probes_of(watched.container):
             if spec.kind != "startup":
                 self._push(_Probe(watched, spec), first_delay(spec, age))

@@ -14,7 +14,7 @@ log = get_logger(__name__)
 
 
 class Announcer:
-    """Makes one report at a time, so most of a burst of pods is running before its turn."""
+    """Sends one report at a time, so most pods of a burst are running before their turn."""
 
     def __init__(self, clock: Clock) -> None:
         self._clock = clock

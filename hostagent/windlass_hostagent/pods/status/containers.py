@@ -14,7 +14,7 @@ EPOCH = "1970-01-01T00:00:00Z"
 
 
 def timestamp(seconds: float) -> str | None:
-    """Format UNIX seconds for the wire; None when it never happened."""
+    """Format Unix seconds as an API timestamp. Return None for 0, which means never."""
     return rfc3339(datetime.fromtimestamp(seconds, UTC)) if seconds > 0 else None
 
 
@@ -24,12 +24,12 @@ def container_id(scheme: str, status: ContainerStatus) -> str:
 
 
 def lost_state(message: str = LOST_MESSAGE) -> Obj:
-    """Build the state of a container whose exit nobody saw, or that a terminated pod never started."""
+    """Build the state of a container whose exit was not observed, or that a terminated pod never started."""
     return {"terminated": {"exitCode": KILLED, "reason": LOST, "message": message}}
 
 
 def terminated_state(status: ContainerStatus, scheme: str) -> Obj:
-    """Build the `terminated` state of a container that ended."""
+    """Build the `terminated` state of an exited container."""
     if status.reason == LOST:
         return lost_state(status.message)
     state: Obj = {

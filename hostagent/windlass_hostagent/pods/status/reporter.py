@@ -1,4 +1,4 @@
-"""Keeps one pod's object and the API in step: takes in new versions, and reports the status now or a little later.
+"""Tracks the newest version of one pod, and reports its status immediately or after a delay.
 
 Each report returns a new version, which the watch delivers too, before or after the response. Only versions that another
 client wrote may trigger a sync, or every report would cause one more.

@@ -21,7 +21,7 @@ def changed_fields(status: Obj, before: Obj) -> Obj:
 
 
 class StatusWriter:
-    """Builds are cheap and repeated; writes are rare."""
+    """Patches a pod's status if it differs from the API's, and deletes the pod after its cleanup."""
 
     def __init__(self, context: AgentContext) -> None:
         self._context = context

@@ -27,7 +27,7 @@ SERVICES_SECONDS = 5.0
 
 
 async def resolve_env(context: AgentContext, pod: Obj, container: Obj, ips: Sequence[str]) -> dict[str, str]:
-    """Fetch what the environment refers to and build it. Raises RuntimeDriverError(CreateContainerConfigError)."""
+    """Fetch the referenced objects and build the environment. Raises RuntimeDriverError(CreateContainerConfigError)."""
     namespace = pod["metadata"]["namespace"]
     objects: dict[tuple[str, str], Obj | None] = {}
     try:

@@ -17,7 +17,7 @@ log = get_logger(__name__)
 
 
 class HookError(Exception):
-    """A hook failed; the message may hold the pod's own output, so it goes to the log and not into an event."""
+    """A hook failed. The message may contain the pod's output, so it is logged and not put into an Event."""
 
 
 async def run_hook(context: AgentContext, hook: Obj, container: Obj, container_id: str, ip: str) -> None:

@@ -65,7 +65,7 @@ class ImagePuller:
                     future.cancel()
 
     async def _pull(self, image: str, auths: Sequence[RegistryAuth]) -> None:
-        """Try each of the credentials, without any when there are none. Raises the last try's error."""
+        """Try each of the credentials, or pull anonymously if there are none. Raises the last attempt's error."""
         problem: RuntimeDriverError | None = None
         for auth in auths or (None,):
             try:
@@ -78,7 +78,7 @@ class ImagePuller:
             raise problem
 
     async def pull(self, image: str, auths: Sequence[RegistryAuth] = ()) -> float:
-        """Pull, or join a pull under way; return the seconds it took. Raises RuntimeDriverError."""
+        """Pull an image, or join a pull in progress, and return the seconds it took. Raises RuntimeDriverError."""
         wanted = image, tuple(auths)
         future = self._pulls.get(wanted)
         if future is None:
@@ -88,7 +88,7 @@ class ImagePuller:
         return await asyncio.shield(future)
 
     async def status(self, image: str) -> Image | None:
-        """Look for a local image."""
+        """Describe a local image; None if there is none."""
         return await self._runtime.image_status(image)
 
 
@@ -103,7 +103,7 @@ def pull_policy(container: Obj) -> str:
 
 
 async def pull_credentials(context: AgentContext, pod: Obj, image: str) -> list[RegistryAuth]:
-    """Read the pod's pull secrets; one that is absent or unreadable is named in an event and does not stop the pull."""
+    """Return the pod's credentials for an image. An unreadable Secret causes an Event, and does not stop the pull."""
     namespace = pod["metadata"]["namespace"]
     secrets: list[Obj] = []
     missing: list[str] = []

@@ -24,7 +24,7 @@ HOSTNAME = "hostname"
 RESOLV_CONF = "resolv.conf"
 MOUNT_PATHS = {HOSTS: "/etc/hosts", HOSTNAME: "/etc/hostname", RESOLV_CONF: "/etc/resolv.conf"}
 SIMULATED = "hollow"
-"""A runtime that runs nothing needs no files: a simulation of thousands of pods would only wear the disk."""
+"""Simulated pods get no files: thousands of them would only load the disk."""
 
 
 def _is_current(path: Path, text: str) -> bool:
@@ -46,9 +46,9 @@ def resolver(context: AgentContext, pod: Obj) -> tuple[str, list[DnsWarning]]:
 
 
 def node_files(context: AgentContext, pod: Obj, container: Obj, ips: Sequence[str]) -> list[Mount]:
-    """Write the files and return their mounts, but for places that the container mounts something over.
+    """Write the files and return their mounts, except for paths at which the container mounts a volume.
 
-    A few small calls to the local disk, not worth a thread: pods start in bursts.
+    It blocks for a few small calls to the local disk, which cost less than a thread when pods start in bursts.
     """
     if context.runtime_name == SIMULATED:
         return []

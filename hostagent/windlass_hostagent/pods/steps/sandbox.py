@@ -12,7 +12,7 @@ from windlass_hostagent.pods.steps.node_files import SIMULATED, remove_node_file
 
 
 def pod_labels(pod: Obj, node_name: str) -> dict[str, str]:
-    """Return the labels that find a pod's runtime objects again."""
+    """Return the labels that identify a pod's sandboxes and containers in the runtime."""
     meta = pod["metadata"]
     return {
         LABEL_NAME: meta["name"],
@@ -49,7 +49,7 @@ def sandbox_config(
 
 
 async def runtime_handler_of(context: AgentContext, pod: Obj) -> str:
-    """Return the handler of the pod's RuntimeClass, empty for the runtime's own way. Raises RuntimeDriverError."""
+    """Return the handler of the pod's RuntimeClass, or '' for the runtime's default. Raises RuntimeDriverError."""
     name = pod["spec"].get("runtimeClassName")
     if not name:
         return ""

@@ -1,4 +1,4 @@
-"""Step: end a pod's sandbox. Every part is safe to repeat, and safe when setup never happened."""
+"""Step: stop and remove a pod's sandboxes. Every part is safe to repeat, even if the setup never happened."""
 
 from collections.abc import Sequence
 

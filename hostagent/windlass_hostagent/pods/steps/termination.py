@@ -20,7 +20,7 @@ DEFAULT_GRACE_SECONDS = 30.0
 MINIMUM_SECONDS = 2.0
 """The time between SIGTERM and SIGKILL, even without a grace period, or if a hook or other containers have used it up."""
 MIN_GRACE_SECONDS = 1.0
-"""What the preStop hooks of a terminating pod get even without a grace period, as after a forced deletion."""
+"""The time that preStop hooks get even without a grace period, as after a forced deletion."""
 
 
 def pod_grace(pod: Obj) -> float:
@@ -57,7 +57,7 @@ class Terminator:
         self, pod: Obj, container: ContainerStatus, deadline: Deadline, *, ip: str, message: str,
         turn: Coroutine[Any, Any, Any] | None = None,
     ) -> None:  # fmt: skip
-        """Stop one container and wait until it has ended; `turn` is waited for between hook and TERM.
+        """Stop one container and wait for its exit. `turn` is awaited between the preStop hook and SIGTERM.
 
         Raises RuntimeDriverError.
         """
@@ -81,7 +81,7 @@ class Terminator:
         fail_point("agent.after_pre_stop")  # also when the deadline cut the hook short
 
     async def _signal(self, container_id: str, deadline: Deadline) -> None:
-        """TERM, then KILL at the deadline; again when the deadline moves closer meanwhile."""
+        """Send SIGTERM, and SIGKILL at the deadline. Start again if the deadline is shortened meanwhile."""
         while True:
             moved = deadline.moved()
             seconds = max(deadline.remaining(), MINIMUM_SECONDS)

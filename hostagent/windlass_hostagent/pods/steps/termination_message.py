@@ -16,8 +16,9 @@ from windlass_hostagent.pods.steps.node_files import SIMULATED, remove_node_file
 
 DEFAULT_PATH = "/dev/termination-log"
 MAX_FILE_BYTES = 4096
+"""This and the following limits are the kubelet's."""
 MAX_POD_BYTES = 12 * 1024
-"""All containers of a pod share this much: the pod's status must stay small."""
+"""The limit for all containers of a pod together, which keeps its status small."""
 MAX_LOG_BYTES = 2048
 MAX_LOG_LINES = 80
 INVALID_BYTES = dict.fromkeys((0, *range(0xDC80, 0xDD00)), "\ufffd")
@@ -31,9 +32,9 @@ def attempt_dir(context: AgentContext, uid: str, container: str, attempt: int) -
 
 
 def prepare_message_log(context: AgentContext, pod: Obj, container: Obj, attempt: int) -> list[Mount]:
-    """Make the file, writable by any user of the container, and return its mount; none in a simulation. Safe to repeat.
+    """Create the file, writable by any user, and return its mount; none in a simulation. Safe to repeat.
 
-    A few small calls to the local disk, not worth a thread: pods start in bursts.
+    It blocks for a few small calls to the local disk, which cost less than a thread when pods start in bursts.
     """
     if context.runtime_name == SIMULATED:
         return []
@@ -49,7 +50,7 @@ def prepare_message_log(context: AgentContext, pod: Obj, container: Obj, attempt
 
 
 def _read_file(path: Path) -> bytes:
-    """Read the last bytes of a plain file; empty when there is none, or when it is something else by now."""
+    """Read the last bytes of a regular file. Return nothing if it is missing or of another type."""
     try:
         descriptor = os.open(path, os.O_RDONLY | os.O_NOFOLLOW | os.O_NONBLOCK | os.O_CLOEXEC)
     except OSError:
@@ -95,7 +96,7 @@ async def read_message(context: AgentContext, pod: Obj, container: Obj, ended: C
 
 
 def remove_attempt(context: AgentContext, uid: str, container: str, attempt: int) -> None:
-    """Remove what is kept of one attempt. Blocks; safe to repeat."""
+    """Remove the files of one attempt. Blocks; safe to repeat."""
     shutil.rmtree(attempt_dir(context, uid, container, attempt), ignore_errors=True)
 
 

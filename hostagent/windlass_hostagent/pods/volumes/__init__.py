@@ -1,1 +1,1 @@
-"""A pod's volumes on this node: published by drivers, refreshed while the pod runs, shown to containers, removed."""
+"""Publishes a pod's volumes through their drivers, refreshes them, mounts them into containers, and removes them."""

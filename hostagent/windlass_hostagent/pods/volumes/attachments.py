@@ -19,10 +19,10 @@ log = get_logger(__name__)
 
 
 class NodeAttachments:
-    """What the node uses of volumes that are attached to it.
+    """Tracks which attached volumes the node uses.
 
-    `read` returns an object by kind, namespace and name, `current` the Node as last seen; `recorded` the PersistentVolumes that
-    are written down as used, from the disk.
+    `read` returns an object by kind, namespace and name. `current` returns the last known Node. `recorded` returns the
+    PersistentVolumes that are recorded on disk as in use.
     """
 
     def __init__(
@@ -81,7 +81,7 @@ class NodeAttachments:
             await self._stale.wait()
 
     async def _load(self) -> set[str]:
-        """Return the names of what is in use; the first time from what an earlier agent wrote down."""
+        """Return the names of the volumes in use. The first call reads them from an earlier agent's records."""
         async with self._loading:
             if self._in_use is None:
                 volumes = await asyncio.to_thread(lambda: list(self._recorded()))

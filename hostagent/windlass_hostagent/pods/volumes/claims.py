@@ -10,7 +10,7 @@ from windlass_hostagent.pod_fields import declared_containers
 
 
 class ClaimError(VolumeDriverError):
-    """A pod's claim leads to no volume that the pod may have, for now."""
+    """A pod's claim does not currently resolve to a volume that the pod may use."""
 
 
 def check_claim(pod: Obj, volume: Obj, name: str, claim: Obj | None) -> str:
@@ -33,7 +33,7 @@ def check_claim(pod: Obj, volume: Obj, name: str, claim: Obj | None) -> str:
 
 
 def check_volume(pod: Obj, volume: Obj, claim: Mapping[str, Any], found: Obj | None) -> Obj:
-    """Return the PersistentVolume that a claim names, if it is the claim's and what the containers take it for.
+    """Return a claim's PersistentVolume, after checking its `claimRef` and its volume mode.
 
     Raises ClaimError.
     """

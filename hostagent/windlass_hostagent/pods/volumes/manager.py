@@ -43,7 +43,7 @@ log = get_logger(__name__)
 
 @dataclass(frozen=True, slots=True)
 class VolumeNode:
-    """What volumes need of their node. `record_event(pod, type, reason, message)` records an Event.
+    """The node's data that volumes need. `record_event(pod, type, reason, message)` records an Event.
 
     `current` returns the Node object, None while it is unknown.
     """
@@ -58,7 +58,7 @@ class VolumeNode:
 
 @dataclass(frozen=True, slots=True)
 class Mounted:
-    """Whether a pod's volumes are there, and if not, after how many seconds to try again."""
+    """Whether a pod's volumes are mounted, and if not, after how many seconds to retry."""
 
     ready: bool
     retry_seconds: float | None = None
@@ -110,7 +110,7 @@ class VolumeManager:
             self._due.set()
 
     async def container_mounts(self, pod: Obj, container: Obj, env: Mapping[str, str]) -> list[Mount]:
-        """Return a container's mounts, parts of volumes (subPath) made ready. Raises RuntimeDriverError."""
+        """Return a container's mounts, after preparing each subPath. Raises RuntimeDriverError."""
         entry = self._entry(pod)
         published = {name: v.published for name, v in entry.volumes.items() if v.published is not None}
         found, plan = [], plan_mounts(container, published, env)
@@ -134,7 +134,7 @@ class VolumeManager:
         return plan_devices(container, {name: v.published for name, v in volumes.items() if v.published is not None})
 
     async def unmount(self, uid: str) -> None:
-        """Remove a pod's volumes. Safe without setup and to repeat. Raises VolumeDriverError naming what stays."""
+        """Remove a pod's volumes, even if none was mounted. Safe to repeat. Raises VolumeDriverError that lists the failures."""
         entry = self._pods.pop(uid, None)
         self._forget(uid)
         if entry is None:
@@ -163,7 +163,7 @@ class VolumeManager:
     # -- called by the agent
 
     async def run(self) -> None:
-        """Watch what volumes show and refresh them, until cancelled."""
+        """Watch the objects that volumes project, and refresh the volumes, until cancelled."""
         async with asyncio.TaskGroup() as group:
             group.create_task(self._attachments.run())
             group.create_task(self._objects.run())
@@ -171,7 +171,7 @@ class VolumeManager:
             group.create_task(self._follow_clock())
 
     async def collect(self, is_known: Callable[[str], bool]) -> None:
-        """Remove volumes of pods that are no longer on this node. What fails is logged, and tried at the next call."""
+        """Remove the volumes of pods that are no longer on this node. A failure is logged, and retried at the next call."""
 
         async def collect(uid: str) -> None:
             try:
@@ -185,7 +185,7 @@ class VolumeManager:
         await every(*(collect(uid) for uid in uids if uid not in self._pods and not is_known(uid)))
 
     async def usage(self) -> dict[str, list[Obj]]:
-        """Measure the volumes by pod uid, as `/stats/summary` lists them; file systems of the node's own are left out."""
+        """Return the volumes' usage by pod uid for `/stats/summary`. Volumes that share a file system of the node are omitted."""
         found: dict[str, list[Obj]] = {}
         deadline = self._clock.monotonic() + STATS_SECONDS
         for uid, entry in list(self._pods.items()):
@@ -218,7 +218,7 @@ class VolumeManager:
             "watched": self._objects.watched(),
         }
 
-    # -- inside
+    # -- internals
 
     def _pod_dir(self, uid: str) -> Path:
         return self._node.data_dir / "pods" / uid
@@ -263,6 +263,7 @@ class VolumeManager:
             volume.failed(text, self._clock.monotonic())
             self._node.record_event(entry.pod, "Warning", "FailedMount", _failure_message(name, error, text))
             return
+        # An object that changed during the call has marked the volume as stale, which `succeeded` would clear.
         stale = volume.stale
         volume.succeeded(published, self._clock.monotonic())
         volume.stale = stale
@@ -293,7 +294,7 @@ class VolumeManager:
         return await volume.driver.node_publish_volume(request, access)
 
     async def _stage_claim(self, pod: Obj, volume: PodVolume, claim: str, fetch: Fetch) -> tuple[Obj, str]:
-        """Find and stage what is behind a claim; return the PersistentVolume and where it is staged."""
+        """Resolve and stage a claim's volume. Return the PersistentVolume and its staging path."""
         uid, name = pod["metadata"]["uid"], volume.spec["name"]
         use = await self.uses.recorded(uid, name) or await self._find(pod, volume.spec, claim, fetch)
         volume.driver = self._drivers.get(use.driver)
@@ -338,7 +339,7 @@ class VolumeManager:
             self._due.set()
 
     async def _refresh(self) -> None:
-        """Publish again whatever is due, some at a time, until cancelled. One that hangs holds up its own pod only."""
+        """Refresh the volumes that are due, a few pods at a time, until cancelled. A hung refresh delays only its own pod."""
         slots = asyncio.Semaphore(CONCURRENT_REFRESHES)
         async with asyncio.TaskGroup() as group:
             while True:
@@ -423,7 +424,7 @@ def _failure_message(name: str, error: Exception, text: str) -> str:
 
 
 def _names(path: Path) -> list[str]:
-    """List a directory; nothing when there is none."""
+    """List a directory. A missing one is empty."""
     try:
         return sorted(entry.name for entry in path.iterdir())
     except (FileNotFoundError, NotADirectoryError):

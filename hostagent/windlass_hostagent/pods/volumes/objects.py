@@ -1,7 +1,7 @@
-"""The ConfigMaps and Secrets that mounted volumes refer to: read at once, then watched one by one, as a node may.
+"""Reads the ConfigMaps and Secrets that mounted volumes refer to, and then watches each of them.
 
-A node may not watch a collection, only the objects that its own pods name. So each object has a watch of its own as long
-as some pod holds it, which is what kubelets do. An immutable object needs none.
+A node may watch only the objects that its own pods refer to, not a collection. So, as in the kubelet, each object has
+its own watch while a pod uses it. An immutable object needs none.
 """
 
 import asyncio
@@ -42,7 +42,7 @@ class WatchedObjects:
         return obj
 
     def drop(self, holder: str) -> None:
-        """Stop watching what only this holder wanted."""
+        """Stop watching the objects that no other holder uses."""
         for key in [key for key, holders in self._holders.items() if holder in holders]:
             self._holders[key].discard(holder)
             if not self._holders[key]:

@@ -10,6 +10,7 @@ from windlass.plugin.interfaces.volume import NodeVolumeDriver, Published, Volum
 
 FIRST_RETRY_SECONDS = 0.5
 MAX_RETRY_SECONDS = 122.0
+"""With `FIRST_RETRY_SECONDS`, the kubelet's back-off for volume operations: from 500 ms to 2 min 2 s."""
 HUNG_POLLS = 4
 """A measurement that has not finished by this sample is logged."""
 FOLLOWS_POD = frozenset({"downwardAPI", "projected"})
@@ -18,10 +19,10 @@ CLAIM = "persistentVolumeClaim"
 
 @dataclass(slots=True)
 class PodVolume:
-    """One volume. Times are the monotonic clock's; `error` is why it could not be published the last time.
+    """One volume. Times are on the monotonic clock. `error` is why the last attempt to publish it failed.
 
-    Who serves a claim, and so where its volume goes, is known once its PersistentVolume is. `measured` is what a volume
-    takes that only its driver writes, until it is published again.
+    For a claim, `driver` and `target` are known once its PersistentVolume is. `measured` caches the usage of a volume
+    that only its driver writes to, until it is published again.
     """
 
     spec: Obj
@@ -46,20 +47,20 @@ class PodVolume:
         return self.refresh_at
 
     def succeeded(self, published: Published, now: float) -> None:
-        """Note that it is as wanted."""
+        """Record a successful publication, and reset the back-off."""
         self.published, self.error, self.stale, self.measured = published, "", False, None
         self.retry_at, self.delay_seconds = 0.0, FIRST_RETRY_SECONDS
         wait = published.refresh_seconds
         self.refresh_at = None if wait is None else now + wait
 
     def failed(self, error: str, now: float) -> None:
-        """Note why not, and wait longer each time."""
+        """Record a failed publication, and double the back-off."""
         self.error, self.stale = error, True
         self.retry_at = now + self.delay_seconds
         self.delay_seconds = min(self.delay_seconds * 2, MAX_RETRY_SECONDS)
 
     def changed(self) -> None:
-        """Note that its content is no longer what it should be: publish at once."""
+        """Mark the content as stale, so that the volume is published again at once."""
         self.stale, self.retry_at, self.delay_seconds = True, 0.0, FIRST_RETRY_SECONDS
 
     async def usage(self, seconds: float) -> VolumeUsage:
@@ -96,7 +97,7 @@ class PodVolume:
 
 @dataclass(slots=True)
 class PodVolumes:
-    """All volumes of one pod. `wake` has the pod's worker look again."""
+    """All volumes of one pod. `wake` triggers a sync of the pod's worker."""
 
     pod: Obj
     volumes: dict[str, PodVolume]

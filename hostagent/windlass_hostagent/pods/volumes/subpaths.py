@@ -1,8 +1,8 @@
 """Mounts each `subPath` separately, safely against any process that can write to the volume.
 
-The part is opened beneath the volume by the kernel, and what was opened is bind-mounted by its descriptor to a place that
-only the agent writes to; the runtime mounts that place. A container that swaps directories and symlinks meanwhile can
-change which part of its own volume is mounted, never reach outside of it.
+The kernel resolves the subPath beneath the volume. The resulting descriptor is bind-mounted to a mount point that only
+the agent writes to, and the runtime mounts that. A container that swaps directories and symlinks meanwhile can change
+which part of its own volume is mounted, but cannot reach outside of it.
 """
 
 import os
@@ -14,9 +14,9 @@ from windlass.plugin.hostfs import beneath, mounts
 
 
 def bind_subpath(volume: str, subpath: str, target: Path) -> None:
-    """Mount a part of a volume at `target`, making it as a directory if it is absent. Blocking; safe to repeat.
+    """Mount a subPath at `target`. A missing one is created as a directory. Blocks; safe to repeat.
 
-    Raises VolumeDriverError when the part leads out of the volume, OSError.
+    Raises VolumeDriverError if the subPath leads out of the volume, and OSError.
     """
     try:
         try:

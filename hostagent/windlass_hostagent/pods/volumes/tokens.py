@@ -1,4 +1,4 @@
-"""Tokens of pods' service accounts: requested as the node, bound to the pod, renewed at four fifths of their life."""
+"""Requests service account tokens that are bound to a pod, and renews them after 80% of their lifetime."""
 
 import asyncio
 import random
@@ -9,6 +9,7 @@ from windlass import Clock, Obj
 from windlass.apis.resources import SERVICEACCOUNTS
 
 RENEW_SHARE = 0.8
+"""This, the maximum age and the jitter are those of the kubelet's token manager."""
 MAX_AGE_SECONDS = 24 * 3600.0
 JITTER_SECONDS = 10.0
 TOLERANCE_SECONDS = 0.5
@@ -23,7 +24,7 @@ class _CachedToken:
 
 
 class PodTokens:
-    """One token for each (pod, audience, lifetime), the same until it is time for another."""
+    """Caches one token for each pod, audience and lifetime, until its renewal is due."""
 
     def __init__(self, client: Any, clock: Clock) -> None:
         self._client = client

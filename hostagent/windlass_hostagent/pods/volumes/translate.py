@@ -1,4 +1,4 @@
-"""A container's `volumeMounts` and `volumeDevices` as the runtime wants them. Pure."""
+"""Translates a container's `volumeMounts` and `volumeDevices` for the runtime. Pure."""
 
 import posixpath
 import re
@@ -18,7 +18,7 @@ _REFERENCE = re.compile(r"(?<!\$)(?:\$\$)*\$\(([^)]*)\)")
 
 @dataclass(frozen=True, slots=True)
 class PlannedMount:
-    """One mount. `subpath` is '' for the whole volume; else `mount.host_path` is the volume it lies in."""
+    """One mount. `subpath` is relative to the volume at `mount.host_path`, or '' for the whole volume."""
 
     volume: str
     subpath: str
@@ -69,7 +69,7 @@ def _plan_mount(mount: Obj, container: Obj, published: Mapping[str, Published], 
 
 
 def subpath_of(mount: Obj, env: Mapping[str, str]) -> str:
-    """Return the part of the volume that a mount shows, `subPathExpr` expanded. Raises RuntimeDriverError."""
+    """Return a mount's `subPath`, or its expanded `subPathExpr`. Raises RuntimeDriverError."""
     expression = mount.get("subPathExpr") or ""
     if not expression:
         return _checked(mount.get("subPath") or "")

@@ -44,7 +44,7 @@ class VolumeUses:
         self._pods, self._staging = data_dir / "pods", data_dir / STAGING
         self._drivers = drivers
         self.on_use: Callable[[str], None] = lambda _name: None
-        """Told the name of each PersistentVolume that is staged."""
+        """Called with the name of each PersistentVolume that is staged."""
         self.attach: Callable[[Obj], Awaitable[Obj]] = _unchanged
         self.release: Callable[[Obj], Awaitable[Any]] = _unchanged
         """Called with a PersistentVolume before it is staged here, and after it was unstaged; see `NodeAttachments`."""
@@ -83,7 +83,7 @@ class VolumeUses:
             async with self._lock(use):
                 is_last = not await self._others(uid, use)
                 if is_last:
-                    # The record goes last: a successor of an agent that dies here unstages once more.
+                    # The record is removed last, so that the next agent unstages again after a crash here.
                     staging = str(self._staging / use.name)
                     await call_driver(
                         self._driver(use).node_unstage_volume(use.persistent_volume, staging), MOUNT_SECONDS
@@ -133,7 +133,7 @@ def _uses(pod: Path) -> Iterator[tuple[Path, Use]]:
 
 
 def _read(path: Path) -> Use | None:
-    """Read a record; one that a power loss cut short is none, as no mount outlived it."""
+    """Read a record. One that a power failure truncated is ignored, because no mount survives a reboot."""
     with suppress(FileNotFoundError, ValueError, KeyError):
         found = json.loads(path.read_text("utf-8"))
         return Use(found["driver"], found["persistentVolume"])

@@ -1,7 +1,7 @@
-"""Image archives: what `docker save` writes and OCI image layouts in a tar. Read only, bounded, nothing trusted.
+"""Reads image archives: the output of `docker save`, and OCI image layouts in a tar. Their content is not trusted.
 
-Whatever is wrong with an archive is an `ArchiveError` that says what; no more than the limits is ever read, however
-much a header or a compressed stream claims.
+Every problem with an archive raises an `ArchiveError` that describes it. Reads never exceed the limits, whatever size a
+header or a compressed stream declares.
 """
 
 import bz2
@@ -26,7 +26,7 @@ from windlass_runtime import platforms
 
 REASON = "InvalidImageArchive"
 MAX_READ_BYTES = 8 << 20
-"""The most that is read at once: tar's long headers are read whole, and nothing honest has more of them."""
+"""The limit of one read. tarfile reads a long header in one call, and no legitimate one is this large."""
 LONG_HEADERS = (
     tarfile.GNUTYPE_LONGNAME,
     tarfile.GNUTYPE_LONGLINK,
@@ -52,7 +52,7 @@ IMAGE_CONFIG_TYPES = (
 
 
 class ArchiveError(RuntimeDriverError):
-    """An image archive is not one, or is larger than allowed."""
+    """An image archive is invalid, or exceeds a limit."""
 
     def __init__(self, message: str) -> None:
         super().__init__(message, reason=REASON)
@@ -60,7 +60,7 @@ class ArchiveError(RuntimeDriverError):
 
 @dataclass(frozen=True, slots=True)
 class LayerBlob:
-    """A layer in the archive: where its bytes lie, and the digest of its tar when unpacked."""
+    """A layer's position in the archive, and the digest of its uncompressed tar."""
 
     offset: int
     size: int
@@ -78,7 +78,7 @@ class ArchivedImage:
 
 
 class BoundedReader(io.RawIOBase):
-    """Reads another stream forward: small pieces, up to a total, hashing what passes."""
+    """Reads another stream sequentially and hashes it, with limits for each read and for the total."""
 
     def __init__(self, source: IO[bytes], limit: int) -> None:
         super().__init__()
@@ -92,7 +92,7 @@ class BoundedReader(io.RawIOBase):
         return True
 
     def read(self, size: int = -1) -> bytes:
-        """Read exactly `size` bytes unless the stream ends. Raises ArchiveError over the bounds."""
+        """Read exactly `size` bytes unless the stream ends. Raises ArchiveError if a limit is exceeded."""
         if size < 0 or size > MAX_READ_BYTES:
             raise ArchiveError(f"an archive record of {size} bytes exceeds the limit of {MAX_READ_BYTES}")
         data = b""
@@ -109,7 +109,7 @@ class BoundedReader(io.RawIOBase):
         return self._position
 
     def seek(self, offset: int, whence: int = io.SEEK_SET) -> int:
-        """Read on to a later place. Raises ArchiveError for an earlier one."""
+        """Skip forward to an offset. Raises ArchiveError for an earlier one."""
         if whence != io.SEEK_SET or offset < self._position:
             raise ArchiveError("the archive is corrupt: an entry points to an earlier offset")
         while self._position < offset:
@@ -124,7 +124,7 @@ class BoundedReader(io.RawIOBase):
 
 
 class _Slice(io.RawIOBase):
-    """A part of a file as a file of its own."""
+    """A read-only view of a range of a file."""
 
     def __init__(self, file: IO[bytes], offset: int, size: int) -> None:
         super().__init__()
@@ -191,7 +191,7 @@ def as_archive_errors() -> Iterator[None]:
 
 @dataclass(slots=True)
 class ImageArchive:
-    """An open archive. Blocking; use in a thread. `limit` bounds what one compressed stream may unpack to."""
+    """An open archive. Its methods block, so use a thread. `limit` is the maximum decompressed size of one stream."""
 
     file: IO[bytes]
     limit: int
@@ -201,10 +201,11 @@ class ImageArchive:
     @classmethod
     @contextmanager
     def opened(cls, path: Path, *, limit: int) -> Iterator["ImageArchive"]:
-        """Open an archive file, packed as a whole or not. Raises ArchiveError, OSError."""
+        """Open an archive file, which may be compressed. Raises ArchiveError and OSError."""
         with path.open("rb") as file:
             if file.read(6).startswith(COMPRESSED):
                 with path.with_name(f".{path.name}.unpacked").open("w+b") as plain:
+                    # Unlinked while it is open, so that a crash leaves no copy behind.
                     Path(plain.name).unlink()
                     with as_archive_errors():
                         _unpack_whole(file, plain, limit)
@@ -213,7 +214,7 @@ class ImageArchive:
                 yield cls(file, limit).scan()
 
     def scan(self) -> "ImageArchive":
-        """Note where every file of the archive lies."""
+        """Index the offset and size of every file in the archive."""
         links: dict[str, str] = {}
         self.file.seek(0)
         with as_archive_errors(), tarfile.TarFile(fileobj=self.file, tarinfo=BoundedMember) as tar:
@@ -343,7 +344,7 @@ class BoundedMember(tarfile.TarInfo):
 
 
 def _unpack_whole(packed: IO[bytes], plain: IO[bytes], limit: int) -> None:
-    """Unpack an archive that is compressed as a whole, so that it can be read at random."""
+    """Decompress an archive into a file, which allows random access."""
     packed.seek(0)
     reader = BoundedReader(_unpacked(_slice(packed, 0, 1 << 62)), limit)
     while piece := reader.read(1 << 20):

@@ -1,9 +1,8 @@
-"""The sandbox image, made from nothing: one static program of some 150 bytes that sleeps for ever.
+"""Builds the sandbox image: one static program of about 150 bytes that sleeps forever.
 
-No registry, no compiler and no busybox is needed on the user's machine: the ELF file is assembled here, and
-`docker import` of a tar with this one file makes the image. As process 1 without handlers it ignores TERM, so sandboxes
-are ended with KILL, which is also faster. It ignores CHLD, so that the kernel reaps for it where the pod's containers
-share its process ids.
+The ELF file is assembled here and imported as a tar with this one file, so it needs no registry, compiler or busybox.
+As process 1 without handlers it ignores SIGTERM, so sandboxes are stopped with SIGKILL, which is also faster. It
+ignores SIGCHLD, so that the kernel reaps orphans if the pod's containers share its PID namespace.
 """
 
 import io

@@ -43,7 +43,7 @@ def number_of(text: str, name: str) -> int:
 
 
 def _read(path: str) -> str:
-    """Return a small file of the kernel's, empty when it is gone. Half the price of `Path.read_text`."""
+    """Read a small kernel file; '' if it is missing. This costs half as much as `Path.read_text`."""
     try:
         file = os.open(path, os.O_RDONLY)
     except OSError:
@@ -98,17 +98,17 @@ def read_usage(pid: int, *, container_id: str = "", root: Path = CGROUPS, proc: 
 
 
 def read_groups(groups: Mapping[str, str], root: Path = CGROUPS) -> Usage | None:
-    """Measure cgroups, named as `parse_cgroups` does; zeros for one that is gone, None without any."""
+    """Measure the cgroups from `parse_cgroups`. Return zeros for a removed one, and None if there are none."""
     if "memory" in groups:
         return _v1(groups, root)
     return _v2(groups[""], root) if "" in groups else None
 
 
 def tree_bytes(folder: Path) -> int:
-    """Add up what the files below a folder take on disk; each hard-linked file once. Blocking."""
+    """Return the disk usage of the files below a directory. A hard-linked file counts once. Blocks."""
     total = 0
     seen: set[tuple[int, int]] = set()
-    with suppress(OSError):  # it goes with its container
+    with suppress(OSError):  # it may be removed with its container meanwhile
         for _, _, info in trees.walk(str(folder)):
             if S_ISDIR(info.st_mode) or (info.st_nlink > 1 and (info.st_dev, info.st_ino) in seen):
                 continue

@@ -48,12 +48,12 @@ from windlass_runtime.linux import capabilities
 from windlass_runtime.oom import lowest_oom_score_adj
 
 CONCURRENT_STARTS = 8
-"""Docker's creations run side by side up to here; more only makes its own locks longer."""
+"""The limit of concurrent creates and starts. More of them would only wait for the daemon's locks."""
 START_HOLD_SECONDS = 3.0
 """A start that takes longer may hang, and no longer counts towards CONCURRENT_STARTS."""
 KILL_WAIT_SECONDS = 10.0
 DETACHED_SECONDS = 2.0
-"""A container that runs on this long after its streams have ended was only detached from."""
+"""If a container still runs this long after its streams have ended, the client has only detached."""
 EVENTS = {"start": "started", "die": "stopped", "destroy": "removed", "oom": "oom"}
 log = get_logger(__name__)
 
@@ -121,7 +121,7 @@ class DockerDriver:
         )
 
     async def _create(self, name: str, body: dict[str, Any], reason: str) -> str:
-        """Create a container, or find the one of that name that an earlier call made."""
+        """Create a container, or return the one of that name that an earlier call created."""
         try:
             created = await self._engine.request(
                 "POST", "/containers/create", params={"name": name}, body=body, fresh=True
@@ -137,7 +137,7 @@ class DockerDriver:
         return str(created["Id"])
 
     async def _find_same(self, name: str, body: dict[str, Any], conflict: DockerApiError) -> str:
-        """Return the id of the container that holds the name, if it is ours and not another's."""
+        """Return the id of the container that has the name, if this node created it."""
         found = await self._inventory.inspect(name)
         labels = (found or {}).get("Config", {}).get("Labels") or {}
         if found is None or any(labels.get(key) != body["Labels"].get(key) for key in (translate.TYPE, translate.NODE)):
@@ -235,7 +235,7 @@ class DockerDriver:
         return container_id
 
     async def start_container(self, container_id: str) -> None:
-        """Start it; Docker leaves a running one alone."""
+        """Start a container. Docker ignores the request if it is running."""
         async with self._slots.take():
             await self._start(container_id, "RunContainerError")
 
@@ -267,7 +267,7 @@ class DockerDriver:
             )
 
     async def remove_container(self, container_id: str) -> None:
-        """Remove it with its anonymous volumes."""
+        """Remove a container with its anonymous volumes."""
         self._inventory.touch(container_id)
         try:
             await self._engine.request("DELETE", f"/containers/{container_id}", params={"v": "1", "force": "1"})
@@ -302,7 +302,7 @@ class DockerDriver:
     async def exec_sync(
         self, container_id: str, command: Sequence[str], *, timeout_seconds: float, max_output_bytes: int = 16_384
     ) -> ExecResult:
-        """Run a command to its end."""
+        """Run a command to completion."""
         return await self._processes.exec_sync(
             container_id, command, timeout_seconds=timeout_seconds, max_output_bytes=max_output_bytes
         )
@@ -321,7 +321,7 @@ class DockerDriver:
         )
 
     async def _exit_code(self, container_id: str) -> int:
-        """Return how an attached container ended; 0 when only the connection did, 137 when it was removed."""
+        """Return an attached container's exit code: 0 if only the connection has closed, and 137 if it was removed."""
         if not await self._inventory.wait_exit(container_id, DETACHED_SECONDS):
             return 0
         attrs = await self._inventory.inspect(container_id)
@@ -384,7 +384,7 @@ class DockerDriver:
 
 
 async def read_profile(name: str) -> str:
-    """Return the content of a seccomp profile of this node, empty for the well-known ones."""
+    """Return the content of a `localhost/` seccomp profile, or '' for any other profile."""
     path = name.removeprefix("localhost/")
     if path == name:
         return ""

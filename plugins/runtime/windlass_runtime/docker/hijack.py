@@ -1,7 +1,7 @@
-"""Docker's raw streams: a request that turns its connection into stdin, stdout and stderr of a process.
+"""Docker's hijacked connections: an HTTP upgrade turns a connection into the standard streams of a process.
 
-The SDK's own hijacking gives a blocking socket, which needs a thread for as long as somebody looks at an idle shell.
-Here the upgrade is spoken over an asyncio connection, so that an idle stream costs a socket and nothing else.
+The SDK returns a blocking socket, which needs a thread even while a shell is idle. This module upgrades an asyncio
+connection, so an idle stream costs only a socket.
 """
 
 import asyncio

@@ -77,7 +77,7 @@ class Inventory:
         self._complete = False
 
     def created(self, container_id: str, sandbox_id: str) -> None:
-        """Note a new container (or, with an empty second argument, a new sandbox)."""
+        """Record a new container, or a new sandbox if `sandbox_id` is empty."""
         if self.live:
             self._members[sandbox_id or container_id].update({container_id} if sandbox_id else ())
 

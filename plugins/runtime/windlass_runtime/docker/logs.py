@@ -17,7 +17,7 @@ _STREAMS = {1: "stdout", 2: "stderr"}
 
 
 class FrameParser:
-    """Turns chunks into (stream, bytes), by their 8-byte headers."""
+    """Splits Docker's multiplexed stream into (stream, bytes) by its 8-byte frame headers."""
 
     def __init__(self) -> None:
         self._buffer = bytearray()

@@ -1,7 +1,7 @@
 """The record of the images that Windlass added to a Docker daemon, which it shares with the machine's users.
 
-Only recorded images may be garbage collected. Every doubt is resolved by keeping the image: an import that was cut
-off, a lost record or a record that cannot be written costs disk space, never a user's image.
+Only recorded images may be garbage collected. In case of doubt an image is kept: an interrupted import, a lost record
+or a failed write costs disk space, but never a user's image.
 """
 
 import json
@@ -42,7 +42,7 @@ class OwnedImages:
         self._store(self._tags | added)
 
     def forget(self, image_ids: Iterable[str]) -> None:
-        """Forget images that are gone. If a user brings one back, it is the user's."""
+        """Forget removed images. If a user adds one again, it belongs to the user."""
         gone = set(image_ids)
         self._store({image_id: tags for image_id, tags in self._tags.items() if image_id not in gone})
 

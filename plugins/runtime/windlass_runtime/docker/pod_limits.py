@@ -32,7 +32,7 @@ class PodLimits:
         self._files = pod_cgroups.PodCgroups()
 
     def check(self, resources: ContainerResources, reason: str) -> None:
-        """Raise RuntimeDriverError for a limit without its controller. Docker would drop such a limit and go on."""
+        """Raise RuntimeDriverError for a limit without its controller. Docker would ignore such a limit."""
         for controller, limit in self._missing.items():
             if getattr(resources, limit):
                 raise RuntimeDriverError(

@@ -27,7 +27,7 @@ log = get_logger(__name__)
 
 
 class DockerStream:
-    """A ContainerStream over a hijacked connection. `exit_code` waits for the process's end, `hang_up` brings it.
+    """A ContainerStream over a hijacked connection. `exit_code` waits for the process to exit, and `hang_up` terminates it.
 
     `check_start` receives the first output, and raises if that is Docker's error.
     """
@@ -52,7 +52,7 @@ class DockerStream:
         self._closed = False
 
     async def output(self) -> AsyncIterator[tuple[str, bytes]]:
-        """Yield what the process writes, until it has ended or the connection is closed."""
+        """Yield the process's output, until it has exited or the connection is closed."""
         parser, check_start = FrameParser(), self._check_start
         while not self._closed:
             try:
@@ -90,7 +90,7 @@ class DockerStream:
         return await self._exit_code()
 
     async def close(self) -> None:
-        """Hang up, unless the process has ended by itself."""
+        """Close the connection, and hang up the process unless it has exited."""
         if self._closed:
             return
         self._closed = True
@@ -148,7 +148,7 @@ class Processes:
     async def exec_sync(
         self, container_id: str, command: Sequence[str], *, timeout_seconds: float, max_output_bytes: int
     ) -> ExecResult:
-        """Run a command to its end; at most `max_output_bytes` are kept, the rest is read and dropped."""
+        """Run a command to completion. Output beyond `max_output_bytes` is read and discarded."""
         exec_id, connection = await self._begin(container_id, command, stdin=False, tty=False)
         output = bytearray()
         try:
@@ -173,7 +173,7 @@ class Processes:
         return ExecResult(code, bytes(output))
 
     async def _check_start(self, exec_id: str, output: bytes) -> None:
-        """Raise RuntimeDriverError if a command was not started. One that prints the same words has a process."""
+        """Raise RuntimeDriverError if a command was not started. A command that only prints the same text has a pid."""
         if output.startswith(START_FAILED) and not await self._pid(exec_id, or_exited=True):
             raise RuntimeDriverError(output.decode(errors="replace").strip(), reason="ExecFailed")
 
@@ -185,7 +185,7 @@ class Processes:
         return found
 
     async def _exit_code(self, exec_id: str) -> int:
-        """Wait for the end. Docker notes it a moment after the output has ended, so that asking soon suffices."""
+        """Poll for the exit code. Docker records it just after the output has ended, so the first polls are quick."""
         pause = FIRST_POLL_SECONDS
         while True:
             found = await self._inspect(exec_id)
@@ -196,7 +196,7 @@ class Processes:
             pause = min(pause * 2, MAX_POLL_SECONDS)
 
     async def _pid(self, exec_id: str, *, or_exited: bool = False) -> int:
-        """Return the process of a command, 0 when it has ended unless `or_exited`. A start is waited for."""
+        """Return a command's pid once it has started. After its exit, return 0 unless `or_exited` is set."""
         for _ in range(STARTING_POLLS):
             try:
                 found = await self._inspect(exec_id)
@@ -212,9 +212,9 @@ class Processes:
         return 0
 
     async def _signal(self, exec_id: str, number: signal.Signals) -> bool:
-        """Signal a command and what it started; return False when it has ended already.
+        """Signal a command's process group. Return False if it has already exited.
 
-        Docker's API cannot end a command, but the process is this machine's, and `nsenter` made it a session leader.
+        Docker's API cannot signal a command. But its process runs on this machine, as the leader of its own session.
         """
         pid = await self._pid(exec_id)
         if pid <= 1:
@@ -229,7 +229,7 @@ class Processes:
         return True
 
     async def _hang_up(self, exec_id: str) -> None:
-        """HUP, and KILL after a second."""
+        """Send SIGHUP, and SIGKILL after `HANGUP_SECONDS`."""
         if not await self._signal(exec_id, signal.SIGHUP):
             return
         try:

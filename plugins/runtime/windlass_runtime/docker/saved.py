@@ -12,12 +12,12 @@ from typing import IO
 from windlass_runtime.archive import ArchivedImage, ImageArchive, normal_name
 
 MAX_UNPACKED = 64 << 30
-"""The most that a compressed stream in an archive may unpack to."""
+"""The maximum decompressed size of one stream in an archive."""
 
 
 @contextmanager
 def loadable(archive: str) -> Iterator[IO[bytes]]:
-    """Open an archive as Docker's loader wants it: an OCI layout is converted. Blocking; raises ArchiveError."""
+    """Open an archive in Docker's format, and convert an OCI layout to it. Blocks. Raises ArchiveError."""
     with ImageArchive.opened(Path(archive), limit=MAX_UNPACKED) as found:
         images = found.images()
         as_saved = bool(found.docker_images())
@@ -32,7 +32,7 @@ def loadable(archive: str) -> Iterator[IO[bytes]]:
 
 
 def _write_saved(file: IO[bytes], images: Sequence[ArchivedImage], tar: tarfile.TarFile, copy: IO[bytes]) -> None:
-    """Write images as `docker save` does: their configurations byte by byte, for their digests are the images' ids."""
+    """Write images as `docker save` does. Configurations are copied unchanged, because their digests are the image ids."""
     rows = []
     with tarfile.open(fileobj=copy, mode="w") as out:
         for number, image in enumerate(images):

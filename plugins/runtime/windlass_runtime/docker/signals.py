@@ -1,4 +1,4 @@
-"""Signals a container's main process directly, where that is the same as asking Docker.
+"""Signals a container's main process directly, where that has the same effect as a request to Docker.
 
 For each signal, the daemon writes the container's state to disk and starts runc, which then makes this one system call.
 """

@@ -106,7 +106,7 @@ class StatsReader:
 
 
 def log_bytes(path: str) -> int:
-    """Add up a log file and its rotated predecessors; -1 when there is none to be seen."""
+    """Return the size of a log file and its rotated predecessors, or -1 if none is visible."""
     if not path:
         return -1
     current, sizes = Path(path), []

@@ -30,7 +30,9 @@ OURS = (TYPE, SANDBOX_ID, NAME, ATTEMPT, SHARED_PID)
 
 CPU_PERIOD_MICROS = 100_000
 MIN_CPU_QUOTA = 1_000
+"""The kernel rejects a quota below 1 ms."""
 SANDBOX_OOM_SCORE = -998
+"""As in Kubernetes: below the value of every container, so that the sandbox is killed last."""
 SANDBOX_USER = "65535:65535"
 """Kubernetes' choice. As root without capabilities, pause could be traced by the root of a container that sees it."""
 LOG_CONFIG = {"Type": "json-file", "Config": {"max-size": "10m", "max-file": "5"}}
@@ -50,7 +52,7 @@ _SANDBOX_NAME = "POD"
 
 
 def object_name(name: str, config_labels: Mapping[str, str], attempt: int) -> str:
-    """Name a Docker container so that `docker ps` reads well and a repeated create meets the first."""
+    """Return a container's name. It is readable in `docker ps`, and a repeated create conflicts with the first."""
     parts = [config_labels.get(f"io.kubernetes.pod.{key}", "-") for key in ("name", "namespace", "uid")]
     return "_".join(["k8s", name, *parts, str(attempt)])
 
@@ -62,10 +64,10 @@ def sandbox_name(config: SandboxConfig) -> str:
 
 @dataclass(frozen=True, slots=True)
 class Place:
-    """What a body depends on beside its configuration: this node, and for a container the pod's sandbox.
+    """The inputs of a request body other than its configuration: this node, and for a container its sandbox.
 
-    `oom_floor` is the least that the kernel takes; `cgroup_parent` and `runtime` are in Docker's own words.
-    `withheld` has the capabilities that no process of this node can have.
+    `oom_floor` is the lowest `oom_score_adj` that the kernel accepts. `cgroup_parent` and `runtime` are in Docker's
+    format. `withheld` has the capabilities that no process of this node can have.
     """
 
     node_name: str
@@ -123,7 +125,7 @@ def sandbox_body(config: SandboxConfig, place: Place) -> dict[str, Any]:
 
 
 def placement_in(attrs: Mapping[str, Any], place: Place) -> Place:
-    """Return where a sandbox's containers go: its cgroup, its runtime, the process ids that it shares."""
+    """Return the placement of a sandbox's containers: its cgroup, its runtime and its shared namespaces."""
     host = attrs["HostConfig"]
     sandbox_id = str(attrs["Id"])
     labels = attrs["Config"].get("Labels") or {}
@@ -156,7 +158,7 @@ def _mount(mount: Mount) -> dict[str, Any]:
 
 
 def security_options(config: ContainerConfig, seccomp: str) -> list[str]:
-    """Build `SecurityOpt`. `seccomp` is the content of a profile of the node, empty where none is named."""
+    """Build `SecurityOpt`. `seccomp` is the content of a `localhost/` profile, or '' without one."""
     options = []
     if config.no_new_privileges:
         options.append("no-new-privileges")
@@ -181,13 +183,13 @@ def capability_options(config: ContainerConfig, withheld: frozenset[str]) -> dic
 
 
 def ulimit(name: str, limits: str) -> dict[str, Any]:
-    """Translate `soft[:hard]` as `docker run --ulimit` has it."""
+    """Translate a limit in the syntax of `docker run --ulimit`: `soft[:hard]`."""
     soft, _, hard = limits.partition(":")
     return {"Name": name, "Soft": int(soft), "Hard": int(hard or soft)}
 
 
 def host_config(config: ContainerConfig, place: Place) -> dict[str, Any]:
-    """Build a container's HostConfig: it lives in its sandbox's network and ipc namespaces."""
+    """Build a container's HostConfig, which joins its sandbox's network and IPC namespaces."""
     sandbox = f"container:{place.sandbox_id}"
     # A later mount covers an earlier one at the same path, which Docker would reject.
     visible = {posixpath.normpath(mount.container_path): mount for mount in config.mounts}
@@ -233,6 +235,7 @@ def limits(resources: ContainerResources) -> dict[str, Any]:
         quota = resources.cpu_limit_millis * CPU_PERIOD_MICROS // 1000
         host |= {"CpuPeriod": CPU_PERIOD_MICROS, "CpuQuota": max(quota, MIN_CPU_QUOTA)}
     if resources.memory_limit_bytes:
+        # MemorySwap is memory plus swap, so the same value disables swap.
         host |= {"Memory": resources.memory_limit_bytes, "MemorySwap": resources.memory_limit_bytes}
     if resources.pids_limit:
         host["PidsLimit"] = resources.pids_limit
@@ -328,7 +331,7 @@ def _exit_reason(state: Mapping[str, Any], exit_code: int) -> str:
 def container_status(attrs: Mapping[str, Any]) -> ContainerStatus:
     """Read a container from `GET /containers/{id}/json`.
 
-    A container whose start failed stays `created` with an error in Docker; CRI says that it exited with code 128.
+    After a failed start, Docker leaves a container `created` with an error. CRI reports an exit with code 128.
     """
     raw = attrs["State"]
     labels = attrs["Config"].get("Labels") or {}

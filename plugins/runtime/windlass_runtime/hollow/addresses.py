@@ -1,6 +1,7 @@
 """IP addresses of simulated pods: each node has a block of 100.64.0.0/10, derived from its name.
 
-Not the Node's podCIDR: that is too small for the thousand pods of a hollow node, and a test may run no controller that gives one.
+The Node's podCIDR is not used: it is too small for the thousand pods of a hollow node, and a test may run no controller
+that allocates one.
 """
 
 import zlib
@@ -15,7 +16,7 @@ BLOCKS, BLOCK_SIZE = 1024, 4096
 
 
 class AddressBlock:
-    """One node's. Names that are numbered in a row get blocks in a row; two others share one by a chance of 1 in `BLOCKS`."""
+    """One node's block. Consecutively numbered names get consecutive blocks. Other names collide once in `BLOCKS`."""
 
     def __init__(self, node_name: str) -> None:
         stem = node_name.rstrip(digits)
@@ -37,5 +38,5 @@ class AddressBlock:
         )
 
     def release(self, addresses: Iterable[str]) -> None:
-        """Let addresses be taken again."""
+        """Free addresses for reuse."""
         self._taken.difference_update(addresses)

@@ -95,7 +95,7 @@ class HollowDriver:
         self._changed.set()
 
     def fail(self, verb: str, *, reason: str = "RuntimeError", times: int = -1) -> None:
-        """Let a verb fail from now on, so many times (-1: for ever); 0 ends it."""
+        """Make the next `times` calls of a method fail. -1 means all calls, and 0 removes the failure."""
         self._config.faults[verb] = Fault(reason, times=times)
 
     async def start(self) -> None:
@@ -103,7 +103,7 @@ class HollowDriver:
         await self._act("start")
 
     async def close(self) -> None:
-        """Forget nothing: the records live as long as the driver."""
+        """Do nothing: the records last as long as the driver."""
 
     async def status(self) -> RuntimeStatus:
         """Return ready, unless a failure is configured."""
@@ -196,7 +196,7 @@ class HollowDriver:
         return container_id
 
     async def start_container(self, container_id: str) -> None:
-        """Mark it running and note when it will end."""
+        """Mark a container as running, and schedule its exit."""
         container = self._containers.get(container_id)
         if container is None:
             raise RuntimeDriverError(f"container {container_id} not found", reason="RunContainerError")
@@ -230,7 +230,7 @@ class HollowDriver:
         self._emit("stopped", container.status.sandbox_id, container.status.id)
 
     def _apply_due_exits(self) -> float | None:
-        """End every container whose time has come; return the seconds until the next one, None when there is none."""
+        """Apply the exits that are due. Return the seconds until the next one, or None if there is none."""
         while self._due:
             due, container_id = self._due[0]
             wait = due - self._now()
@@ -258,7 +258,7 @@ class HollowDriver:
         self._finish(container, 137 if killed else 143, "Error")
 
     async def remove_container(self, container_id: str) -> None:
-        """Forget it."""
+        """Remove a container's record."""
         container = self._containers.get(container_id)
         await self._act("remove_container", container.annotations if container else None)
         if container is not None and self._containers.pop(container_id, None) is not None:
@@ -330,7 +330,7 @@ class HollowDriver:
         return HollowStream(pieces, lambda: after(self._clock, configured.seconds, configured.exit_code), stdin=stdin)
 
     async def attach(self, container_id: str, *, stdin: bool) -> HollowStream:
-        """Connect to a container: it prints nothing more and ends when it ends."""
+        """Connect to a container. The stream has no output of its own, and returns the container's exit code."""
         container = self._running(container_id)
         await self._act("attach", container.annotations)
 
@@ -377,7 +377,7 @@ class HollowDriver:
         return Image("sha256:" + digest(image), (image,), 1, user=self._config.image_user)
 
     async def list_images(self) -> Sequence[Image]:
-        """Return what was pulled."""
+        """Return the local images."""
         return [Image("sha256:" + digest(name), (name,), 1) for name in sorted(self._images)]
 
     async def remove_image(self, image: str) -> None:
@@ -385,7 +385,7 @@ class HollowDriver:
         self._images.discard(image)
 
     async def events(self) -> AsyncIterator[RuntimeEvent]:
-        """Yield events, waking by itself when a container's time comes."""
+        """Yield events, including the exits of containers as they become due."""
         queue: asyncio.Queue[RuntimeEvent] = asyncio.Queue()
         self._subscribers.add(queue)
         try:

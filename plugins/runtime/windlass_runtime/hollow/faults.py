@@ -14,7 +14,7 @@ IMAGE_USER = "65532"
 
 @dataclass(slots=True)
 class Fault:
-    """A verb that fails. `times` counts down; -1 means for ever."""
+    """A failure of a runtime method. `times` is the number of calls that still fail; -1 means all."""
 
     reason: str = "RuntimeError"
     message: str = "injected failure"
@@ -109,7 +109,7 @@ class ExecBehaviour:
 
 
 def exec_behaviour(annotations: Mapping[str, str], program: str) -> ExecBehaviour:
-    """Return what a command does; the annotation of its own program wins."""
+    """Return a command's behaviour. An annotation for its program overrides the general one."""
     name = program.rpartition("/")[2]
 
     def text(key: str) -> str:

@@ -10,8 +10,7 @@ from windlass.aio import first
 class HollowStream:
     """Yields the given output, and then echoes its input if it has one.
 
-    `ended` is awaited for the exit code: an exec's is there at once or after its delay, an attached container's when it
-    ends.
+    `ended` waits for the simulated process to exit, and returns its exit code.
     """
 
     def __init__(
@@ -51,7 +50,7 @@ class HollowStream:
         self.sizes.append((width, height))
 
     async def wait(self) -> int:
-        """Return the made-up exit code."""
+        """Return the simulated exit code."""
         await self._closed.wait()
         return await self._ended()
 
@@ -61,7 +60,7 @@ class HollowStream:
 
 
 async def after(clock: Clock, seconds: float, code: int) -> int:
-    """Return a code after a time."""
+    """Return an exit code after a delay."""
     if seconds > 0:
         await clock.sleep(seconds)
     return code

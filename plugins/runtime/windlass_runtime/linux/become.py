@@ -22,7 +22,7 @@ Config = Mapping[str, Any]
 
 
 def open_terminal() -> tuple[int, int]:
-    """Return the two ends of a new terminal of the file system this process is in: (ours, the program's)."""
+    """Open a terminal in this process's mount namespace, and return its master and slave descriptors."""
     ours = os.open("/dev/ptmx", os.O_RDWR | os.O_NOCTTY | os.O_CLOEXEC)
     fcntl.ioctl(ours, TIOCSPTLCK, struct.pack("i", 0))
     theirs = fcntl.ioctl(ours, TIOCGPTPEER, os.O_RDWR | os.O_NOCTTY | os.O_CLOEXEC)
@@ -30,13 +30,14 @@ def open_terminal() -> tuple[int, int]:
 
 
 def take_terminal(theirs: int) -> None:
-    """Make a terminal this session's, and the standard streams."""
+    """Make a terminal the session's controlling terminal and the standard streams."""
     fcntl.ioctl(theirs, termios.TIOCSCTTY, 0)
     use_streams(theirs, theirs, theirs)
 
 
 def use_streams(*descriptors: int) -> None:
     """Make three descriptors the standard streams."""
+    # Copy them out of the way first: a source may itself be 0, 1 or 2, which `dup2` would overwrite.
     moved = [fcntl.fcntl(d, fcntl.F_DUPFD_CLOEXEC, 10) for d in descriptors]
     for target, descriptor in enumerate(moved):
         os.dup2(descriptor, target)
@@ -62,7 +63,7 @@ def become(config: Config, argv: Sequence[str]) -> None:
     program = base64.b64decode(config.get("seccomp") or "")
     reset_signals()
     if program and not config.get("no_new_privileges"):
-        sys_.seccomp_filter(program)  # before the privileges that it needs are gone
+        sys_.seccomp_filter(program)  # without no_new_privs this needs CAP_SYS_ADMIN, which is dropped below
     # Tried before and after the change of user: a home directory may be closed to the user, and one on NFS to root.
     entered = False
     with contextlib.suppress(OSError):
@@ -70,7 +71,7 @@ def become(config: Config, argv: Sequence[str]) -> None:
         entered = True
     if os.geteuid() == 0 and (isolated or config.get("user")):
         _change_user(who, config["capabilities"] if isolated else None)
-    die_with_parent()  # a change of user takes it back, so after that
+    die_with_parent()  # only now, because a change of user clears the parent-death signal
     if not entered:
         _enter_directory(config["working_dir"])
     path = _find(argv[0], env["PATH"])
@@ -146,5 +147,5 @@ def failure(error: BaseException) -> bytes:
 
 
 def die_with_parent() -> None:
-    """Be killed when the process that started this one is gone."""
+    """Make the kernel kill this process when its parent exits."""
     sys_.prctl(sys_.PR_SET_PDEATHSIG, signal.SIGKILL)

@@ -42,7 +42,7 @@ class Program:
         self.code.append((operation, value, yes, no))
 
     def assemble(self) -> bytes:
-        """Return the kernel's form. Raises ValueError when it is too long."""
+        """Return the instructions as an array of `struct sock_filter`. Raises ValueError if there are too many."""
         if len(self.code) > MAX_INSTRUCTIONS:
             raise ValueError(
                 f"the profile needs {len(self.code)} instructions, but the kernel's limit is {MAX_INSTRUCTIONS}"
@@ -57,11 +57,12 @@ class Program:
         return out
 
     def check(self, condition: Condition, fail: int) -> None:
-        """Go on when a condition holds, to `fail` when not."""
+        """Emit a check that continues if a condition is true, and otherwise jumps to `fail`."""
         good = self.label()
         low = ARGUMENTS + 8 * condition.index
         high_value, low_value = condition.value >> 32, condition.value & 0xFFFFFFFF
         operator = condition.operator
+        # Classic BPF loads 32 bits at a time, so the high half is compared first, and then the low half.
         self.emit(LD, low + 4)
         if operator == "masked_eq":
             self.emit(AND, high_value)
@@ -114,6 +115,7 @@ def compile_filter(
     for number, alternatives in sorted(conditional.items()):
         block, after = program.label(), program.label()
         program.emit(JEQ, number, block)
+        # A conditional jump has an 8-bit offset, which a long block could exceed. JA has 32 bits.
         program.emit(JA, 0, after)
         program.place(block)
         for conditions, action in alternatives:

@@ -26,7 +26,7 @@ def _plain(name: str) -> str:
 
 
 def allowed(add: Sequence[str], drop: Sequence[str], *, privileged: bool = False) -> frozenset[str]:
-    """Return the capabilities that stay. An unknown name is ignored, as runc does. Pure."""
+    """Return a container's capabilities. An unknown name is ignored, as in runc. Pure."""
     if privileged:
         return frozenset(NAMES)
     added, dropped = {_plain(name) for name in add}, {_plain(name) for name in drop}
@@ -48,10 +48,10 @@ def is_held(name: str) -> bool:
 
 
 def confine(kept: Sequence[str]) -> None:
-    """Take every other capability out of the bounding set, which the program's exec then honours. Raises OSError.
+    """Drop all other capabilities from the bounding set, which limits the program after its exec. Raises OSError.
 
-    Until then only those of the set-up count besides. With all of them, a path of the pod's choice could lead through
-    /proc/PID/root of a process of ours to the node's files.
+    Until the exec, only `kept` and `SET_UP` are effective. With all capabilities, a path that the pod chooses could
+    lead to the node's files through /proc/PID/root of one of our processes.
     """
     held = sys_.permitted_capabilities()
     sys_.set_capabilities(held, held & _bits({*kept, *SET_UP}))
@@ -61,7 +61,7 @@ def confine(kept: Sequence[str]) -> None:
 
 
 def keep_only(kept: Sequence[str]) -> None:
-    """Hold no other capabilities, after the set-up. Raises OSError."""
+    """Drop all other capabilities, after the setup. Raises OSError."""
     held = sys_.permitted_capabilities() & _bits(kept)
     sys_.set_capabilities(held, held)
 

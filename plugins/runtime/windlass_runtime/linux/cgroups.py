@@ -1,4 +1,4 @@
-"""cgroups written directly, version 1 and 2. A group is named by its path below each hierarchy. Standard library only."""
+"""Manages cgroups of version 1 and 2 through their files. A group is named by its path in each hierarchy. Standard library only."""
 
 import contextlib
 import errno
@@ -29,7 +29,7 @@ WEIGHTED = "trusted.windlass.weight"
 """The extended attribute that marks a group which Windlass did not create, but whose CPU weight it has set."""
 DEVICES = ("c *:* m", "b *:* m", "c 1:3 rwm", "c 1:5 rwm", "c 1:7 rwm", "c 1:8 rwm", "c 1:9 rwm", "c 5:0 rwm",
            "c 5:1 rwm", "c 5:2 rwm", "c 136:* rwm")  # fmt: skip
-"""What every container may use: null, zero, full, random, urandom, tty, console, ptmx, pts; mknod of anything."""
+"""The devices of every container: null, zero, full, random, urandom, tty, console, ptmx and pts, and mknod of any."""
 
 
 def is_unified(root: Path = ROOT) -> bool:
@@ -38,7 +38,7 @@ def is_unified(root: Path = ROOT) -> bool:
 
 
 def group_of(parent: str, name: str) -> str:
-    """Return a group's path. Raises ValueError for a parent that leads elsewhere. Pure."""
+    """Return a group's path. Raises ValueError for a parent that contains `.` or `..`. Pure."""
     parts = [part for part in (parent or PARENT).split("/") if part]
     if any(part in (".", "..") for part in parts):
         raise ValueError(f"cgroup parent {parent!r} must not contain '.' or '..' components")
@@ -292,9 +292,9 @@ def members(directory: Path) -> Iterator[int]:
 
 
 def kill(directory: Path) -> None:
-    """Kill every process of a group and the groups below, and wait for them; forks are stopped first.
+    """Kill all processes of a group and its descendants, and wait for them. Forks are disabled first.
 
-    Raises OSError when some outlive it, which only a process in uninterruptible sleep does.
+    Raises OSError if some survive, which only a process in uninterruptible sleep does.
     """
     if not directory.is_dir():
         return
@@ -334,7 +334,7 @@ def oom_kills(group: str, root: Path = ROOT) -> int:
 
 
 def oom_watch(group: str, root: Path = ROOT) -> int:
-    """Return a descriptor that becomes readable when the kernel kills for memory; read it to arm it again.
+    """Return a descriptor that becomes readable at an OOM kill. Read it to arm it again.
 
     An eventfd of version 1's oom_control, or inotify of version 2's memory.events. Raises OSError.
     """
@@ -350,7 +350,7 @@ def oom_watch(group: str, root: Path = ROOT) -> int:
 
 
 def remove(group: str, root: Path = ROOT) -> None:
-    """Remove the groups with those below, killing what is still in them; one that stays in use is left."""
+    """Kill the remaining processes, and remove the groups with their descendants. A group that stays busy is kept."""
     for directory in folders(group, root):
         for _ in range(REMOVE_ROUNDS):
             if _remove_tree(directory):

@@ -28,7 +28,7 @@ LIMITS = {
 NETWORK_SYSCTLS = {"net.ipv4.ip_unprivileged_port_start": "0", "net.ipv4.ping_group_range": "0 2147483647"}
 """Every user may listen on any port and send pings, as with Docker and containerd 2."""
 IGNORED_SIGNALS = (signal.SIGCHLD, signal.SIGINT, signal.SIGPIPE, signal.SIGXFSZ)
-"""What the launcher ignores: the first so that the kernel reaps its children, and the last two as Python does."""
+"""The signals that the launcher ignores: SIGCHLD so that the kernel reaps its children, and the last two as Python does."""
 SIOCSIFFLAGS, IFF_UP = 0x8914, 1
 
 

@@ -1,6 +1,7 @@
-"""Which devices a container may use, under cgroup version 2: a BPF program on its group. Standard library only.
+"""Restricts a container's devices under cgroup version 2, with a BPF program on its group. Standard library only.
 
-Version 1 has files for this; version 2 asks a program of type `cgroup/dev` (kernel, Documentation/admin-guide/cgroup-v2).
+Version 1 has files for this. Version 2 runs a program of type `cgroup/dev` (kernel,
+Documentation/admin-guide/cgroup-v2).
 """
 
 import ctypes
@@ -17,7 +18,7 @@ _PROG_LOAD, _PROG_ATTACH = 5, 8
 _PROG_TYPE_CGROUP_DEVICE, _CGROUP_DEVICE, _ALLOW_MULTI = 15, 6, 2
 _LOAD_WORD, _MOVE, _MOVE_NUMBER, _AND, _SHIFT_RIGHT, _JUMP_UNLESS, _EXIT = 0x61, 0xBF, 0xB7, 0x57, 0x77, 0x55, 0x95
 _KIND, _WANTED, _MAJOR, _MINOR, _SPARE = 2, 3, 4, 5, 1
-"""Registers: type, access, numbers; the first one holds the question until it has been read."""
+"""The registers for the request's type, access and device numbers. Register 1 points to the request until it is loaded."""
 
 
 def _instruction(operation: int, target: int = 0, source: int = 0, offset: int = 0, number: int = 0) -> bytes:
@@ -25,7 +26,7 @@ def _instruction(operation: int, target: int = 0, source: int = 0, offset: int =
 
 
 def _rule(text: str) -> bytes:
-    """Compile one rule, as version 1 writes them: it allows, or goes on to the next."""
+    """Compile one rule in version 1's syntax. It allows the request, or falls through to the next rule."""
     kind, numbers, access = text.split()
     major, _, minor = numbers.partition(":")
     beyond = 7 & ~sum(ACCESS[letter] for letter in access)

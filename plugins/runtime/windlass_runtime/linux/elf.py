@@ -4,6 +4,7 @@ import struct
 
 _LOAD_ADDRESS = 0x400000
 _HEADERS = 64 + 56
+"""The sizes of the ELF64 file header and of one program header."""
 _X86_PAUSE = "b8220000000f05ebf7"
 _ARM_PAUSE = (0xD2800928, 0xD2800000, 0xD2800001, 0xD2800002, 0xD2800003, 0xD4000001, 0x17FFFFFA)
 # The ELF machine number, and a loop around pause() or ppoll(0, 0, 0, 0).

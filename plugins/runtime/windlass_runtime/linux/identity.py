@@ -1,4 +1,4 @@
-"""Who a container's processes are: users and groups of the image's own files. Standard library only."""
+"""Resolves a container's user and groups from the image's own files. Standard library only."""
 
 import os
 from collections.abc import Iterator, Sequence
@@ -10,7 +10,7 @@ MAX_FILE = 8 << 20
 
 @dataclass(frozen=True, slots=True)
 class Identity:
-    """Numbers, and the home directory that goes with them."""
+    """The ids of a user and its groups, and its home directory."""
 
     uid: int
     gid: int
@@ -19,7 +19,7 @@ class Identity:
 
 
 def _entries(file: Path, fields: int) -> Iterator[list[str]]:
-    """Yield the well-formed lines of a passwd or group file. A file that is none, or is huge, has none."""
+    """Yield the well-formed lines in the first `MAX_FILE` bytes of a passwd or group file, if it is a regular file."""
     if not file.is_file():  # opening a device of the image could have effects
         return
     try:
@@ -77,7 +77,7 @@ def resolve(
 
 
 def become(identity: Identity) -> None:
-    """Become it, groups first. Raises OSError."""
+    """Switch this process to an identity. The uid is set last, because the other calls need root. Raises OSError."""
     os.setgroups(list(identity.groups))
     os.setresgid(identity.gid, identity.gid, identity.gid)
     os.setresuid(identity.uid, identity.uid, identity.uid)

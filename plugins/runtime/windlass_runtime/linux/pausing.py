@@ -1,8 +1,9 @@
-"""How a sandbox's process becomes the pause program, with nothing that a pod could want. Standard library only.
+"""Turns a sandbox's process into the pause program, without privileges that a pod could abuse. Standard library only.
 
-Dropping its capabilities alone would make things worse: the kernel lets a process trace another of the same user that has no
-more capabilities than itself, so a container's root could take it over. Hence the program cannot be read by who runs it, which
-makes it not dumpable (prctl(2)); and for pods with SYS_PTRACE, its root is a read-only folder with nothing else in it.
+Dropping its capabilities is not enough: the kernel lets a process trace another of the same user that has no more
+capabilities than itself, so a container's root could take it over. The program is therefore unreadable for its user,
+which makes it not dumpable (prctl(2)). Against pods with SYS_PTRACE, its root is an otherwise empty read-only
+directory.
 """
 
 import os
@@ -15,7 +16,7 @@ FOLDER, NAME = "sandbox-root", "pause"
 
 
 def install(state_dir: Path, program: bytes, *, isolated: bool) -> None:
-    """Put the program in its place, unless it is there."""
+    """Write the program, unless it exists."""
     path = state_dir / FOLDER / NAME
     if not path.exists():
         path.parent.mkdir(exist_ok=True, mode=0o700)
@@ -24,7 +25,7 @@ def install(state_dir: Path, program: bytes, *, isolated: bool) -> None:
 
 
 def run(state_dir: Path, *, isolated: bool) -> None:
-    """Turn into the program. Never returns; raises OSError."""
+    """Execute the program. Never returns; raises OSError."""
     folder = state_dir / FOLDER
     if isolated:
         _confine(folder)

@@ -29,7 +29,7 @@ VISIBLE_CONTROLLERS = frozenset({*cgroups.V1_CONTROLLERS, "cpuset"})
 
 
 def enter(directory: Path, config: Mapping[str, Any]) -> None:
-    """Leave the host's file system for the container's. Raises OSError naming the mount that failed."""
+    """Build the container's root file system and pivot into it. Raises OSError that names the mount that failed."""
     sys_.unshare(sys_.CLONE_NEWNS)
     # Copied while the host's mounts still propagate.
     mounts = [(mount, _copy_of_host_path(mount)) for mount in config.get("mounts") or ()]
@@ -42,6 +42,7 @@ def enter(directory: Path, config: Mapping[str, Any]) -> None:
     _kernel_file_systems(root, config)
     if not (config.get("privileged") or config.get("unmasked_proc")):
         _mask(root)  # before the volumes, whose symlinks could redirect it
+    # Parents first, so that a nested mount is not hidden by the one above it.
     for mount, copy in sorted(mounts, key=lambda pair: len(_parts(pair[0]["container_path"]))):
         with sys_.describing(f"cannot mount {mount['container_path']}"):
             _bind(top, mount, copy)
@@ -84,9 +85,9 @@ def propagation_of(path: str, table: Path = Path("/proc/self/mountinfo")) -> set
 
 
 def _overlay(directory: Path, root: Path, lower: str, layers: Path) -> None:
-    """Lay a writable layer over the image; over the host's own root it is in memory, as it may not lie inside it.
+    """Mount a writable layer over the image. Over the host's root it is a tmpfs, because layers must not overlap.
 
-    Layers are named relative to their directory: the kernel takes one page of options, and images have many.
+    Layers are named relative to their directory, because the kernel accepts only one page of options.
     """
     scratch = directory / "scratch"
     scratch.mkdir(exist_ok=True)
@@ -97,7 +98,7 @@ def _overlay(directory: Path, root: Path, lower: str, layers: Path) -> None:
     os.chdir(layers)
     data = overlay_options(lower, scratch)
     try:
-        # What a container wrote need not survive a crash of the machine, so its end need not wait for the disk.
+        # A container's writes need not survive a machine crash. With `volatile`, its exit does not wait for the disk.
         sys_.mount("overlay", str(root), "overlay", data=f"{data},volatile")
     except OSError as error:
         if error.errno != errno.EINVAL:
@@ -115,7 +116,7 @@ def _kernel_file_systems(root: Path, config: Mapping[str, Any]) -> None:
     readonly = 0 if config.get("privileged") else sys_.MS_RDONLY
     sys_.mount("proc", str(root / "proc"), "proc", hard)
     sys_.mount("sysfs", str(root / "sys"), "sysfs", hard | readonly)
-    with contextlib.suppress(OSError):  # a kernel without cgroup namespaces: programs see no limits, nothing else
+    with contextlib.suppress(OSError):  # without cgroup namespaces, programs only cannot see their limits
         _own_cgroups(root / "sys/fs/cgroup", hard | readonly)
     dev = root / "dev"
     sys_.mount("tmpfs", str(dev), "tmpfs", sys_.MS_NOSUID, "mode=755,size=64m")
@@ -191,7 +192,7 @@ def _is_device(path: Path) -> bool:
 
 
 def _bind(root: int, mount: Mapping[str, Any], copy: int) -> None:
-    """Put a copy of a host path where the container wants it, making the place for it; never outside the root."""
+    """Attach a cloned mount at its container path. A missing mount point is created, never outside the root."""
     is_directory = stat.S_ISDIR(os.fstat(copy).st_mode)
     target = open_or_create(root, mount["container_path"], directory=is_directory)
     try:
@@ -214,7 +215,7 @@ def _parts(path: str) -> list[str]:
 
 
 def open_or_create(root: int, path: str, *, directory: bool) -> int:
-    """Return a descriptor of a path below `root`, created where it is missing. Symlinks lead nowhere outside."""
+    """Return a descriptor of a path below `root`, and create it if it is missing. Symlinks cannot lead outside."""
     parts = _parts(path)
     with contextlib.suppress(FileNotFoundError):
         return sys_.open_in_root(root, "/".join(parts) or "/")
@@ -249,7 +250,7 @@ def _create(root: int, parent: int, parts: Sequence[str], *, directory: bool) ->
 
 
 def _make_directory(parent: int, name: str) -> None:
-    """Make a directory that every user can enter, whatever the umask."""
+    """Create a directory that every user can enter, whatever the umask."""
     os.mkdir(name, 0o755, dir_fd=parent)
     created = os.open(name, os.O_RDONLY | os.O_DIRECTORY | os.O_NOFOLLOW | os.O_CLOEXEC, dir_fd=parent)
     try:

@@ -1,8 +1,7 @@
-"""System call filters: the default profile, and profiles from files in Docker's and OCI's JSON form. Pure but for files.
+"""Compiles seccomp filters: the default profile, and profile files in the JSON format of Docker and OCI.
 
-The default refuses what Docker's does (docs.docker.com/engine/security/seccomp names the calls and why), written here
-from the other side: everything that the table of system calls knows is allowed, but for what a missing capability
-rules out. Calls that are newer than the table are refused with ENOSYS, so that programs fall back.
+The default denies the same calls as Docker's (see docs.docker.com/engine/security/seccomp), but is written as a deny
+list. Calls that are newer than the table fail with ENOSYS, so that programs fall back to older ones.
 """
 
 import functools
@@ -85,7 +84,7 @@ def default_program(capabilities: frozenset[str]) -> bytes:
     if "SYS_ADMIN" not in capabilities:
         without = [Condition(0, "masked_eq", NEW_NAMESPACES, 0)]
         conditional[table["clone"]] = [(without, ALLOW), ((), ERRNO | EPERM)]
-        plain[table["clone3"]] = ERRNO | ENOSYS  # its flags lie in memory, where no filter can see them
+        plain[table["clone3"]] = ERRNO | ENOSYS  # a filter cannot read its flags, which are behind a pointer
     conditional[table["socket"]] = [([Condition(0, "ne", AF_VSOCK)], ALLOW), ((), ERRNO | EPERM)]
     allowed = [([Condition(0, "eq", value)], ALLOW) for value in PERSONALITIES]
     conditional[table["personality"]] = [*allowed, ((), ERRNO | EPERM)]
@@ -102,7 +101,7 @@ def _action(name: str, errno: int) -> int:
 
 
 def _applies(rule: Mapping[str, Any], capabilities: frozenset[str]) -> bool:
-    """Heed Docker's `includes` and `excludes`."""
+    """Return whether a rule applies, according to Docker's `includes` and `excludes`."""
     architecture = ARCHITECTURES[platform.machine()][1]
     caps = {f"CAP_{name}" for name in capabilities}
     includes, excludes = rule.get("includes") or {}, rule.get("excludes") or {}
@@ -149,7 +148,7 @@ def _condition(argument: Mapping[str, Any]) -> Condition:
 
 
 def program_for(profile: str, capabilities: frozenset[str]) -> bytes:
-    """Return the filter of a container's profile, empty for none. Raises RuntimeDriverError saying what is wrong."""
+    """Return the filter for a container's profile; empty if it is unconfined. Raises RuntimeDriverError."""
     if profile in ("", UNCONFINED):
         return b""
     if profile in (DEFAULT_PROFILE, "docker/default"):

@@ -23,6 +23,7 @@ _MOUNT_ATTR_RDONLY = 1
 _SECCOMP_SET_MODE_FILTER = 1
 _KEYCTL_JOIN_SESSION_KEYRING = 1
 _OWN_CAPABILITIES = struct.pack("=II", 0x20080522, 0)
+"""The header for capget and capset: _LINUX_CAPABILITY_VERSION_3, and pid 0 for the caller."""
 _NUMBERS = {
     "x86_64": {
         "pivot_root": 155,
@@ -104,18 +105,18 @@ def unmount(target: str) -> None:
 
 
 def clone_mount(path: str) -> int:
-    """Return a descriptor of a copy of what is mounted at a path, with what lies below, mounted nowhere yet."""
+    """Return a descriptor of a detached, recursive clone of the mount at a path."""
     flags = _OPEN_TREE_CLONE | _AT_RECURSIVE | os.O_CLOEXEC
     return _call("open_tree", _AT_FDCWD, os.fsencode(path), ctypes.c_uint(flags), what=path)
 
 
 def attach_mount(mounted: int, target: int, what: str) -> None:
-    """Mount a copy over the file or directory of a descriptor. Raises OSError."""
+    """Attach a cloned mount to the file or directory of a descriptor. Raises OSError."""
     _call("move_mount", mounted, b"", target, b"", ctypes.c_uint(_MOVE_FROM_FD | _MOVE_TO_FD), what=f"mount {what}")
 
 
 def set_mount(mounted: int, *, readonly: bool = False, recursive: bool = False, propagation: int = 0) -> None:
-    """Make a mounted copy read-only (what lies below only if `recursive`), or set how mounts pass through all of it."""
+    """Make a cloned mount read-only, with its submounts if `recursive`, or set the propagation of its whole tree."""
     if readonly:
         attributes = struct.pack("=QQQQ", _MOUNT_ATTR_RDONLY, 0, 0, 0)
         flags = _AT_EMPTY_PATH | (_AT_RECURSIVE if recursive else 0)
@@ -136,7 +137,8 @@ def open_in_root(root: int, path: str) -> int:
 
 
 def pivot_root() -> None:
-    """Make the current directory the root and let go of the old one. Raises OSError."""
+    """Make the current directory the root, and detach the old root. Raises OSError."""
+    # This stacks the old root on the new one, so it needs no directory of its own (pivot_root(2)).
     _call("pivot_root", b".", b".")
     _check(_libc.umount2(b".", MNT_DETACH), "umount old root")
     os.chdir("/")
@@ -148,7 +150,7 @@ def prctl(option: int, value: int) -> int:
 
 
 def no_new_privileges() -> None:
-    """No set-uid bit or file capability counts from here on. Raises OSError."""
+    """Make later execs ignore set-uid bits and file capabilities. Raises OSError."""
     _check(prctl(PR_SET_NO_NEW_PRIVS, 1), "no_new_privs")
 
 
@@ -160,13 +162,13 @@ def permitted_capabilities() -> int:
 
 
 def drop_from_bounding_set(capability: int) -> None:
-    """Let no program get a capability; one that is out already, or unknown to the kernel, is fine. Raises OSError."""
+    """Drop a capability from the bounding set, unless it is absent or unknown to the kernel. Raises OSError."""
     if prctl(PR_CAPBSET_READ, capability) > 0:
         _check(prctl(PR_CAPBSET_DROP, capability), f"drop capability {capability}")
 
 
 def set_capabilities(permitted: int, effective: int) -> None:
-    """Hold these capabilities, use those, pass none on by inheritance. Raises OSError."""
+    """Set the permitted and effective capabilities, and clear the inheritable ones. Raises OSError."""
     low, high = permitted & 0xFFFFFFFF, permitted >> 32
     _call("capset", _OWN_CAPABILITIES, struct.pack("=6I", effective & 0xFFFFFFFF, low, 0, effective >> 32, high, 0))
 
@@ -204,5 +206,5 @@ def inotify_watch(descriptor: int, path: str, mask: int) -> int:
 
 
 def inotify_unwatch(descriptor: int, watch: int) -> None:
-    """Stop watching; one that has gone with its directory is fine."""
+    """Remove a watch. It is not an error if the kernel has removed it with its directory."""
     _libc.inotify_rm_watch(descriptor, watch)

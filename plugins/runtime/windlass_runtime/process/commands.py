@@ -1,4 +1,4 @@
-"""exec and attach: what the driver does with a running container's processes and streams."""
+"""exec and attach for the running containers of the process runtime."""
 
 from collections.abc import Sequence
 
@@ -37,7 +37,7 @@ class Commands:
     async def run(
         self, container_id: str, command: Sequence[str], timeout_seconds: float, max_output_bytes: int
     ) -> ExecResult:
-        """Run a command to its end and keep the beginning of its output. Raises ExecTimeoutError after killing it."""
+        """Run a command to completion, and keep the start of its output. Raises ExecTimeoutError after killing it."""
         stream = await self.start(container_id, command, stdin=False, tty=False)
         kept = bytearray()
 

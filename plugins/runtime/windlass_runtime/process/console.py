@@ -1,7 +1,7 @@
 """The shim's side of `attach`: clients on a UNIX socket get the container's output and may send its input.
 
-A client that does not read holds the container's output back, as a terminal does, but only so long: one that has not
-taken a byte for a while is cut off. Standard library only.
+A client that does not read blocks the container's output, as a terminal does. It is disconnected after `STALL_SECONDS`
+without progress. Standard library only.
 """
 
 import contextlib
@@ -37,8 +37,8 @@ class Client:
 class Console:
     """The clients of one container.
 
-    `stdin` is a descriptor of its own for their input, -1 when there is none; `terminal` the one to resize, or -1.
-    With `once`, the input ends when its first client has sent all or has gone.
+    `stdin` is a descriptor for their input, which this class owns, or -1. `terminal` is the descriptor to resize, or
+    -1. With `once`, stdin is closed when a client closes its input or the last one disconnects.
     """
 
     def __init__(
@@ -63,7 +63,7 @@ class Console:
 
     @property
     def congested(self) -> bool:
-        """Whether some client should read before the container writes on."""
+        """Whether a client is so far behind that the container's output must wait."""
         return any(len(client.pending) > MAX_PENDING for client in self._clients)
 
     def _accept(self, _mask: int) -> None:
@@ -78,7 +78,7 @@ class Console:
             self._update(client)
 
     def _update(self, client: Client) -> None:
-        """Wait for what a client can do: send, unless its input is stuck; take, when something waits for it."""
+        """Select a client for reading unless the input buffer is full, and for writing if it has pending output."""
         mask = 0 if len(self._input) > MAX_STDIN else selectors.EVENT_READ
         mask |= selectors.EVENT_WRITE if client.pending else 0
         if mask == client.mask:
@@ -90,7 +90,7 @@ class Console:
             self._selector.register(client.socket, mask, lambda ready: self._serve(client, ready))
 
     def _serve(self, client: Client, ready: int) -> None:
-        """Take what a client sends, and give it what it waits for."""
+        """Send a client's pending output, and receive its input."""
         try:
             if ready & selectors.EVENT_WRITE:
                 del client.pending[: client.socket.send(client.pending[:MAX_PENDING])]
@@ -122,7 +122,7 @@ class Console:
         self._feed_input()
 
     def _feed_input(self, _ready: int = 0) -> None:
-        """Write waiting input to the container; come back when it can take more."""
+        """Write buffered input to the container. If that would block, continue when it is writable."""
         if self._stdin < 0:
             self._input.clear()
             return
@@ -155,7 +155,7 @@ class Console:
             self._end_input()
 
     def send(self, kind: int, data: bytes) -> None:
-        """Give output to every client."""
+        """Queue output for every client."""
         for client in self._clients:
             if not client.pending:
                 client.progress = time.monotonic()
@@ -191,7 +191,7 @@ def send_exit(clients: Sequence[Client], code: int) -> None:
 
 
 def _flush(client: Client) -> bool:
-    """Send what a client can take; return False when it has all, or has gone."""
+    """Send pending output without blocking. Return False if nothing is left, or the client has disconnected."""
     try:
         del client.pending[: client.socket.send(client.pending[:MAX_PENDING])]
     except BlockingIOError:

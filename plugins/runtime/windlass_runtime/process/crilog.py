@@ -6,6 +6,7 @@ import time
 from pathlib import Path
 
 MAX_PIECE = 16 * 1024
+"""containerd's default. A longer line is split into partial entries, which have the tag P."""
 ROTATE_BYTES = 10 << 20
 MAX_FILES = 3
 
@@ -17,7 +18,7 @@ def stamp(nanoseconds: int) -> str:
 
 
 def open_log(path: Path, flags: int) -> int:
-    """Open a log without following a symlink or waiting for a FIFO's other end. Raises OSError for what is no file."""
+    """Open a log without following a symlink or blocking on a FIFO. Raises OSError unless it is a regular file."""
     descriptor = os.open(path, flags | os.O_NOFOLLOW | os.O_NONBLOCK | os.O_CLOEXEC, 0o640)
     if not stat.S_ISREG(os.fstat(descriptor).st_mode):
         os.close(descriptor)
@@ -26,15 +27,16 @@ def open_log(path: Path, flags: int) -> int:
 
 
 def rotated(path: Path, number: int) -> Path:
-    """Return the name of an older part; 1 is the newest of them."""
+    """Return the path of a rotated file. 1 is the newest."""
     return path.with_name(f"{path.name}.{number}")
 
 
 class LogWriter:
     """Appends to one log file and rotates it by size; memory and disk stay bounded whatever is written.
 
-    A log that somebody has replaced by a symlink or a FIFO is moved away by the next rotation, never followed. A full or
-    failing disk loses output but must not end the container, so errors are not raised: `problem` is the last write's, or ''.
+    A log that was replaced by a symlink or a FIFO is never followed, and the next rotation moves it away. A full or
+    failing disk loses output but must not terminate the container, so errors are not raised: `problem` is the last
+    write's error, or ''.
     """
 
     def __init__(self, path: Path, *, rotate_bytes: int = ROTATE_BYTES, max_files: int = MAX_FILES) -> None:
@@ -54,7 +56,7 @@ class LogWriter:
         self._size = os.fstat(self._file).st_size
 
     def feed(self, stream: str, data: bytes) -> None:
-        """Take output as it comes. As in containerd, CR LF ends a line like LF, so a terminal leaves no trace."""
+        """Append output. As in containerd, CR LF ends a line like LF, so a terminal's line endings are not logged."""
         head = f"{stamp(time.time_ns())} {stream} ".encode()
         *lines, rest = (self._partial[stream] + data).replace(b"\r\n", b"\n").split(b"\n")
         out = bytearray()
@@ -66,7 +68,7 @@ class LogWriter:
             self._write(out)
 
     def flush(self) -> None:
-        """Write what has no end of line, as a piece that the next writer may continue."""
+        """Write unfinished lines as partial entries, which the next writer may continue."""
         for stream, partial in self._partial.items():
             if partial:
                 self._write(f"{stamp(time.time_ns())} {stream} P ".encode() + partial + b"\n")

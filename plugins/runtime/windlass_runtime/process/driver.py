@@ -171,7 +171,7 @@ class ProcessDriver:
         self._watch.watch(sandbox_id, int(run["pid"]), lambda: self._hub.emit("stopped", sandbox_id))
 
     async def stop_pod_sandbox(self, sandbox_id: str) -> None:
-        """Kill everything in it, then itself."""
+        """Kill a sandbox's containers, and then its pause process."""
         await self._adopt_sandbox(sandbox_id)
         containers = await self.list_containers(sandbox_id)
         await asyncio.gather(
@@ -184,7 +184,7 @@ class ProcessDriver:
         await self._wait_for_exit(sandbox_id, KILL_WAIT_SECONDS)
 
     async def remove_pod_sandbox(self, sandbox_id: str) -> None:
-        """Remove it with its containers."""
+        """Remove a sandbox with its containers."""
         await self.stop_pod_sandbox(sandbox_id)
         containers = await self.list_containers(sandbox_id)
         await asyncio.gather(*(self.remove_container(c.id) for c in containers))
@@ -283,7 +283,7 @@ class ProcessDriver:
             await self._monitor.serve(container_id)
 
     async def stop_container(self, container_id: str, timeout_seconds: float) -> None:
-        """Send the image's stop signal to its first process, KILL to all of it after the timeout."""
+        """Send the image's stop signal to the container's first process, and SIGKILL after the timeout."""
         found = await self._adopt_container(container_id)
         if found is None or found.state is not ContainerState.RUNNING:
             return
@@ -307,7 +307,7 @@ class ProcessDriver:
         return True
 
     async def remove_container(self, container_id: str) -> None:
-        """Kill it if needed and remove its record, log and written files."""
+        """Kill a container if needed, and remove its record, log and writable layer."""
         found = self._records.container(container_id)
         if found is None or found.state is not ContainerState.EXITED:
             await self.stop_container(container_id, 0)
@@ -330,7 +330,7 @@ class ProcessDriver:
     async def container_logs(
         self, container_id: str, *, follow: bool, since: float = 0.0, tail: int = -1
     ) -> AsyncIterator[LogLine]:
-        """Yield the lines of its log file."""
+        """Yield the lines of a container's log file."""
         directory = self._records.container_dir(container_id)
         config = read_json(directory / "config.json")
         if config is None:

@@ -93,7 +93,7 @@ class ProcessWatch:
                 on_oom()
 
     async def wait(self, key: str) -> None:
-        """Wait until a watched process has ended; returns at once for one that never was."""
+        """Wait until a watched process has exited. Return at once if it is not watched."""
         event = self._ended.get(key)
         if event is not None:
             await event.wait()

@@ -31,7 +31,7 @@ def write_json(path: Path, value: Any) -> None:
 
 
 def read_json(path: str | Path) -> dict[str, Any] | None:
-    """Read a record; None when it is not there, or a power loss cut it short."""
+    """Read a record. Return None if it is missing, or a power failure has truncated it."""
     try:
         return dict(json.loads(read_bytes(path)))
     except (FileNotFoundError, NotADirectoryError, ValueError):
@@ -50,11 +50,12 @@ def start_time(pid: int) -> int:
         fields = read_bytes(f"/proc/{pid}/stat").rpartition(b")")[2].split()
     except (FileNotFoundError, ProcessLookupError, PermissionError):  # not EMFILE, which says nothing about the process
         return 0
+    # The fields are counted after the command name, which may contain spaces: 0 is the state and 19 the start time.
     return 0 if fields[0] in b"ZX" else int(fields[19])
 
 
 def receive(connection: socket.socket, size: int, max_descriptors: int) -> tuple[bytes, list[int]]:
-    """Return a message with its descriptors, none of which a program that is executed later gets.
+    """Receive a message and its descriptors, which are marked close-on-exec.
 
     `socket.recv_fds` drops its flags before Python 3.12, and with them the close-on-exec.
     """

@@ -16,7 +16,7 @@ def frame(kind: int, content: bytes = b"") -> bytes:
 
 
 class FrameReader:
-    """Cuts a byte stream into messages. Raises ValueError for one that is too long."""
+    """Splits a byte stream into messages. Raises ValueError for one that is too long."""
 
     def __init__(self) -> None:
         self._rest = bytearray()

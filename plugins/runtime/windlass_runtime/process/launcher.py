@@ -33,6 +33,7 @@ def serve(requests: socket.socket) -> None:
     """Fork for each request until the driver closes the socket."""
     defaults.apply()
     gc.collect()
+    # Otherwise a collection in a child would write to these objects, and copy the pages that it shares with us.
     gc.freeze()
     while True:
         data, descriptors = receive(requests, MAX_REQUEST, 4)

@@ -1,4 +1,4 @@
-"""Reads a CRI log file: the last lines, those since a time, and what still comes. Bounded memory whatever it holds."""
+"""Reads, tails and follows a CRI log file, with bounded memory whatever its content."""
 
 import asyncio
 import contextlib
@@ -17,14 +17,14 @@ from windlass_runtime.process.events import DirectoryWatch
 
 CHUNK = 256 * 1024
 MAX_RAW_LINE_BYTES = MAX_PIECE + 256
-"""What a line of ours can have; a longer one is not of ours, and is skipped."""
+"""The maximum length of a line that `LogWriter` writes. Longer lines are skipped."""
 BATCH = 1000
 TAIL_BYTES = 64 << 20
-"""How far back the last lines are looked for: a file of another's making may be of any size."""
+"""How far from its end a file is searched for the last lines. A file that another program wrote may have any size."""
 
 
 def _seconds(stamp: str) -> float:
-    """Parse a stamp with nanoseconds into UNIX seconds; 0 for what is none."""
+    """Parse a timestamp into Unix seconds; 0 if it is invalid."""
     try:
         return parse_rfc3339(stamp).timestamp()
     except ValueError:
@@ -32,9 +32,9 @@ def _seconds(stamp: str) -> float:
 
 
 class LogReader:
-    """Reads whole lines of one file from where it last stopped; follows a rotation to the new file.
+    """Reads a file's complete lines from the last position, and follows a rotation to the new file.
 
-    What is no plain file (a symlink, a FIFO) is read as nothing. With `max_bytes`, only the last bytes of a file are read.
+    A symlink or a FIFO counts as empty. With `max_bytes`, only the end of a file is read.
     """
 
     def __init__(self, path: Path, max_bytes: int = -1) -> None:
@@ -57,7 +57,7 @@ class LogReader:
             self._file = open_log(self._path, os.O_RDONLY)
             if 0 <= self._max_bytes < os.fstat(self._file).st_size:
                 os.lseek(self._file, -self._max_bytes, os.SEEK_END)
-                self._rest = b"x" * MAX_RAW_LINE_BYTES  # what is left of the line in whose middle this is
+                self._rest = b"x" * MAX_RAW_LINE_BYTES  # overlong, so the partial first line is skipped
         return self._file >= 0
 
     def _replaced(self) -> bool:
@@ -77,7 +77,7 @@ class LogReader:
                     yield LogLine(stamp, stream, content + (b"\n" if complete else b""))
 
     def close(self) -> None:
-        """Let go of the file."""
+        """Close the file."""
         if self._file >= 0:
             os.close(self._file)
         self._file, self._rest = -1, b""
@@ -85,7 +85,7 @@ class LogReader:
 
 @dataclass(frozen=True, slots=True)
 class Wanted:
-    """What of a log is wanted: lines since a time (UNIX seconds), at most the last `tail` (-1: all).
+    """Selects the lines since a time in Unix seconds, and of those the last `tail`; -1 selects all.
 
     As in the kubelet, each piece of a long line counts as a line.
     """
@@ -94,13 +94,13 @@ class Wanted:
     tail: int = -1
 
     def of(self, lines: Iterator[LogLine]) -> Iterator[LogLine]:
-        """Return those lines."""
+        """Return the selected lines."""
         wanted = (line for line in lines if self.since <= 0 or _seconds(line.timestamp) >= self.since)
         return wanted if self.tail < 0 else iter(deque(wanted, maxlen=self.tail))
 
 
 def _history(path: Path, reader: LogReader, max_bytes: int) -> Iterator[LogLine]:
-    """Yield all there is, the oldest part first."""
+    """Yield the existing lines, from the oldest rotated file on."""
     for number in range(MAX_FILES * 4, 0, -1):
         part = rotated(path, number)
         if os.path.lexists(part):

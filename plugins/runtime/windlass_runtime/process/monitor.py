@@ -52,7 +52,7 @@ class Served:
             self._opened = opened.pop_all()
 
     def finish(self) -> None:
-        """Record the exit and end the waiter. Blocks while other processes of the container are slow to die."""
+        """Record the exit and kill the waiter. Blocks until the container's other processes have been killed."""
         with self._opened:
             try:
                 shim.kill_leftovers(self._config)

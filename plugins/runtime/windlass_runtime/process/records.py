@@ -37,7 +37,7 @@ class Records:
             (self.root / name).mkdir(parents=True, exist_ok=True, mode=0o700)
 
     def sandbox_dir(self, sandbox_id: str) -> Path:
-        """Return a sandbox's directory. Ids are digests that we made, checked before they become a path."""
+        """Return a sandbox's directory. The id is checked before it becomes a path."""
         return self.root / "sandboxes" / _checked(sandbox_id)
 
     def container_dir(self, container_id: str) -> Path:
@@ -75,6 +75,7 @@ class Records:
         if config is None:
             return None
         run = self._read("containers", container_id, "run")
+        # Checked before exit.json is read: a shim that exits in between has written it, and is not taken as lost.
         living = alive(run, "shim", "shim_start")
         ended = self._read("containers", container_id, "exit")
         state, outcome = _state(run, ended, living=living)

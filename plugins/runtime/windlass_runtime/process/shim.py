@@ -64,7 +64,7 @@ def run_sandbox(directory: Path, config: Config) -> None:
             flags = sys_.MS_NOSUID | sys_.MS_NODEV | sys_.MS_NOEXEC
             sys_.mount("shm", config["shm"], "tmpfs", flags, "mode=1777,size=64m")
     ready, go = os.pipe()
-    # Where the sandbox has a pid namespace of its own, only a child is in it, and is its process 1.
+    # After unshare, only children are in the new PID namespace. The first one is its process 1.
     child = os.fork() if isolated and config["unshare"] & sys_.CLONE_NEWPID else 0
     if child == 0:
         os.close(go)

@@ -1,4 +1,4 @@
-"""What containers use, from cgroups of either version; without cgroups from /proc. Blocking, quick."""
+"""Measures containers from their cgroups, or from /proc if they have none. Blocks briefly."""
 
 import contextlib
 import os
@@ -13,17 +13,17 @@ from windlass_runtime.process.crilog import MAX_FILES, rotated
 from windlass_runtime.usage import Usage, read_groups, tree_bytes
 
 DISK_SECONDS = 15.0
-"""How long a measured disk use is good for: measuring walks every written file."""
+"""How long a measurement of disk usage is reused: it walks every written file."""
 
 
 def group_usage(group: str, root: Path = cgroups.ROOT) -> Usage:
-    """Return a group's use; zeros for one that is gone."""
+    """Return a cgroup's usage; zeros if it was removed."""
     controllers = ("",) if cgroups.is_unified(root) else ("memory", "cpuacct", "pids")
     return read_groups(dict.fromkeys(controllers, f"/{group}"), root) or Usage()
 
 
 def session_usage(leader: int, proc: Path = Path("/proc")) -> Usage:
-    """Return the use of a session's living processes, for containers without cgroups."""
+    """Return the usage of a session's running processes, for containers without cgroups."""
     tick = 1_000_000_000 // os.sysconf("SC_CLK_TCK")
     page = os.sysconf("SC_PAGE_SIZE")
     cpu = rss = pids = 0
@@ -41,7 +41,7 @@ def session_usage(leader: int, proc: Path = Path("/proc")) -> Usage:
 
 @dataclass(slots=True)
 class StatsReader:
-    """Measures containers; disk use only so often."""
+    """Measures containers, and caches their disk usage."""
 
     _disk: dict[str, tuple[float, int]] = field(default_factory=dict)
 
@@ -80,5 +80,5 @@ class StatsReader:
         return size
 
     def forget(self, container_id: str) -> None:
-        """Drop what is remembered of a removed container."""
+        """Drop the cached disk usage of a removed container."""
         self._disk.pop(container_id, None)

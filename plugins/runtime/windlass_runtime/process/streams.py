@@ -21,6 +21,7 @@ from windlass_runtime.process.launching import Launcher, receive, writable
 READ_BYTES = 64 * 1024
 LOST = 137
 CONTROL_BYTE = b"\x04"
+"""Ctrl-D, a terminal's end-of-file character."""
 
 
 class ExecStream:
@@ -52,7 +53,7 @@ class ExecStream:
             self._wake.set()
 
     async def output(self) -> AsyncIterator[tuple[str, bytes]]:
-        """Yield what comes until both streams have ended, or the command has and nothing more is there."""
+        """Yield output until both streams are closed, or the command has exited and its output is drained."""
         while self._outputs:
             self._wake.clear()
             over = self._ended.is_set()
@@ -94,7 +95,7 @@ class ExecStream:
                 loop.remove_reader(descriptor)
 
     async def write(self, data: bytes) -> None:
-        """Send to the command; what it no longer reads is dropped."""
+        """Write to the command's stdin. Data that it no longer reads is dropped."""
         rest = memoryview(data)
         while rest and self._stdin >= 0:
             try:
@@ -129,7 +130,7 @@ class ExecStream:
         return LOST if self._code is None else self._code
 
     async def kill(self) -> None:
-        """Kill the command with all that it started, and wait for its end."""
+        """Kill the command and its descendants, and wait for its exit."""
         with contextlib.suppress(OSError):
             self._responses.send(KILL)
         await self._ended.wait()
@@ -198,7 +199,7 @@ class AttachStream:
         self._wake = asyncio.Event()
 
     async def output(self) -> AsyncIterator[tuple[str, bytes]]:
-        """Yield what the container writes from now on, until it ends."""
+        """Yield the container's new output until it exits."""
         while not self._ended.is_set():
             for kind, content in await self._receive():
                 if kind == frames.EXIT:

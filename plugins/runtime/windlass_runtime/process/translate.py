@@ -1,4 +1,4 @@
-"""From the interface's configurations to the records that shims read. Pure but for reading devices and users."""
+"""Translates CRI configurations to the records that shims read. It reads only device nodes and user databases."""
 
 import base64
 import os
@@ -19,7 +19,7 @@ from windlass_runtime.process.images.store import LocalImage
 Record = dict[str, Any]
 FAILED = "CreateContainerError"
 AGENT_FILES = frozenset({"/dev/termination-log", "/etc/hosts", "/etc/resolv.conf", "/etc/hostname", TOKEN_MOUNT_PATH})
-"""What the agent gives every container: without isolation the host's own stand in for it."""
+"""The paths that the agent mounts into every container. Without isolation, the host's own files are used instead."""
 IPC_SYSCTLS = ("kernel.shm", "kernel.msg", "kernel.sem", "fs.mqueue.")
 
 
@@ -123,7 +123,7 @@ def _check_unisolated(config: ContainerConfig, image: LocalImage) -> None:
 def container_record(
     config: ContainerConfig, image: LocalImage, sandbox: Mapping[str, Any], settings: Settings
 ) -> Record:
-    """Return a container's record but for ids, pids and times. Raises RuntimeDriverError(CreateContainerError)."""
+    """Return a container's record without ids, pids and times. Raises RuntimeDriverError(CreateContainerError)."""
     defaults = image.config
     argv = command_line(config, defaults)
     if not argv:
@@ -172,7 +172,7 @@ def numeric_user(record: Record, passwd_layer: Path | None, group_layer: Path | 
 
 
 def stop_signal(text: str) -> int:
-    """Return the number of a signal as images name it: SIGTERM, TERM, 15, SIGRTMIN+3. TERM for nonsense. Pure."""
+    """Parse an image's stop signal: SIGTERM, TERM, 15 or SIGRTMIN+3. An invalid one gives SIGTERM. Pure."""
     name = text.upper().removeprefix("SIG")
     if name.isdigit():
         return int(name) if 0 < int(name) <= signal.SIGRTMAX else int(signal.SIGTERM)

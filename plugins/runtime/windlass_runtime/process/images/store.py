@@ -1,9 +1,9 @@
 """The process runtime's images: records by name, layers shared between them. Blocking; use in a thread.
 
-`<state>/images/<quoted name>/image.json` describes an image, `<state>/layers/<id>` is one layer's part of a root file
-system, in the form that overlayfs takes. A layer's id comes from its own content and that of all below (a chain id), so
-that equal layers are stored once. `<state>/images/<quoted name>/rootfs` with a `config.json` beside it is an image that
-somebody unpacked by hand. The image `host` is this machine's own file system.
+`<state>/images/<quoted name>/image.json` describes an image. `<state>/layers/<id>` is one layer in overlayfs' format.
+Its id is a chain id, derived from its content and that of all layers below, so that equal layers are stored once.
+`<state>/images/<quoted name>/rootfs` with a `config.json` beside it is an image that an administrator unpacked
+manually. The image `host` is this machine's own file system.
 """
 
 import contextlib
@@ -53,7 +53,7 @@ class ImageStore:
 
     @property
     def layers_dir(self) -> Path:
-        """Where the layers lie."""
+        """The directory of the layers."""
         return self.root / "layers"
 
     def prepare(self) -> None:
@@ -68,7 +68,7 @@ class ImageStore:
         return self.root / "images" / (quoted if len(quoted) <= MAX_FILE_NAME else f"long-{digest(name)}")
 
     def find(self, image: str) -> LocalImage | None:
-        """Return an image by a name of it or its id; None when it is not here."""
+        """Return a local image by name or id, or None."""
         if is_host_image(image):
             return LocalImage(f"sha256:{digest(HOST_IMAGE)}", HOST_IMAGE, "/", (), {}, 0)
         for name in dict.fromkeys((image, normal_name(image))):
@@ -128,13 +128,13 @@ class ImageStore:
                 if other.name == found.name or (image == found.id and other.id == image):
                     _discard(self._image_dir(other.name))
             needed = {layer for other in self._all() for layer in other.layers} | set(in_use)
-            # Records first: a layer that has one is taken to be whole.
+            # Records first, because a layer that has one counts as complete.
             for entry in sorted(self.layers_dir.iterdir(), key=Path.is_dir):
                 if entry.name.removesuffix(".json") not in needed:
                     _discard(entry)
 
     def load(self, archive: Path) -> Sequence[str]:
-        """Import every image of an archive and return their names. Raises RuntimeDriverError saying what is wrong."""
+        """Import every image of an archive, and return their names. Raises RuntimeDriverError."""
         with self._lock:
             try:
                 with ImageArchive.opened(archive, limit=self.max_bytes) as opened:
@@ -167,9 +167,9 @@ class ImageStore:
     def _load_layer(
         self, archive: ImageArchive, blob: LayerBlob, identifier: str, below: Sequence[str], limit: int
     ) -> int:
-        """Unpack a layer over those below it, so that its paths go where they would in the container.
+        """Unpack a layer over those below it, so that its paths resolve as they would in the container.
 
-        It gets its name when it is whole and its digest is right; before, it is nothing.
+        It is renamed into place only when it is complete and its digest matches.
         """
         work = self.layers_dir / f".{identifier}"
         _discard(work)
@@ -187,7 +187,7 @@ class ImageStore:
                 raise ArchiveError(f"layer digest mismatch: got {found}, expected {blob.diff_id}")
             if below:
                 sys_.unmount(str(target))
-            _discard(self.layers_dir / identifier)  # what a crash left without a record may not be whole
+            _discard(self.layers_dir / identifier)  # a layer that a crash left without a record may be incomplete
             (work / "upper").rename(self.layers_dir / identifier)
         finally:
             _discard(work)

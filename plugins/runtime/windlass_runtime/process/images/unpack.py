@@ -1,8 +1,8 @@
 """Unpacks a layer's tar onto a directory that is treated as the root: nothing in the tar reaches outside of it.
 
-Every path is resolved by the kernel with the directory as root (openat2), so that symlinks, hard links, `..` and
-whatever races there are stay inside. Entries, bytes and headers are bounded. Devices are left out: a container gets its
-own, and an image has no say in them. Blocking; use in a thread.
+The kernel resolves every path with the directory as its root (openat2), so symlinks, hard links, `..` and races cannot
+escape. Entries, bytes and headers are limited. Device nodes are skipped, because the runtime decides which devices a
+container gets. The calls block, so use a thread.
 """
 
 import contextlib
@@ -49,7 +49,7 @@ class LayerUnpacker:
             ):
                 count = 0
                 while (member := tar.next()) is not None:
-                    tar.members.clear()  # type: ignore[attr-defined]  # a million of them are not kept
+                    tar.members.clear()  # type: ignore[attr-defined]  # tarfile would keep every member in memory
                     count += 1
                     if count > MAX_ENTRIES:
                         raise ArchiveError(f"a layer has more than {MAX_ENTRIES} entries")
@@ -104,7 +104,7 @@ class LayerUnpacker:
             self._hide(descriptor, directory, name)
 
     def _parent_of(self, path: str) -> int:
-        """Return the descriptor of a directory, made where it is missing; entries of one directory come together."""
+        """Open a directory, and create it if it is missing. The last one is cached, because a tar groups its entries."""
         if self._parent[1] < 0 or self._parent[0] != path:
             self._forget_parent()
             place = rootfs.open_or_create(self.root, path, directory=True)
@@ -173,6 +173,7 @@ class LayerUnpacker:
             os.close(descriptor)
 
     def _attributes(self, descriptor: int, member: tarfile.TarInfo) -> None:
+        # The owner comes first, because changing it clears set-uid bits and file capabilities.
         os.fchown(descriptor, member.uid, member.gid)
         os.fchmod(descriptor, member.mode & 0o7777)
         for key, value in member.pax_headers.items():
@@ -183,7 +184,7 @@ class LayerUnpacker:
             os.utime(descriptor, (member.mtime, member.mtime))
 
     def _link(self, member: tarfile.TarInfo, parent: int, name: str) -> None:
-        """Make a hard link to an earlier entry. Raises ArchiveError when there is none inside."""
+        """Create a hard link to an earlier entry. Raises ArchiveError if the root has no such file."""
         target = [part for part in member.linkname.split("/") if part not in ("", ".")]
         if ".." in target or not target:
             raise ArchiveError(f"a layer has a hard link to the invalid path {member.linkname[:200]!r}")
@@ -198,7 +199,7 @@ class LayerUnpacker:
 
 
 def unpack_layer(stream: BoundedReader, target: Path, *, limit: int) -> int:
-    """Unpack a layer onto a directory and return the size of what it brought. Raises ArchiveError, OSError."""
+    """Unpack a layer onto a directory, and return the size of its files. Raises ArchiveError and OSError."""
     root = os.open(target, os.O_RDONLY | os.O_DIRECTORY | os.O_CLOEXEC)
     try:
         unpacker = LayerUnpacker(root, limit)

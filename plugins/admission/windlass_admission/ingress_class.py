@@ -25,6 +25,7 @@ class DefaultIngressClass:
             return
         defaults = [one["metadata"] for one in request.reader.list(CLASSES) if _is_default(one)]
         if defaults:
+            # `max` returns the first of equals, so the name breaks ties between classes of the same age.
             defaults.sort(key=lambda one: str(one["name"]))
             newest = max(defaults, key=lambda one: str(one.get("creationTimestamp") or ""))
             request.obj["spec"] = {**spec, "ingressClassName": newest["name"]}

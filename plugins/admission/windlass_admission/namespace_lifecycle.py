@@ -7,7 +7,7 @@ PROTECTED = frozenset({"default", "kube-system", "kube-public"})
 
 
 class NamespaceLifecycle:
-    """Rejects creation in a missing or terminating namespace and deletion of the system's own."""
+    """Rejects creates in a missing or terminating namespace, and the deletion of system namespaces."""
 
     name = "NamespaceLifecycle"
     keeps_schema = True

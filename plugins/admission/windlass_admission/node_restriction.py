@@ -118,7 +118,7 @@ def _pod_networks(node: ObjView) -> list[ipaddress.IPv4Network | ipaddress.IPv6N
 
 
 def _check_pod_cidrs(request: AdmissionRequest, node: str) -> None:
-    """Reject a pod range that a node gives itself if another Node has a part of it."""
+    """Reject a pod CIDR that a node assigns to itself if it overlaps another Node's."""
     wanted = _pod_networks(request.obj or {})
     if not wanted or _pod_networks(request.old or {}):
         return

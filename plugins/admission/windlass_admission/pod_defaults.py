@@ -82,6 +82,7 @@ class DefaultTolerations:
         if not _writes_pod(request) or request.obj is None:
             return
         tolerations = request.obj["spec"].setdefault("tolerations", [])
+        # An empty key or effect in a toleration matches every key or effect.
         covered = {one.get("key", "") for one in tolerations if one.get("effect", "") in ("", "NoExecute")}
         for key in NODE_LOST_TAINTS:
             if key not in covered and "" not in covered:

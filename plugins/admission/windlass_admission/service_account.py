@@ -38,6 +38,7 @@ class ServiceAccount:
             return  # a static pod does not use the API, so it has no account
         spec = pod["spec"]
         name = spec.get("serviceAccountName") or spec.get("serviceAccount") or DEFAULT
+        # `serviceAccount` is the deprecated alias, which Kubernetes keeps equal.
         spec["serviceAccountName"] = spec["serviceAccount"] = name
         account = request.reader.get("serviceaccounts", request.namespace, name)
         if account is None and name != DEFAULT:
@@ -74,6 +75,7 @@ def add_volume(spec: Obj) -> None:
             container["volumeMounts"] = [*mounts, {"name": name, "readOnly": True, "mountPath": TOKEN_MOUNT_PATH}]
             is_used = True
     if is_used and not own:
+        # 420 is 0644, Kubernetes' default mode.
         spec["volumes"] = [*volumes, {"name": name, "projected": {"defaultMode": 420, "sources": _sources()}}]
 
 

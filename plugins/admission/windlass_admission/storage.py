@@ -57,6 +57,7 @@ class DefaultStorageClass:
         spec = request.obj.setdefault("spec", {})
         if spec.get("storageClassName") is not None or BETA_CLASS in (request.obj["metadata"].get("annotations") or {}):
             return
+        # `max` returns the first of equals, so the name breaks ties between classes of the same age.
         defaults = sorted((c for c in request.reader.list(CLASSES) if is_default_class(c)), key=_name)
         if defaults:
             newest = max(defaults, key=lambda c: str(c["metadata"].get("creationTimestamp") or ""))

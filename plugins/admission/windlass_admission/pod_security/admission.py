@@ -30,7 +30,7 @@ log = get_logger(__name__)
 
 @dataclass(frozen=True, slots=True)
 class Policy:
-    """A level and its version as they were written, `restricted:latest`."""
+    """A level and its version, such as `restricted:latest`."""
 
     level: str = "privileged"
     version: str = "latest"
@@ -87,7 +87,7 @@ class PodSecurity:
             self._check_template(request, request.obj)
 
     def policy(self, labels: Mapping[str, str], mode: str) -> Policy:
-        """Return a namespace's policy of one mode. A label that names no level means the strictest one, as upstream."""
+        """Return a namespace's policy for one mode. As in Kubernetes, an invalid level means the strictest one."""
         default = self._default(labels, mode)
         level = labels.get(PREFIX + mode, default.level)
         version = labels.get(f"{PREFIX}{mode}-version", default.version)
@@ -155,7 +155,7 @@ def _warnings_of(namespace: str, enforced: Policy, pods: Sequence[Mapping[str, A
 
 
 def _needs_check(request: AdmissionRequest) -> bool:
-    """Return whether a write may change what a pod is allowed: a new pod, another container or another image, as upstream."""
+    """Return whether a write must be checked: it creates a pod, adds a container or changes an image, as in Kubernetes."""
     if request.subresource:
         return request.subresource == "ephemeralcontainers"
     return request.operation == "CREATE" or _images(request.obj) != _images(request.old)

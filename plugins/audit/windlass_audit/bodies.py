@@ -22,6 +22,7 @@ MAY_HAVE_SECRET = re.compile(rb'"secret(?:list)?\\?"|stringData', re.IGNORECASE)
 MAX_RESPONSE_BYTES = 1024 * 1024
 """Larger responses are left out, so that logging a long list does not stall other requests."""
 THREAD_BYTES = 64 * 1024
+"""Larger bodies are searched and redacted in a thread, so that they do not block the event loop."""
 
 
 class LoggedBody(NamedTuple):

@@ -126,7 +126,7 @@ class Audit:
 
 
 def _as_in_kubernetes(request: Attributes) -> Attributes:
-    """Place a Namespace inside itself, and give a list or watch the one name that it selects."""
+    """Set a Namespace's namespace to its own name, and the name of a list or watch that selects one object."""
     if not request.name and request.verb in ("list", "watch") and (one := SELECTED_NAME.search(request.field_selector)):
         return request._replace(name=one[1])
     return (
@@ -135,7 +135,7 @@ def _as_in_kubernetes(request: Attributes) -> Attributes:
 
 
 async def _add_bodies(event: Obj, req: Any, resp: Any, decision: Decision) -> None:
-    """Add the bodies that the level asks for, the name of a created object, and the reason of an error."""
+    """Add the bodies that the level requires, the name of a created object, and the reason of an error."""
     code, request = resp.status_code, req.context.attributes
     is_error = code >= 400
     needs_response = is_error or code == 201 or decision.level is Level.REQUEST_RESPONSE

@@ -8,9 +8,9 @@ from datetime import UTC, datetime, timedelta
 
 from windlass.aio.fairness import wait_for_offloaded
 
-_TURNS = 20
+_IDLE_ITERATIONS = 20
 """The loop iterations after each woken sleeper, which let it finish its work before the next one wakes."""
-_MOST_TURNS = 1000
+_MAX_ITERATIONS = 1000
 """The limit of iterations for work that does not finish, because it may be waiting for this clock."""
 
 
@@ -74,9 +74,9 @@ class FakeClock:
 
     async def settle(self) -> None:
         """Run the event loop for some iterations without advancing time."""
-        quiet = 0
-        for _ in range(_MOST_TURNS):
+        idle = 0
+        for _ in range(_MAX_ITERATIONS):
             await asyncio.sleep(0)
-            quiet = 0 if await wait_for_offloaded() or self._holders else quiet + 1
-            if quiet == _TURNS:
+            idle = 0 if await wait_for_offloaded() or self._holders else idle + 1
+            if idle == _IDLE_ITERATIONS:
                 return

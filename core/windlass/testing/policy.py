@@ -38,20 +38,20 @@ class FakePolicies(FakeRules):
         out = [state.egress for state in self.policies.values() if source in state.pods and state.egress is not None]
         into = [state.ingress for state in self.policies.values() if target in state.pods and state.ingress is not None]
         place = target, protocol, port
-        return source == target or (_lets(out, ends[1], place) and _lets(into, ends[0], place))
+        return source == target or (_is_allowed(out, ends[1], place) and _is_allowed(into, ends[0], place))
 
 
-def _lets(closing: Sequence[Iterable[PolicyRule]], other: str, place: tuple[str, str, int]) -> bool:
-    return not closing or any(_matches(rule, other, place) for rules in closing for rule in rules)
+def _is_allowed(isolating: Sequence[Iterable[PolicyRule]], other: str, place: tuple[str, str, int]) -> bool:
+    return not isolating or any(_matches(rule, other, place) for rules in isolating for rule in rules)
 
 
 def _matches(rule: PolicyRule, other: str, place: tuple[str, str, int]) -> bool:
     address = ipaddress.ip_address(other)
-    anybody = rule.peers is None and rule.blocks is None
-    meant = other in (rule.peers or ()) or any(address in ipaddress.ip_network(one) for one in rule.blocks or ())
-    anywhere = rule.ports is None and rule.places is None
+    any_peer = rule.peers is None and rule.blocks is None
+    peer_matches = other in (rule.peers or ()) or any(address in ipaddress.ip_network(one) for one in rule.blocks or ())
+    any_port = rule.ports is None and rule.places is None
     _, protocol, port = place
-    there = place in (rule.places or ()) or any(
+    port_matches = place in (rule.places or ()) or any(
         one.protocol == protocol and one.first <= port <= one.last for one in rule.ports or ()
     )
-    return (anybody or meant) and (anywhere or there)
+    return (any_peer or peer_matches) and (any_port or port_matches)

@@ -27,14 +27,14 @@ class FakeProxy(FakeRules):
         """Replace all Services."""
         self._call("sync", len(services))
         self.services, self.pods, self.intact = {}, {}, True
-        return self._take(services)
+        return self._store(services)
 
     async def apply(self, changes: Mapping[ServiceKey, Served | None]) -> Sequence[ProxyProblem]:
         """Apply changes."""
         self._call("apply", len(changes))
-        return self._take(changes)
+        return self._store(changes)
 
-    def _take(self, changes: Mapping[ServiceKey, Served | None]) -> Sequence[ProxyProblem]:
+    def _store(self, changes: Mapping[ServiceKey, Served | None]) -> Sequence[ProxyProblem]:
         for key, state in changes.items():
             self.services.pop(key, None)
             self.pods.pop(key, None)
@@ -81,25 +81,27 @@ class FakeProxy(FakeRules):
     def _usable(self, port: Mapping[str, Any], state: ServiceState) -> list[str]:
         local = state.service["spec"].get("internalTrafficPolicy") == "Local"
         ready: list[str] = []
-        ending: list[str] = []
-        for piece in state.slices:
-            numbers = [one["port"] for one in piece["ports"] if (one.get("name") or "") == (port.get("name") or "")]
-            for entry in piece["endpoints"]:
-                if self._is_bad(entry["addresses"][0]) or (local and entry.get("nodeName") != self._node):
+        terminating: list[str] = []
+        for endpoint_slice in state.slices:
+            numbers = [
+                one["port"] for one in endpoint_slice["ports"] if (one.get("name") or "") == (port.get("name") or "")
+            ]
+            for entry in endpoint_slice["endpoints"]:
+                if self._is_invalid_endpoint(entry["addresses"][0]) or (local and entry.get("nodeName") != self._node):
                     continue
-                places = [f"{entry['addresses'][0]}:{number}" for number in numbers]
+                targets = [f"{entry['addresses'][0]}:{number}" for number in numbers]
                 conditions = entry.get("conditions") or {}
                 if conditions.get("ready", True):
-                    ready += places
+                    ready += targets
                 elif conditions.get("serving") and conditions.get("terminating"):
-                    ending += places
-        return ready or ending
+                    terminating += targets
+        return ready or terminating
 
     @property
     def _node(self) -> str:
         return self.config.node_name if self.config else ""
 
-    def _is_bad(self, text: str) -> bool:
+    def _is_invalid_endpoint(self, text: str) -> bool:
         address = ipaddress.ip_address(text)
         ranges = [ipaddress.ip_network(one) for one in (self.config.service_cidrs if self.config else ())]
         return address.is_loopback or address.is_link_local or any(address in network for network in ranges)
@@ -107,8 +109,8 @@ class FakeProxy(FakeRules):
     def _problems(self, services: Iterable[tuple[ServiceKey, ServiceState]]) -> list[ProxyProblem]:
         found: list[ProxyProblem] = []
         for key, state in services:
-            addresses = [e["addresses"][0] for piece in state.slices for e in piece["endpoints"]]
-            bad = [a for a in addresses if self._is_bad(a)]
+            addresses = [e["addresses"][0] for endpoint_slice in state.slices for e in endpoint_slice["endpoints"]]
+            bad = [a for a in addresses if self._is_invalid_endpoint(a)]
             found += [ProxyProblem(key, "InvalidEndpoint", f"endpoint {a} is not served") for a in bad]
             owner = self._owner_of(key, state)
             if owner is not None:
@@ -118,9 +120,9 @@ class FakeProxy(FakeRules):
     def _owner_of(self, key: ServiceKey, state: ServiceState) -> ServiceKey | None:
         """Return an earlier Service that has one of the external addresses."""
         mine = set(state.service["spec"].get("externalIPs") or ())
-        for other, there in self.services.items():
+        for other, other_state in self.services.items():
             if other == key:
                 return None
-            if mine & set(there.service["spec"].get("externalIPs") or ()):
+            if mine & set(other_state.service["spec"].get("externalIPs") or ()):
                 return other
         return None

@@ -97,7 +97,7 @@ class InProcessCluster:
 
     async def _serve(self) -> None:
         loop, stop = asyncio.get_running_loop(), asyncio.Event()
-        self._loop, self._stop = loop, lambda: _from_outside(loop, stop.set)
+        self._loop, self._stop = loop, lambda: _call_if_open(loop, stop.set)
         if self.options.out_of_process:
             self._parts = ChildCluster(self._identities.directory, self.options)
             await self._parts.run(lambda: self._ready.set_result(None), stop)
@@ -128,10 +128,10 @@ class InProcessCluster:
         if self._loop is None or threading.current_thread() is self._thread:
             raise RuntimeError("this blocking call would deadlock on the cluster's own thread")
 
-        async def bounded() -> T:
+        async def call_work() -> T:
             return await work(parts.client)
 
-        return asyncio.run_coroutine_threadsafe(bounded(), self._loop).result()
+        return asyncio.run_coroutine_threadsafe(call_work(), self._loop).result()
 
     def _running(self) -> ClusterParts | ChildCluster:
         if self._parts is None or not self._thread.is_alive():
@@ -199,13 +199,13 @@ class InProcessCluster:
         if isinstance(parts, ChildCluster):
             raise needs_own_process("fail_runtime")
 
-        async def tell(_client: Client) -> None:
+        async def inject(_client: Client) -> None:
             parts.runtimes[node_name].fail(verb, reason=reason, times=times)
 
-        self.run(tell)
+        self.run(inject)
 
 
-def _from_outside(loop: asyncio.AbstractEventLoop, call: Callable[[], None]) -> None:
+def _call_if_open(loop: asyncio.AbstractEventLoop, call: Callable[[], None]) -> None:
     """Call something in a loop that may have been closed meanwhile."""
     if not loop.is_closed():
         loop.call_soon_threadsafe(call)

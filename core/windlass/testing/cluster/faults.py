@@ -87,22 +87,22 @@ class FaultyApp:
         """Serve one request, unless it meets a fault."""
         fault = self._faults.meet(scope["method"], scope["path"]) if scope["type"] == "http" else None
         if fault is not None and fault.hangs:
-            await _disconnected(receive)
+            await _wait_for_disconnect(receive)
             return
         if fault is not None and fault.error is not None:
-            await _refuse(fault.error, send)
+            await _send_error(fault.error, send)
             return
         if fault is not None:
             await asyncio.sleep(fault.seconds)
         await self._app(scope, receive, send)
 
 
-async def _disconnected(receive: Callable[[], Awaitable[Mapping[str, Any]]]) -> None:
+async def _wait_for_disconnect(receive: Callable[[], Awaitable[Mapping[str, Any]]]) -> None:
     while (await receive())["type"] != "http.disconnect":
         continue
 
 
-async def _refuse(error: ApiError, send: Callable[[Mapping[str, Any]], Awaitable[None]]) -> None:
+async def _send_error(error: ApiError, send: Callable[[Mapping[str, Any]], Awaitable[None]]) -> None:
     status = to_status(error)
     body = orjson.dumps(status)
     headers = [(b"content-type", b"application/json"), (b"content-length", str(len(body)).encode())]

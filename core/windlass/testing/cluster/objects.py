@@ -51,8 +51,8 @@ class Expectation:
         )
 
 
-async def _find(client: Client, fits: Callable[[DiscoveredResource], bool], expected: str) -> Resource:
-    found = next((one.resource for one in (await discover(client)).resources if fits(one)), None)
+async def _find(client: Client, matches: Callable[[DiscoveredResource], bool], expected: str) -> Resource:
+    found = next((one.resource for one in (await discover(client)).resources if matches(one)), None)
     if found is None:
         raise NotFoundError(f"the cluster does not serve {expected}")
     return found
@@ -63,7 +63,7 @@ async def resource_of(client: Client, plural: str) -> Resource:
     return await _find(client, lambda one: plural in (one.resource.plural, one.resource.qualified), plural)
 
 
-def _place(resource: Resource, namespace: str) -> str:
+def _namespace_for(resource: Resource, namespace: str) -> str:
     return namespace if resource.namespaced else ""
 
 
@@ -99,7 +99,7 @@ async def _apply(client: Client, manifest: Obj, last_applied: Mapping[str, Obj])
         client, lambda one: one.kind == kind and one.resource.api_version == version, f"{version} {kind}"
     )
     metadata = manifest["metadata"]
-    namespace = _place(resource, metadata.get("namespace") or "default")
+    namespace = _namespace_for(resource, metadata.get("namespace") or "default")
     try:
         return await client.create(resource, manifest, namespace)
     except AlreadyExistsError:
@@ -124,19 +124,19 @@ def _with_removals(previous: Mapping[str, Any], wanted: Mapping[str, Any]) -> Ob
 async def patch(client: Client, plural: str, name: str, changes: Mapping[str, Any], namespace: str) -> Obj:
     """Change one object with a JSON merge patch. Raises NotFoundError."""
     resource = await resource_of(client, plural)
-    return await client.patch(resource, name, changes, _place(resource, namespace))
+    return await client.patch(resource, name, changes, _namespace_for(resource, namespace))
 
 
 async def get(client: Client, plural: str, name: str, namespace: str) -> Obj:
     """Return one object. Raises NotFoundError."""
     resource = await resource_of(client, plural)
-    return await client.get(resource, name, _place(resource, namespace))
+    return await client.get(resource, name, _namespace_for(resource, namespace))
 
 
 async def list_all(client: Client, plural: str, namespace: str, label_selector: str) -> list[Obj]:
     """Return the objects of a collection."""
     resource = await resource_of(client, plural)
-    found = await client.list(resource, _place(resource, namespace), label_selector=label_selector)
+    found = await client.list(resource, _namespace_for(resource, namespace), label_selector=label_selector)
     items: list[Obj] = found["items"]
     return items
 
@@ -144,7 +144,7 @@ async def list_all(client: Client, plural: str, namespace: str, label_selector: 
 async def delete(client: Client, plural: str, name: str, namespace: str) -> None:
     """Delete one object. Raises NotFoundError."""
     resource = await resource_of(client, plural)
-    await client.delete(resource, name, _place(resource, namespace), propagation_policy="Background")
+    await client.delete(resource, name, _namespace_for(resource, namespace), propagation_policy="Background")
 
 
 async def wait_watching(client: Client, expected: Expectation, seconds: float) -> Obj:
@@ -153,7 +153,7 @@ async def wait_watching(client: Client, expected: Expectation, seconds: float) -
     try:
         async with asyncio.timeout(seconds):
             resource = await resource_of(client, expected.plural)
-            namespace, selector = _place(resource, expected.namespace), f"metadata.name={expected.name}"
+            namespace, selector = _namespace_for(resource, expected.namespace), f"metadata.name={expected.name}"
             found = await client.list(resource, namespace, field_selector=selector)
             last = next(iter(found["items"]), {})
             if expected.is_met(last):
@@ -180,7 +180,7 @@ async def wait_virtually(client: Client, expected: Expectation, clock: FakeClock
     last: Obj = {}
     while clock.monotonic() < end:
         try:
-            last = await client.get(resource, expected.name, _place(resource, expected.namespace))
+            last = await client.get(resource, expected.name, _namespace_for(resource, expected.namespace))
         except NotFoundError:
             last = {}
         if expected.is_met(last):

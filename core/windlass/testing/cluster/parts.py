@@ -77,7 +77,7 @@ def import_parts() -> None:
     _agent_builder()
 
 
-class _Timeless:
+class _InstantTransport:
     """A transport whose requests take no virtual time."""
 
     def __init__(self, transport: Transport, clock: FakeClock) -> None:
@@ -114,7 +114,7 @@ class ClusterParts:
 
     def _client_of(self, user: str, group: str) -> Client:
         transport = InProcessTransport(self._app, user=user, groups=(group,))
-        return Client(_Timeless(transport, self.clock) if isinstance(self.clock, FakeClock) else transport)
+        return Client(_InstantTransport(transport, self.clock) if isinstance(self.clock, FakeClock) else transport)
 
     def _manager(self) -> list[Part]:
         options = ManagerOptions(

@@ -30,8 +30,8 @@ from windlass.plugin.interfaces.authn import (
 from windlass.testing.reader import FakeReader
 
 Examples = Sequence[tuple[Attributes, bool | None]]
-_STRANGER = UserInfo("conformance-stranger", ("system:authenticated",))
-_FOREIGN_JWT = "eyJhbGciOiJSUzI1NiJ9.eyJpc3MiOiJodHRwczovL2ZvcmVpZ24uaW52YWxpZCJ9.c2lnbmF0dXJl"
+_UNKNOWN_USER = UserInfo("conformance-stranger", ("system:authenticated",))
+_OTHER_ISSUER_JWT = "eyJhbGciOiJSUzI1NiJ9.eyJpc3MiOiJodHRwczovL2ZvcmVpZ24uaW52YWxpZCJ9.c2lnbmF0dXJl"
 _MALFORMED = (" ", ".", "..", "a.b.c", "e30.e30.", "W10.W10.W10", "\x00", "ünï", "\udc80", "x" * 100_000)
 
 
@@ -85,11 +85,11 @@ class AuthenticatorConformance:
 
     def test_other_credentials_are_left_alone(self, authenticator: Authenticator, credentials: Credentials) -> None:
         """An error for another type of credential would keep the later authenticators from seeing it."""
-        foreign = [Credentials(), Credentials(bearer_token=_FOREIGN_JWT)]
+        unrelated = [Credentials(), Credentials(bearer_token=_OTHER_ISSUER_JWT)]
         if not credentials.peer_certificate:
-            foreign.append(Credentials({"subject": ((("commonName", "someone"),),)}))
+            unrelated.append(Credentials({"subject": ((("commonName", "someone"),),)}))
         with _offline():
-            assert [authenticator.authenticate(one) for one in foreign] == [None] * len(foreign)
+            assert [authenticator.authenticate(one) for one in unrelated] == [None] * len(unrelated)
 
     def test_malformed_tokens_have_no_user(self, authenticator: Authenticator) -> None:
         """No token causes an exception other than UnauthorizedError."""
@@ -168,7 +168,7 @@ class AuthorizerConformance:
         with _offline():
             for attributes, _ in examples:
                 _allowed(authorizer, attributes, reader)
-            for user in (_STRANGER, ANONYMOUS):
+            for user in (_UNKNOWN_USER, ANONYMOUS):
                 for attributes in (*_requests(user), *(one._replace(user=user) for one, _ in examples)):
                     if attributes.resource == "secrets" or attributes.verb not in ("get", "list", "watch"):
                         assert not _allowed(authorizer, attributes, reader), attributes

@@ -64,8 +64,8 @@ class NetworkConformance:
     ) -> None:
         """Concurrent calls of `add` return distinct addresses."""
         paths = [netns() for _ in range(8)]
-        made = await asyncio.gather(*(driver.add(f"sandbox-{i}", path) for i, path in enumerate(paths)))
-        assert len({m.ips for m in made}) == len(paths)
+        attachments = await asyncio.gather(*(driver.add(f"sandbox-{i}", path) for i, path in enumerate(paths)))
+        assert len({m.ips for m in attachments}) == len(paths)
         for i, path in enumerate(paths):
             await driver.delete(f"sandbox-{i}", path)
 
@@ -106,8 +106,8 @@ class NetworkConformance:
         two = NodePeer("peer-2", ("192.0.2.102",), ("10.251.2.0/24",))
         for peers in ([one], [one, two], [one, two], [two], []):
             await driver.set_peers(peers)
-        nowhere = NodePeer("peer-3", ("127.0.0.1",), ("10.251.3.0/24",))
-        await driver.set_peers([nowhere, NodePeer("peer-4", ("192.0.2.104",), attachment.ips)])
+        unroutable = NodePeer("peer-3", ("127.0.0.1",), ("10.251.3.0/24",))
+        await driver.set_peers([unroutable, NodePeer("peer-4", ("192.0.2.104",), attachment.ips)])
         assert await driver.check("sandbox-p", path) == attachment
         await driver.delete("sandbox-p", path)
 

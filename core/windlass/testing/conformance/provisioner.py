@@ -40,7 +40,7 @@ class ProvisionerConformance:
 
     provisioner_size = SIZE
 
-    async def _make(self, driver: VolumeProvisioner, name: str = "pvc-1", **fields: Any) -> Obj:
+    async def _provision(self, driver: VolumeProvisioner, name: str = "pvc-1", **fields: Any) -> Obj:
         made = await driver.create_volume(CreateVolumeRequest(name, self.provisioner_size, **fields))
         assert made.capacity_bytes >= self.provisioner_size
         return persistent_volume_of(name, made)
@@ -52,7 +52,7 @@ class ProvisionerConformance:
 
     async def test_the_api_takes_its_volumes(self, driver: VolumeProvisioner) -> None:
         """`source` is valid in a PersistentVolume without changes."""
-        volume = await self._make(driver)
+        volume = await self._provision(driver)
         term = {"matchExpressions": [{"key": "kubernetes.io/hostname", "operator": "In", "values": ["n"]}]}
         spec = {
             **volume["spec"],
@@ -63,37 +63,37 @@ class ProvisionerConformance:
 
     async def test_creating_again_finds_the_same_volume(self, driver: VolumeProvisioner) -> None:
         """The name is the key, also for another process."""
-        assert await self._make(driver) == await self._make(driver)
-        assert await self._make(driver, "pvc-2") != await self._make(driver)
+        assert await self._provision(driver) == await self._provision(driver)
+        assert await self._provision(driver, "pvc-2") != await self._provision(driver)
 
     async def test_what_does_not_fit_is_refused_and_leaves_nothing(self, driver: VolumeProvisioner) -> None:
         """The reason lets another node be chosen."""
-        with pytest.raises(VolumeDriverError) as refused:
+        with pytest.raises(VolumeDriverError) as rejected:
             await driver.create_volume(CreateVolumeRequest("pvc-1", TOO_MUCH))
-        assert refused.value.reason == "ResourceExhausted"
-        assert (await self._make(driver))["metadata"]["name"] == "pvc-1"
+        assert rejected.value.reason == "ResourceExhausted"
+        assert (await self._provision(driver))["metadata"]["name"] == "pvc-1"
 
     async def test_capacity_shrinks_by_what_is_promised(self, driver: VolumeProvisioner) -> None:
         """Other tenants of the disk may write meanwhile, so only that it is a sensible number is certain."""
-        await self._make(driver)
+        await self._provision(driver)
         assert 0 <= await driver.get_capacity({}) < TOO_MUCH
 
     async def test_delete_may_be_repeated_and_removes_the_content(
         self, driver: Any, access: VolumeAccess, pod: Obj, tmp_path: Path
     ) -> None:
         """A new volume of the same name is empty."""
-        volume = await self._make(driver)
+        volume = await self._provision(driver)
         await self._write(driver, volume, pod, access, tmp_path)
         await driver.delete_volume(volume)
         await driver.delete_volume(volume)
-        again = await self._make(driver)
-        assert CANARY not in await self._listed(driver, again, pod, access, tmp_path)
+        again = await self._provision(driver)
+        assert CANARY not in await self._list_files(driver, again, pod, access, tmp_path)
 
     async def test_a_staged_volume_is_not_deleted(self, driver: Any, tmp_path: Path) -> None:
         """Otherwise its pods would lose their data."""
         if not driver.stages:
             pytest.skip("the driver does not support staging")
-        volume, staging = await self._make(driver), str(tmp_path / "staging")
+        volume, staging = await self._provision(driver), str(tmp_path / "staging")
         await driver.node_stage_volume(volume, staging)
         with pytest.raises(VolumeDriverError):
             await driver.delete_volume(volume)
@@ -110,23 +110,23 @@ class ProvisionerConformance:
         self, driver: Any, access: VolumeAccess, pod: Obj, tmp_path: Path
     ) -> None:
         """Expansion is idempotent."""
-        grows = isinstance(driver, VolumeExpander)
-        if not grows:
+        can_expand = isinstance(driver, VolumeExpander)
+        if not can_expand:
             pytest.skip("the driver does not support volume expansion")
-        volume = await self._make(driver)
+        volume = await self._provision(driver)
         await self._write(driver, volume, pod, access, tmp_path)
         assert await driver.expand_volume(volume, MORE) >= MORE
         assert await driver.expand_volume(volume, self.provisioner_size) >= MORE
-        assert CANARY in await self._listed(driver, volume, pod, access, tmp_path)
+        assert CANARY in await self._list_files(driver, volume, pod, access, tmp_path)
         with pytest.raises(VolumeDriverError):
             await driver.expand_volume(volume, TOO_MUCH)
 
     async def test_what_was_not_grown_in_use_is_larger_when_staged_again(self, driver: Any, tmp_path: Path) -> None:
         """Offline expansion works without a call of `node_expand_volume`."""
-        grows = isinstance(driver, NodeVolumeExpander)
-        if not grows:
+        can_expand = isinstance(driver, NodeVolumeExpander)
+        if not can_expand:
             pytest.skip("the driver's volumes have no file system of their own")
-        volume, staging = await self._make(driver), str(tmp_path / "staging")
+        volume, staging = await self._provision(driver), str(tmp_path / "staging")
         sizes = []
         for _ in range(2):
             await driver.node_stage_volume(volume, staging)
@@ -139,20 +139,20 @@ class ProvisionerConformance:
         self, driver: Any, access: VolumeAccess, pod: Obj, tmp_path: Path
     ) -> None:
         """The source may be deleted afterwards."""
-        volume = await self._make(driver)
+        volume = await self._provision(driver)
         await self._write(driver, volume, pod, access, tmp_path)
-        clone = await self._make(driver, "pvc-clone", source=volume)
+        clone = await self._provision(driver, "pvc-clone", source=volume)
         await driver.delete_volume(volume)
-        assert CANARY in await self._listed(driver, clone, pod, access, tmp_path)
+        assert CANARY in await self._list_files(driver, clone, pod, access, tmp_path)
 
     async def test_a_snapshot_stays_as_it_was(
         self, driver: Any, access: VolumeAccess, pod: Obj, tmp_path: Path
     ) -> None:
         """A snapshot of a volume in use is idempotent, immutable, and outlives the volume."""
-        takes = isinstance(driver, VolumeSnapshotter)
-        if not takes:
+        can_snapshot = isinstance(driver, VolumeSnapshotter)
+        if not can_snapshot:
             pytest.skip("the driver does not support snapshots")
-        volume = await self._make(driver)
+        volume = await self._provision(driver)
         await self._write(driver, volume, pod, access, tmp_path)
         staging = str(tmp_path / "in-use") if driver.stages else ""
         if staging:
@@ -164,19 +164,19 @@ class ProvisionerConformance:
         assert await driver.create_snapshot("snap-1", volume) == made
         assert made.size_bytes >= self.provisioner_size
         for name in ("pvc-a", "pvc-b"):
-            restored = await self._make(driver, name, snapshot=made.handle)
-            assert CANARY in await self._listed(driver, restored, pod, access, tmp_path)
+            restored = await self._provision(driver, name, snapshot=made.handle)
+            assert CANARY in await self._list_files(driver, restored, pod, access, tmp_path)
             await driver.delete_volume(restored)
         await driver.delete_snapshot(made.handle)
         await driver.delete_snapshot(made.handle)
         with pytest.raises(VolumeDriverError):
-            await self._make(driver, "pvc-c", snapshot=made.handle)
+            await self._provision(driver, "pvc-c", snapshot=made.handle)
 
     async def _write(self, driver: Any, volume: Obj, pod: Obj, access: VolumeAccess, tmp_path: Path) -> None:
-        await self._listed(driver, volume, pod, access, tmp_path, write=True)
+        await self._list_files(driver, volume, pod, access, tmp_path, write=True)
 
     @staticmethod
-    async def _listed(
+    async def _list_files(
         driver: Any, volume: Obj, pod: Obj, access: VolumeAccess, tmp_path: Path, *, write: bool = False
     ) -> list[str]:
         """Use the volume as a pod does, and return the names in it."""

@@ -65,7 +65,7 @@ def keyed(*states: ServiceState) -> Mapping[ServiceKey, Served]:
 WEB = ("default", "web")
 
 
-async def _all(reach: Reach, address: str = "10.96.0.20", port: int = 80) -> set[str | None]:
+async def _responders(reach: Reach, address: str = "10.96.0.20", port: int = 80) -> set[str | None]:
     return {await reach(address, port) for _ in range(TRIES)}
 
 
@@ -76,7 +76,7 @@ class ProxyConformance:
         """`sync` is enough for connections, and may be repeated."""
         for _ in range(2):
             await proxy.sync(keyed(state(endpoint(ONE), endpoint(TWO))))
-            assert await _all(reach) <= {f"{ONE}:8080", f"{TWO}:8080"}
+            assert await _responders(reach) <= {f"{ONE}:8080", f"{TWO}:8080"}
         await proxy.check()
 
     async def test_a_service_without_endpoints_refuses(self, proxy: ProxyDriver, reach: Reach) -> None:
@@ -89,40 +89,40 @@ class ProxyConformance:
         """Endpoints are added, changed and removed, and then the Service is deleted."""
         await proxy.sync({})
         await proxy.apply({WEB: state(endpoint(ONE))})
-        assert await _all(reach) == {f"{ONE}:8080"}
+        assert await _responders(reach) == {f"{ONE}:8080"}
         await proxy.apply({WEB: state(endpoint(TWO))})
-        assert await _all(reach) == {f"{TWO}:8080"}
+        assert await _responders(reach) == {f"{TWO}:8080"}
         await proxy.apply({WEB: state(endpoint(TWO), port=8081)})
-        assert await _all(reach) == {f"{TWO}:8081"}
+        assert await _responders(reach) == {f"{TWO}:8081"}
         await proxy.apply({WEB: None})
         assert await reach("10.96.0.20", 80) is None
 
     async def test_unready_endpoints_get_nothing(self, proxy: ProxyDriver, reach: Reach) -> None:
         """Only ready endpoints get traffic. If there are none, terminating endpoints that still serve do."""
         await proxy.sync(keyed(state(endpoint(ONE, ready=False), endpoint(TWO))))
-        assert await _all(reach) == {f"{TWO}:8080"}
+        assert await _responders(reach) == {f"{TWO}:8080"}
         ending = endpoint(ONE, ready=False, terminating=True)
         await proxy.apply({WEB: state(ending, endpoint(TWO))})
-        assert await _all(reach) == {f"{TWO}:8080"}
+        assert await _responders(reach) == {f"{TWO}:8080"}
         await proxy.apply({WEB: state(ending, endpoint(TWO, ready=False))})
-        assert await _all(reach) == {f"{ONE}:8080"}
+        assert await _responders(reach) == {f"{ONE}:8080"}
 
     async def test_affinity_keeps_a_client(self, proxy: ProxyDriver, reach: Reach) -> None:
         """ClientIP affinity pins a client to an endpoint while that endpoint exists. None removes the affinity."""
         both = (endpoint(ONE), endpoint(TWO))
         await proxy.sync(keyed(state(*both, sessionAffinity="ClientIP")))
-        pinned = await _all(reach)
+        pinned = await _responders(reach)
         assert len(pinned) == 1
         await proxy.apply({WEB: state(endpoint(TWO), sessionAffinity="ClientIP")})
-        assert await _all(reach) == {f"{TWO}:8080"}
+        assert await _responders(reach) == {f"{TWO}:8080"}
         await proxy.apply({WEB: state(*both)})
-        assert await _all(reach) <= {f"{ONE}:8080", f"{TWO}:8080"}
+        assert await _responders(reach) <= {f"{ONE}:8080", f"{TWO}:8080"}
         await proxy.check()
 
     async def test_a_local_policy_keeps_traffic_on_the_node(self, proxy: ProxyDriver, reach: Reach) -> None:
         """InternalTrafficPolicy Local uses this node's endpoints only."""
         await proxy.sync(keyed(state(endpoint(ONE, "node-2"), endpoint(TWO), internalTrafficPolicy="Local")))
-        assert await _all(reach) == {f"{TWO}:8080"}
+        assert await _responders(reach) == {f"{TWO}:8080"}
 
     async def test_martian_endpoints_are_left_out_and_named(self, proxy: ProxyDriver, reach: Reach) -> None:
         """The rest of the Service is still served."""
@@ -130,7 +130,7 @@ class ProxyConformance:
         problems = await proxy.sync(keyed(state(*bad, endpoint(ONE))))
         assert {problem.reason for problem in problems} == {"InvalidEndpoint"}
         assert len(problems) == len(bad)
-        assert await _all(reach) == {f"{ONE}:8080"}
+        assert await _responders(reach) == {f"{ONE}:8080"}
 
     async def test_a_place_belongs_to_one_service(self, proxy: ProxyDriver, reach: Reach) -> None:
         """The later Service is reported as a conflict, and is served once the earlier one is deleted."""
@@ -141,7 +141,7 @@ class ProxyConformance:
         assert [(one.service, one.reason) for one in problems] == [(("default", "zweb"), "AddressInUse")]
         assert await reach("10.96.0.30", 80) == f"{TWO}:8080"
         await proxy.apply({WEB: None})
-        assert await _all(reach, "10.96.0.30") == {f"{TWO}:8080"}
+        assert await _responders(reach, "10.96.0.30") == {f"{TWO}:8080"}
 
     async def test_a_port_of_the_node_leads_to_its_pod(self, proxy: ProxyDriver, reach: Reach) -> None:
         """A pod's `hostPort`, on all addresses of the node or on one, as long as there is the pod."""

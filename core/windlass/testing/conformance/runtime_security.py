@@ -22,7 +22,7 @@ def _read(path: str) -> str:
     return Path(path).read_text()
 
 
-def _may_everything() -> bool:
+def _has_all_capabilities() -> bool:
     """Return whether a privileged container is possible. In a nested environment, even root lacks some capabilities."""
     rows = dict(line.split(":", 1) for line in _read("/proc/self/status").splitlines())
     last = int(_read("/proc/sys/kernel/cap_last_cap"))
@@ -86,7 +86,7 @@ class RuntimeSecurityConformance(RuntimeSubject):
         few = await self.status_of(driver, drop_capabilities=("ALL",), add_capabilities=("NET_BIND_SERVICE",))
         assert int(few["CapEff"], 16) == NET_BIND_SERVICE
         usual = int((await self.status_of(driver))["CapEff"], 16)
-        if not _may_everything():
+        if not _has_all_capabilities():
             pytest.skip("root on this machine does not have all capabilities")
         everything = int((await self.status_of(driver, privileged=True))["CapEff"], 16)
         assert usual & ~everything == 0

@@ -39,8 +39,10 @@ class RuntimeStreamsConformance(RuntimeSubject):
             assert done.exit_code == 3
             assert sorted(done.output.split()) == [b"one", b"two"]
             endless = ["sh", "-c", "i=0; while [ $i -lt 2000 ]; do echo 0123456789; i=$((i+1)); done"]
-            bounded = await driver.exec_sync(container_id, endless, timeout_seconds=WAIT_SECONDS, max_output_bytes=1000)
-            assert (bounded.exit_code, len(bounded.output)) == (0, 1000)
+            truncated = await driver.exec_sync(
+                container_id, endless, timeout_seconds=WAIT_SECONDS, max_output_bytes=1000
+            )
+            assert (truncated.exit_code, len(truncated.output)) == (0, 1000)
         finally:
             await driver.remove_pod_sandbox(sandbox_id)
 
@@ -55,8 +57,8 @@ class RuntimeStreamsConformance(RuntimeSubject):
             for seconds in (1, 5, WAIT_SECONDS):  # the first may be over before the command has begun
                 with pytest.raises(ExecTimeoutError):
                     await driver.exec_sync(container_id, command, timeout_seconds=seconds)
-                look = ["sh", "-c", f"test -s {pid_file}"]
-                if (await driver.exec_sync(container_id, look, timeout_seconds=WAIT_SECONDS)).exit_code == 0:
+                has_started = ["sh", "-c", f"test -s {pid_file}"]
+                if (await driver.exec_sync(container_id, has_started, timeout_seconds=WAIT_SECONDS)).exit_code == 0:
                     break
             assert await self.ended(driver, container_id, pid_file)
         finally:

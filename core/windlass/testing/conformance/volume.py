@@ -63,7 +63,7 @@ class VolumeConformance:
     ) -> None:
         """The published path can be bind-mounted."""
         published = await driver.node_publish_volume(request_, access)
-        assert _there(published.path)
+        assert _exists(published.path)
         if self.target_holds:
             assert published.path == request_.target
         assert published.refresh_seconds is None or published.refresh_seconds > 0
@@ -89,7 +89,7 @@ class VolumeConformance:
         await driver.node_publish_volume(request_, access)
         await driver.node_unpublish_volume(request_.target)
         await driver.node_unpublish_volume(request_.target)
-        assert not _there(request_.target)
+        assert not _exists(request_.target)
         assert mounts.mounts_at_or_below(request_.target) == []
 
     async def test_unpublish_follows_no_symlink(
@@ -125,7 +125,7 @@ class VolumeConformance:
             mounts.unmount_all(request_.target)
         again = await driver.node_publish_volume(request_, access)
         assert again.path == first.path
-        assert _there(again.path)
+        assert _exists(again.path)
         await driver.node_unpublish_volume(request_.target)
 
     async def test_many_at_once(
@@ -160,7 +160,7 @@ class VolumeConformance:
         assert len(mounts.mounts_at_or_below(staging)) == (1 if driver.stages else 0)
         await driver.node_unstage_volume(volume, staging)
         await driver.node_unstage_volume(volume, staging)
-        assert not _there(staging)
+        assert not _exists(staging)
 
     async def test_what_is_written_stays_for_the_next_pod(
         self, driver: NodeVolumeDriver, request_: PublishRequest, access: VolumeAccess
@@ -176,12 +176,12 @@ class VolumeConformance:
         await driver.node_unpublish_volume(request_.target + "-2")
 
 
-def _there(path: str) -> bool:
+def _exists(path: str) -> bool:
     return os.path.lexists(path)
 
 
-def _link(path: str, goal: Path) -> None:
-    Path(path).symlink_to(goal)
+def _link(path: str, destination: Path) -> None:
+    Path(path).symlink_to(destination)
 
 
 def _snapshot(path: str) -> Mapping[str, tuple[int, int, bytes]]:

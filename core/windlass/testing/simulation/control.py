@@ -66,7 +66,7 @@ class SimulatedCluster:
         ]
         self._tasks: list[asyncio.Task[None]] = []
         self._planes: list[CrashingTransport] = []
-        self._ousted = asyncio.Event()
+        self._deposed = asyncio.Event()
         self.clock = FakeClock()
         self.store = UnreliableStore(random)
         self.checker = InvariantChecker(self.store)
@@ -120,19 +120,19 @@ class SimulatedCluster:
         term = 0
         while True:
             term += 1
-            self._ousted.clear()
+            self._deposed.clear()
             plane = CrashingTransport(self._transport(), self._random, before)
             client = Client(plane).fenced(await self._take_lease(term))
             self._planes.append(plane)
-            self._start(self._live(plane, client))
+            self._start(self._run_until_crash(plane, client))
             await asyncio.wait(
-                {asyncio.ensure_future(plane.dead.wait()), asyncio.ensure_future(self._ousted.wait())},
+                {asyncio.ensure_future(plane.dead.wait()), asyncio.ensure_future(self._deposed.wait())},
                 return_when=asyncio.FIRST_COMPLETED,
             )
             if plane.dead.is_set():
                 await self.clock.sleep(RESTART_SECONDS)
 
-    async def _live(self, plane: CrashingTransport, client: Client) -> None:
+    async def _run_until_crash(self, plane: CrashingTransport, client: Client) -> None:
         """Run a control plane until it crashes."""
         running = asyncio.ensure_future(self._manager().lead(client))
         try:
@@ -160,21 +160,21 @@ class SimulatedCluster:
                 break
         return Fence(LEASE_NAMESPACE, LEASE_NAME, f"plane{term}", term)
 
-    def oust(self) -> None:
+    def depose_leader(self) -> None:
         """Let another control plane take over now, while the current one keeps running."""
-        self._ousted.set()
+        self._deposed.set()
 
     def kill(self, writes: int) -> None:
         """Crash the latest control plane after this number of further writes."""
         if self._planes:
-            self._planes[-1].light(writes)
+            self._planes[-1].crash_after(writes)
 
-    def calm(self) -> None:
+    def stop_crashes(self) -> None:
         """Stop injecting crashes, and terminate the ousted control planes."""
         for plane in self._planes[:-1]:
             plane.dead.set()
         if self._planes:
-            self._planes[-1].light(None)
+            self._planes[-1].crash_after(None)
 
     def _manager(self) -> Manager:
         controllers = [owned.value for owned in self._plugins.drivers(hookspecs.register_controllers).values()]

@@ -35,7 +35,7 @@ class InvariantChecker:
     def note(self, change: Change) -> None:
         """Check one commit."""
         if change.key.startswith(NODES):
-            self._note_node(change)
+            self._track_node(change)
         if not change.key.startswith(PODS):
             return
         old = self._pods.pop(change.key, None)
@@ -47,11 +47,11 @@ class InvariantChecker:
         if before and node != before:
             self.problems.append(f"revision {change.revision}: {change.key} was bound to {before} and then to {node}")
         if node and not before and node in self._nodes:
-            there = [one for one in self._pods.values() if one["spec"].get("nodeName") == node and one is not pod]
-            for problem in broken_rules(pod, self._nodes[node], [one for one in there if not has_ended(one)]):
+            colocated = [one for one in self._pods.values() if one["spec"].get("nodeName") == node and one is not pod]
+            for problem in broken_rules(pod, self._nodes[node], [one for one in colocated if not has_ended(one)]):
                 self.problems.append(f"revision {change.revision}: {change.key} was bound to {node}: {problem}")
 
-    def _note_node(self, change: Change) -> None:
+    def _track_node(self, change: Change) -> None:
         name = change.key.rpartition("/")[2]
         if change.type is ChangeType.DELETE:
             self._nodes.pop(name, None)
@@ -59,18 +59,18 @@ class InvariantChecker:
             self._nodes[name] = orjson.loads(change.value)
 
 
-def broken_rules(pod: Obj, node: Obj, there: Sequence[Obj]) -> list[str]:
+def broken_rules(pod: Obj, node: Obj, colocated: Sequence[Obj]) -> list[str]:
     """Return the rules that a pod violates on a node with these other pods: capacity, node affinity and anti-affinity."""
     found = []
     allocatable = resource_amount(CPU, ((node.get("status") or {}).get("allocatable") or {}).get(CPU, "0"))
-    used = sum(cpu_of(one) for one in (pod, *there))
+    used = sum(cpu_of(one) for one in (pod, *colocated))
     if used > allocatable:
         found.append(f"pods request {used}m of cpu, but the node has {allocatable}m")
     if not matches_node(pod["spec"], node):
         found.append("the pod's node affinity excludes the node")
     found += [
         f"pod anti-affinity conflicts with {other['metadata']['name']}"
-        for other in there
+        for other in colocated
         if _avoids(pod, other) or _avoids(other, pod)
     ]
     return found

@@ -49,7 +49,7 @@ class SimulatedNodes:
     async def join(self, names: Iterable[str]) -> None:
         """Add nodes, or bring them back without their pods. Raises ApiError."""
         for name in names:
-            await self._beat(name)  # first, because a node with an old heartbeat is marked as lost
+            await self._renew_lease(name)  # first, because a node with an old heartbeat is marked as lost
             try:
                 node = await self._client.create(NODES, self._node(name))
             except AlreadyExistsError:
@@ -95,7 +95,7 @@ class SimulatedNodes:
         """Send heartbeats in sequence. Several tasks share one iterator, so that a slow server does not cause lost nodes."""
         for name in names:
             with suppress(ApiError):  # the next heartbeat is early enough
-                await self._beat(name)
+                await self._renew_lease(name)
 
     async def _report_ready(self) -> None:
         """Report the nodes that were marked as lost as Ready again."""
@@ -107,7 +107,7 @@ class SimulatedNodes:
                     NODES, name, {"status": status}, patch_type=STRATEGIC_MERGE_PATCH, subresource="status"
                 )
 
-    async def _beat(self, name: str) -> None:
+    async def _renew_lease(self, name: str) -> None:
         spec = {"holderIdentity": name, "leaseDurationSeconds": 40, "renewTime": rfc3339_micro(self._clock.now())}
         try:
             await self._client.patch(LEASES, name, {"spec": spec}, LEASE_NAMESPACE)
@@ -140,14 +140,14 @@ class SimulatedNodes:
                 uid, namespace = metadata["uid"], metadata["namespace"]
                 await self._client.delete(PODS, metadata["name"], namespace, grace_period_seconds=0, uid=uid)
             elif phase == "Running" and is_condition_true(pod["status"].get("conditions"), "Ready"):
-                return await self._end_in_time(pod)
+                return await self._terminate_when_due(pod)
             elif phase in (None, "Pending", "Running"):  # running but not ready, because its node was marked as lost
                 await self._report(pod, running_status(pod, rfc3339(self._clock.now())))
         except (ConflictError, NotFoundError):
             return None  # the change arrives as a watch event
         return None
 
-    async def _end_in_time(self, pod: Obj) -> float | None:
+    async def _terminate_when_due(self, pod: Obj) -> float | None:
         """Terminate a pod whose run time has elapsed, or return the remaining time."""
         seconds = (pod["metadata"].get("annotations") or {}).get(f"{PREFIX}run-seconds")
         if seconds is None:
@@ -172,8 +172,8 @@ def running_status(pod: Mapping[str, Any], now: str) -> Obj:
     """Return the status of a pod whose containers all run. The start time defaults to now."""
     started = (pod.get("status") or {}).get("startTime") or now
     state = {"running": {"startedAt": started}}
-    told = [_container(one, is_ready=True, state=state) for one in pod["spec"]["containers"]]
-    return _status(pod, "Running", told, now, is_ready=True) | {"startTime": started}
+    statuses = [_container(one, is_ready=True, state=state) for one in pod["spec"]["containers"]]
+    return _status(pod, "Running", statuses, now, is_ready=True) | {"startTime": started}
 
 
 def ended_status(pod: Mapping[str, Any], now: str, code: int | None = None) -> Obj:
@@ -182,8 +182,8 @@ def ended_status(pod: Mapping[str, Any], now: str, code: int | None = None) -> O
         code = int((pod["metadata"].get("annotations") or {}).get(f"{PREFIX}exit-code", "0"))
     started = (pod.get("status") or {}).get("startTime") or now
     ended = {"exitCode": code, "reason": "Error" if code else "Completed", "startedAt": started, "finishedAt": now}
-    told = [_container(one, is_ready=False, state={"terminated": ended}) for one in pod["spec"]["containers"]]
-    return _status(pod, "Failed" if code else "Succeeded", told, now, is_ready=False)
+    statuses = [_container(one, is_ready=False, state={"terminated": ended}) for one in pod["spec"]["containers"]]
+    return _status(pod, "Failed" if code else "Succeeded", statuses, now, is_ready=False)
 
 
 def _container(container: Mapping[str, Any], *, is_ready: bool, state: Obj) -> Obj:
@@ -202,6 +202,6 @@ def _status(pod: Mapping[str, Any], phase: str, containers: list[Obj], now: str,
     before = pod.get("status") or {}
     ours = ("Initialized", "ContainersReady", "Ready")
     others = [one for one in before.get("conditions") or () if one["type"] not in ours]
-    claims = dict.fromkeys(ours, str(is_ready)) | {"Initialized": "True"}
-    conditions = [{"type": kind, "status": status, "lastTransitionTime": now} for kind, status in claims.items()]
+    values = dict.fromkeys(ours, str(is_ready)) | {"Initialized": "True"}
+    conditions = [{"type": kind, "status": status, "lastTransitionTime": now} for kind, status in values.items()]
     return {**before, "phase": phase, "conditions": [*others, *conditions], "containerStatuses": containers}

@@ -15,12 +15,12 @@ class CrashingTransport:
 
     def __init__(self, inner: Transport, random: Random, before: Before) -> None:
         self._inner, self._random, self._before = inner, random, before
-        self._fuse: int | None = None
+        self._writes_left: int | None = None
         self.dead = asyncio.Event()
 
-    def light(self, writes: int | None) -> None:
+    def crash_after(self, writes: int | None) -> None:
         """Crash the process after this number of further writes. None disables the crash."""
-        self._fuse = writes
+        self._writes_left = writes
 
     async def request(self, request: HttpRequest) -> HttpResponse:
         """Send a request, or crash the process."""
@@ -29,9 +29,9 @@ class CrashingTransport:
         if request.method == "GET":
             return await self._inner.request(request)
         await self._before(request)
-        if self._fuse is not None:
-            self._fuse -= 1
-            if self._fuse < 0:
+        if self._writes_left is not None:
+            self._writes_left -= 1
+            if self._writes_left < 0:
                 if self._random.random() < 0.5:
                     await self._inner.request(request)
                 self.dead.set()

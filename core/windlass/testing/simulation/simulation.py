@@ -68,7 +68,7 @@ class Scenario:
         self._workloads: dict[str, Obj] = {}
         self._nodes = [f"node{number}" for number in range(1, self._options.nodes + 1)]
         self._number = 0
-        self._told: list[str] = []
+        self._history: list[str] = []
 
     async def run(self) -> None:
         """Run the scenario. Raises SimulationError."""
@@ -81,7 +81,7 @@ class Scenario:
                 await self._act(cluster)
                 await cluster.clock.advance(self._random.choice((0.0, 0.5, 3.0, 20.0)))
             cluster.store.failure_rate = 0.0
-            cluster.calm()
+            cluster.stop_crashes()
             await cluster.nodes.join(self._nodes)
             await self._settle(cluster)
             await self._check_idle(cluster)
@@ -91,42 +91,42 @@ class Scenario:
         async def before(request: HttpRequest) -> None:
             """Occasionally remove the node to which a pod is being bound."""
             if cluster.store.failure_rate and request.path.endswith("/binding") and self._random.random() < 0.03:
-                await self._lose(cluster, orjson.loads(request.body or b"{}")["target"]["name"])
+                await self._remove_node(cluster, orjson.loads(request.body or b"{}")["target"]["name"])
 
         return before
 
-    async def _lose(self, cluster: SimulatedCluster, node: str) -> None:
+    async def _remove_node(self, cluster: SimulatedCluster, node: str) -> None:
         if len(cluster.nodes.names()) > 1:
-            self._told.append(f"{node} becomes unreachable")
+            self._history.append(f"{node} becomes unreachable")
             await self._retry(lambda: cluster.nodes.vanish(node))
 
     async def _act(self, cluster: SimulatedCluster) -> None:
         """Perform one random action."""
-        lot = self._random.random()
-        if lot < 0.4 or not self._workloads:
+        roll = self._random.random()
+        if roll < 0.4 or not self._workloads:
             self._number += 1
             body = new_workload(self._random, self._number, self._nodes)
-            self._told.append(f"{body['kind']} {body['metadata']['name']} is created")
+            self._history.append(f"{body['kind']} {body['metadata']['name']} is created")
             self._workloads[body["metadata"]["name"]] = body
             await self._retry(lambda: self._create(cluster.client, body))
-        elif lot < 0.65:
+        elif roll < 0.65:
             name, kind = self._choose()
             change = new_change(self._random, self._workloads[name])
-            self._told.append(f"{kind} {name} is changed: {change}")
+            self._history.append(f"{kind} {name} is changed: {change}")
             await self._retry(lambda: cluster.client.patch(COLLECTIONS[kind], name, change, "default"))
-        elif lot < 0.75:
+        elif roll < 0.75:
             name, kind = self._choose()
             del self._workloads[name]
-            self._told.append(f"{kind} {name} is deleted")
+            self._history.append(f"{kind} {name} is deleted")
             await self._retry(lambda: self._delete(cluster.client, name, kind))
-        elif lot < 0.8:
-            self._told.append("another control plane takes over, while the previous one keeps running")
-            cluster.oust()
-        elif lot < 0.9:
-            self._told.append("a control plane crashes")
+        elif roll < 0.8:
+            self._history.append("another control plane takes over, while the previous one keeps running")
+            cluster.depose_leader()
+        elif roll < 0.9:
+            self._history.append("a control plane crashes")
             cluster.kill(self._random.randint(0, 12))
         else:
-            await self._lose(cluster, self._random.choice(cluster.nodes.names()))
+            await self._remove_node(cluster, self._random.choice(cluster.nodes.names()))
 
     def _choose(self) -> tuple[str, str]:
         name = self._random.choice(sorted(self._workloads))
@@ -190,7 +190,7 @@ class Scenario:
 
     def _check(self, problems: Sequence[str]) -> None:
         if problems:
-            scenario = "\n  ".join([*problems, "what happened:", *self._told])
+            scenario = "\n  ".join([*problems, "what happened:", *self._history])
             raise SimulationError(
                 f"seed {self._seed} (to reproduce: WINDLASS_SEED={self._seed} WINDLASS_SEEDS=1):\n  {scenario}"
             )

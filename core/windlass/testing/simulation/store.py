@@ -20,26 +20,26 @@ class UnreliableStore(MemoryStore):
 
     async def create(self, key: str, value: bytes, *, guard: Guard | None = None) -> int:
         """See `Store.create`."""
-        return await self._perhaps(super().create(key, value, guard=guard))
+        return await self._commit_or_fail(super().create(key, value, guard=guard))
 
     async def update(self, key: str, value: bytes, *, revision: int, guard: Guard | None = None) -> int:
         """See `Store.update`."""
-        return await self._perhaps(super().update(key, value, revision=revision, guard=guard))
+        return await self._commit_or_fail(super().update(key, value, revision=revision, guard=guard))
 
     async def delete(self, key: str, *, revision: int, guard: Guard | None = None) -> int:
         """See `Store.delete`."""
-        return await self._perhaps(super().delete(key, revision=revision, guard=guard))
+        return await self._commit_or_fail(super().delete(key, revision=revision, guard=guard))
 
     def changes_since(self, revision: int) -> list[Change]:
         """Return every change above a revision."""
         return list(self._newer(revision))
 
-    async def _perhaps(self, commit: Coroutine[Any, Any, int]) -> int:
-        lot = self._random.random() if self.failure_rate else 1.0
-        if lot >= self.failure_rate:
+    async def _commit_or_fail(self, commit: Coroutine[Any, Any, int]) -> int:
+        roll = self._random.random() if self.failure_rate else 1.0
+        if roll >= self.failure_rate:
             return await commit
         self.failures += 1
-        if lot < self.failure_rate / 2:
+        if roll < self.failure_rate / 2:
             commit.close()  # the commit was not applied
             raise StoreUnavailableError("simulated commit failure")
         await commit

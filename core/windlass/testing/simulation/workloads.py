@@ -8,8 +8,8 @@ from windlass.apimachinery.meta import get_controller_of, is_condition_true
 from windlass.apimachinery.types import Obj
 
 KINDS = ("Deployment", "StatefulSet", "Job", "ReplicationController")
-MOST_REPLICAS = 6
-MOST_APART = 2
+MAX_REPLICAS = 6
+MAX_ANTI_AFFINE_REPLICAS = 2
 """The most replicas of a workload with anti-affinity. They can always be scheduled if two nodes remain."""
 REQUIRED = "requiredDuringSchedulingIgnoredDuringExecution"
 HOST = "kubernetes.io/hostname"
@@ -23,7 +23,7 @@ def new_workload(random: Random, number: int, nodes: Sequence[str]) -> Obj:
     rules = _rules(random, kind, name, nodes)
     if rules:
         template["spec"]["affinity"] = rules
-    replicas = random.randint(1, _most_replicas(template))
+    replicas = random.randint(1, _max_replicas(template))
     if kind == "Job":
         template["spec"]["restartPolicy"] = "Never"
         template["metadata"]["annotations"]["hollow.windlass.dev/run-seconds"] = str(random.randint(1, 40))
@@ -51,18 +51,18 @@ def _rules(random: Random, kind: str, name: str, nodes: Sequence[str]) -> Obj:
 
     Anti-affinity is used only if a rollout creates no surge pod.
     """
-    lot = random.random()
-    if lot < 0.25:
+    roll = random.random()
+    if roll < 0.25:
         chosen = random.sample(sorted(nodes), min(2, len(nodes)))
         term = {"matchExpressions": [{"key": HOST, "operator": "In", "values": chosen}]}
         return {"nodeAffinity": {REQUIRED: {"nodeSelectorTerms": [term]}}}
-    if lot < 0.5 and kind in ("StatefulSet", "ReplicationController") and len(nodes) >= MOST_APART:
+    if roll < 0.5 and kind in ("StatefulSet", "ReplicationController") and len(nodes) >= MAX_ANTI_AFFINE_REPLICAS:
         return {"podAntiAffinity": {REQUIRED: [{"labelSelector": {"matchLabels": {"app": name}}, "topologyKey": HOST}]}}
     return {}
 
 
-def _most_replicas(template: Obj) -> int:
-    return MOST_APART if "podAntiAffinity" in template["spec"].get("affinity", {}) else MOST_REPLICAS
+def _max_replicas(template: Obj) -> int:
+    return MAX_ANTI_AFFINE_REPLICAS if "podAntiAffinity" in template["spec"].get("affinity", {}) else MAX_REPLICAS
 
 
 def new_change(random: Random, workload: Obj) -> Obj:
@@ -70,7 +70,7 @@ def new_change(random: Random, workload: Obj) -> Obj:
     if workload["kind"] == "Job":
         return {"spec": {"parallelism": random.randint(1, 4)}}
     if random.random() < 0.5:
-        return {"spec": {"replicas": random.randint(0, _most_replicas(workload["spec"]["template"]))}}
+        return {"spec": {"replicas": random.randint(0, _max_replicas(workload["spec"]["template"]))}}
     return {"spec": {"template": {"metadata": {"annotations": {"round": str(random.getrandbits(32))}}}}}
 
 

@@ -35,5 +35,5 @@ def test_flexible_pods_wait_until_the_power_is_clean(windlass_cluster):
 @pytest.mark.parametrize(
     ("data", "grams"), [({plugin.KEY: "12.5"}, 12.5), ({plugin.KEY: "much"}, 0), ({}, 0), (None, 0)]
 )
-def test_what_is_not_known_keeps_nobody_waiting(data, grams):
+def test_an_unknown_intensity_counts_as_zero(data, grams):
     assert plugin._grams(None if data is None else {"data": data}) == grams

@@ -40,7 +40,7 @@ class TestChroot(RuntimeConformance):
     async def test_idle_streams_hold_no_threads(self):
         pytest.skip("asyncio before Python 3.12 has a thread for each child process")
 
-    async def test_a_new_agent_finds_what_runs_and_hears_of_its_end(self, driver, tmp_path):
+    async def test_a_new_agent_adopts_a_container_and_reports_its_exit(self, driver, tmp_path):
         sandbox_id = await driver.run_pod_sandbox(self.sandbox())
         container_id = await self.run(driver, sandbox_id, self.container())
         successor = ChrootDriver(str(tmp_path / "state"), {})

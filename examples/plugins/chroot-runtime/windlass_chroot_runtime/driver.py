@@ -59,7 +59,7 @@ class ChrootDriver:
             directory.mkdir(parents=True, exist_ok=True, mode=0o700)
         for container in await self.list_containers():
             if container.state is ContainerState.RUNNING:
-                self._tell_of_end(container)
+                self._watch_exit(container)
 
     async def close(self) -> None:
         """Do nothing: containers go on, and there is nothing to let go of."""
@@ -82,7 +82,7 @@ class ChrootDriver:
         record = {"netns": netns, "created_at": time.time(), "labels": dict(config.labels), "attempt": config.attempt}
         write(self._sandboxes / sandbox_id / "config.json", record)
         (self._sandboxes / sandbox_id / "stopped").unlink(missing_ok=True)
-        self._tell("started", sandbox_id)
+        self._emit("started", sandbox_id)
         return sandbox_id
 
     async def stop_pod_sandbox(self, sandbox_id: str) -> None:
@@ -91,7 +91,7 @@ class ChrootDriver:
             await self.stop_container(container.id, 0)
         if (self._sandboxes / sandbox_id).exists():
             (self._sandboxes / sandbox_id / "stopped").touch()
-            self._tell("stopped", sandbox_id)
+            self._emit("stopped", sandbox_id)
 
     async def remove_pod_sandbox(self, sandbox_id: str) -> None:
         """Remove it with all its containers."""
@@ -103,7 +103,7 @@ class ChrootDriver:
         if is_namespace(found.netns_path):
             await _run("ip", "netns", "delete", Path(found.netns_path).name)
         trees.remove(str(self._sandboxes / sandbox_id))
-        self._tell("removed", sandbox_id)
+        self._emit("removed", sandbox_id)
 
     async def pod_sandbox_status(self, sandbox_id: str) -> SandboxStatus | None:
         """Describe it."""
@@ -150,8 +150,8 @@ class ChrootDriver:
         container = self._known(container_id)
         if container.reason == "StartError":
             raise RuntimeDriverError(container.message, reason="StartError")
-        self._tell("started", container.sandbox_id, container_id)
-        self._tell_of_end(container)
+        self._emit("started", container.sandbox_id, container_id)
+        self._watch_exit(container)
 
     async def stop_container(self, container_id: str, timeout_seconds: float) -> None:
         """Send TERM, and KILL after the timeout; with its first process all of the container ends."""
@@ -172,7 +172,7 @@ class ChrootDriver:
         mounts.unmount_all(str(self._containers / container_id / "root"))
         trees.remove(str(self._containers / container_id))
         if container is not None:
-            self._tell("removed", container.sandbox_id, container_id)
+            self._emit("removed", container.sandbox_id, container_id)
 
     async def container_status(self, container_id: str) -> ContainerStatus | None:
         """Describe it."""
@@ -186,7 +186,7 @@ class ChrootDriver:
     async def container_stats(self) -> Sequence[ContainerStats]:
         """Measure the first process of each: without cgroups there is no sum."""
         running = [one for one in await self.list_containers() if one.state is ContainerState.RUNNING]
-        return [_measured(one) for one in running if is_alive(one.pid)]
+        return [_stats_of(one) for one in running if is_alive(one.pid)]
 
     async def container_logs(
         self, container_id: str, *, follow: bool, since: float = 0.0, tail: int = -1
@@ -195,11 +195,11 @@ class ChrootDriver:
         self._known(container_id)
         path = Path(read(self._containers / container_id / "config.json")["log_path"])
 
-        def goes_on() -> bool:
+        def should_follow() -> bool:
             found = container_status(self._containers / container_id)
             return follow and found is not None and found.state is ContainerState.RUNNING
 
-        async for line in read_log(path, since=since, tail=tail, goes_on=goes_on):
+        async for line in read_log(path, since=since, tail=tail, should_follow=should_follow):
             yield line
 
     # -- commands
@@ -279,26 +279,26 @@ class ChrootDriver:
         finally:
             self._listeners.discard(queue)
 
-    def _tell(self, kind: str, sandbox_id: str, container_id: str = "") -> None:
+    def _emit(self, kind: str, sandbox_id: str, container_id: str = "") -> None:
         for queue in self._listeners:
             queue.put_nowait(RuntimeEvent(kind, sandbox_id, container_id))
 
-    def _tell_of_end(self, container: ContainerStatus) -> None:
+    def _watch_exit(self, container: ContainerStatus) -> None:
         """Have the kernel say when the keeper ends, whoever started it."""
         started = read(self._containers / container.id / "started.json")
         try:
             descriptor = os.pidfd_open(started["keeper"])
         except ProcessLookupError:
-            self._tell("stopped", container.sandbox_id, container.id)
+            self._emit("stopped", container.sandbox_id, container.id)
             return
         loop = asyncio.get_running_loop()
 
-        def ended() -> None:
+        def on_exit() -> None:
             loop.remove_reader(descriptor)
             os.close(descriptor)
-            self._tell("stopped", container.sandbox_id, container.id)
+            self._emit("stopped", container.sandbox_id, container.id)
 
-        loop.add_reader(descriptor, ended)
+        loop.add_reader(descriptor, on_exit)
 
     def _known(self, container_id: str) -> ContainerStatus:
         found = container_status(self._containers / container_id)
@@ -328,7 +328,7 @@ def _signal(pid: int, number: int) -> None:
         os.kill(pid, number)
 
 
-def _measured(container: ContainerStatus) -> ContainerStats:
+def _stats_of(container: ContainerStatus) -> ContainerStats:
     fields = Path(f"/proc/{container.pid}/stat").read_text().rpartition(")")[2].split()
     cpu = (int(fields[11]) + int(fields[12])) * 1_000_000_000 // os.sysconf("SC_CLK_TCK")
     resident = int(fields[21]) * PAGE

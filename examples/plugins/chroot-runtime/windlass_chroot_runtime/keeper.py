@@ -17,7 +17,7 @@ import sys
 import time
 
 CLONE_NEWPID = 0x20000000
-LONGEST_LINE = 16384
+MAX_LINE_BYTES = 16384
 
 
 def enter(directory, config):
@@ -46,11 +46,11 @@ def write_log(child, path):
         while selector.get_map():
             for key, _ in selector.select():
                 name, rest = key.data
-                data = os.read(key.fd, LONGEST_LINE)
+                data = os.read(key.fd, MAX_LINE_BYTES)
                 *lines, rest = (rest + data).split(b"\n")
                 now, part = time.time_ns(), b""
                 stamp = time.strftime("%Y-%m-%dT%H:%M:%S", time.gmtime(now // 10**9)) + f".{now % 10**9:09d}Z"
-                if rest and (not data or len(rest) >= LONGEST_LINE):
+                if rest and (not data or len(rest) >= MAX_LINE_BYTES):
                     part, rest = b"%s %s P %s\n" % (stamp.encode(), name.encode(), rest), b""
                 log.write(b"".join(b"%s %s F %s\n" % (stamp.encode(), name.encode(), line) for line in lines) + part)
                 key.data[1] = rest
@@ -62,12 +62,12 @@ def keep(directory, config):
     """Run the container in a pid namespace, so that nothing of it is left when its first process ends."""
     if ctypes.CDLL(None).unshare(CLONE_NEWPID):
         raise OSError("cannot create a PID namespace")
-    begun = time.time()
+    started_at = time.time()
     child = subprocess.Popen(
         config["command"], env=config["env"], stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
         stderr=subprocess.PIPE, start_new_session=True, preexec_fn=lambda: enter(directory, config),  # noqa: PLW1509 - no threads
     )  # fmt: skip
-    write(f"{directory}/started.json", {"pid": child.pid, "keeper": os.getpid(), "at": begun})
+    write(f"{directory}/started.json", {"pid": child.pid, "keeper": os.getpid(), "at": started_at})
     for stream in (0, 1, 2):
         os.dup2(os.open(os.devnull, os.O_RDWR), stream)  # whoever started us waits for the end of these
     write_log(child, config["log_path"])

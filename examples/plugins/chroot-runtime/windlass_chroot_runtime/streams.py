@@ -10,7 +10,7 @@ from pathlib import Path
 from windlass.plugin.interfaces.runtime import LogLine
 
 CHUNK = 65536
-LOOK_AGAIN_SECONDS = 0.1
+POLL_SECONDS = 0.1
 
 
 class CommandStream:
@@ -76,8 +76,8 @@ class CommandStream:
         await self._process.wait()
 
 
-async def read_log(path: Path, *, since: float, tail: int, goes_on: Callable[[], bool]) -> AsyncIterator[LogLine]:
-    """Yield a log's lines, and those to come for as long as `goes_on` says so."""
+async def read_log(path: Path, *, since: float, tail: int, should_follow: Callable[[], bool]) -> AsyncIterator[LogLine]:
+    """Yield a log's lines, and those to come for as long as `should_follow` says so."""
     with path.open("rb") as log:
         lines = log.readlines()
         for line in lines[len(lines) - tail :] if 0 <= tail < len(lines) else lines:
@@ -86,11 +86,11 @@ async def read_log(path: Path, *, since: float, tail: int, goes_on: Callable[[],
                 yield parsed
         more = True
         while more:
-            more = goes_on()  # asked before the last look, so that nothing is missed
+            more = should_follow()  # asked before the last look, so that nothing is missed
             while line := log.readline():
                 yield _parse(line)
             if more:
-                await asyncio.sleep(LOOK_AGAIN_SECONDS)
+                await asyncio.sleep(POLL_SECONDS)
 
 
 def _parse(line: bytes) -> LogLine:

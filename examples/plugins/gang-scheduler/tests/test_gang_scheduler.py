@@ -45,7 +45,7 @@ def test_a_gang_waits_for_its_last_pod(cluster):
     wait_placed(cluster, "a")
 
 
-def test_of_two_gangs_with_room_for_one_one_starts_and_the_other_holds_nothing(cluster):
+def test_only_one_of_two_gangs_starts_if_only_one_fits(cluster):
     for number in range(3):
         cluster.apply(worker("a", number), worker("b", number))
     deadline = time.monotonic() + 60
@@ -60,14 +60,14 @@ def test_of_two_gangs_with_room_for_one_one_starts_and_the_other_holds_nothing(c
     wait_placed(cluster, second)
 
 
-def test_pods_that_hold_a_node_for_the_gang_say_what_they_wait_for(cluster):
+def test_reserved_pods_report_what_they_wait_for(cluster):
     """The third pod is there, but may not be scheduled yet."""
     cluster.apply(worker("a", 0), worker("a", 1), worker("a", 2, schedulingGates=[{"name": "example.com/licence"}]))
     waits = 'waiting for gang "a": 2 of 3 pods have a node'
     cluster.wait_for("pods", "a-0", lambda it: waits in message(it))
 
 
-def test_whoever_has_a_node_gives_it_back_when_another_finds_none(cluster):
+def test_reservations_are_released_if_a_member_is_unschedulable(cluster):
     """The third pod wants a node that is not there: the others must not hold theirs."""
     cluster.apply(worker("a", 0), worker("a", 1), worker("a", 2, nodeSelector={"gpu": "yes"}))
     cluster.wait_for("pods", "a-0", lambda it: 'another pod of gang "a" found no node' in message(it))

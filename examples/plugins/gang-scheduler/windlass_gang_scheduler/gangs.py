@@ -21,19 +21,19 @@ PODS = Resource("", "v1", "pods")
 class Gang:
     """Pods by uid: those that there are, and those that have a node or are about to.
 
-    `refusals` counts pods that found no node; `placed` has what it was when a pod got its node.
+    `rejections` counts pods that found no node; `placed` has what it was when a pod got its node.
     """
 
     def __init__(self) -> None:
         self.members: set[str] = set()
         self.placed: dict[str, int] = {}
-        self.refusals = 0
-        self.news = asyncio.Event()
+        self.rejections = 0
+        self.changed = asyncio.Event()
 
-    def tell(self) -> None:
+    def notify(self) -> None:
         """Wake all who wait for news."""
-        told, self.news = self.news, asyncio.Event()
-        told.set()
+        previous, self.changed = self.changed, asyncio.Event()
+        previous.set()
 
 
 class GangScheduler:
@@ -73,8 +73,8 @@ class GangScheduler:
             gang.members.add(uid)
             self._handle.activate(gang.members)  # they may have waited for this one
         if new is not None and new["spec"].get("nodeName"):
-            gang.placed[uid] = gang.refusals
-            gang.tell()
+            gang.placed[uid] = gang.rejections
+            gang.notify()
 
     def _of(self, pod: PodInfo) -> tuple[str, int, Gang]:
         """Return a gang's name and size, and what is known of it."""
@@ -90,10 +90,10 @@ class GangScheduler:
         name, size, gang = self._of(pod)
         if len(gang.members) < size:
             return PluginStatus(Code.UNSCHEDULABLE, f'gang "{name}" has {len(gang.members)} of {size} pods')
-        missing, room = size - len(gang.placed), room_for(pod, nodes)
-        if room < missing:
+        missing, capacity = size - len(gang.placed), capacity_for(pod, nodes)
+        if capacity < missing:
             return PluginStatus(
-                Code.UNSCHEDULABLE, f'gang "{name}" needs capacity for {missing} pods, but only {room} fit'
+                Code.UNSCHEDULABLE, f'gang "{name}" needs capacity for {missing} pods, but only {capacity} fit'
             )
         return SUCCESS
 
@@ -102,8 +102,8 @@ class GangScheduler:
         _, _, gang = self._of(pod)
         if not gang.placed:
             self._handle.activate(gang.members - {pod.uid})
-        gang.placed[pod.uid] = gang.refusals
-        self._loop.call_soon_threadsafe(gang.tell)  # Windlass calls other people's plugins in a thread
+        gang.placed[pod.uid] = gang.rejections
+        self._loop.call_soon_threadsafe(gang.notify)  # Windlass calls other people's plugins in a thread
         return SUCCESS
 
     def unreserve(self, pod: PodInfo, _node_name: str) -> None:
@@ -113,14 +113,14 @@ class GangScheduler:
     async def permit(self, pod: PodInfo, _node_name: str) -> PluginStatus:
         """Wait for the rest of the gang."""
         name, size, gang = self._of(pod)
-        refusals = gang.placed.get(pod.uid, -1)
+        rejections = gang.placed.get(pod.uid, -1)
         while True:
-            news = gang.news
+            changed = gang.changed
             if len(gang.placed) >= size:
                 return SUCCESS
-            if gang.refusals > refusals:
+            if gang.rejections > rejections:
                 return PluginStatus(Code.UNSCHEDULABLE, f'another pod of gang "{name}" found no node')
-            await news.wait()
+            await changed.wait()
 
     def waits_for(self, pod: PodInfo) -> str:
         """Say how many of the gang have a node."""
@@ -133,15 +133,15 @@ class GangScheduler:
         """Send those back who wait for this pod."""
         if NAME in pod.requirements.labels:
             _, _, gang = self._of(pod)
-            gang.refusals += 1
-            self._loop.call_soon_threadsafe(gang.tell)
+            gang.rejections += 1
+            self._loop.call_soon_threadsafe(gang.notify)
 
     def events_to_register(self) -> tuple[()]:
         """Name nothing: whom this plugin sent back, it activates itself."""
         return ()
 
 
-def room_for(pod: PodInfo, nodes: NodeColumns) -> int:
+def capacity_for(pod: PodInfo, nodes: NodeColumns) -> int:
     """Return how many such pods the nodes take at most, by resources alone."""
     free = np.where(nodes.unschedulable(), 0, nodes.allowed_pods() - nodes.pod_counts())
     for resource, amount in pod.requirements.requests.items():

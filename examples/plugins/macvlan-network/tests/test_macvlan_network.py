@@ -13,12 +13,12 @@ from windlass.testing.netns import private_network
 pytestmark = pytest.mark.skipif(os.geteuid() != 0, reason="network namespaces need root")
 
 
-def told(*command):
+def output_of(*command):
     return subprocess.run(command, check=True, capture_output=True, text=True).stdout
 
 
 def ip(*arguments):
-    return told("ip", *arguments)
+    return output_of("ip", *arguments)
 
 
 def ping(path, address):
@@ -40,33 +40,35 @@ class TestMacvlan(NetworkConformance):
             )
             yield driver
             await driver.teardown()
-            assert "wlmacvlan0" not in told("nft", "list", "ruleset")
+            assert "wlmacvlan0" not in output_of("nft", "list", "ruleset")
 
     async def test_pods_reach_each_other_and_their_node(self, driver, netns):
         one, two = netns(), netns()
         await driver.add("one", one)
-        there = await driver.add("two", two)
-        assert ping(one, there.ips[0])
+        attachment = await driver.add("two", two)
+        assert ping(one, attachment.ips[0])
         assert ping(one, driver.node_addresses()[0])
 
-    async def test_pods_of_other_nodes_are_on_the_wire_and_answer_services_through_the_node(self, driver, netns):
+    async def test_remote_pods_are_on_link_and_service_traffic_is_masqueraded(self, driver, netns):
         one = netns()
         await driver.add("one", one)
         for inside in ([], ["nsenter", f"--net={one}"]):
-            assert " via " not in told(*inside, "ip", "route", "get", "10.9.2.2")
-        assert "ct status dnat ip saddr 10.9.0.0/16 ip daddr 10.9.0.0/16 masquerade" in told("nft", "list", "ruleset")
+            assert " via " not in output_of(*inside, "ip", "route", "get", "10.9.2.2")
+        assert "ct status dnat ip saddr 10.9.0.0/16 ip daddr 10.9.0.0/16 masquerade" in output_of(
+            "nft", "list", "ruleset"
+        )
 
     async def test_a_pod_reaches_another_by_a_service_address(self, driver, netns):
         one, two = netns(), netns()
         await driver.add("one", one)
-        there = await driver.add("two", two)
-        rule = f"type nat hook prerouting priority dstnat; ip daddr 10.96.0.7 dnat to {there.ips[0]};"
-        told("nft", f"add table ip services; add chain ip services web {{ {rule} }}")
+        attachment = await driver.add("two", two)
+        rule = f"type nat hook prerouting priority dstnat; ip daddr 10.96.0.7 dnat to {attachment.ips[0]};"
+        output_of("nft", f"add table ip services; add chain ip services web {{ {rule} }}")
         assert ping(one, "10.96.0.7")
 
 
 @pytest.mark.parametrize(("parent", "why"), [("", "has no default route"), ("eht0", "has no link eht0")])
-async def test_without_a_parent_the_error_says_what_to_put_where(tmp_path, parent, why):
+async def test_a_missing_parent_error_names_the_setting(tmp_path, parent, why):
     with private_network():
         ip("link", "add", "wire0", "type", "veth", "peer", "name", "wire1")
         driver = MacvlanDriver({"parent": parent})

@@ -22,7 +22,7 @@ HOST_LINK = "wlmacvlan0"
 
 FORWARDING = Path("/proc/sys/net/ipv4/ip_forward")
 TABLE = f"ip {HOST_LINK}"
-FORGET = (f"add table {TABLE}", f"delete table {TABLE}")
+DELETE_TABLE = (f"add table {TABLE}", f"delete table {TABLE}")
 
 
 class Section(marshmallow.Schema):
@@ -37,7 +37,7 @@ class MacvlanDriver:
     def __init__(self, config: Mapping[str, Any]) -> None:
         self._parent = config["parent"]
         self._range = ipaddress.ip_network("0.0.0.0/32")
-        self._wire: Sequence[str] = ()
+        self._cluster_cidrs: Sequence[str] = ()
         self._ipam: FileIpam | None = None
 
     async def setup(self, config: NodeNetworkConfig) -> None:
@@ -52,11 +52,11 @@ class MacvlanDriver:
             )
         await _run("ip", "address", "replace", f"{self._gateway}/{self._range.prefixlen}", "dev", HOST_LINK)
         await _run("ip", "link", "set", HOST_LINK, "up")
-        _forward()
-        self._wire = [one for one in config.cluster_cidrs if ":" not in one]
-        for pods in self._wire:
+        _enable_forwarding()
+        self._cluster_cidrs = [one for one in config.cluster_cidrs if ":" not in one]
+        for pods in self._cluster_cidrs:
             await _run("ip", "route", "replace", pods, "dev", HOST_LINK)
-        await _run("nft", "; ".join([*FORGET, *map(_answer_through_the_node, self._wire)]))
+        await _run("nft", "; ".join([*DELETE_TABLE, *map(_masquerade_commands, self._cluster_cidrs)]))
         self._ipam = FileIpam(Path(config.state_dir) / "macvlan", self._range)
 
     @property
@@ -78,7 +78,7 @@ class MacvlanDriver:
         await _run(*inside, "link", "set", "eth0", "up")
         await _run(*inside, "address", "replace", f"{address}/{self._range.prefixlen}", "dev", "eth0")
         await _run(*inside, "route", "replace", "default", "via", self._gateway)
-        for pods in self._wire:
+        for pods in self._cluster_cidrs:
             await _run(*inside, "route", "replace", pods, "dev", "eth0")
         return Attachment(sandbox_id, (address,))
 
@@ -92,7 +92,7 @@ class MacvlanDriver:
 
     async def delete(self, sandbox_id: str, netns_path: str) -> None:
         """Remove the link, which a namespace that has gone took along, then free the address."""
-        if _is_there(netns_path):
+        if _exists(netns_path):
             inside = ("nsenter", f"--net={netns_path}", "ip")
             if "eth0" in await _run(*inside, "-o", "link"):
                 await _run(*inside, "link", "delete", "eth0")
@@ -112,7 +112,7 @@ class MacvlanDriver:
     async def teardown(self) -> None:
         """Take the node away from among its pods. It needs no `setup`: that may be what failed."""
         self._ipam = None
-        await _run("nft", "; ".join(FORGET))
+        await _run("nft", "; ".join(DELETE_TABLE))
         if HOST_LINK in _links():
             await _run("ip", "link", "delete", HOST_LINK)
 
@@ -122,12 +122,12 @@ class MacvlanDriver:
         return self._ipam
 
 
-def _forward() -> None:
+def _enable_forwarding() -> None:
     """Let the node pass on what its pods send to Services."""
     FORWARDING.write_text("1")
 
 
-def _answer_through_the_node(pods: str) -> str:
+def _masquerade_commands(pods: str) -> str:
     """Return nft's commands for it: else a Service's endpoint answers its client under an address that it did not ask."""
     chain = f"{TABLE} answers"
     return (
@@ -136,7 +136,7 @@ def _answer_through_the_node(pods: str) -> str:
     )
 
 
-def _is_there(path: str) -> bool:
+def _exists(path: str) -> bool:
     return bool(path) and Path(path).exists()
 
 

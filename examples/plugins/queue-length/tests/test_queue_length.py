@@ -41,13 +41,13 @@ def jobs(tmp_path):
     return str(path)
 
 
-async def test_it_knows_the_figures_that_have_a_query(jobs):
+async def test_only_metrics_with_a_query_have_a_value(jobs):
     source = plugin.QueueLength({"database": jobs, "queries": {"jobs-waiting": QUERY}})
     assert await source.external_metric(MetricQuery("default", "jobs-waiting")) == 100
     assert await source.external_metric(MetricQuery("default", "other")) is None
 
 
-def test_workers_by_the_length_of_the_queue(windlass_cluster_factory, jobs):
+def test_workers_scale_with_the_queue_length(windlass_cluster_factory, jobs):
     config = {"queue-length": {"database": jobs, "queries": {"jobs-waiting": QUERY}}}
     cluster = windlass_cluster_factory(plugins=[plugin], config=config, virtual_clock=True)
     cluster.apply(WORKER)

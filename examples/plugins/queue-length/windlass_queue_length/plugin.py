@@ -41,9 +41,9 @@ class QueueLength:
     async def external_metric(self, query: MetricQuery) -> float | None:
         """Ask the database, in a thread: a hook's driver never holds up the event loop."""
         text = self._queries.get(query.name)
-        return None if text is None else await asyncio.to_thread(self._ask, text)
+        return None if text is None else await asyncio.to_thread(self._run_query, text)
 
-    def _ask(self, text: str) -> float:
+    def _run_query(self, text: str) -> float:
         with closing(sqlite3.connect(f"file:{self._database}?mode=ro", uri=True)) as database:
             return float(database.execute(text).fetchone()[0])
 

@@ -27,7 +27,7 @@ def request(labels, owners=(), old=None, subresource=""):
     )
 
 
-def test_a_workload_without_the_label_is_refused_by_name():
+def test_a_missing_label_is_rejected_and_named():
     with pytest.raises(InvalidError, match="'team'"):
         RequireLabels({"labels": ["team"]}).validate(request({}))
 
@@ -38,14 +38,14 @@ def test_labelled_and_owned_workloads_pass():
     plugin.validate(request({}, owners=[{"kind": "ReplicaSet"}]))
 
 
-def test_an_update_may_not_take_a_label_away():
+def test_an_update_may_not_remove_a_label():
     plugin = RequireLabels({"labels": ["team"]})
     with pytest.raises(InvalidError, match="'team'"):
         plugin.validate(request({}, old={"team": "a"}))
     plugin.validate(request({"team": "b"}, old={"team": "a"}))
 
 
-def test_what_lacked_the_label_before_and_status_writes_pass():
+def test_existing_unlabelled_workloads_and_status_writes_pass():
     plugin = RequireLabels({"labels": ["team"]})
     plugin.validate(request({"tier": "x"}, old={}))
     plugin.validate(request({}, old={"team": "a"}, subresource="status"))

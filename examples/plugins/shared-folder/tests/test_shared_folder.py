@@ -30,7 +30,7 @@ class TestSharedFolder(VolumeConformance):
     def access(self):
         return VolumeAccess(fetch=None, token=None)
 
-    async def test_a_name_that_leads_away_is_refused(self, driver, pod, access, target):
+    async def test_a_name_outside_the_root_is_rejected(self, driver, pod, access, target):
         for name in ("", "..", "a/b", "/etc", "Ä", "x" * 64):
             with pytest.raises(VolumeDriverError):
                 await driver.node_publish_volume(PublishRequest(pod, csi(name), target), access)

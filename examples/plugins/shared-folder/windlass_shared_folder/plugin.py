@@ -56,7 +56,7 @@ class SharedFolderDriver:
                 f"volumeAttributes.folder: {name!r} must consist of lowercase letters, digits and dashes"
             )
         folder = self._root / name
-        await asyncio.to_thread(_make, folder, request.fs_group)
+        await asyncio.to_thread(_create_folder, folder, request.fs_group)
         return Published(str(folder), readonly=bool(source.get("readOnly")))
 
     async def node_unpublish_volume(self, target: str) -> None:
@@ -71,7 +71,7 @@ class SharedFolderDriver:
         return VolumeUsage(used_bytes=used.bytes, used_inodes=used.inodes, shared=True)
 
 
-def _make(folder: Path, group: int | None) -> None:
+def _create_folder(folder: Path, group: int | None) -> None:
     folder.mkdir(parents=True, exist_ok=True)
     if group is not None:
         trees.give_to_group(str(folder), group, only_on_mismatch=True)

@@ -29,7 +29,7 @@ def access():
     return VolumeAccess(fetch=None, token=None)
 
 
-class TestUsing(VolumeConformance):
+class TestNodeDriver(VolumeConformance):
     target_holds = False
 
     @pytest.fixture
@@ -41,11 +41,11 @@ class TestUsing(VolumeConformance):
         return persistent_volume_of("pvc-1", await driver.create_volume(CreateVolumeRequest("pvc-1", 1 << 20)))
 
 
-class TestMaking(ProvisionerConformance):
+class TestProvisioner(ProvisionerConformance):
     pass
 
 
-async def test_what_a_pod_wrote_can_be_asked_in_sql(driver, tmp_path):
+async def test_a_pods_files_can_be_queried_in_sql(driver, tmp_path):
     volume = persistent_volume_of("v", await driver.create_volume(CreateVolumeRequest("v", 1 << 20)))
     staging = tmp_path / "staging"
     await driver.node_stage_volume(volume, str(staging))

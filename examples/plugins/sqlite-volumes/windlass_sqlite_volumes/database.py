@@ -35,8 +35,8 @@ class VolumeDatabase:
     def create(self, name: str, capacity: int, source: str = "") -> int:
         """Make a volume, or find it; empty, or a copy. Return its capacity."""
         with self._opened() as connection:
-            made = connection.execute("insert or ignore into volumes values (?, ?)", (name, capacity)).rowcount
-            if made and source:
+            created = connection.execute("insert or ignore into volumes values (?, ?)", (name, capacity)).rowcount
+            if created and source:
                 copy = "insert into files select ?, path, mode, uid, gid, content from files where volume = ?"
                 connection.execute(copy, (name, source))
             (found,) = connection.execute("select capacity from volumes where name = ?", (name,)).fetchone()

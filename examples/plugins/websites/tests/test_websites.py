@@ -22,7 +22,7 @@ def test_a_website_needs_three_objects():
 
 
 @pytest.mark.windlass(plugins=(windlass_websites.plugin,))
-def test_a_website_is_published_changed_and_gone(windlass_cluster):
+def test_a_website_is_published_updated_and_deleted(windlass_cluster):
     windlass_cluster.apply(WEBSITE)
     windlass_cluster.wait_for("deployments", "blog", lambda it: it["status"]["readyReplicas"] == 2)
     site = windlass_cluster.wait_for("websites", "blog", lambda it: it["status"]["url"])
@@ -37,6 +37,6 @@ def test_a_website_is_published_changed_and_gone(windlass_cluster):
 
 
 @pytest.mark.windlass(plugins=(windlass_websites.plugin,), nodes=0)
-def test_a_bad_host_is_refused(windlass_cluster):
+def test_an_invalid_host_is_rejected(windlass_cluster):
     with pytest.raises(InvalidError, match="must be a fully qualified domain name"):
         windlass_cluster.apply({**WEBSITE, "spec": {"host": "blog", "image": "blog:1"}})

@@ -16,7 +16,7 @@ Result = TypeVar("Result")
 _MISSING: Any = object()
 
 
-def once_for_equals(
+def memoize_by_value(
     function: Callable[Values, Result], uncached: Callable[Values, Result] | None = None
 ) -> Callable[Values, Result]:
     """Cache a pure function of JSON values. Its result must be immutable, because all callers share it.

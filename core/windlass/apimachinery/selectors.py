@@ -83,7 +83,7 @@ class LabelSelector:
 
 def parse_label_selector(text: str) -> LabelSelector:
     """Parse `a=b,c!=d,e in (f,g),h notin (i),j,!k,l>1`. Raises BadRequestError with the position of the error."""
-    _bound(text, "label selector")
+    _check_length(text, "label selector")
     return _parse_labels(text)
 
 
@@ -254,7 +254,7 @@ def parse_field_selector(text: str) -> FieldSelector:
 
     Raises BadRequestError.
     """
-    _bound(text, "field selector")
+    _check_length(text, "field selector")
     return FieldSelector(tuple(_field_requirement(term, text) for term in _split_terms(text) if term.strip()))
 
 
@@ -272,6 +272,6 @@ def _field_requirement(term: str, text: str) -> tuple[str, str, str]:
     return match.group(1), "!=" if match.group(2) == "!=" else "=", value
 
 
-def _bound(text: str, what: str) -> None:
+def _check_length(text: str, what: str) -> None:
     if len(text) > MAX_SELECTOR_LENGTH:
         raise BadRequestError(f"the {what} is longer than {MAX_SELECTOR_LENGTH} characters")

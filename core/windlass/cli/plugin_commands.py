@@ -49,7 +49,7 @@ class PluginCommands:
     def names(self) -> list[str]:
         """Return the names of the commands that are neither disabled nor blocked."""
         found = {**self._from_directories, **self._installed}
-        return [name for name, owned in found.items() if not self._why_off(name, owned.owner)]
+        return [name for name, owned in found.items() if not self._disabled_reason(name, owned.owner)]
 
     def get(self, name: str) -> click.Command | None:
         """Return a command. Raises ConfigError if it is disabled, or if its plugin is blocked."""
@@ -59,7 +59,7 @@ class PluginCommands:
             owner, command = owned.owner, owned.value
         else:
             return None
-        if reason := self._why_off(name, owner):
+        if reason := self._disabled_reason(name, owner):
             raise ConfigError(f"{self._path}: {reason}")
         return resolve(command)
 
@@ -93,7 +93,7 @@ class PluginCommands:
         owned = self._of_built_in_plugins.get(name)
         return None if owned is None else resolve(owned.value)
 
-    def _why_off(self, name: str, plugin: str) -> str:
+    def _disabled_reason(self, name: str, plugin: str) -> str:
         if plugin in self._config.blocked:
             return f"{plugin} is in [plugins] blocked"
         full = f"commands/{name}"

@@ -61,8 +61,8 @@ def resource_value(ref: ObjView, pod: ObjView, container: ObjView | None, alloca
     `container` is used if the reference names no container. Raises KeyError for an unknown container.
     """
     if ref.get("containerName"):
-        everyone = [*(pod["spec"].get("containers") or ()), *(pod["spec"].get("initContainers") or ())]
-        container = next((c for c in everyone if c["name"] == ref["containerName"]), None)
+        containers = [*(pod["spec"].get("containers") or ()), *(pod["spec"].get("initContainers") or ())]
+        container = next((c for c in containers if c["name"] == ref["containerName"]), None)
     if container is None:
         raise KeyError(ref.get("containerName") or "containerName")
     bound, _, resource = str(ref["resource"]).partition(".")

@@ -74,47 +74,47 @@ def claim_problems(claim: Mapping[str, Any], limit_range: Mapping[str, Any]) -> 
 def _problems(item: Mapping[str, Any], requests: Amounts, limits: Amounts) -> Iterable[str]:
     kind = item["type"]
     for name, bound in (item.get("min") or {}).items():
-        words, request, limit = f"minimum {name} usage per {kind} is {bound}", requests.get(name), limits.get(name)
-        below = list(_below(words, bound, request))
+        constraint, request, limit = f"minimum {name} usage per {kind} is {bound}", requests.get(name), limits.get(name)
+        below = list(_below(constraint, bound, request))
         yield from below
         if not below and limit is not None and parse_quantity(limit) < parse_quantity(bound):
-            yield f"{words}, but limit is {limit}"
+            yield f"{constraint}, but limit is {limit}"
     for name, bound in (item.get("max") or {}).items():
-        words, request, limit = f"maximum {name} usage per {kind} is {bound}", requests.get(name), limits.get(name)
+        constraint, request, limit = f"maximum {name} usage per {kind} is {bound}", requests.get(name), limits.get(name)
         if limit is None:
-            yield f"{words}.  No limit is specified"
+            yield f"{constraint}.  No limit is specified"
         elif parse_quantity(limit) > parse_quantity(bound):
-            yield f"{words}, but limit is {limit}"
+            yield f"{constraint}, but limit is {limit}"
         elif request is not None:
-            yield from _above(words, bound, request)
+            yield from _above(constraint, bound, request)
     for name, bound in (item.get("maxLimitRequestRatio") or {}).items():
-        words = f"{name} max limit to request ratio per {kind} is {bound}"
-        yield from _ratio(words, bound, requests.get(name), limits.get(name))
+        constraint = f"{name} max limit to request ratio per {kind} is {bound}"
+        yield from _ratio(constraint, bound, requests.get(name), limits.get(name))
 
 
-def _below(words: str, bound: str, request: str | None) -> Iterator[str]:
+def _below(constraint: str, bound: str, request: str | None) -> Iterator[str]:
     if request is None:
-        yield f"{words}.  No request is specified"
+        yield f"{constraint}.  No request is specified"
     elif parse_quantity(request) < parse_quantity(bound):
-        yield f"{words}, but request is {request}"
+        yield f"{constraint}, but request is {request}"
 
 
-def _above(words: str, bound: str, request: str | None) -> Iterator[str]:
+def _above(constraint: str, bound: str, request: str | None) -> Iterator[str]:
     if request is None:
-        yield f"{words}.  No request is specified"
+        yield f"{constraint}.  No request is specified"
     elif parse_quantity(request) > parse_quantity(bound):
-        yield f"{words}, but request is {request}"
+        yield f"{constraint}, but request is {request}"
 
 
-def _ratio(words: str, bound: str, request: str | None, limit: str | None) -> Iterator[str]:
+def _ratio(constraint: str, bound: str, request: str | None, limit: str | None) -> Iterator[str]:
     if request is None or parse_quantity(request) == 0:
-        yield f"{words}, but no request is specified or request is 0"
+        yield f"{constraint}, but no request is specified or request is 0"
     elif limit is None or parse_quantity(limit) == 0:
-        yield f"{words}, but no limit is specified or limit is 0"
+        yield f"{constraint}, but no limit is specified or limit is 0"
     else:
         # In thousandths, as long as they fit: that is how finely Kubernetes compares.
         fine = all(int_value(text) <= MAX_MILLI_VALUE for text in (request, limit, bound))
         measure = cpu_millis if fine else int_value
         ratio = measure(limit) / measure(request)
         if ratio > float(parse_quantity(bound)):
-            yield f"{words}, but provided ratio is {ratio:f}"
+            yield f"{constraint}, but provided ratio is {ratio:f}"

@@ -1,13 +1,13 @@
 """Compare the pod templates of a workload's revisions."""
 
 from windlass.apimachinery.decoding.decode import decode
-from windlass.apimachinery.memoize import once_for_equals
+from windlass.apimachinery.memoize import memoize_by_value
 from windlass.apimachinery.types import Obj
 from windlass.apis.core.v1.pods.defaults import default_pod_spec
 from windlass.apis.core.v1.pods.template import PodTemplateSpec
 
 
-@once_for_equals
+@memoize_by_value
 def comparable_template(template: Obj) -> Obj:
     """Return a pod template in the form in which equivalent templates are equal. The result is shared: do not change it.
 

@@ -75,20 +75,20 @@ def find_volume(
     until its pod's node is known, and then only one that the node can access. Matching volumes are ordered by the
     fewest extra access modes, then by size, then by name.
     """
-    there = [volume for volume in volumes if not is_being_deleted(volume)]
-    kept = sorted((v for v in there if claim_ref(v) and is_claimed_by(v, claim)), key=_name)
+    live = [volume for volume in volumes if not is_being_deleted(volume)]
+    kept = sorted((v for v in live if claim_ref(v) and is_claimed_by(v, claim)), key=_name)
     for volume in kept:
-        if not _is_too_small_or_other(claim, volume):
+        if not _has_wrong_size_or_mode(claim, volume):
             return volume
     if delayed and node is None:
         return None
-    return next((volume for volume in free_volumes(claim, there) if node is None or fits_node(volume, node)), None)
+    return next((volume for volume in free_volumes(claim, live) if node is None or fits_node(volume, node)), None)
 
 
 def free_volumes(claim: Mapping[str, Any], volumes: Iterable[Obj]) -> list[Obj]:
     """Return the unbound volumes that match a claim, best first."""
     selector = from_label_selector(claim["spec"]["selector"]) if claim["spec"].get("selector") else None
-    fitting = [
+    matching = [
         volume
         for volume in volumes
         if is_free(volume)
@@ -96,7 +96,7 @@ def free_volumes(claim: Mapping[str, Any], volumes: Iterable[Obj]) -> list[Obj]:
         and not mismatch(claim, volume)
         and (selector is None or selector.matches(volume["metadata"].get("labels") or {}))
     ]
-    return sorted(fitting, key=lambda v: (len(set(v["spec"]["accessModes"])), capacity(v), _name(v)))
+    return sorted(matching, key=lambda v: (len(set(v["spec"]["accessModes"])), capacity(v), _name(v)))
 
 
 def is_free(volume: Mapping[str, Any]) -> bool:
@@ -104,7 +104,7 @@ def is_free(volume: Mapping[str, Any]) -> bool:
     return not claim_ref(volume) and (volume.get("status") or {}).get("phase") == "Available"
 
 
-def _is_too_small_or_other(claim: Mapping[str, Any], volume: Mapping[str, Any]) -> bool:
+def _has_wrong_size_or_mode(claim: Mapping[str, Any], volume: Mapping[str, Any]) -> bool:
     """Check the requirements that even a volume reserved for the claim must meet."""
     modes = [(obj["spec"].get("volumeMode") or FILE_SYSTEM) for obj in (claim, volume)]
     return capacity(volume) < requested(claim) or modes[0] != modes[1]

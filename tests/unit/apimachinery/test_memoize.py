@@ -1,12 +1,12 @@
 """What is remembered of equal values, and what is not."""
 
-from windlass.apimachinery.memoize import MAX_BYTES, once_for_equals
+from windlass.apimachinery.memoize import MAX_BYTES, memoize_by_value
 
 
 def finder():
     asked = []
 
-    @once_for_equals
+    @memoize_by_value
     def find(value, path):
         asked.append((value, path))
         return tuple(f"{path}.{name}" for name in value)
@@ -32,7 +32,7 @@ def test_large_values_are_not_kept():
 
 def test_a_costly_result_is_computed_only_for_small_values_that_repeat():
     calls = []
-    find = once_for_equals(lambda _value: calls.append(1) or "shared", uncached=lambda _value: "private")
+    find = memoize_by_value(lambda _value: calls.append(1) or "shared", uncached=lambda _value: "private")
     assert [find("a") for _ in range(3)] == ["private", "shared", "shared"]
     assert [find("x" * MAX_BYTES) for _ in range(3)] == ["private"] * 3
     assert calls == [1]

@@ -20,8 +20,8 @@ from windlass.apimachinery.apply.managers import (
     Entry,
     Writer,
     capped,
+    equal_except_times,
     ordered,
-    same_but_for_times,
 )
 from windlass.apimachinery.apply.shapes import Comparison, FieldsShape, compare
 from windlass.apimachinery.types import Obj
@@ -88,20 +88,24 @@ def apply(  # noqa: PLR0913 - what is applied to what, by whom, each by keyword
     applied = shape.extract(config, added=False) or {}
     merged = shape.merge(live, config)
     owners = [writer.entry(applied, now), *others]
-    if mine is not None and (gone := _abandoned(mine, owners)):
-        merged = versions.prune(merged, gone, mine["apiVersion"], owners) if versions else shape.prune(merged, gone)
+    if mine is not None and (abandoned := _abandoned(mine, owners)):
+        merged = (
+            versions.prune(merged, abandoned, mine["apiVersion"], owners)
+            if versions
+            else shape.prune(merged, abandoned)
+        )
     differs = compare(shape, live, merged)
     by_version = versions.differences(live, merged, others, force=force) if versions else {}
     affected = [(entry, by_version.get(entry["apiVersion"], differs)) for entry in others]
     conflicts = [] if force else _conflicts(affected)
     if conflicts:
         raise ConflictsError(conflicts)
-    left = [_without(entry, its) for entry, its in affected]
+    left = [_without(entry, comparison) for entry, comparison in affected]
     after = [entry for entry in left if entry["fieldsV1"]]
     if applied:
         after.append(writer.entry(applied, now))
     after = ordered(capped(after))
-    if mine is not None and not any(differs) and same_but_for_times(after, before):
+    if mine is not None and not any(differs) and equal_except_times(after, before):
         return Applied(merged, list(entries))
     return Applied(merged, after)
 
@@ -130,15 +134,15 @@ def _abandoned(last: Entry, owners: Sequence[Entry]) -> FieldSet:
 
 def with_parents(fields: FieldSet) -> FieldSet:
     """Return the set with every named field above a member; not the items of lists."""
-    made: FieldSet = {}
+    result: FieldSet = {}
     for step, node in fields.items():
         if step == SELF or not node:
-            made[step] = node
+            result[step] = node
         elif step.startswith("f:") and SELF not in node:
-            made[step] = {SELF: LEAF, **with_parents(node)}
+            result[step] = {SELF: LEAF, **with_parents(node)}
         else:
-            made[step] = with_parents(node)
-    return made
+            result[step] = with_parents(node)
+    return result
 
 
 def _conflicts(affected: Sequence[tuple[Entry, Comparison]]) -> list[Conflict]:

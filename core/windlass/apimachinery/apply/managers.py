@@ -42,7 +42,7 @@ class Writer(NamedTuple):
 
     def entry(self, fields: FieldSet | orjson.Fragment, time: str) -> Entry:
         """Return the writer's entry; its fields may be encoded already."""
-        made = {
+        result = {
             "manager": self.manager,
             "operation": self.operation,
             "apiVersion": self.api_version,
@@ -50,7 +50,7 @@ class Writer(NamedTuple):
             "fieldsType": "FieldsV1",
             "fieldsV1": fields,
         }
-        return {**made, "subresource": self.subresource} if self.subresource else made
+        return {**result, "subresource": self.subresource} if self.subresource else result
 
 
 def after_update(
@@ -163,12 +163,12 @@ def is_manager(name: Any) -> bool:
     return isinstance(name, str) and 0 < len(name) <= MAX_MANAGER and name.isprintable()
 
 
-def same_but_for_times(one: Sequence[Entry], other: Sequence[Entry]) -> bool:
+def equal_except_times(one: Sequence[Entry], other: Sequence[Entry]) -> bool:
     """Return whether two lists of entries are equal except for their timestamps."""
-    return _timeless(one) == _timeless(other)
+    return _without_times(one) == _without_times(other)
 
 
-def _timeless(entries: Sequence[Entry]) -> list[tuple[str, str, str, str, FieldSet]]:
+def _without_times(entries: Sequence[Entry]) -> list[tuple[str, str, str, str, FieldSet]]:
     return sorted(
         (
             (

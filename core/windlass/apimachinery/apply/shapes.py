@@ -130,13 +130,13 @@ class FieldsShape:
             if step is None:
                 continue
             if before is _ABSENT:
-                _note(changed, step[0], extract(step[1], item, added=True))
+                _set_child(changed, step[0], extract(step[1], item, added=True))
             elif step[1] is None:
                 changed[step[0]] = LEAF
             else:
                 differs = step[1].compare(before, item)
-                _note(changed, step[0], differs.changed)
-                _note(removed, step[0], differs.removed)
+                _set_child(changed, step[0], differs.changed)
+                _set_child(removed, step[0], differs.removed)
         if common < len(old):
             self._note_removed(removed, old.keys() - new.keys())
         return Comparison(changed or None, removed or None)
@@ -311,8 +311,8 @@ class ItemsShape:
                 changed[step] = self._item_node(items[-1], added=True)
             elif known != items:
                 differs = compare(self.item, known[-1], items[-1]) if len(known) == len(items) == 1 else WHOLE
-                _note(changed, step, differs.changed)
-                _note(removed, step, differs.removed)
+                _set_child(changed, step, differs.changed)
+                _set_child(removed, step, differs.removed)
         removed.update((step, LEAF) for step in before if step not in after)
         return Comparison(changed or None, removed or None)
 
@@ -351,8 +351,8 @@ class ItemsShape:
         for old, new in pairs:
             differs = compare(self.item, old, new)
             step = self.step_to(new)
-            _note(changed, step, differs.changed)
-            _note(removed, step, differs.removed)
+            _set_child(changed, step, differs.changed)
+            _set_child(removed, step, differs.removed)
         return Comparison(changed or None, removed or None)
 
     def _item_node(self, item: Any, *, added: bool) -> FieldSet:
@@ -366,7 +366,7 @@ class ItemsShape:
         return found
 
 
-def _note(node: FieldSet, step: str, below: FieldSet | None) -> None:
+def _set_child(node: FieldSet, step: str, below: FieldSet | None) -> None:
     if below is not None:
         node[step] = below
 

@@ -141,7 +141,7 @@ class _Compiler:
 
     # -- what is below a value
 
-    def _below(self, node: Node, operand: Type, name: str) -> Type:
+    def _field_type(self, node: Node, operand: Type, name: str) -> Type:
         """Return the type of a field."""
         if operand.fields is not None:
             declared = operand.fields.get(name)
@@ -154,7 +154,7 @@ class _Compiler:
 
     def _select(self, node: Node, scope: Mapping[str, Type]) -> Typed:
         (operand,), name = self._parts(node, scope), unescaped(node.value)
-        found = self._below(node, operand.type, name)
+        found = self._field_type(node, operand.type, name)
         inner, read = operand.run, found.read
         if node.optional:
             return Typed(lambda variables: below(inner(variables), name), DYN)
@@ -216,7 +216,7 @@ class _Compiler:
         known = FUNCTIONS.get((name, member))
         if known is None:
             raise self._error(node, f"undeclared reference to '{name}' (in container '')")
-        if not known.fewest <= len(arguments) <= known.most:
+        if not known.min_arguments <= len(arguments) <= known.max_arguments:
             raise self._error(node, _mismatch(name, arguments))
         return Typed(_calling(known, name, [argument.run for argument in arguments]), known.type)
 
@@ -225,7 +225,7 @@ class _Compiler:
         if field is None or field.kind != "select":
             raise self._error(node, "invalid argument to has() macro")
         (operand,), name = self._parts(field, scope), unescaped(field.value)
-        self._below(field, operand.type, name)
+        self._field_type(field, operand.type, name)
         inner = operand.run
 
         def has(variables: Scope) -> bool:
@@ -247,8 +247,8 @@ class _Compiler:
         one, other = parts[0].type, parts[1].type
         if name != "in" and not (comparable if name in COMPARISONS else addable)(one, other):
             raise self._error(node, _mismatch(f"_{name}_", parts))
-        stays = one.name == other.name and one.name in ("int", "double", "string")
-        return Typed(_binary(name, *runs), BOOL if name in COMPARISONS else one if stays else DYN)
+        keeps_type = one.name == other.name and one.name in ("int", "double", "string")
+        return Typed(_binary(name, *runs), BOOL if name in COMPARISONS else one if keeps_type else DYN)
 
     # -- loops
 
@@ -267,10 +267,10 @@ class _Compiler:
         compiled = [self.compile(body, inner) for body in bodies]
         if node.value.startswith("opt"):
             return Typed(_OPTIONAL[node.value](items.run, names[0], compiled[0].run), DYN)
-        loop = (_looping if count == 1 else _looping_in_pairs)(items.run, names, item.read, sum(map(_weight, bodies)))
-        made = compiled[-1].type
-        results = {"map": Type("list", made), "filter": Type("list", inner[names[-1]]), "transformList": Type("list", made),
-                   "transformMap": DYN if key is INT else Type("map", made), "transformMapEntry": DYN}  # fmt: skip
+        loop = (_looping if count == 1 else _looping_in_pairs)(items.run, names, item.read, sum(map(_cost, bodies)))
+        built = compiled[-1].type
+        results = {"map": Type("list", built), "filter": Type("list", inner[names[-1]]), "transformList": Type("list", built),
+                   "transformMap": DYN if key is INT else Type("map", built), "transformMapEntry": DYN}  # fmt: skip
         return Typed(_LOOPS[node.value](loop, *[one.run for one in compiled]), results.get(node.value, BOOL))
 
 
@@ -284,9 +284,9 @@ def _mismatch(name: str, arguments: list[Typed]) -> str:
     return f"found no matching overload for '{name}' applied to '({listed})'"
 
 
-def _weight(node: Node | None) -> int:
+def _cost(node: Node | None) -> int:
     """Return how many steps a part takes, loops in it aside."""
-    return 0 if node is None else 1 + sum(map(_weight, node.parts))
+    return 0 if node is None else 1 + sum(map(_cost, node.parts))
 
 
 def _calling(known: Function, name: str, arguments: list[Run]) -> Run:
@@ -334,7 +334,7 @@ def _truth(value: Any) -> bool:
     return value
 
 
-def _decided(decisive: bool) -> Callable[[Run, Run], Run]:  # noqa: FBT001 - the one thing it is about
+def _logical_operator(decisive: bool) -> Callable[[Run, Run], Run]:  # noqa: FBT001 - the one thing it is about
     """Return `||` or `&&`: one decisive side is enough, whatever the other one's trouble is."""
 
     def build(left: Run, right: Run) -> Run:
@@ -354,8 +354,8 @@ def _decided(decisive: bool) -> Callable[[Run, Run], Run]:  # noqa: FBT001 - the
 
 
 _LOGIC: dict[str, Callable[..., Run]] = {
-    "&&": _decided(decisive=False),
-    "||": _decided(decisive=True),
+    "&&": _logical_operator(decisive=False),
+    "||": _logical_operator(decisive=True),
     "!_": lambda operand: lambda variables: not _truth(operand(variables)),
     "?:": lambda test, yes, no: lambda variables: (yes if _truth(test(variables)) else no)(variables),
 }
@@ -397,18 +397,18 @@ def _looping_in_pairs(items: Run, names: list[str], read: Callable[[Any], Any] |
     return loop
 
 
-def _any_round(decisive: bool) -> Callable[[Loop, Run], Run]:  # noqa: FBT001 - as above
+def _quantifier(decisive: bool) -> Callable[[Loop, Run], Run]:  # noqa: FBT001 - as above
     def build(loop: Loop, body: Run) -> Run:
         def predicate(variables: Scope) -> bool:
-            trouble: EvaluationError | None = None
+            last_error: EvaluationError | None = None
             for inner, _ in loop(variables):
                 try:
                     if _truth(body(inner)) is decisive:
                         return decisive
                 except EvaluationError as error:
-                    trouble = error
-            if trouble is not None:
-                raise trouble
+                    last_error = error
+            if last_error is not None:
+                raise last_error
             return not decisive
 
         return predicate
@@ -434,16 +434,16 @@ def _mapping_entries(loop: Loop, *bodies: Run) -> Run:
     parts = _mapping(loop, *bodies)
 
     def run(variables: Scope) -> dict[Any, Any]:
-        made: dict[Any, Any] = {}
+        built: dict[Any, Any] = {}
         for entries in parts(variables):
             if not isinstance(entries, dict):
                 raise no_overload()
             variables[BUDGET].spend_length(entries)
             for key, value in entries.items():
-                if key in made:
+                if key in built:
                     raise EvaluationError(f"insert failed: key {key} already exists")
-                made[key] = value
-        return made
+                built[key] = value
+        return built
 
     return run
 
@@ -453,8 +453,8 @@ def _exactly_one(loop: Loop, test: Run) -> Run:
 
 
 _LOOPS: dict[str, Callable[..., Run]] = {
-    "all": _any_round(decisive=False),
-    "exists": _any_round(decisive=True),
+    "all": _quantifier(decisive=False),
+    "exists": _quantifier(decisive=True),
     "exists_one": _exactly_one,
     "existsOne": _exactly_one,
     "map": _mapping,

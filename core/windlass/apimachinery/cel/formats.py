@@ -41,12 +41,12 @@ _CHECKS: dict[str, Check] = {
 }
 
 
-def _offer(name: str) -> None:
+def _register_format(name: str) -> None:
     function(f"format.{name}", Type("kubernetes.NamedFormat"))(lambda: Format(name))
 
 
 for _name in _CHECKS:
-    _offer(_name)
+    _register_format(_name)
 function("format.named", DYN)(lambda name: Optional(there=True, value=Format(name)) if name in _CHECKS else NONE)
 
 

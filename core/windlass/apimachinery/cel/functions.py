@@ -37,8 +37,8 @@ class Function(NamedTuple):
 
     run: Callable[..., Any]
     type: Type
-    fewest: int
-    most: int
+    min_arguments: int
+    max_arguments: int
 
 
 FUNCTIONS: dict[tuple[str, bool], Function] = {}
@@ -49,8 +49,10 @@ def function(name: str, result: Type, *, member: bool = False) -> Callable[[Call
     """Register a function."""
 
     def register(run: Callable[..., Any]) -> Callable[..., Any]:
-        most = run.__code__.co_argcount
-        FUNCTIONS[name, member] = Function(run, result._replace(read=None), most - len(run.__defaults__ or ()), most)
+        max_arguments = run.__code__.co_argcount
+        FUNCTIONS[name, member] = Function(
+            run, result._replace(read=None), max_arguments - len(run.__defaults__ or ()), max_arguments
+        )
         return run
 
     return register
@@ -134,7 +136,7 @@ def _substring(text: str, start: int, end: int | None = None) -> str:
 
 @member("replace", STRING)
 def _replace(text: str, old: str, new: str, count: int = -1) -> str:
-    _bound(_text(text).count(_text(old)) * len(_text(new)))
+    _check_length(_text(text).count(_text(old)) * len(_text(new)))
     return text.replace(old, new, count)
 
 
@@ -149,33 +151,33 @@ def _split(text: Any, separator: Any, count: int = -1) -> list[str]:
 
 @member("join", STRING)
 def _join(items: Any, separator: str = "") -> str:
-    _bound(len(items) * len(_text(separator)) + sum(len(_text(item)) for item in items))
+    _check_length(len(items) * len(_text(separator)) + sum(len(_text(item)) for item in items))
     return separator.join(items)
 
 
 @member("format", STRING)
 def _format(text: Any, values: Any) -> str:
     parts, left = re.split(r"%(?:\.(\d+))?([sdfexXob%])", _text(text)), iter(list(values))
-    made, length = [parts[0]], 0
+    pieces, length = [parts[0]], 0
     for places, verb, rest in zip(parts[1::3], parts[2::3], parts[3::3], strict=True):
         try:
             shown = "%" if verb == "%" else _formatted(next(left), verb, int(places or 6))
         except StopIteration:
             raise EvaluationError("index out of range: too few arguments for format") from None
-        made += (shown, rest)
+        pieces += (shown, rest)
         length += len(shown)
-        _bound(length)
-    return "".join(made)
+        _check_length(length)
+    return "".join(pieces)
 
 
 def _formatted(value: Any, verb: str, places: int) -> str:
     if verb in "fe":
-        _bound(places)
+        _check_length(places)
         return f"{float(value):.{places}{verb}}"
     return f"{value:{verb}}" if verb in "xXob" else to_text(value)
 
 
-def _bound(length: int) -> None:
+def _check_length(length: int) -> None:
     if length > MAX_TEXT:
         raise BudgetError("operation cancelled: actual cost limit exceeded")
 

@@ -16,7 +16,7 @@ _LINK_LOCAL: dict[int, Any] = {4: ipaddress.ip_network("224.0.0.0/24"), 6: ipadd
 URL, IP, CIDR, QUANTITY = Type("kubernetes.URL"), Type("net.IP"), Type("net.CIDR"), Type("kubernetes.Quantity")
 
 
-def _reads(read: Callable[[str], Any]) -> Callable[[str], bool]:
+def _parses(read: Callable[[str], Any]) -> Callable[[str], bool]:
     def predicate(text: Any) -> bool:
         try:
             read(text)
@@ -34,9 +34,9 @@ def _find(text: Any, pattern: Any) -> str:
 
 
 @member("findAll", LIST)
-def _find_all(text: Any, pattern: Any, most: int = -1) -> list[str]:
+def _find_all(text: Any, pattern: Any, limit: int = -1) -> list[str]:
     found = [one.group() for one in compiled(pattern).finditer(text)]
-    return found if most < 0 else found[:most]
+    return found if limit < 0 else found[:limit]
 
 
 @function("url", URL)
@@ -48,7 +48,7 @@ def _url(text: str) -> SplitResult:
     return parts
 
 
-function("isURL", BOOL)(_reads(_url))
+function("isURL", BOOL)(_parses(_url))
 member("getScheme", STRING)(lambda url: url.scheme)
 member("getHost", STRING)(lambda url: url.netloc.rpartition("@")[2])
 member("getHostname", STRING)(lambda url: url.hostname or "")
@@ -66,7 +66,7 @@ def _ip(text: Any) -> ipaddress.IPv4Address | ipaddress.IPv6Address:
     return address
 
 
-function("isIP", BOOL)(_reads(_ip))
+function("isIP", BOOL)(_parses(_ip))
 function("ip.isCanonical", BOOL)(lambda text: str(_ip(text)) == text)
 member("family", INT)(lambda address: address.version)
 member("isUnspecified", BOOL)(lambda address: address.is_unspecified)
@@ -85,7 +85,7 @@ def _cidr(text: Any) -> ipaddress.IPv4Interface | ipaddress.IPv6Interface:
     return ipaddress.ip_interface(text)
 
 
-function("isCIDR", BOOL)(_reads(_cidr))
+function("isCIDR", BOOL)(_parses(_cidr))
 member("ip", IP)(lambda cidr: cidr.ip)
 member("masked", CIDR)(lambda cidr: ipaddress.ip_interface(cidr.network))
 member("prefixLength", INT)(lambda cidr: cidr.network.prefixlen)
@@ -112,7 +112,7 @@ def _number(value: Any) -> Decimal:
     return value if isinstance(value, Decimal) else Decimal(value)
 
 
-function("isQuantity", BOOL)(_reads(_quantity))
+function("isQuantity", BOOL)(_parses(_quantity))
 member("isInteger", BOOL)(lambda value: value == value.to_integral_value())
 member("asInteger", INT)(lambda value: int(value))  # noqa: PLW0108 - as in functions.py
 member("asApproximateFloat", DOUBLE)(lambda value: float(value))  # noqa: PLW0108

@@ -7,13 +7,13 @@ from typing import Any
 from windlass.apimachinery.cel.errors import EvaluationError, no_overload
 
 Binary = Callable[[Any, Any], Any]
-LEAST, MOST = -(1 << 63), (1 << 63) - 1
+MIN_INT64, MAX_INT64 = -(1 << 63), (1 << 63) - 1
 _NUMBERS = (int, float)
 
 
 def in_range(value: int) -> int:
     """Return an integer that has 64 bits. Raises EvaluationError for others."""
-    if LEAST <= value <= MOST:
+    if MIN_INT64 <= value <= MAX_INT64:
         return value
     raise EvaluationError("integer overflow")
 

@@ -200,10 +200,10 @@ def _apply(
 def _message(program: Program, variables: Mapping[str, Any], budget: Budget) -> str:
     """Return the message that an expression evaluates to, or '' if it yields none."""
     try:
-        made = program.run(variables, budget)
+        message_text = program.run(variables, budget)
     except EvaluationError:
         return ""
-    return made.strip() if isinstance(made, str) and "\n" not in made.strip() else ""
+    return message_text.strip() if isinstance(message_text, str) and "\n" not in message_text.strip() else ""
 
 
 def _violation(path: str, kind: str, message: str, reason: str) -> FieldError:

@@ -21,7 +21,7 @@ from windlass.apimachinery.decoding.absence import absent_type, filler
 from windlass.apimachinery.decoding.gotypes import json_fields, object_struct, structs, zero_of
 from windlass.apimachinery.decoding.leaves import Decoder, leaf_decoder, plain_type
 from windlass.apimachinery.field_errors import TYPE_INVALID
-from windlass.apimachinery.memoize import once_for_equals
+from windlass.apimachinery.memoize import memoize_by_value
 from windlass.apimachinery.meta import deep_copy_json
 from windlass.apimachinery.plain.values import TranslatedSchema
 from windlass.apimachinery.report import DROP, Node, Report, path_of
@@ -243,7 +243,7 @@ def _fields_decoder(schema: type[ObjectSchema], struct: str) -> ObjectDecoder:  
     decoders = {
         name: field_decoder(field, go_fields[name].type if name in go_fields else "") for name, field in fields.items()
     }
-    decoders |= {name: _decoding_equals_once(decoders[name]) for name in schema.often_equal}
+    decoders |= {name: _memoized_decoder(decoders[name]) for name in schema.often_equal}
     absent = {name: absent_type(field, go_fields.get(name)) for name, field in fields.items()}
     fillers = tuple(
         (name, fill)
@@ -284,7 +284,7 @@ def _fields_decoder(schema: type[ObjectSchema], struct: str) -> ObjectDecoder:  
     return decode_object
 
 
-def _decoding_equals_once(decoder: Decoder) -> Decoder:
+def _memoized_decoder(decoder: Decoder) -> Decoder:
     """Cache the results for valid values. Errors are not cached, because they include the path."""
 
     def encoded_if_valid(value: Any, /) -> bytes | None:
@@ -292,7 +292,7 @@ def _decoding_equals_once(decoder: Decoder) -> Decoder:
         decoded = decoder(value, report, None, "")
         return None if report.errors or report.unknown else orjson.dumps(decoded)
 
-    if_valid = once_for_equals(encoded_if_valid, uncached=lambda _value: None)
+    if_valid = memoize_by_value(encoded_if_valid, uncached=lambda _value: None)
 
     def decode_once(value: Any, report: Report, node: Node, step: Any) -> Any:
         known = orjson.dumps(value) if value is report.trusted else if_valid(value)

@@ -87,13 +87,13 @@ def _range_message(minimum: int | None, maximum: int | None) -> str:
 
 
 def _integer(field: Int) -> Decoder:
-    least, most, wanted = -(1 << (field.bits - 1)), (1 << (field.bits - 1)) - 1, f"int{field.bits}"
-    low = least if field.minimum is None else field.minimum
-    high = most if field.maximum is None else field.maximum
+    type_min, type_max, wanted = -(1 << (field.bits - 1)), (1 << (field.bits - 1)) - 1, f"int{field.bits}"
+    low = type_min if field.minimum is None else field.minimum
+    high = type_max if field.maximum is None else field.maximum
     message = _range_message(field.minimum, field.maximum)
 
     def decode(value: Any, report: Report, node: Node, step: Any) -> Any:
-        if type(value) is not int or not least <= value <= most:
+        if type(value) is not int or not type_min <= value <= type_max:
             return report.mistyped(value, (node, step), wanted)
         if not low <= value <= high:
             report.add(field_errors.invalid(path_of((node, step)), value, message))

@@ -43,10 +43,10 @@ CONNECTS: dict[str, Connect] = {
 def connect_operation(kind: KindDefinition, method: str, subresource: str, *, v3: bool) -> Json:
     """Return an operation without its id, tags and parameters."""
     text: Json = {"type": "string"}
-    answer: Json = {"content": {"*/*": {"schema": text}}} if v3 else {"schema": text}
+    content: Json = {"content": {"*/*": {"schema": text}}} if v3 else {"schema": text}
     operation: Json = {
         "description": f"Connect {method.upper()} requests to {subresource} of the {kind.kind}.",
-        "responses": {"200": {"description": "OK", **answer}, "401": {"description": "Unauthorized"}},
+        "responses": {"200": {"description": "OK", **content}, "401": {"description": "Unauthorized"}},
         "x-kubernetes-action": "connect",
         "x-kubernetes-group-version-kind": {
             "group": kind.group,

@@ -28,8 +28,8 @@ def _number(description: str, bits: int) -> Json:
     return {"type": "integer", "format": f"int{bits}", "description": description}
 
 
-def _kinded(description: str, properties: Json, *kind_names: str, **extra: Any) -> Json:
-    made: Json = {
+def _with_type_meta(description: str, properties: Json, *kind_names: str, **extra: Any) -> Json:
+    definition: Json = {
         "type": "object",
         "description": description,
         "properties": {
@@ -40,8 +40,10 @@ def _kinded(description: str, properties: Json, *kind_names: str, **extra: Any) 
         **extra,
     }
     if kind_names:
-        made["x-kubernetes-group-version-kind"] = [{"group": "", "kind": name, "version": "v1"} for name in kind_names]
-    return made
+        definition["x-kubernetes-group-version-kind"] = [
+            {"group": "", "kind": name, "version": "v1"} for name in kind_names
+        ]
+    return definition
 
 
 def _list_meta() -> Json:
@@ -58,7 +60,7 @@ def _list_meta() -> Json:
 
 
 def _delete_options(ref: str) -> Json:
-    return _kinded(
+    return _with_type_meta(
         "Options of a delete request.",
         {
             "dryRun": {
@@ -77,7 +79,7 @@ def _delete_options(ref: str) -> Json:
 
 
 def _status(ref: str) -> Json:
-    return _kinded(
+    return _with_type_meta(
         "Outcome of a request that returns no object.",
         {
             "code": _number("HTTP status code of the response.", 32),

@@ -117,8 +117,8 @@ class PathBuilder:
 
     def _connections(self, kind: KindDefinition, path: str, subresource: str) -> dict[str, Json]:
         """Return the paths of a subresource that connects to a container or node instead of reading or writing an object."""
-        group_version = f"{_group_word(kind.group)}{kind.version.capitalize()}"
-        tag = f"{_group_word(kind.group).lower()}_{kind.version}"
+        group_version = f"{_group_name(kind.group)}{kind.version.capitalize()}"
+        tag = f"{_group_name(kind.group).lower()}_{kind.version}"
         found = {}
         for tail in ("", "/{path}") if subresource == "proxy" else ("",):
             item: Json = {}
@@ -145,7 +145,7 @@ class PathBuilder:
                 f"{subresource} of the {kind.kind}" if subresource else kind.kind
             ),
             "operationId": _operation_id(kind, verb, subresource, everywhere=everywhere),
-            "tags": [f"{_group_word(kind.group).lower()}_{kind.version}"],
+            "tags": [f"{_group_name(kind.group).lower()}_{kind.version}"],
             "parameters": [self._parameter(*parameter, "query") for parameter in _PARAMETERS[verb]],
             "responses": self._responses(result, verb, opaque=_is_opaque(subresource)),
             "x-kubernetes-action": verb,
@@ -156,12 +156,12 @@ class PathBuilder:
         return operation
 
     def _parameter(self, name: str, kind: str, description: str, place: str) -> Json:
-        made: Json = {"name": name, "in": place, "description": description}
+        common: Json = {"name": name, "in": place, "description": description}
         if place == "path":
-            made["required"] = True
+            common["required"] = True
         if self._v3:
-            return made | {"schema": {"type": kind, "uniqueItems": True}}
-        return made | {"type": kind, "uniqueItems": True}
+            return common | {"schema": {"type": kind, "uniqueItems": True}}
+        return common | {"type": kind, "uniqueItems": True}
 
     def _responses(self, result: str, verb: str, *, opaque: bool) -> Json:
         schema = {"type": "object"} if opaque else self._definitions.reference(result)
@@ -218,7 +218,7 @@ def _is_opaque(subresource: str) -> bool:
     return bool(subresource) and subresource not in ("status", "ephemeralcontainers", "resize", "approval")
 
 
-def _group_word(group: str) -> str:
+def _group_name(group: str) -> str:
     words = (group or "core").removesuffix(".k8s.io").replace("-", ".").split(".")
     return "".join(word.capitalize() for word in words)
 
@@ -227,5 +227,5 @@ def _operation_id(kind: KindDefinition, verb: str, subresource: str, *, everywhe
     words = {"get": "read", "post": "create", "put": "replace", "deletecollection": "deleteCollection"}
     scope = "Namespaced" if kind.namespaced and not everywhere else ""
     tail = subresource.capitalize() + ("ForAllNamespaces" if everywhere else "")
-    group_version = f"{_group_word(kind.group)}{kind.version.capitalize()}"
+    group_version = f"{_group_name(kind.group)}{kind.version.capitalize()}"
     return f"{words.get(verb, verb)}{group_version}{scope}{kind.kind}{tail}"

@@ -20,15 +20,15 @@ def published(schema: Schema, *, v3: bool) -> Json:
     """
     if not v3 and schema.get(KEEPS_UNKNOWN):
         return {key: schema[key] for key in ("description", KEEPS_UNKNOWN) if key in schema}
-    made = {key: value for key, value in schema.items() if v3 or key not in _ONLY_IN_V3}
+    result = {key: value for key, value in schema.items() if v3 or key not in _ONLY_IN_V3}
     if not v3:
-        _relax(made, nullable=bool(schema.get("nullable")))
+        _relax(result, nullable=bool(schema.get("nullable")))
     for key in _CHILDREN:
-        if isinstance(made.get(key), dict):
-            made[key] = published(made[key], v3=v3)
-    if "properties" in made:
-        made["properties"] = {name: published(part, v3=v3) for name, part in made["properties"].items()}
-    return made
+        if isinstance(result.get(key), dict):
+            result[key] = published(result[key], v3=v3)
+    if "properties" in result:
+        result["properties"] = {name: published(part, v3=v3) for name, part in result["properties"].items()}
+    return result
 
 
 def _relax(node: Json, *, nullable: bool) -> None:

@@ -106,21 +106,21 @@ def _fit_metadata(structure: Structure | None, value: Any, report: Report, place
 
 
 def _fit_object(structure: Structure, value: Mapping[str, Any], report: Report, place: Node) -> dict[str, Any]:
-    made: dict[str, Any] = {}
+    result: dict[str, Any] = {}
     for key, item in value.items():
         part = structure.properties.get(key) or structure.additional
         if structure.embedded and key == "metadata" and item is not None:
-            made[key] = _fit_metadata(structure.properties.get(key), item, report, (place, key))
+            result[key] = _fit_metadata(structure.properties.get(key), item, report, (place, key))
         elif part is None:
             if structure.keeps_unknown or (structure.embedded and key in TYPE_FIELDS):
-                made[key] = deep_copy_json(item)
+                result[key] = deep_copy_json(item)
             else:
                 report.add_unknown((place, key))
         elif item is not None or part.nullable:
-            made[key] = fit(part, item, report, (place, key))
+            result[key] = fit(part, item, report, (place, key))
         elif part is structure.additional and part.schema.get("default") is not None:
-            made[key] = fit(part, part.schema["default"], report, (place, key))
+            result[key] = fit(part, part.schema["default"], report, (place, key))
     for key, default in structure.defaults:
-        if key not in made:
-            made[key] = deep_copy_json(default)
-    return made
+        if key not in result:
+            result[key] = deep_copy_json(default)
+    return result

@@ -29,7 +29,7 @@ from windlass.errors import FieldError
 INT_OR_STRING = "x-kubernetes-int-or-string"
 MAX_ERRORS = 100
 _TYPES = {dict: "object", list: "array", str: "string", bool: "boolean", int: "integer", float: "number"}
-_NOWHERE = "<nil>"
+_NIL_PATH = "<nil>"
 """Where Kubernetes puts what a combination of schemas has wrong: it names the place in the message."""
 
 
@@ -111,11 +111,11 @@ class CompiledSchema:
         found += chain.from_iterable(outcomes.get("allOf", ()))
         if "anyOf" in outcomes and all(outcomes["anyOf"]):
             found.append(_combined(place, "must validate at least one schema (anyOf)"))
-            found += _fewest(outcomes["anyOf"])
-        if "oneOf" in outcomes and (fitting := outcomes["oneOf"].count([])) != 1:
-            many = f"Found {fitting} valid alternatives" if fitting else "Found none valid"
+            found += _closest_match(outcomes["anyOf"])
+        if "oneOf" in outcomes and (matching := outcomes["oneOf"].count([])) != 1:
+            many = f"Found {matching} valid alternatives" if matching else "Found none valid"
             found.append(_combined(place, f"must validate one and only one schema (oneOf). {many}"))
-            found += [] if fitting else _fewest(outcomes["oneOf"])
+            found += [] if matching else _closest_match(outcomes["oneOf"])
         if outcomes.get("not") == [[]]:
             found.append(_combined(place, "must not validate the schema (not)"))
 
@@ -178,27 +178,27 @@ def _label_errors(entries: Any, path: str, *, are_labels: bool) -> Iterator[Fiel
         yield from invalid_each(path, text, names.validate_label_value(text) if are_labels else ())
 
 
-def _fewest(outcomes: list[list[FieldError]]) -> list[FieldError]:
+def _closest_match(outcomes: list[list[FieldError]]) -> list[FieldError]:
     """Return what the value has wrong by the schema that it comes nearest to."""
     return min(outcomes, key=lambda errors: len(errors))  # noqa: PLW0108 - mypy loses the type with `len` itself
 
 
 def _combined(place: Node, message: str) -> FieldError:
-    return invalid(_NOWHERE, "", f'"{path_of(place)}" {message}')
+    return invalid(_NIL_PATH, "", f'"{path_of(place)}" {message}')
 
 
 Validator = Callable[[Any, Any, Schema, Node], Iterable[FieldError]]
 """Validates a value against one keyword. Takes the value, the keyword's value, the schema and the value's path."""
 
 
-def _rule(applies: tuple[type, ...], holds: Callable[[Any, Any], bool], words: str) -> Validator:
-    """Return a validator for values of some types. `words` is the message, with `{}` for the limit."""
+def _rule(applies: tuple[type, ...], is_valid: Callable[[Any, Any], bool], template: str) -> Validator:
+    """Return a validator for values of some types. `template` is the message, with `{}` for the limit."""
 
     def validator(value: Any, bound: Any, _schema: Schema, place: Node) -> Iterable[FieldError]:
-        if type(value) not in applies or holds(value, bound):
+        if type(value) not in applies or is_valid(value, bound):
             return ()
         path = path_of(place)
-        return (invalid(path, value, f"{path} in body should {words.format(_number(bound))}"),)
+        return (invalid(path, value, f"{path} in body should {template.format(_number(bound))}"),)
 
     return validator
 

@@ -92,17 +92,17 @@ class EndpointSlice(ApiObject):
     ports = ListOf("Ports of every endpoint.", EndpointPort)
 
 
-def _cut(items: list[str]) -> str:
+def _abbreviated(items: list[str]) -> str:
     more = f" + {len(items) - SHOWN} more..." if len(items) > SHOWN else ""
     return ",".join(items[:SHOWN]) + more if items else "<unset>"
 
 
 def _ports(obj: Obj, _now: datetime) -> str:
-    return _cut([str(one.get("port", "*")) for one in obj.get("ports") or ()])
+    return _abbreviated([str(one.get("port", "*")) for one in obj.get("ports") or ()])
 
 
 def _endpoints(obj: Obj, _now: datetime) -> str:
-    return _cut([address for one in obj.get("endpoints") or () for address in one.get("addresses") or ()])
+    return _abbreviated([address for one in obj.get("endpoints") or () for address in one.get("addresses") or ()])
 
 
 class EndpointSliceStrategy(Strategy):

@@ -14,7 +14,7 @@ from windlass.apimachinery.apply import envelope
 from windlass.apimachinery.apply.applying import Applied, Conflict, ConflictsError, apply, conflict_message, created
 from windlass.apimachinery.apply.envelope import Envelope
 from windlass.apimachinery.apply.fieldset import paths, recursive_difference
-from windlass.apimachinery.apply.managers import APPLY, Writer, same_but_for_times
+from windlass.apimachinery.apply.managers import APPLY, Writer, equal_except_times
 from windlass.apimachinery.apply.shapes import FieldsShape, compare, duplicates
 from windlass.apimachinery.decoding.decode import decode, decode_as_sent
 from windlass.apimachinery.types import Obj
@@ -109,7 +109,7 @@ class _Merge:
 
     def record(self, new: Obj, current: Envelope | None, sent: Any) -> bytes:
         """Return the owners that the transformation has found. Applying a zero that is not stored is no change."""
-        if current and new == current.obj and same_but_for_times(sent, envelope.entries_of(current.managed)):
+        if current and new == current.obj and equal_except_times(sent, envelope.entries_of(current.managed)):
             return current.managed
         return envelope.dump(sent)
 

@@ -14,13 +14,13 @@ from windlass.apimachinery.apply.managers import (
     Entry,
     Writer,
     after_update,
+    equal_except_times,
     is_reset,
     ordered,
     readable,
-    same_but_for_times,
 )
 from windlass.apimachinery.apply.shapes import SAME, Comparison, FieldsShape, compare
-from windlass.apimachinery.memoize import once_for_equals
+from windlass.apimachinery.memoize import memoize_by_value
 from windlass.apimachinery.scheme import KindDefinition
 from windlass.apimachinery.types import Obj
 from windlass.clock import rfc3339
@@ -110,7 +110,7 @@ def _fields_of(shape: FieldsShape, obj: Obj) -> bytes:
 
 @lru_cache(maxsize=8)
 def _encoder_of_fields(shape: FieldsShape) -> Callable[[Obj], bytes]:
-    return once_for_equals(lambda owned: orjson.dumps(shape.created(owned)))
+    return memoize_by_value(lambda owned: orjson.dumps(shape.created(owned)))
 
 
 def _sent(sent: Any, live: list[Entry]) -> list[Entry]:
@@ -123,7 +123,7 @@ def _sent(sent: Any, live: list[Entry]) -> list[Entry]:
     if is_reset(sent):
         return []
     entries = readable(sent)
-    return live if not entries or same_but_for_times(entries, live) else ordered(entries)
+    return live if not entries or equal_except_times(entries, live) else ordered(entries)
 
 
 def split_managers(body: Body) -> tuple[Body, Any]:

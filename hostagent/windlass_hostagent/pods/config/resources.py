@@ -3,7 +3,7 @@
 from collections.abc import Iterable
 
 from windlass import Obj
-from windlass.apimachinery.memoize import once_for_equals
+from windlass.apimachinery.memoize import memoize_by_value
 from windlass.apimachinery.quantity import cpu_millis, int_value
 from windlass.apis.core.v1.pods.qos import pod_qos_class
 from windlass.plugin.interfaces.runtime import ContainerResources
@@ -56,7 +56,7 @@ def pod_resources(pod: Obj, max_pids: int = 0) -> ContainerResources:
     return _pod_resources(pod["spec"], max_pids)
 
 
-@once_for_equals
+@memoize_by_value
 def _pod_resources(spec: Obj, max_pids: int) -> ContainerResources:
     requests, limits = pod_requests(spec), pod_limits(spec)
     bounded = {

@@ -5,7 +5,7 @@ import pytest
 from windlass.apimachinery.schema import ListOf, Nested
 from windlass.apis.core.v1.pods.pod import KINDS
 from windlass.apis.core.v1.pods.spec import PodSpec
-from windlass.apis.core.v1.pods.unsupported import UNOBEYED
+from windlass.apis.core.v1.pods.unsupported import IGNORED_FIELDS
 from windlass.apis.core.v1.pods.warnings import pod_spec_warnings
 
 PROBE = {"exec": {"command": ["true"]}}
@@ -80,7 +80,7 @@ def test_what_is_not_obeyed_is_named(make_pod, spec, container, field, part):
     ]
 
 
-@pytest.mark.parametrize("entry", UNOBEYED, ids=lambda entry: entry.path)
+@pytest.mark.parametrize("entry", IGNORED_FIELDS, ids=lambda entry: entry.path)
 def test_every_line_of_the_table_names_a_declared_field(entry):
     schema = PodSpec
     for step in re.sub(r"\[\*\]", "", entry.path).split("."):

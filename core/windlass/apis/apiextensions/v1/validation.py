@@ -82,9 +82,9 @@ def _validate_group(group: str) -> Iterator[FieldError]:
         yield invalid("spec.group", group, "should be a domain with at least one dot")
 
 
-def _validate_names(said: Part, path: str) -> Iterator[FieldError]:
+def _validate_names(declared: Part, path: str) -> Iterator[FieldError]:
     for key in ("plural", "singular", "kind", "listKind"):
-        text = said.get(key) or ""
+        text = declared.get(key) or ""
         problems = names.validate_dns1035_label(text.lower() if key.endswith("ind") else text)
         if not text:
             yield required(f"{path}.{key}")
@@ -94,10 +94,10 @@ def _validate_names(said: Part, path: str) -> Iterator[FieldError]:
             )
         else:
             yield from invalid_each(f"{path}.{key}", text, problems)
-    if said.get("kind") and said.get("kind") == said.get("listKind"):
-        yield invalid(f"{path}.listKind", said["listKind"], "kind and listKind may not be the same")
+    if declared.get("kind") and declared.get("kind") == declared.get("listKind"):
+        yield invalid(f"{path}.listKind", declared["listKind"], "kind and listKind may not be the same")
     for key in ("shortNames", "categories"):
-        for index, text in enumerate(said.get(key) or ()):
+        for index, text in enumerate(declared.get(key) or ()):
             yield from invalid_each(f"{path}.{key}[{index}]", text, names.validate_dns1035_label(text))
 
 
@@ -174,14 +174,14 @@ def _validate_scale(scale: Part, path: str) -> Iterator[FieldError]:
         "statusReplicasPath": (".status.",),
         "labelSelectorPath": (".spec.", ".status."),
     }
-    for key, beginnings in wanted.items():
+    for key, prefixes in wanted.items():
         text = scale.get(key)
         if not text and key == "labelSelectorPath":
             continue
         problems = list(_validate_json_path(text or "", f"{path}.{key}"))
-        if not problems and not str(text).startswith(beginnings):
+        if not problems and not str(text).startswith(prefixes):
             problems = [invalid(f"{path}.{key}", text,
-                                f"should be a json path under {' or '.join(one.rstrip('.') for one in beginnings)}")]  # fmt: skip
+                                f"should be a json path under {' or '.join(one.rstrip('.') for one in prefixes)}")]  # fmt: skip
         yield from problems
 
 

@@ -7,7 +7,7 @@ theirs too, because they must equal the stored template. The gated values that W
 from collections.abc import Iterator
 from typing import Any
 
-from windlass.apimachinery.memoize import once_for_equals
+from windlass.apimachinery.memoize import memoize_by_value
 from windlass.apimachinery.meta import get_controller_of
 from windlass.apimachinery.quantity import round_amounts, round_to_millis
 from windlass.apimachinery.types import Obj
@@ -48,7 +48,7 @@ def drop_gated_pod_fields(spec: Obj, stored: Obj, path: str, *, is_immutable: bo
     return warnings
 
 
-@once_for_equals
+@memoize_by_value
 def _has_nothing_to_drop(spec: Obj) -> bool:
     return not any(_gated(spec, "")) and _is_rounded(spec)
 

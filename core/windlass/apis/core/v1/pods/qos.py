@@ -4,13 +4,13 @@ from collections.abc import Mapping
 from decimal import Decimal
 from typing import Any
 
-from windlass.apimachinery.memoize import once_for_equals
+from windlass.apimachinery.memoize import memoize_by_value
 from windlass.apimachinery.quantity import parse_quantity
 
 QOS_RESOURCES = ("cpu", "memory")
 
 
-@once_for_equals
+@memoize_by_value
 def qos_class(spec: Mapping[str, Any]) -> str:
     """Return `Guaranteed`, `Burstable` or `BestEffort`, by the cpu and memory of all containers."""
     containers = [*(spec.get("containers") or []), *(spec.get("initContainers") or [])]

@@ -16,7 +16,7 @@ SERVED_VOLUMES = frozenset({
 """The volume sources that have a built-in driver. A `csi` volume needs the third-party driver that it names."""
 
 
-class Unobeyed(NamedTuple):
+class IgnoredField(NamedTuple):
     """A field that `part` does not act upon yet, unless its value is among `harmless`."""
 
     path: str
@@ -25,13 +25,13 @@ class Unobeyed(NamedTuple):
 
 
 POD = (
-    Unobeyed("resourceClaims"),
-    Unobeyed("resources"),
-    *(Unobeyed(f"volumes[*].{source}") for source in Volume.wire_fields() if source not in SERVED_VOLUMES),
+    IgnoredField("resourceClaims"),
+    IgnoredField("resources"),
+    *(IgnoredField(f"volumes[*].{source}") for source in Volume.wire_fields() if source not in SERVED_VOLUMES),
 )
 
 POD_SECURITY = tuple(
-    Unobeyed(f"securityContext.{field}")
+    IgnoredField(f"securityContext.{field}")
     for field in (
         "seLinuxChangePolicy",
         "seLinuxOptions",
@@ -40,10 +40,10 @@ POD_SECURITY = tuple(
 )
 
 CONTAINER = (
-    Unobeyed("resizePolicy"),
-    Unobeyed("resources.claims"),
+    IgnoredField("resizePolicy"),
+    IgnoredField("resources.claims"),
     *(
-        Unobeyed(f"securityContext.{field}")
+        IgnoredField(f"securityContext.{field}")
         for field in (
             "seLinuxOptions",
             "windowsOptions",
@@ -52,9 +52,9 @@ CONTAINER = (
 )
 
 IN_CONTAINERS = tuple(
-    Unobeyed(f"{group}[*].{field.path}", field.part, field.harmless)
+    IgnoredField(f"{group}[*].{field.path}", field.part, field.harmless)
     for group in ("initContainers", "containers")
     for field in CONTAINER
 )
 
-UNOBEYED: tuple[Unobeyed, ...] = (*POD, *POD_SECURITY, *IN_CONTAINERS)
+IGNORED_FIELDS: tuple[IgnoredField, ...] = (*POD, *POD_SECURITY, *IN_CONTAINERS)

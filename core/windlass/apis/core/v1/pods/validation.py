@@ -5,7 +5,7 @@ from typing import Any
 
 from windlass.apimachinery import names
 from windlass.apimachinery.field_errors import duplicate, forbidden, invalid, invalid_each, required, too_many
-from windlass.apimachinery.memoize import once_for_equals
+from windlass.apimachinery.memoize import memoize_by_value
 from windlass.apis.core.v1.containers.resource_validation import validate_quantity, validate_resource_name
 from windlass.apis.core.v1.containers.security_validation import validate_pod_security_context
 from windlass.apis.core.v1.containers.validation import PodFacts, validate_containers
@@ -38,7 +38,7 @@ def validate_pod_template(template: Mapping[str, Any] | None, path: str) -> list
     return [*found, *validate_pod_spec(spec, f"{path}.spec")]
 
 
-@once_for_equals
+@memoize_by_value
 def validate_pod_spec(spec: Mapping[str, Any], path: str) -> tuple[FieldError, ...]:
     """Check a PodSpec (decoded and defaulted) and return all that is wrong with it; `path` is the spec's own."""
     volumes = spec.get("volumes") or []

@@ -6,9 +6,9 @@ from dataclasses import dataclass, field
 from operator import itemgetter
 from typing import Any
 
-from windlass.apimachinery.memoize import once_for_equals
+from windlass.apimachinery.memoize import memoize_by_value
 from windlass.apimachinery.quantity import parse_quantity
-from windlass.apis.core.v1.pods.unsupported import UNOBEYED
+from windlass.apis.core.v1.pods.unsupported import IGNORED_FIELDS
 
 STEP = re.compile(r"(?P<name>\w+)(?P<each>\[\*\])?")
 
@@ -22,9 +22,9 @@ class _Branch:
     lists: dict[str, "_Branch"] = field(default_factory=dict)
 
 
-def _grow() -> _Branch:
+def _build_tree() -> _Branch:
     root = _Branch()
-    for place, entry in enumerate(UNOBEYED):
+    for place, entry in enumerate(IGNORED_FIELDS):
         branch = root
         for name, each in STEP.findall(entry.path):
             branch = (branch.lists if each else branch.fields).setdefault(name, _Branch())
@@ -32,7 +32,7 @@ def _grow() -> _Branch:
     return root
 
 
-_TREE = _grow()
+_TREE = _build_tree()
 """The table as a tree: a pod is walked once, not once for every line."""
 RENAMED_NODE_LABELS = {
     "beta.kubernetes.io/arch": 'deprecated since v1.14; use "kubernetes.io/arch" instead',
@@ -43,31 +43,31 @@ RENAMED_NODE_LABELS = {
 }
 
 
-@once_for_equals
+@memoize_by_value
 def pod_spec_warnings(spec: Mapping[str, Any], path: str) -> tuple[str, ...]:
     """Return the texts for Warning headers about a PodSpec; `path` is the spec's own."""
     return (
-        *(text for _, text in sorted(_unobeyed(spec, _TREE, path), key=itemgetter(0))),
+        *(text for _, text in sorted(_ignored_fields(spec, _TREE, path), key=itemgetter(0))),
         *_deprecated(spec, path),
         *_hidden(spec, path),
-        *_split_bytes(spec, path),
+        *_fractional_bytes(spec, path),
         *_prefixed_capabilities(spec, path),
     )
 
 
-def _unobeyed(value: Any, branch: _Branch, path: str) -> Iterator[tuple[int, str]]:
+def _ignored_fields(value: Any, branch: _Branch, path: str) -> Iterator[tuple[int, str]]:
     """Yield a warning, with its line's place in the table, for everything set below a branch."""
     if value in ([], {}):
         return
     for line in branch.lines:
-        if value not in UNOBEYED[line].harmless:
-            yield line, f"{path}: accepted but ignored by this version of the {UNOBEYED[line].part}"
+        if value not in IGNORED_FIELDS[line].harmless:
+            yield line, f"{path}: accepted but ignored by this version of the {IGNORED_FIELDS[line].part}"
     for name, below in branch.fields.items():
         if (inner := value.get(name)) not in (None, {}):
-            yield from _unobeyed(inner, below, f"{path}.{name}")
+            yield from _ignored_fields(inner, below, f"{path}.{name}")
     for name, below in branch.lists.items():
         for index, item in enumerate(value.get(name) or ()):
-            yield from _unobeyed(item, below, f"{path}.{name}[{index}]")
+            yield from _ignored_fields(item, below, f"{path}.{name}[{index}]")
 
 
 def _deprecated(spec: Mapping[str, Any], path: str) -> Iterator[str]:
@@ -95,7 +95,7 @@ def _hidden(spec: Mapping[str, Any], path: str) -> Iterator[str]:
             seen.add(name)
 
 
-def _split_bytes(spec: Mapping[str, Any], path: str) -> Iterator[str]:
+def _fractional_bytes(spec: Mapping[str, Any], path: str) -> Iterator[str]:
     """Yield a warning for every amount such as `512m` of memory: half a byte, where half a gigabyte was meant."""
     for place, container in _containers(spec, path):
         for part in ("requests", "limits"):

@@ -88,7 +88,7 @@ def _validate_scopes(spec: Obj) -> list[FieldError]:
     for scope in scopes:
         if scope not in SCOPES:
             found.append(invalid(path, scopes, "unsupported scope"))
-        found += _unfit(spec, scope, path, scopes)
+        found += _validate_scope_resources(spec, scope, path, scopes)
     selected = [one.get("scopeName") for one in (spec.get("scopeSelector") or {}).get("matchExpressions") or ()]
     for pair in ({BEST_EFFORT, NOT_BEST_EFFORT}, {TERMINATING, NOT_TERMINATING}):
         for place, listed in ((path, scopes), ("spec.scopeSelector.matchExpressions", selected)):
@@ -97,7 +97,7 @@ def _validate_scopes(spec: Obj) -> list[FieldError]:
     return found
 
 
-def _unfit(spec: Obj, scope: str, path: str, shown: Any) -> list[FieldError]:
+def _validate_scope_resources(spec: Obj, scope: str, path: str, shown: Any) -> list[FieldError]:
     unfit = [name for name in sorted(spec.get("hard") or {}) if is_standard(name) and not scope_allows(scope, name)]
     return [invalid(path, shown, "unsupported scope applied to resource") for _ in unfit]
 
@@ -108,7 +108,7 @@ def _validate_requirement(spec: Obj, one: Obj) -> list[FieldError]:
     found = []
     if scope not in SCOPES:
         found.append(invalid(f"{path}.scopeName", scope, "unsupported scope"))
-    found += _unfit(spec, scope, path, spec.get("scopeSelector"))
+    found += _validate_scope_resources(spec, scope, path, spec.get("scopeSelector"))
     if scope in SCOPES - {PRIORITY_CLASS} and operator != "Exists":
         found.append(invalid(f"{path}.operator", operator, ONLY_EXISTS))
     if operator in ("In", "NotIn"):

@@ -216,7 +216,7 @@ class ServiceStrategy(Strategy):
         for one in spec.get("ports") or ():
             one["targetPort"] = one.get("targetPort") or one["port"]
         _default_affinity(spec)
-        _default_reach(spec)
+        _default_traffic_fields(spec)
         for ingress in ((obj.get("status") or {}).get("loadBalancer") or {}).get("ingress") or ():
             if ingress.get("ip") and is_balanced(spec):
                 ingress.setdefault("ipMode", "VIP")
@@ -259,7 +259,7 @@ def _default_affinity(spec: Obj) -> None:
     config.setdefault("timeoutSeconds", 10_800)
 
 
-def _default_reach(spec: Obj) -> None:
+def _default_traffic_fields(spec: Obj) -> None:
     if not has_cluster_ip(spec):
         spec.pop("internalTrafficPolicy", None)
         return

@@ -115,7 +115,7 @@ def _validate_csi(source: Spec, path: str) -> list[FieldError]:
 def validate_volume_update(new: Spec, old: Spec, path: str) -> list[FieldError]:
     """Keep where the data is, whether it is a block device, and, once they are named, the nodes that reach it."""
     found = []
-    if any(_settled(source, new, old) != old.get(source) for source in SOURCES):
+    if any(_comparable_source(source, new, old) != old.get(source) for source in SOURCES):
         found.append(
             forbidden(f"{path}.persistentvolumesource", "spec.persistentvolumesource is immutable after creation")
         )
@@ -125,7 +125,7 @@ def validate_volume_update(new: Spec, old: Spec, path: str) -> list[FieldError]:
     return found
 
 
-def _settled(source: str, new: Spec, old: Spec) -> Any:
+def _comparable_source(source: str, new: Spec, old: Spec) -> Any:
     """Return the new source, without a secret for expansion that the old one lacks: that may be added."""
     value = new.get(source)
     if source != "csi" or value is None or "controllerExpandSecretRef" in (old.get(source) or {}):

@@ -5,7 +5,7 @@ from typing import Any
 
 from windlass.apimachinery import names
 from windlass.apimachinery.field_errors import duplicate, forbidden, invalid, invalid_each, required
-from windlass.apimachinery.memoize import once_for_equals
+from windlass.apimachinery.memoize import memoize_by_value
 from windlass.apimachinery.quantity import parse_quantity
 from windlass.apis.core.v1.containers.env_validation import (
     VOLUME_FIELD_PATHS,
@@ -47,7 +47,7 @@ def without_name(volume: Mapping[str, Any]) -> dict[str, Any]:
     return {key: value for key, value in volume.items() if key != "name"}
 
 
-@once_for_equals
+@memoize_by_value
 def _validate_source(volume: Mapping[str, Any], path: str) -> list[FieldError]:
     given = [source for source in SOURCES if volume.get(source) is not None]
     if not given:

@@ -5,7 +5,7 @@ from typing import Any
 
 from windlass.apimachinery import checks
 from windlass.apimachinery.field_errors import forbidden, invalid, required, too_long
-from windlass.apimachinery.memoize import once_for_equals
+from windlass.apimachinery.memoize import memoize_by_value
 from windlass.apimachinery.quantity import QuantityError, parse_quantity
 from windlass.apis.core.v1.containers.env_validation import SUBSCRIPT
 from windlass.apis.core.v1.containers.resource_validation import HUGE_PAGES, NATIVE_DOMAIN, is_extended
@@ -135,7 +135,7 @@ def _is_whole_pages(amount: str, page_size: str) -> bool:
     return size > 0 and size % 1 == 0 and parse_quantity(amount) % size == 0
 
 
-@once_for_equals
+@memoize_by_value
 def _volume_errors(volume: Spec, path: str) -> tuple[FieldError, ...]:
     return tuple(_validate_volume(volume, path))
 

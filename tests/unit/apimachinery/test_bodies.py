@@ -124,7 +124,7 @@ def test_what_orjson_writes_is_read_back(value):
 
 
 @given(st.binary(max_size=60))
-def test_any_bytes_are_json_or_refused(body):
+def test_any_bytes_are_json_or_rejected(body):
     for parse in (parse_value, parse_object, parse_yaml):
         try:
             parse(body)

@@ -36,7 +36,7 @@ def test_messages_come_back(protocol, channel, data):
     ("protocol", "message"),
     [(V4, b""), (V4_BASE64, "x"), (V4_BASE64, "0!!"), (OLD_BASE64, "0A"), (OLD_BASE64, "\u0661aa")],
 )
-def test_bad_messages_are_refused(protocol, message):
+def test_bad_messages_are_rejected(protocol, message):
     with pytest.raises(ChannelError):
         Codec(protocol).decode(message)
 

@@ -175,7 +175,7 @@ def test_unreadable_values(gadget, key, value):
     assert [(error.field, error.reason) for error in errors] == [(f"spec.{key}", TYPE_INVALID)]
 
 
-def test_findings_are_bounded(gadget):
+def test_findings_are_limited(gadget):
     decoded = decode(
         gadget, {**{f"u{index}": 1 for index in range(500)}, "spec": {"mode": "a", "arguments": list(range(500))}}
     )

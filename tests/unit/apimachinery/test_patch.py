@@ -55,7 +55,7 @@ def test_all_operations():
         ([{"op": "add", "path": "/a", "value": 1}] * (MAX_OPERATIONS + 1), TooLargeError),
     ],
 )
-def test_refusals(operations, error):
+def test_rejections(operations, error):
     with pytest.raises(error):
         apply_json_patch(OBJECT, operations)
 
@@ -111,7 +111,7 @@ def test_patch_is_atomic_and_reusable():
         ],
     ],
 )
-def test_copies_are_bounded(count_steps, operations):
+def test_copies_are_limited(count_steps, operations):
     """Doubling and copying in circles end in 413 after few operations, before the copy that is too much is made."""
 
     def refused():
@@ -146,7 +146,7 @@ def test_an_operation_costs_the_same_however_many_there_are(count_steps, operati
     apply_json_patch(document, [operation] * MAX_OPERATIONS)
 
 
-def test_too_many_operations_are_refused_unread(count_steps):
+def test_too_many_operations_are_rejected_unread(count_steps):
     """Of 100,000 operations none is looked at."""
 
     def refused():
@@ -199,7 +199,7 @@ def test_merge_patch_by_the_rfc(original, patch, expected):
     assert apply_merge_patch(original, patch) == expected
 
 
-def test_merge_patch_depth_is_bounded():
+def test_merge_patch_depth_is_limited():
     """A depth bomb is 413, not a crash."""
     bomb = {}
     for _ in range(5_000):

@@ -52,7 +52,7 @@ def test_nested_lists_quantities_and_inlined_parts():
     assert pod["spec"]["terminationGracePeriodSeconds"] == 0
 
 
-def test_what_nobody_has_set_is_absent_as_in_json():
+def test_unset_fields_are_absent_as_in_json():
     """Go sends plain numbers and booleans always, pointers only when they are set: a zero among those means zero."""
     port = message((1, ""), (2, 0), (3, 80), (4, ""), (5, ""))
     security = message((7, 0))
@@ -109,13 +109,13 @@ def test_negative_numbers():
         (definition(reduce(lambda inner, _: field(28, inner), range(200), b"")), "levels deep"),
     ],
 )
-def test_what_is_wrong_is_named(body, expected):
+def test_errors_are_named(body, expected):
     with pytest.raises(BadRequestError, match=expected):
         decode_object(body)
 
 
 @given(st.binary(max_size=300))
-def test_random_bytes_are_refused_or_read_and_nothing_else(raw):
+def test_random_bytes_are_rejected_or_read_and_nothing_else(raw):
     """No input ends in anything but an object or a 400."""
     for kind in ("Pod", "Deployment", "DeleteOptions"):
         try:

@@ -80,7 +80,7 @@ def test_canonical_form(text, expected):
 
 
 @pytest.mark.parametrize("text", REFUSED)
-def test_refused(text):
+def test_rejected(text):
     """What is no quantity is refused with Kubernetes' words."""
     with pytest.raises(ValueError, match="quantit"):
         quantity.parse_quantity(text)

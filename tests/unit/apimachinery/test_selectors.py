@@ -73,7 +73,7 @@ def test_matches(text, matches):
         "äpp=web",
     ],
 )
-def test_refused(text):
+def test_rejected(text):
     """Bad and oversized selectors are 400."""
     with pytest.raises(BadRequestError):
         selectors.parse_label_selector(text)
@@ -107,7 +107,7 @@ def test_printed_selector_means_the_same(parts, labels):
 
 
 @given(st.text(max_size=40))
-def test_any_text_is_parsed_or_refused(text):
+def test_any_text_is_parsed_or_rejected(text):
     for parse in (selectors.parse_label_selector, selectors.parse_field_selector):
         with contextlib.suppress(BadRequestError):
             str(parse(text))

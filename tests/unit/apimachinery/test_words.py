@@ -84,7 +84,7 @@ def test_checks_give_field_errors():
     assert checks.annotations({"Example.com/A": "x"}, "an") == []
 
 
-def test_field_error_words():
+def test_field_error_messages():
     assert (
         field_errors.not_supported("a", "x", ["B", "A"]).message == 'Unsupported value: "x": supported values: "A", "B"'
     )
@@ -208,7 +208,7 @@ def test_status_round_trip(cls):
         ({"reason": "Odd", "message": "m"}, 429, errors.TooManyRequestsError),
     ],
 )
-def test_foreign_statuses(body, code, cls):
+def test_statuses_from_other_servers(body, code, cls):
     assert type(status.from_status(body, code)) is cls
 
 

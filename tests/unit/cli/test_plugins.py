@@ -56,7 +56,7 @@ def test_commands_are_listed_beside_drivers(run):
     assert provided == "commands/hostagent, device_drivers/files, dns_drivers/builtin"
 
 
-def test_what_is_wrong_is_told_once_and_by_the_exit_code(run, tmp_path):
+def test_an_error_is_reported_once_and_sets_the_exit_code(run, tmp_path):
     (tmp_path / "toy.py").write_text(TOY)
     (tmp_path / "bad.py").write_text("raise ValueError('boom')")
     checked = run("check")
@@ -65,7 +65,7 @@ def test_what_is_wrong_is_told_once_and_by_the_exit_code(run, tmp_path):
     assert checked.output.count("boom") == 1
 
 
-def test_check_tells_of_every_runtime_that_up_would_refuse(run, tmp_path):
+def test_check_reports_every_runtime_that_up_would_reject(run, tmp_path):
     faults = {
         "a": ("close(self, now)", "Half", "Half has close(self, now), which is called as close(self)"),
         "b": ("close(self)", "Half", "Half lacks start, status, run_pod_sandbox"),
@@ -114,7 +114,7 @@ def test_check_reads_the_section_of_the_scheduler(run, tmp_path, option):
     assert f"{option} must be" in checked.output
 
 
-def test_install_has_pip_tell_only_what_is_wrong_unless_asked(monkeypatch):
+def test_install_runs_pip_quietly_by_default(monkeypatch):
     commands = []
 
     def run(command, *, check):

@@ -15,7 +15,7 @@ def test_the_latest_fault_that_fits_is_met_and_counted():
     assert faults.meet("GET", "/api/v1/pods") is None
 
 
-async def test_a_refusal_is_a_status_and_the_application_is_not_asked():
+async def test_an_injected_error_is_a_status_and_skips_the_application():
     faults, sent, asked = ApiFaults(), [], []
     faults.fail("GET", "/x", NotFoundError("gone"))
 
@@ -34,7 +34,7 @@ async def test_a_refusal_is_a_status_and_the_application_is_not_asked():
     assert b'"reason":"NotFound"' in sent[1]["body"]
 
 
-async def test_a_request_that_hangs_ends_with_its_client():
+async def test_a_hanging_request_ends_when_its_client_disconnects():
     faults = ApiFaults()
     faults.hang("GET", "/x")
     messages = [{"type": "http.disconnect"}, {"type": "http.request"}]

@@ -39,7 +39,7 @@ async def test_a_loop_that_sleeps_runs_once_per_period():
     assert ticks == [10, 20, 30]
 
 
-async def test_a_cancelled_sleeper_harms_nobody():
+async def test_a_cancelled_sleeper_has_no_effect():
     clock = FakeClock()
     task = asyncio.create_task(clock.sleep(1))
     await clock.settle()

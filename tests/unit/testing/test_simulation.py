@@ -7,12 +7,12 @@ from windlass_controllers.replicaset import plan
 
 
 @pytest.mark.parametrize("seed", seeds(4))
-def test_everything_comes_right(seed):
+def test_the_cluster_converges(seed):
     """Dying managers, a failing store, two leaders, vanishing nodes; then rest."""
     simulate([seed])
 
 
-def test_a_controller_that_makes_one_too_many_is_found(monkeypatch):
+def test_a_controller_that_creates_an_extra_pod_is_detected(monkeypatch):
     """A simulation that cannot fail shows nothing."""
     honest = plan.wanted_replicas
     monkeypatch.setattr(plan, "wanted_replicas", lambda owner: honest(owner) + 1)

@@ -204,7 +204,7 @@ def test_histories(steps):
 
 @settings(max_examples=examples(70))
 @given(THINGS, THINGS)
-def test_what_is_applied_keeps_its_order(live, config):
+def test_applied_items_keep_their_order(live, config):
     merged = SHAPE.merge(live, config)
     if "items" in config:
         given_order = [SHAPE_OF_ITEMS.step_to(item) for item in config["items"]]

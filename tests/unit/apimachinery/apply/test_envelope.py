@@ -23,7 +23,7 @@ VALUES = st.recursive(
     st.dictionaries(st.sampled_from(["name", "x"]), VALUES),
     st.booleans(),
 )
-def test_what_is_joined_comes_apart(rest, metadata, has_managed):
+def test_parse_undoes_join(rest, metadata, has_managed):
     metadata = {"name": "n", **metadata}
     obj = {**rest, "metadata": metadata}
     managed = MANAGED if has_managed else b""
@@ -39,16 +39,16 @@ def test_objects_that_were_stored_otherwise_are_read_all_the_same(rest):
 
 
 @pytest.mark.parametrize("value", [b"null", b"[]", b'{"metadata":1}', b'"text"', b"{}"])
-def test_what_is_no_object(value):
+def test_values_that_are_not_objects(value):
     assert envelope.parse(value) == (orjson.loads(value), b"")
 
 
-def test_what_is_no_json():
+def test_invalid_json():
     with pytest.raises(ValueError, match="unexpected"):
         envelope.parse(b"{,}")
 
 
-def test_entries_of_one_make_share_their_fields_and_have_their_own_times():
+def test_equal_entries_share_their_fields_and_have_their_own_times():
     later = {**ENTRY, "time": "2026-02-02T00:00:00Z"}
     one, other = envelope.entries_of(MANAGED)[0], envelope.entries_of(orjson.dumps([later]))[0]
     assert (one, other) == (ENTRY, later)

@@ -70,5 +70,5 @@ def test_paths_as_kubectl_prints_them():
 
 
 @pytest.mark.parametrize("value", [None, [], {"a": {}}, {"f:a": 1}, {"f:a": {SELF: {"f:b": {}}}}])
-def test_what_is_no_field_set(value):
+def test_invalid_field_sets(value):
     assert not is_field_set(value)

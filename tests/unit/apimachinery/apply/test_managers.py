@@ -57,7 +57,7 @@ def test_a_time_moves_only_with_a_change_of_ones_own():
     assert [each["manager"] for each in taken] == ["a"]
 
 
-def test_what_is_gone_is_nobodys():
+def test_a_removed_field_has_no_owner():
     after = after_update([entry("a", "x", "y")], Writer("b", "Update", "v1"), Comparison(None, {"f:data": {}}), NOW)
     assert after == []
 
@@ -94,17 +94,17 @@ def test_a_later_cap_grows_the_same_entry():
      [{**entry("m", "a"), "fieldsV1": {"a": {}}}], [{**entry("m", "a"), "manager": "m" * 129}],
      [{**entry("m", "a"), "manager": "a\n"}], [{**entry("m", "a"), "time": 3}]],
 )  # fmt: skip
-def test_what_a_client_sends_is_not_believed_blindly(wrong):
+def test_entries_from_a_client_are_validated(wrong):
     assert readable(wrong) is None
 
 
-def test_what_can_be_read():
+def test_readable_input():
     assert readable([entry("m", "a")]) == [entry("m", "a")]
     assert is_reset([{}])
     assert not is_reset([])
 
 
-def test_conflicts_in_kubectls_words():
+def test_conflict_messages_match_kubectl():
     owners = [entry("a", "x"), entry("b", "x", operation="Apply"), entry("c", "x", subresource="scale")]
     with pytest.raises(ConflictsError) as raised:
         apply(
@@ -128,7 +128,7 @@ def test_conflicts_in_kubectls_words():
     assert conflict_message([Conflict('"a"', ".x")]) == 'Apply failed with 1 conflict: conflict with "a": .x'
 
 
-def test_what_was_there_before_the_first_apply_has_an_owner():
+def test_fields_from_before_the_first_apply_have_an_owner():
     live = {"data": {"x": "1", "y": "1"}}
     done = apply(
         SHAPE, live, {"data": {"x": "1"}}, entries=[], writer=Writer("me", "Apply", "v1"), now=NOW, force=False
@@ -138,7 +138,7 @@ def test_what_was_there_before_the_first_apply_has_an_owner():
     }  # fmt: skip
 
 
-def test_who_creates_by_applying():
+def test_managers_of_an_object_created_by_apply():
     assert created(SHAPE, {"metadata": {"name": "n"}}, Writer("me", "Apply", "v1"), NOW) == []
 
 

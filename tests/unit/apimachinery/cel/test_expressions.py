@@ -116,13 +116,13 @@ REFUSED = {
 
 
 @pytest.mark.parametrize("source", REFUSED)
-def test_what_cannot_be_compiled(source):
+def test_compile_errors(source):
     with pytest.raises(CompileError) as refused:
         evaluate(source)
     assert REFUSED[source] in str(refused.value)
 
 
-def test_a_refusal_shows_where():
+def test_an_error_shows_its_position():
     with pytest.raises(CompileError) as refused:
         evaluate("true &&\n  self.missing")
     assert str(refused.value) == "ERROR: <input>:2:7: undefined field 'missing'\n |   self.missing\n | ......^"
@@ -145,7 +145,7 @@ FAILING = {
 
 
 @pytest.mark.parametrize("source", FAILING)
-def test_what_has_no_value(source):
+def test_evaluation_errors(source):
     with pytest.raises(EvaluationError) as failed:
         evaluate(source)
     assert FAILING[source] in str(failed.value)

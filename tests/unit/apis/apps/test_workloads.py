@@ -92,7 +92,7 @@ def test_rules_of_both(workload, bad, problem):
         ({"containers": [{"image": "a"}]}, "spec.template.spec.containers[0].name: Required value"),
     ],
 )
-def test_templates_make_pods_that_can_be_kept_running(workload, fields, problem):
+def test_templates_must_describe_long_running_pods(workload, fields, problem):
     assert problem.format(kind=workload.kind.kind) in workload.problems(spec=with_template(**fields))
 
 
@@ -229,7 +229,7 @@ def test_claim_templates_are_volumes_of_the_pods(served):
     ]
 
 
-def test_claims_are_obeyed_so_nobody_is_warned(served):
+def test_claims_are_supported_and_cause_no_warning(served):
     container, labels = {"name": "c", "image": "i"}, {"a": "b"}
     claimed = {"containers": [container], "volumes": [{"name": "data", "persistentVolumeClaim": {"claimName": "c"}}]}
     pods, sets = served("v1", "Pod"), served("apps/v1", "StatefulSet")

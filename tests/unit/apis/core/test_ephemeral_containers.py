@@ -47,7 +47,7 @@ def test_one_is_added_and_nothing_else_changes(update):
         ("resources", {"limits": {"cpu": "1"}}),
     ],
 )
-def test_what_one_may_not_have(update, field, value):
+def test_forbidden_fields(update, field, value):
     _, problems = update([{**DEBUGGER, field: value}])
     assert any(problem.startswith(f"spec.ephemeralContainers[0].{field}") for problem in problems), problems
 
@@ -58,7 +58,7 @@ def test_names_are_unique_and_the_target_exists(update):
     assert "targetContainerName" in str(update([{**DEBUGGER, "targetContainerName": "none"}])[1])
 
 
-def test_what_is_there_stays_as_it_is(update, make_pod):
+def test_existing_values_are_kept(update, make_pod):
     there, _ = update([DEBUGGER])
     old = there["spec"]["ephemeralContainers"]
     second = {**DEBUGGER, "name": "dbg2"}
@@ -75,7 +75,7 @@ def test_static_pods_take_none(make_pod):
     assert "static pods" in STRATEGY.validate_update(new, pod)[0].message
 
 
-def test_the_pod_itself_still_refuses_them(make_pod):
+def test_the_pod_itself_still_rejects_them(make_pod):
     pod = make_pod()
     new = copy.deepcopy(pod)
     new["spec"]["ephemeralContainers"] = [DEBUGGER]

@@ -84,7 +84,7 @@ def test_events_of_cluster_objects_live_in_system_namespaces(core, event_time, n
     assert (core.problems(**fields) == []) is fits
 
 
-def test_a_core_event_of_the_newer_form_says_who_reports(core):
+def test_a_new_style_core_event_needs_a_reporter(core):
     found = core.problems(involvedObject={"namespace": "default"}, eventTime=NEW["eventTime"], reason="x" * 129)
     assert found == [
         "reportingComponent: Required value",
@@ -115,7 +115,7 @@ def test_a_newer_event_is_complete(newer):
         ),
     ],
 )
-def test_what_a_newer_event_lacks_is_named_in_its_own_words(newer, change, problem):
+def test_errors_of_a_new_style_event_use_its_field_names(newer, change, problem):
     found = newer.problems(**{**NEW, **change})
     assert len(found) == 1
     assert found[0].startswith(problem)

@@ -36,7 +36,7 @@ def test_a_name_is_one_dns_label(namespaces):
     assert namespaces.problems(metadata={"name": "a-b"}) == []
 
 
-def test_a_finalizer_says_whose_it_is(namespaces):
+def test_a_finalizer_needs_a_domain(namespaces):
     assert namespaces.problems(spec={"finalizers": ["mine"]}) == [
         'spec.finalizers: Invalid value: "mine": name is neither a standard finalizer name nor is it fully qualified'
     ]

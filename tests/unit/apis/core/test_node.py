@@ -118,7 +118,7 @@ def test_a_new_node_has_its_amounts_checked_but_not_its_addresses():
         ({"providerID": "a"}, {"providerID": "b"}, False),
     ],
 )
-def test_what_ties_a_node_to_its_place_stays(before, after, allowed):
+def test_a_nodes_ranges_and_provider_id_are_immutable(before, after, allowed):
     found = NODE.strategy.validate_update(make_node(after), make_node(before))
     assert (found == []) is allowed
 

@@ -58,7 +58,7 @@ def test_defaults(volumes, claims):
         ({**VOLUME, "storageClassName": "Not Valid"}, "spec.storageClassName: Invalid value"),
     ],
 )  # fmt: skip
-def test_what_a_volume_must_be(volumes, spec, problem):
+def test_volume_validation(volumes, spec, problem):
     assert volumes.problems(spec=VOLUME) == []
     assert volumes.problems(spec={**without(VOLUME, "hostPath"), "csi": CSI}) == []
     assert any(line.startswith(problem) for line in volumes.problems(spec=spec)), volumes.problems(spec=spec)
@@ -104,7 +104,7 @@ def test_recycling_is_deprecated(volumes):
          'spec: Invalid value: "spec.dataSource": must match dataSourceRef'),
     ],
 )  # fmt: skip
-def test_what_a_claim_must_be(claims, spec, problem):
+def test_claim_validation(claims, spec, problem):
     assert claims.problems(spec=CLAIM) == []
     assert any(line.startswith(problem) for line in claims.problems(spec=spec)), claims.problems(spec=spec)
 

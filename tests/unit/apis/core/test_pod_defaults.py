@@ -106,7 +106,7 @@ def test_a_negative_grace_period_becomes_one_second(make_pod):
     assert make_pod({"terminationGracePeriodSeconds": -5})["spec"]["terminationGracePeriodSeconds"] == 1
 
 
-def test_a_new_pod_is_pending_whatever_the_client_says():
+def test_a_new_pod_is_pending_whatever_status_is_sent():
     pod = decode(
         KINDS[0].schema, {"metadata": {}, "spec": {"containers": [{"name": "a"}]}, "status": {"phase": "Running"}}
     ).obj
@@ -115,7 +115,7 @@ def test_a_new_pod_is_pending_whatever_the_client_says():
     assert pod["status"] == {"phase": "Pending", "qosClass": "BestEffort"}
 
 
-def test_a_gated_pod_says_so(make_pod):
+def test_a_gated_pod_reports_its_gates(make_pod):
     pod = make_pod({"schedulingGates": [{"name": "wait"}]})
     assert pod["status"]["conditions"][0]["reason"] == "SchedulingGated"
 

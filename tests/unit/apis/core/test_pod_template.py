@@ -31,7 +31,7 @@ def test_paths_start_at_the_template():
     assert KIND.strategy.warnings(make())[0].startswith("template.spec.containers[1].securityContext.seLinuxOptions: ")
 
 
-def test_templates_hold_no_ephemeral_containers():
+def test_templates_may_not_have_ephemeral_containers():
     template = {"spec": {"containers": CONTAINERS[:1], "ephemeralContainers": [{"name": "e", "image": "x"}]}}
     found = validate_pod_template(template, "spec.template")
     assert [(error.field, error.reason) for error in found] == [

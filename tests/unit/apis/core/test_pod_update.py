@@ -47,7 +47,7 @@ TOLERATION = {"key": "a", "operator": "Exists", "effect": "NoExecute"}
         ),
     ],
 )
-def test_what_may_change(refused, change, spec):
+def test_mutable_fields(refused, change, spec):
     """C166: kubectl replace with another image updates the pod in place."""
     assert refused(change, spec) == []
 
@@ -66,7 +66,7 @@ def test_what_may_change(refused, change, spec):
         assign(volumes=[{"name": "a"}]),
     ],
 )
-def test_what_may_not_change(refused, change):
+def test_immutable_fields(refused, change):
     (found,) = refused(change)
     assert found.startswith("spec: Forbidden: pod updates may not change fields other than `spec.containers[*].image`")
 

@@ -11,7 +11,7 @@ from windlass.apis.core.v1.pods.warnings import pod_spec_warnings
 PROBE = {"exec": {"command": ["true"]}}
 
 
-def test_what_is_obeyed_warns_of_nothing(make_pod):
+def test_supported_fields_cause_no_warning(make_pod):
     pod = make_pod(
         {
             "hostNetwork": True,
@@ -74,7 +74,7 @@ def test_what_is_obeyed_warns_of_nothing(make_pod):
         ),
     ],
 )
-def test_what_is_not_obeyed_is_named(make_pod, spec, container, field, part):
+def test_ignored_fields_are_named(make_pod, spec, container, field, part):
     assert KINDS[0].strategy.warnings(make_pod(spec, container)) == [
         f"{field}: accepted but ignored by this version of the {part}"
     ]

@@ -47,7 +47,7 @@ def test_a_charge_is_used_and_pending_until_refunded():
     assert refund(back, "a/0/w") is None
 
 
-def test_what_does_not_fit_is_refused_in_kubernetes_words():
+def test_exceeding_a_quota_is_rejected_with_kubernetes_message():
     full = quota({"pods": "1", "requests.cpu": "800m"}, pods="1", requests_cpu="1")
     with pytest.raises(QuotaExceededError) as refused:
         charge(full, asked(pod("a", "300m")))
@@ -93,7 +93,7 @@ def service(kind, revision="7"):
     return {"metadata": {"uid": "s", "resourceVersion": revision}, "spec": {"type": kind, "ports": [{"port": 1}]}}
 
 
-def test_an_update_is_charged_what_it_adds_and_never_refused_for_what_it_frees():
+def test_an_update_is_charged_what_it_adds_and_never_rejected_for_what_it_frees():
     """C076. A quota that was lowered below its use lets everything shrink."""
     bounds = {"services": "1", "services_nodeports": "1"}
     held = quota({"services": "1", "services.nodeports": "0"}, **bounds)
@@ -117,7 +117,7 @@ def test_of_two_updates_of_one_state_the_loser_takes_back_its_own_charge():
     assert [(one.uid, one.after) for one in pending_charges(left)] == [("s", 7)]
 
 
-def test_a_recount_keeps_what_is_on_its_way_and_drops_what_never_came():
+def test_a_recount_keeps_pending_charges_and_drops_expired_ones():
     charged = charge(charge(quota(pods="9"), asked(pod("a"))), asked(pod("b"), now=NOW - timedelta(seconds=50)))
     later = NOW + timedelta(seconds=EXPIRES_SECONDS - 20)
     kept = recount(charged, {PODS: []}, lambda one: one.is_over(later))
@@ -128,7 +128,7 @@ def test_a_recount_keeps_what_is_on_its_way_and_drops_what_never_came():
     assert "annotations" not in seen["metadata"]
 
 
-def test_a_recount_puts_new_bounds_in_force_and_keeps_what_nobody_counts():
+def test_a_recount_applies_new_limits_and_keeps_uncounted_usage():
     before = quota({"pods": "3", "count/odd.example.com": "4"}, pods="5")
     before["spec"]["hard"] = {"pods": "1", "configmaps": "2", "count/odd.example.com": "9"}
     after = recount(before, {PODS: [], ("", "configmaps"): [{"configmaps": "1"}, {"configmaps": "1"}]}, lambda _: True)
@@ -158,7 +158,7 @@ QUANTITIES = st.sampled_from(["0", "1m", "250m", "1", "3", "1Ki", "1Mi", "2Gi", 
 
 
 @given(st.dictionaries(st.sampled_from("ab"), QUANTITIES), st.dictionaries(st.sampled_from("ab"), QUANTITIES))
-def test_adding_and_taking_away_ends_where_it_began(first, second):
+def test_subtraction_undoes_addition(first, second):
     ended = minus(plus(first, second), second)
     assert all(compare(text, first.get(name, "0")) == 0 for name, text in ended.items())
     assert ended.keys() == first.keys() | second.keys()

@@ -122,7 +122,7 @@ def test_a_claims_class_may_be_in_an_annotation_or_missing():
     }
 
 
-def test_which_names_are_about_what():
+def test_quota_names_by_resource():
     names = ["pods", "count/pods", "requests.storage", "configmaps", "count/configmaps", "count/deployments.apps",
              "requests.example.com/gpu", "gold.storageclass.storage.k8s.io/requests.storage", "services"]  # fmt: skip
     assert concerned(names, PODS) == {"pods", "count/pods", "requests.example.com/gpu"}
@@ -173,7 +173,7 @@ def test_scope_selectors_by_priority_class(operator, values, chosen):
     assert [name for name in ("", "high", "low") if counts(spec, PODS, pod(priorityClassName=name))] == chosen
 
 
-def test_what_a_bounded_pod_must_say():
+def test_a_pod_must_specify_the_limited_resources():
     names = ["limits.cpu", "requests.memory", "pods", "requests.ephemeral-storage"]
     lacking = pod({"cpu": "1"}, initContainers=[{"name": "init"}])
     assert missing(names, PODS, lacking) == "must specify limits.cpu for: init,main; requests.memory for: init,main"

@@ -39,7 +39,7 @@ def test_selector_and_labels_come_from_the_template(controllers):
         ),
     ],
 )
-def test_what_is_refused(controllers, spec, problem):
+def test_rejected_input(controllers, spec, problem):
     assert problem in controllers.problems(spec=spec)
 
 

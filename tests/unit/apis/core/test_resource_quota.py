@@ -36,7 +36,7 @@ def test_those_that_it_may_not(quotas, hard, words):
         ({"hard": {"pods": "1"}, "scopes": ["Terminating", "NotTerminating"]}, "conflicting scopes"),
     ],
 )
-def test_scopes_that_make_no_sense(quotas, spec, words):
+def test_invalid_scopes(quotas, spec, words):
     assert quotas.problems(spec=spec)[-1].endswith(words)
 
 
@@ -50,12 +50,12 @@ def test_scopes_that_make_no_sense(quotas, spec, words):
         ({"scopeName": "Odd", "operator": "Exists"}, "scopeName"),
     ],
 )
-def test_scope_selectors_that_make_no_sense(quotas, requirement, field):
+def test_invalid_scope_selectors(quotas, requirement, field):
     spec = {"hard": {"pods": "1"}, "scopeSelector": {"matchExpressions": [requirement]}}
     assert quotas.problems(spec=spec)[0].startswith(f"spec.scopeSelector.matchExpressions.{field}: ")
 
 
-def test_scopes_stay_and_the_systems_annotation_is_nobody_elses(quotas):
+def test_clients_cannot_change_scopes_or_the_system_annotation(quotas):
     pending = {"annotations": {"quota.windlass.dev/pending-charges": "{}"}}
     old = quotas.create(spec={"hard": {"pods": "1"}, "scopes": ["BestEffort"]}, metadata=pending)
     assert old["metadata"]["annotations"] == {}

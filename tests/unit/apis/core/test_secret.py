@@ -22,7 +22,7 @@ def test_text_is_folded_into_data_and_wins(secrets):
 
 
 @pytest.mark.parametrize("field", ["data", "stringData"])
-def test_an_empty_key_is_refused(secrets, field):
+def test_an_empty_key_is_rejected(secrets, field):
     """C290."""
     (problem, *_) = secrets.problems(**{field: {"": "dg=="}})
     assert "a valid config key must consist of" in problem

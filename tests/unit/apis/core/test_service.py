@@ -160,7 +160,7 @@ class TestUpdate:
             'spec.ipFamilies[0]: Invalid value: ["IPv4"]: may not change once set',
         ]
 
-    def test_leaving_out_what_was_given_out_changes_nothing(self, services):
+    def test_omitting_allocated_values_changes_nothing(self, services):
         ports = [{"port": 80, "nodePort": 30080}]
         old = services.create(spec={"type": "NodePort", "ports": ports, "clusterIP": "10.0.0.1"})
         new = services.update(old, spec={"type": "NodePort", "ports": [PORT]})
@@ -213,7 +213,7 @@ def test_selectable_fields(services):
 
 
 @pytest.mark.parametrize("empty", ["", None])
-def test_an_empty_source_range_is_refused(services, empty):
+def test_an_empty_source_range_is_rejected(services, empty):
     found = services.problems(spec={"type": "LoadBalancer", "ports": [PORT], "loadBalancerSourceRanges": [empty]})
     detail = "must be a valid CIDR value, (e.g. 10.9.8.0/24 or 2001:db8::/64)"
     assert found == [f'spec.loadBalancerSourceRanges[0]: Invalid value: "": {detail}']

@@ -115,7 +115,7 @@ def test_network_policies(spec, said):
     assert (found == []) if said is None else any(said in problem for problem in found), found
 
 
-def test_a_policy_closes_what_it_has_rules_for():
+def test_policy_types_default_from_the_rules():
     obj = {"spec": {"podSelector": {}, "egress": [{}]}}
     NetworkPolicyStrategy().default(obj)
     assert obj["spec"]["policyTypes"] == ["Ingress", "Egress"]

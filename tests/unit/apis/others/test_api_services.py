@@ -15,7 +15,7 @@ def spec(**more):
     return {"group": "x.example.org", "version": "v1", "groupPriorityMinimum": 100, "versionPriority": 1, **more}
 
 
-def test_a_service_answers_at_443_unless_told_otherwise(kind):
+def test_the_service_port_defaults_to_443(kind):
     assert kind.create(metadata=NAME, spec=spec(service=SERVICE))["spec"]["service"]["port"] == 443
 
 
@@ -35,7 +35,7 @@ def test_a_service_answers_at_443_unless_told_otherwise(kind):
          "spec.insecureSkipTLSVerify: Invalid value: true: may not be true if caBundle is present"),
     ],
 )  # fmt: skip
-def test_what_is_wrong_is_said_where_it_stands(kind, metadata, wrong, said):
+def test_errors_have_their_field_paths(kind, metadata, wrong, said):
     (problem,) = kind.problems(metadata=metadata, spec=spec(**wrong))
     assert problem.startswith(said)
 

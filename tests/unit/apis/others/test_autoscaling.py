@@ -26,7 +26,7 @@ def spec(**more):
     return {"scaleTargetRef": TARGET, "maxReplicas": 5, **more}
 
 
-def test_what_is_left_out_is_filled_in(newer):
+def test_omitted_fields_are_defaulted(newer):
     made = newer.create(
         spec=spec(behavior={"scaleDown": {"policies": [{"type": "Pods", "value": 1, "periodSeconds": 60}]}})
     )
@@ -99,7 +99,7 @@ RULES = {"selectPolicy": "Max", "policies": [{"type": "Pods", "value": 1, "perio
         ),
     ],
 )
-def test_what_is_refused(newer, changes, problem):
+def test_rejected_input(newer, changes, problem):
     assert newer.problems(spec=spec(**changes)) == [problem]
 
 

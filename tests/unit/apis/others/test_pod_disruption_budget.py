@@ -30,12 +30,12 @@ def budgets(served):
         ),
     ],
 )
-def test_what_is_refused(budgets, spec, problem):
+def test_rejected_input(budgets, spec, problem):
     assert budgets.problems(spec=spec) == [problem]
 
 
 @pytest.mark.parametrize("spec", [{}, {"minAvailable": "100%"}, {"maxUnavailable": 0}, {"minAvailable": 3}])
-def test_what_is_taken(budgets, spec):
+def test_accepted_input(budgets, spec):
     assert budgets.problems(spec=spec) == []
 
 
@@ -47,7 +47,7 @@ def test_it_begins_by_allowing_nothing_and_is_shown(budgets):
     }  # fmt: skip
 
 
-def test_negative_counts_are_refused(budgets):
+def test_negative_counts_are_rejected(budgets):
     problems = budgets.strategy.validate({"spec": {}, "status": {"disruptionsAllowed": -1}})
     assert [error.field for error in problems] == ["status.disruptionsAllowed"]
 

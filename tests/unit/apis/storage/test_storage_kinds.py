@@ -36,12 +36,12 @@ def test_a_class(served):
          "allowedTopologies[0].matchLabelExpressions[1].key"),
     ],
 )  # fmt: skip
-def test_what_a_class_must_be(served, fields, path):
+def test_class_validation(served, fields, path):
     found = served(GROUP, "StorageClass").problems(**{**CLASS, **fields})
     assert [line.split(": ")[0] for line in found] == [path]
 
 
-def test_a_class_keeps_what_volumes_were_made_by(served):
+def test_provisioning_fields_of_a_class_are_immutable(served):
     classes = served(GROUP, "StorageClass")
     old = classes.create(**CLASS)
     assert classes.update_problems(old, **CLASS, allowVolumeExpansion=True, mountOptions=["ro"]) == []

@@ -73,7 +73,10 @@ def _item(index: int) -> Step:
 
 
 def _every(value: Any) -> Iterator[Any]:
-    yield from value.values() if isinstance(value, dict) else value if isinstance(value, list) else ()
+    if isinstance(value, dict):
+        yield from value.values()
+    elif isinstance(value, list):
+        yield from value
 
 
 def _filter(path: str, wanted: str, *, equal: bool) -> Step:

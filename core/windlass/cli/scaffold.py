@@ -62,7 +62,12 @@ class Scaffold:
         files = {f"{package}/__init__.py": ""}
         for template in (*TEMPLATES.glob(f"*{SUFFIX}"), *(TEMPLATES / self.kind).glob(f"*{SUFFIX}")):
             name = template.name.removesuffix(SUFFIX)
-            place = "tests/" if name.startswith("test_") else f"{package}/" if name.endswith(".py") else ""
+            if name.startswith("test_"):
+                place = "tests/"
+            elif name.endswith(".py"):
+                place = f"{package}/"
+            else:
+                place = ""
             files[place + name] = Template(template.read_text()).substitute(words)
         return files
 

@@ -205,7 +205,10 @@ class PrivateDockerd:
         self._unmount()
         for volatile in ("exec", "containerd/state", "docker.pid"):
             path = self.root / volatile
-            path.unlink() if path.is_file() else shutil.rmtree(path, ignore_errors=True)
+            if path.is_file():
+                path.unlink()
+            else:
+                shutil.rmtree(path, ignore_errors=True)
 
     def stop(self) -> None:
         """Stop the daemon and remove its remaining mounts."""

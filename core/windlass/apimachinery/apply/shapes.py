@@ -392,7 +392,8 @@ def _order(ours: list[str], theirs: list[str]) -> list[str]:
         right += 1
         if step in first:
             common += 1
-            left += left < len(ours) and ours[left] == step
+            if left < len(ours) and ours[left] == step:
+                left += 1
     return merged
 
 

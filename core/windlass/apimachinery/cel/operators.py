@@ -64,7 +64,10 @@ def _multiply(one: Any, other: Any) -> Any:
 
 def _divide(one: Any, other: Any) -> Any:
     if type(one) is float and type(other) is float:
-        return one / other if other else one * float("inf") if one else float("nan")
+        if other:
+            return one / other
+        # CEL follows IEEE 754, where Python raises ZeroDivisionError.
+        return one * float("inf") if one else float("nan")
     if type(one) is not int or type(other) is not int:
         raise no_overload()
     if other == 0:

@@ -145,7 +145,10 @@ def _check_nesting(root: Any, body: bytes) -> int:
 def _too_deep_at(body: bytes) -> int:
     depth = 0
     for match in _BRACKET.finditer(body):
-        depth += (match[1] is not None) - (match[2] is not None)
+        if match[1] is not None:
+            depth += 1
+        elif match[2] is not None:
+            depth -= 1
         if depth > MAX_DEPTH:
             return match.start()
     return len(body)

@@ -121,8 +121,12 @@ def _reject_too_many_nodes(text: str, limit: int) -> None:
     depth = 0
     with suppress(yaml.YAMLError):
         for event in yaml.parse(text, Loader=_LOADER):
-            limit -= isinstance(event, yaml.NodeEvent)
-            depth += isinstance(event, yaml.CollectionStartEvent) - isinstance(event, yaml.CollectionEndEvent)
+            if isinstance(event, yaml.NodeEvent):
+                limit -= 1
+            if isinstance(event, yaml.CollectionStartEvent):
+                depth += 1
+            elif isinstance(event, yaml.CollectionEndEvent):
+                depth -= 1
             if limit < 0:
                 raise TooLargeError(f"{_place(event)}: the YAML has too many values")
             if depth > MAX_DEPTH:

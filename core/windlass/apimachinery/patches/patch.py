@@ -136,7 +136,7 @@ def _key(parent: Any, part: str, path: str, *, inserting: bool = False) -> str |
         return part
     if not isinstance(parent, list):
         raise _OperationError(f"the parent of {path:.200} does not exist, or is neither an object nor a list")
-    places = len(parent) + inserting
+    places = len(parent) + 1 if inserting else len(parent)
     if part == "-" and inserting:
         return len(parent)
     if not _INDEX.fullmatch(part) or not -places <= int(part) < places:

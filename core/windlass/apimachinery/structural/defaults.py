@@ -28,7 +28,8 @@ class Defaults:
                 filled |= below.fill(value.get(name))
             for name, default in self.own.items():
                 if value.get(name) is None and not (name in self.nullable and name in value):
-                    value[name], filled = deep_copy_json(default), True
+                    value[name] = deep_copy_json(default)
+                    filled = True
         if self.each is not None and type(value) in (dict, list):
             for item in value.values() if type(value) is dict else value:
                 filled |= self.each.fill(item)

@@ -73,7 +73,8 @@ class ChildCluster:
         try:
             child.stdin.write(request)
             report = await child.stdout.readline()
-            if error := json.loads(report) if report else f"exit code {await child.wait()}; see its stderr":
+            error = json.loads(report) if report else f"exit code {await child.wait()}; see its stderr"
+            if error:
                 raise WindlassError(f"the cluster's process did not start: {error}")
             kubeconfig = load_kubeconfig(Identities(self._directory).kubeconfig)
             self.port = urlsplit(kubeconfig.server).port or 0

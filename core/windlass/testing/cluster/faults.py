@@ -65,7 +65,8 @@ class ApiFaults:
         with self._lock:
             for fault in reversed(self._faults):
                 if fault.concerns(method, path):
-                    fault.times -= fault.times > 0
+                    if fault.times > 0:
+                        fault.times -= 1
                     fault.met += 1
                     return fault
         return None

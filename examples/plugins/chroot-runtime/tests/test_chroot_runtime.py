@@ -27,7 +27,8 @@ class TestChroot(RuntimeConformance):
             (root / name).mkdir(parents=True)
         shutil.copy(BUSYBOX, root / "bin/busybox")
         for name in COMMANDS:
-            (root / "bin" / name).exists() or (root / "bin" / name).symlink_to("busybox")
+            if not (root / "bin" / name).exists():
+                (root / "bin" / name).symlink_to("busybox")
         return root
 
     @pytest.fixture

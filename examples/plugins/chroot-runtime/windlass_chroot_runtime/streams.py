@@ -45,7 +45,8 @@ class CommandStream:
                 name, data = await pieces.get()
                 if data:
                     yield name, data
-                left -= not data
+                else:
+                    left -= 1
         finally:
             for reader in readers:
                 reader.cancel()

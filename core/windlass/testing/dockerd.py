@@ -32,7 +32,7 @@ APPLETS = ("sh", "sleep", "cat", "echo", "httpd", "ls", "true", "false", "wget",
 
 
 def busybox_path() -> Path | None:
-    """Return the static busybox of this machine (Debian: package busybox-static); None when there is none."""
+    """Return this machine's static busybox (Debian package busybox-static), or None."""
     return next((Path(p) for p in BUSYBOX_PATHS if Path(p).is_file()), None)
 
 
@@ -132,7 +132,7 @@ class PrivateDockerd:
             time.sleep(0.05)
 
     def _start_containerd(self) -> Path:
-        """Start containerd unless it runs; return its socket. Raises RuntimeError."""
+        """Start containerd unless it is running, and return its socket. Raises RuntimeError."""
         home = self.root / "containerd"
         home.mkdir(exist_ok=True)
         address = home / "containerd.sock"
@@ -225,6 +225,7 @@ class PrivateDockerd:
 
     def _unmount(self) -> None:
         mounts = [line.split()[1] for line in Path("/proc/self/mounts").read_text().splitlines()]
+        # Reverse order unmounts nested mounts before their parents.
         for mount in sorted((m for m in mounts if m.startswith(f"{self.root}/")), reverse=True):
             subprocess.run(["umount", "-l", mount], check=False, capture_output=True)  # noqa: S603, S607
 

@@ -20,7 +20,7 @@ def private_network() -> Iterator[str]:
     home = os.open("/proc/thread-self/ns/net", os.O_RDONLY)
     try:
         checked(libc.unshare(CLONE_NEWNET), "network namespace")
-        subprocess.run(["ip", "link", "set", "lo", "up"], check=True)  # noqa: S607 - iproute2, wherever it is
+        subprocess.run(["ip", "link", "set", "lo", "up"], check=True)  # noqa: S607 - the path of iproute2 varies
         created = _current()
         _private.add(created)
         try:
@@ -53,6 +53,7 @@ class NetworkNamespaces:
 
     def __call__(self) -> str:
         """Create a namespace and return its path."""
+        # A namespace exists while a process is in it. The line of output signals that `unshare` has created it.
         program = f"echo in; exec sleep {HOLDER_SECONDS}"
         holder = subprocess.Popen(["unshare", "--net", "sh", "-c", program], stdout=subprocess.PIPE)  # noqa: S603, S607
         self._holders.append(holder)

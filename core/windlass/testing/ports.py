@@ -24,7 +24,7 @@ def free_ports(count: int) -> list[int]:
 
 
 def free_port() -> int:
-    """Return one such port."""
+    """Return one port, as `free_ports` does."""
     return free_ports(1)[0]
 
 

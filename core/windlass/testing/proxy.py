@@ -74,9 +74,9 @@ class FakeProxy(FakeRules):
         pin = key, port["port"]
         if spec.get("sessionAffinity") == "ClientIP":
             if self._pinned.get(pin) not in found:
-                self._pinned[pin] = random.choice(found)  # noqa: S311 - no secret
+                self._pinned[pin] = random.choice(found)  # noqa: S311 - not for security
             return self._pinned[pin]
-        return random.choice(found)  # noqa: S311 - no secret
+        return random.choice(found)  # noqa: S311 - not for security
 
     def _usable(self, port: Mapping[str, Any], state: ServiceState) -> list[str]:
         local = state.service["spec"].get("internalTrafficPolicy") == "Local"

@@ -68,7 +68,7 @@ class Server:
             self.process = None
 
     def mode(self) -> str:
-        """Return `leader`, `follower`, `standalone`, or '' when it does not serve."""
+        """Return `leader`, `follower`, `standalone`, or '' if the server is not serving."""
         try:
             with socket.create_connection(("127.0.0.1", self.client_port), timeout=ANSWER_SECONDS) as connection:
                 connection.sendall(b"srvr")

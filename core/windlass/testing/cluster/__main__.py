@@ -12,7 +12,7 @@ from windlass.testing.cluster import ClusterOptions, InProcessCluster
 def main() -> None:
     """Run a cluster until stdin is closed."""
     report = os.fdopen(os.dup(sys.stdout.fileno()), "w")
-    os.dup2(sys.stderr.fileno(), sys.stdout.fileno())  # what a plugin prints is not the report
+    os.dup2(sys.stderr.fileno(), sys.stdout.fileno())  # keeps a plugin's output out of the report
     request = json.loads(sys.stdin.readline())
     try:
         plugins = [import_module(name) if is_module else name for name, is_module in request["plugins"]]

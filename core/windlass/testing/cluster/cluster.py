@@ -57,7 +57,7 @@ class InProcessCluster:
         self._loop: asyncio.AbstractEventLoop | None = None
         self._thread = threading.Thread(target=self._run, name="windlass-cluster", daemon=True)
 
-    # -- its life
+    # -- lifecycle
 
     def start(self) -> Self:
         """Start the cluster and wait until the API responds and every node is Ready. Raises any start-up error."""
@@ -77,13 +77,13 @@ class InProcessCluster:
             self._thread.join(HANG_SECONDS)
 
     def __enter__(self) -> Self:
-        """Start."""
+        """Start the cluster."""
         return self.start()
 
     def __exit__(
         self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None
     ) -> None:
-        """Stop."""
+        """Stop the cluster."""
         self.stop()
 
     def _run(self) -> None:
@@ -106,7 +106,7 @@ class InProcessCluster:
             self._parts = ClusterParts(self._identities.directory, self.options, self.faults, listener)
             await self._parts.run(lambda: self._ready.set_result(None), stop)
 
-    # -- ways in
+    # -- access
 
     @property
     def kubeconfig(self) -> Path:
@@ -184,7 +184,7 @@ class InProcessCluster:
             return self.run(lambda client: objects.wait_virtually(client, expected, clock, seconds))
         return self.run(lambda client: objects.wait_watching(client, expected, seconds))
 
-    # -- time and trouble
+    # -- time and faults
 
     def advance(self, seconds: float) -> None:
         """Advance the virtual clock, running everything that becomes due. Raises WindlassError with the system clock."""
@@ -206,6 +206,6 @@ class InProcessCluster:
 
 
 def _call_if_open(loop: asyncio.AbstractEventLoop, call: Callable[[], None]) -> None:
-    """Call something in a loop that may have been closed meanwhile."""
+    """Schedule a call in a loop from another thread, unless the loop is closed."""
     if not loop.is_closed():
         loop.call_soon_threadsafe(call)

@@ -65,6 +65,7 @@ class ApiFaults:
         with self._lock:
             for fault in reversed(self._faults):
                 if fault.concerns(method, path):
+                    # -1 means unlimited.
                     if fault.times > 0:
                         fault.times -= 1
                     fault.met += 1
@@ -78,14 +79,14 @@ class ApiFaults:
 
 
 class FaultyApp:
-    """The ASGI application behind the faults."""
+    """An ASGI application that injects faults before it calls the wrapped one."""
 
     def __init__(self, app: App, faults: ApiFaults) -> None:
         self._app = app
         self._faults = faults
 
     async def __call__(self, scope: Scope, receive: Any, send: Any) -> None:
-        """Serve one request, unless it meets a fault."""
+        """Serve one request, unless a fault applies to it."""
         fault = self._faults.meet(scope["method"], scope["path"]) if scope["type"] == "http" else None
         if fault is not None and fault.hangs:
             await _wait_for_disconnect(receive)

@@ -11,18 +11,18 @@ HOST = "127.0.0.1"
 
 @dataclass(frozen=True, slots=True)
 class Identities:
-    """Files in DIRECTORY/pki, as the API server and the agents look for them."""
+    """The files in DIRECTORY/pki, under the names that the API server and the agents expect."""
 
     directory: Path
 
     @property
     def pki(self) -> Path:
-        """CA, certificates and keys."""
+        """The directory of the CA, the certificates and the keys."""
         return self.directory / "pki"
 
     @property
     def kubeconfig(self) -> Path:
-        """The administrator's."""
+        """The administrator's kubeconfig."""
         return self.directory / "admin.kubeconfig"
 
     @property

@@ -59,7 +59,7 @@ async def _find(client: Client, matches: Callable[[DiscoveredResource], bool], e
 
 
 async def resource_of(client: Client, plural: str) -> Resource:
-    """Return the collection of that name, `pods` or `deployments.apps`. Raises NotFoundError."""
+    """Return the resource with a name such as `pods` or `deployments.apps`. Raises NotFoundError."""
     return await _find(client, lambda one: plural in (one.resource.plural, one.resource.qualified), plural)
 
 
@@ -134,7 +134,7 @@ async def get(client: Client, plural: str, name: str, namespace: str) -> Obj:
 
 
 async def list_all(client: Client, plural: str, namespace: str, label_selector: str) -> list[Obj]:
-    """Return the objects of a collection."""
+    """Return the objects of a resource."""
     resource = await resource_of(client, plural)
     found = await client.list(resource, _namespace_for(resource, namespace), label_selector=label_selector)
     items: list[Obj] = found["items"]
@@ -148,7 +148,7 @@ async def delete(client: Client, plural: str, name: str, namespace: str) -> None
 
 
 async def wait_watching(client: Client, expected: Expectation, seconds: float) -> Obj:
-    """Follow a watch until the condition holds. Raises TimeoutError."""
+    """Watch until the condition is true. Raises TimeoutError."""
     last: Obj = {}
     try:
         async with asyncio.timeout(seconds):

@@ -1,4 +1,4 @@
-"""What an in-process cluster is made of."""
+"""The options of an in-process cluster."""
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field

@@ -51,9 +51,9 @@ def _agent_builder() -> Callable[..., Any]:
 
 
 def chosen_plugins(wanted: Sequence[str | ModuleType]) -> list[metadata.EntryPoint]:
-    """Return Windlass' own entry points and the wanted ones. Raises PluginError for one that is not installed.
+    """Return Windlass' own entry points and the requested ones. Raises PluginError for one that is not installed.
 
-    Whatever else is installed stays out: a test must not depend on it.
+    Other installed plugins are not loaded, so that a test does not depend on them.
     """
     chosen = list(_own_entry_points().select(group=GROUP))
     for one in wanted:
@@ -170,7 +170,7 @@ class ClusterParts:
             if self._options.controllers is not None:  # the controller that removes the taint may not be among them
                 for node in (node for node in nodes if node["spec"].get("taints")):
                     await self.client.patch(NODES, node["metadata"]["name"], {"spec": {"taints": None}})
-            for node in nodes:  # a node may not give itself a reserved label, such as its role
+            for node in nodes:  # a node may not set its own reserved labels, such as its role
                 name, present = node["metadata"]["name"], node["metadata"].get("labels") or {}
                 if not (labels := dict(self._options.labels.get(name, {}))).items() <= present.items():
                     await self.client.patch(NODES, name, {"metadata": {"labels": labels}})

@@ -36,7 +36,7 @@ class DeviceConformance:
         assert await _healthy(build()) == await _healthy(build())
 
     async def test_allocate_is_idempotent_and_keeps_the_device_listed(self, build: Build) -> None:
-        """A container that restarts gets the same, also from a new agent. Only the agent tracks which devices are in use."""
+        """A restarted container gets the same allocation, also from a new agent. Only the agent tracks device usage."""
         healthy = await _healthy(driver := build())
         await _healthy(restarted := build())
         for resource, ids in healthy.items():
@@ -46,7 +46,7 @@ class DeviceConformance:
         assert await _healthy(driver) == healthy
 
     async def test_each_device_has_its_own_allocation(self, build: Build) -> None:
-        """Two pods with different devices must not get the same thing."""
+        """Two pods with different devices must not get the same allocation."""
         for resource, ids in (await _healthy(driver := build())).items():
             allocations = [await driver.allocate(resource, [one]) for one in ids]
             assert all(allocations.count(one) == 1 for one in allocations)

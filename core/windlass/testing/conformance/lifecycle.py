@@ -48,7 +48,7 @@ class ListenerConformance:
 
     @pytest.mark.parametrize("sequence", _SEQUENCES)
     def test_the_listener_accepts_the_sequence(self, listener: ContainerListener, sequence: str) -> None:
-        """The listener is synchronous, works in another thread than the one that built it, and does not raise."""
+        """The listener is synchronous, works in a thread other than the one that built it, and does not raise."""
         handle: Callable[[ContainerEvent], Any] = listener.on_container_event
         assert not inspect.iscoroutinefunction(handle), "on_container_event must not be `async def`"
         kinds, options = _SEQUENCES[sequence]

@@ -97,7 +97,7 @@ class NetworkConformance:
         await driver.gc([])
 
     async def test_peers_come_and_go(self, driver: NetworkDriver, netns: MakeNamespace) -> None:
-        """A driver with ways to other nodes takes any list of them, again and again, and keeps its own pods."""
+        """`set_peers` accepts any list of peers, is idempotent, and does not affect local pods."""
         if not isinstance(driver, PeerRouting):
             pytest.skip("the driver does not support peers")
         path = netns()

@@ -98,7 +98,7 @@ class PolicyConformance:
         await self._assert_blocked(reach, AWAY, ONE)
 
     async def test_ports_ranges_and_names(self, policies: PolicyDriver, reach: Reach) -> None:
-        """By protocol and number, and where a name leads for the pod that is meant."""
+        """Rules match by protocol and port range. A named port is resolved for each destination pod."""
         await policies.sync({KEY: taking(PolicyRule(ports=(PortRange("TCP", 8081, 8090), PortRange("SCTP"))))})
         await self._assert_allowed(reach, TWO, ONE, 8081)
         await self._assert_blocked(reach, TWO, ONE, 8080)
@@ -122,7 +122,7 @@ class PolicyConformance:
         await policies.check()
 
     async def test_teardown_opens_everything_and_may_be_repeated(self, policies: PolicyDriver, reach: Reach) -> None:
-        """It needs no `setup`, either."""
+        """`teardown` removes all isolation, is idempotent and needs no `setup`."""
         await policies.sync({KEY: closed(ONE)})
         await policies.teardown()
         await policies.teardown()

@@ -46,7 +46,7 @@ class ProvisionerConformance:
         return persistent_volume_of(name, made)
 
     def test_it_has_the_capability(self, driver: VolumeProvisioner) -> None:
-        """`provisioner` is a name as StorageClasses write it."""
+        """The driver is a `VolumeProvisioner`, and has a name for a StorageClass's `provisioner`."""
         assert isinstance(driver, VolumeProvisioner)
         assert driver.provisioner
 
@@ -62,19 +62,19 @@ class ProvisionerConformance:
         assert PERSISTENT_VOLUME.strategy.validate({**volume, "spec": spec}) == []
 
     async def test_creating_again_finds_the_same_volume(self, driver: VolumeProvisioner) -> None:
-        """The name is the key, also for another process."""
+        """`create_volume` is idempotent: the name identifies the volume, also in another process."""
         assert await self._provision(driver) == await self._provision(driver)
         assert await self._provision(driver, "pvc-2") != await self._provision(driver)
 
     async def test_what_does_not_fit_is_refused_and_leaves_nothing(self, driver: VolumeProvisioner) -> None:
-        """The reason lets another node be chosen."""
+        """The reason ResourceExhausted lets the scheduler choose another node."""
         with pytest.raises(VolumeDriverError) as rejected:
             await driver.create_volume(CreateVolumeRequest("pvc-1", TOO_MUCH))
         assert rejected.value.reason == "ResourceExhausted"
         assert (await self._provision(driver))["metadata"]["name"] == "pvc-1"
 
     async def test_capacity_shrinks_by_what_is_promised(self, driver: VolumeProvisioner) -> None:
-        """Other tenants of the disk may write meanwhile, so only that it is a sensible number is certain."""
+        """Other processes may write to the disk meanwhile, so the test only checks that the capacity is plausible."""
         await self._provision(driver)
         assert 0 <= await driver.get_capacity({}) < TOO_MUCH
 

@@ -31,7 +31,7 @@ def service(name: str = "web", address: str = "10.96.0.20", **spec: Any) -> dict
 
 
 def endpoint(address: str, node: str = NODE, *, ready: bool = True, terminating: bool = False) -> dict[str, Any]:
-    """Return an endpoint of a slice; one that is terminating still serves."""
+    """Return an endpoint of a slice. A terminating endpoint is still serving."""
     conditions = {"ready": ready, "serving": ready or terminating, "terminating": terminating}
     return {"addresses": [address], "nodeName": node, "conditions": conditions}
 
@@ -144,7 +144,7 @@ class ProxyConformance:
         assert await _responders(reach, "10.96.0.30") == {f"{TWO}:8080"}
 
     async def test_a_port_of_the_node_leads_to_its_pod(self, proxy: ProxyDriver, reach: Reach) -> None:
-        """A pod's `hostPort`, on all addresses of the node or on one, as long as there is the pod."""
+        """A pod's `hostPort` is forwarded, on all node addresses or on one, while the pod exists."""
         key = ("default", "pod/web-1")
         await proxy.sync({**keyed(state(endpoint(TWO))), key: pod_ports(ONE)})
         assert await reach(NODE_IP, 8088) == f"{ONE}:8080"

@@ -101,7 +101,7 @@ class RuntimeConformance(RuntimeStreamsConformance, RuntimeImagesConformance):
             await driver.remove_pod_sandbox(sandbox_id)
 
     async def test_lists_are_by_sandbox(self, driver: RuntimeDriver) -> None:
-        """`list_containers` gives one sandbox's containers, or all."""
+        """`list_containers` returns one sandbox's containers, or all."""
         other = str(uuid4())
         one = await driver.run_pod_sandbox(self.sandbox())
         two = await driver.run_pod_sandbox(self.sandbox(uid=other))
@@ -150,7 +150,7 @@ class RuntimeConformance(RuntimeStreamsConformance, RuntimeImagesConformance):
         assert await driver.pod_sandbox_status(unknown) is None
 
     async def test_an_unknown_container_does_not_start(self, driver: RuntimeDriver) -> None:
-        """`start_container` of nothing is an error."""
+        """`start_container` raises for an unknown ID."""
         with pytest.raises(RuntimeDriverError):
             await driver.start_container("f" * 64)
 

@@ -86,7 +86,7 @@ class RuntimeImagesConformance(RuntimeSecurityConformance):
         assert text.split() == ["101", "102", "103", "/home/app", "out", "bound", "0", "2147483647"]
 
     async def test_when_a_container_fails(self, driver: RuntimeDriver, tmp_path: Path) -> None:
-        """An unknown user fails the creation, which is retried. A bad directory or command fails the start, which counts."""
+        """An unknown user fails the creation, which is retried. A bad directory or command counts as a failed start."""
         await self._use_image(driver, tmp_path)
         sandbox_id = await driver.run_pod_sandbox(self.sandbox())
         try:

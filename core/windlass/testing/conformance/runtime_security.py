@@ -30,7 +30,7 @@ def _has_all_capabilities() -> bool:
 
 
 def _limits(parent: str) -> set[str]:
-    """Return the memory and process limits of a cgroup, version 1 or 2; nothing of one that is not there."""
+    """Return the memory and process limits of a cgroup, version 1 or 2. Empty if the cgroup does not exist."""
     root = Path("/sys/fs/cgroup")
     files = ("memory/{}/memory.limit_in_bytes", "pids/{}/pids.max", "{}/memory.max", "{}/pids.max")
     paths = [root / file.format(parent.lstrip("/")) for file in files]
@@ -98,7 +98,7 @@ class RuntimeSecurityConformance(RuntimeSubject):
         assert (await self.status_of(driver))["NoNewPrivs"] == "0"
 
     async def test_seccomp(self, driver: RuntimeDriver, tmp_path: Path) -> None:
-        """The runtime's own filter, none, and one of the node's."""
+        """A container can use the runtime's default profile, no profile, or a profile on the node."""
         assert (await self.status_of(driver))["Seccomp"] == "2"
         assert (await self.status_of(driver, seccomp_profile="unconfined"))["Seccomp"] == "0"
         profile = tmp_path / "profile.json"
@@ -118,7 +118,7 @@ class RuntimeSecurityConformance(RuntimeSubject):
         assert _read(FIN_TIMEOUT) == before
 
     async def test_process_ids(self, driver: RuntimeDriver) -> None:
-        """A container's first process is 1, unless the pod shares its process ids or the node's."""
+        """A container's first process has PID 1, unless the pod has a shared PID namespace or uses the node's."""
         assert await self.printed(driver, "echo $$") == "1\n"
         shared = int(await self.printed(driver, "echo $$", sandbox={"share_process_namespace": True}))
         assert shared > 1
@@ -148,13 +148,13 @@ class RuntimeSecurityConformance(RuntimeSubject):
         mounts = (Mount(str(folder), "/write"), Mount(str(folder), "/read", readonly=True))
         script = "echo a > /write/file && cat /read/file; echo b > /read/other || echo refused"
         text = await self.printed(driver, script, mounts=mounts)
-        lines = text.splitlines()  # of two streams, in whatever order
+        lines = text.splitlines()  # stdout and stderr, in any order
         assert "a" in lines
         assert "refused" in lines
         assert _names(folder) == ["file"]
 
     async def test_host_names(self, driver: RuntimeDriver) -> None:
-        """The pod's host name is its containers'."""
+        """Containers have the pod's host name."""
         assert await self.printed(driver, "busybox hostname") == "web\n"
 
     async def test_a_pod_has_a_cgroup_of_its_own(self, driver: RuntimeDriver) -> None:

@@ -47,14 +47,14 @@ class RuntimeStreamsConformance(RuntimeSubject):
             await driver.remove_pod_sandbox(sandbox_id)
 
     async def test_a_command_that_takes_too_long_is_killed(self, driver: RuntimeDriver) -> None:
-        """A probe's command leaves no process behind, even one that ignores polite signals."""
+        """A probe's command leaves no process behind, even one that ignores SIGHUP and SIGTERM."""
         self.needs_processes()
         sandbox_id = await driver.run_pod_sandbox(self.sandbox())
         pid_file = f"/tmp/exec-{uuid.uuid4().hex}"  # noqa: S108 - in the container
         try:
             container_id = await self.run(driver, sandbox_id, self.container())
             command = ["sh", "-c", f"trap '' HUP TERM; echo $$ > {pid_file}; while :; do sleep 0.1; done"]
-            for seconds in (1, 5, WAIT_SECONDS):  # the first may be over before the command has begun
+            for seconds in (1, 5, WAIT_SECONDS):  # a short timeout may expire before the command starts
                 with pytest.raises(ExecTimeoutError):
                     await driver.exec_sync(container_id, command, timeout_seconds=seconds)
                 has_started = ["sh", "-c", f"test -s {pid_file}"]
@@ -155,7 +155,7 @@ class RuntimeStreamsConformance(RuntimeSubject):
             await driver.remove_pod_sandbox(sandbox_id)
 
     async def test_output_goes_on_after_the_clients_input(self, driver: RuntimeDriver) -> None:
-        """`echo ... | kubectl debug -i`: without `stdin_once`, too."""
+        """Output continues after stdin is closed, also without `stdin_once`, as in `echo ... | kubectl debug -i`."""
         self.needs("attaches")
         sandbox_id = await driver.run_pod_sandbox(self.sandbox())
         try:
@@ -172,7 +172,7 @@ class RuntimeStreamsConformance(RuntimeSubject):
             await driver.remove_pod_sandbox(sandbox_id)
 
     async def test_a_container_outlives_who_attached(self, driver: RuntimeDriver) -> None:
-        """`close` only detaches, and another may attach."""
+        """`close` only detaches: the container keeps running, and another client may attach."""
         self.needs("attaches")
         sandbox_id = await driver.run_pod_sandbox(self.sandbox())
         try:

@@ -73,6 +73,7 @@ class SchedulerConformance:
 
 
 def _replay(plugin: Any, nodes: Sequence[Obj]) -> Any:
+    # The scheduler is a plugin, which core may not import.
     return metadata.entry_points(group="windlass.testing")["scheduler-replay"].load()(plugin, nodes)
 
 

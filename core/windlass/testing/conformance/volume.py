@@ -1,7 +1,7 @@
 """The conformance suite for node volume drivers. Subclass `VolumeConformance`. Requires root if the driver mounts.
 
 Provide the fixtures `driver`, `pod`, `access` and `volume`, an entry of `spec.volumes` named `vol` that the driver
-serves. `target_holds` states whether the driver fills the target directory.
+serves. `target_holds` is True if the driver fills the target directory.
 
 For persistent volumes, also provide the async fixture `persistent_volume`: an existing volume, which the suite stages
 if the driver stages. A provisioner must also pass `windlass.testing.conformance.provisioner`.
@@ -43,7 +43,7 @@ class VolumeConformance:
     async def request_(
         self, driver: NodeVolumeDriver, pod: Obj, volume: Obj, target: str, persistent_volume: Obj | None
     ) -> AsyncIterator[PublishRequest]:
-        """One volume of one pod, staged if the driver stages."""
+        """Provide the request for one volume of one pod. The volume is staged if the driver supports staging."""
         staging = str(Path(target).parent / "staging") if driver.stages else ""
         if persistent_volume is not None and staging:
             await driver.node_stage_volume(persistent_volume, staging)
@@ -54,7 +54,7 @@ class VolumeConformance:
             await driver.node_unstage_volume(persistent_volume, staging)
 
     def test_it_says_what_it_serves(self, driver: NodeVolumeDriver) -> None:
-        """`sources` are not empty, `stages` is a truth value."""
+        """`sources` is not empty, and `stages` is a bool."""
         assert driver.sources
         assert isinstance(driver.stages, bool)
 
@@ -72,7 +72,7 @@ class VolumeConformance:
     async def test_publish_may_be_repeated(
         self, driver: NodeVolumeDriver, request_: PublishRequest, access: VolumeAccess
     ) -> None:
-        """A second publish changes nothing that does not differ, mounts nothing twice."""
+        """A second publish rewrites no unchanged file and mounts nothing twice."""
         first = await driver.node_publish_volume(request_, access)
         before, mounted = _snapshot(first.path), len(mounts.mounts_at_or_below(first.path))
         second = await driver.node_publish_volume(request_, access)
@@ -84,7 +84,7 @@ class VolumeConformance:
     async def test_unpublish_leaves_nothing_and_may_be_repeated(
         self, driver: NodeVolumeDriver, request_: PublishRequest, access: VolumeAccess
     ) -> None:
-        """No mount, no file; by the path alone; also when nothing was published."""
+        """Unpublishing needs only the path, leaves no mount or file, and succeeds if nothing was published."""
         await driver.node_unpublish_volume(request_.target)
         await driver.node_publish_volume(request_, access)
         await driver.node_unpublish_volume(request_.target)
@@ -108,7 +108,7 @@ class VolumeConformance:
     async def test_a_target_that_is_a_symlink_is_not_followed(
         self, driver: NodeVolumeDriver, request_: PublishRequest, tmp_path: Path
     ) -> None:
-        """Removing a symlink in the target's place removes the symlink at most."""
+        """If the target is a symlink, unpublishing removes at most the symlink."""
         outside = tmp_path / "outside"
         outside.mkdir()
         (outside / CANARY).write_text(CANARY)
@@ -119,7 +119,7 @@ class VolumeConformance:
     async def test_after_a_lost_mount_publish_makes_it_again(
         self, driver: NodeVolumeDriver, request_: PublishRequest, access: VolumeAccess
     ) -> None:
-        """As after a reboot: directories are there, mounts are not."""
+        """Publishing restores the mounts after a reboot, which keeps only the directories."""
         first = await driver.node_publish_volume(request_, access)
         if self.target_holds:
             mounts.unmount_all(request_.target)
@@ -131,7 +131,7 @@ class VolumeConformance:
     async def test_many_at_once(
         self, driver: NodeVolumeDriver, request_: PublishRequest, access: VolumeAccess, target: str
     ) -> None:
-        """Volumes of several pods are published side by side."""
+        """Volumes of several pods are published concurrently."""
         requests = [replace(request_, target=f"{target}-{i}") for i in range(8)]
         await asyncio.gather(*(driver.node_publish_volume(r, access) for r in requests))
         await asyncio.gather(*(driver.node_unpublish_volume(r.target) for r in requests))
@@ -151,7 +151,7 @@ class VolumeConformance:
     async def test_staging_may_be_repeated_and_undone(
         self, driver: NodeVolumeDriver, persistent_volume: Obj | None, tmp_path: Path
     ) -> None:
-        """Drivers without staging do nothing; the undo needs no do."""
+        """Staging and unstaging are idempotent, and unstaging needs no staging. Drivers without staging do nothing."""
         staging = str(tmp_path / "staging")
         volume = persistent_volume or {}
         await driver.node_unstage_volume(volume, staging)

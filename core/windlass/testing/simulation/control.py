@@ -47,7 +47,7 @@ class _AllowAll:
 
 @cache
 def load_plugins(wanted: tuple[str | ModuleType, ...]) -> PluginManager:
-    """Load Windlass' own plugins and the wanted ones, once per process. Raises PluginError."""
+    """Load Windlass' own plugins and the requested ones, once per process. Raises PluginError."""
     plugins = PluginManager(PluginsConfig(), probes_imports=False)
     plugins.load(chosen_plugins(wanted))
     plugins.check()
@@ -99,7 +99,7 @@ class SimulatedCluster:
     async def __aexit__(
         self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None
     ) -> None:
-        """End everything."""
+        """Stop all tasks and close the store."""
         for task in reversed(self._tasks):
             task.cancel()
         await asyncio.gather(*self._tasks, return_exceptions=True)
@@ -113,9 +113,9 @@ class SimulatedCluster:
         self._tasks.append(asyncio.get_running_loop().create_task(work))
 
     async def _run_leaders(self, before: Before) -> None:
-        """Run control planes in sequence. The next one takes over when the leader crashes or is ousted.
+        """Run control planes in sequence. The next one takes over when the leader crashes or is deposed.
 
-        An ousted control plane keeps running. Fencing rejects its writes.
+        A deposed control plane keeps running. Fencing rejects its writes.
         """
         term = 0
         while True:
@@ -170,7 +170,7 @@ class SimulatedCluster:
             self._planes[-1].crash_after(writes)
 
     def stop_crashes(self) -> None:
-        """Stop injecting crashes, and terminate the ousted control planes."""
+        """Stop injecting crashes, and terminate the deposed control planes."""
         for plane in self._planes[:-1]:
             plane.dead.set()
         if self._planes:

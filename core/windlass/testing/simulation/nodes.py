@@ -23,6 +23,7 @@ from windlass.errors import AlreadyExistsError, ApiError, ConflictError, NotFoun
 
 LEASE_NAMESPACE = "kube-node-lease"
 HEARTBEAT_SECONDS = 10.0
+# The exit code after SIGKILL: 128 + 9.
 KILLED = 137
 PREFIX = "hollow.windlass.dev/"
 

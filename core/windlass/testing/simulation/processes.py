@@ -24,6 +24,7 @@ class CrashingTransport:
 
     async def request(self, request: HttpRequest) -> HttpResponse:
         """Send a request, or crash the process."""
+        # A crashed process sends nothing more: its requests block until their tasks are cancelled.
         if self.dead.is_set():
             await asyncio.Event().wait()
         if request.method == "GET":
@@ -32,6 +33,7 @@ class CrashingTransport:
         if self._writes_left is not None:
             self._writes_left -= 1
             if self._writes_left < 0:
+                # In half of the crashes, the server handles the write and only the response is lost.
                 if self._random.random() < 0.5:
                     await self._inner.request(request)
                 self.dead.set()

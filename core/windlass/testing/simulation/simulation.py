@@ -34,7 +34,7 @@ class SimulationError(WindlassError, AssertionError):
 
 @dataclass(frozen=True, slots=True)
 class SimulationOptions:
-    """The amount of faults to inject. Windlass' own controllers are tested with the defaults.
+    """How many faults to inject. Windlass' own controllers are tested with the defaults.
 
     - `plugins`: plugins to load besides the built-in ones, as entry point names or as modules.
     - `settle_seconds`: the virtual time in which the cluster must converge after the faults end.
@@ -145,6 +145,7 @@ class Scenario:
 
     async def _create(self, client: Client, body: dict[str, object]) -> None:
         resource, name = COLLECTIONS[str(body["kind"])], str(body["metadata"]["name"])  # type: ignore[index]
+        # An earlier attempt may have been committed although its response was an error.
         found = await client.list(resource, "default", field_selector=f"metadata.name={name}")
         if not found["items"]:
             await client.create(resource, body, "default")

@@ -104,7 +104,7 @@ def _owner(obj: Mapping[str, Any]) -> str:
 
 
 def _round(template: Mapping[str, Any]) -> str | None:
-    """Return what `new_change` last wrote into a template, or into that of a pod."""
+    """Return the annotation that `new_change` last wrote, from a template or a pod."""
     return (template["metadata"].get("annotations") or {}).get("round")
 
 

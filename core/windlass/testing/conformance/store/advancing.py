@@ -1,4 +1,4 @@
-"""`advance`, as a restore uses it."""
+"""Tests of `advance`, which a restore uses."""
 
 import pytest
 
@@ -10,7 +10,7 @@ AHEAD = 1 << 45
 
 
 class AdvanceTests(StoreSubject):
-    """`advance`, as a restore uses it."""
+    """Tests of `advance`, which a restore uses."""
 
     async def test_everything_goes_on_beyond(self, store: Store) -> None:
         """After `advance`, all commits have higher revisions and no value is lost."""

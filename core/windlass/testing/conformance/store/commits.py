@@ -62,7 +62,7 @@ class CommitTests(StoreSubject):
         await store.delete(KEY, revision=third)
 
     async def test_another_process_recreates_behind_our_back(self, store: Store, another: Store) -> None:
-        """An old revision stays old even if the new object has been written as often as the old one."""
+        """A stale revision is rejected even if the recreated object has been written as often as the old one."""
         first = await store.create(KEY, b"1")
         await another.delete(KEY, revision=first)
         second = await another.create(KEY, b"2")
@@ -154,6 +154,7 @@ class CommitTests(StoreSubject):
         sizes = [len(change.value) for change in seen]
         assert sizes == [limit, limit, 5, limit, limit]
 
+    # Names that are special in paths, in URL encoding or in ZooKeeper.
     @pytest.mark.parametrize("name", ["..", ".", "a%2Fb", "zookeeper", "ünï", "x" * 253, "a b", "%", "a\x00b"])
     async def test_odd_names_are_only_names(self, store: Store, name: str) -> None:
         """No character in a key has a special meaning."""

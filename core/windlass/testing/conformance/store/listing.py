@@ -55,7 +55,7 @@ class ListTests(StoreSubject):
         assert [item.key for item in (await store.list("a/")).items] == sorted(written)
 
     async def test_list_then_watch_misses_nothing(self, store: Store) -> None:
-        """The list's revision is where a watch may begin."""
+        """A watch from a list's revision misses no change."""
         await _fill(store, 3)
         page = await store.list("a/")
         late = await store.create("a/pods/x/late", b"{}")

@@ -14,7 +14,7 @@ class WatchTests(StoreSubject):
     """Watches and history."""
 
     async def test_every_change_in_order(self, store: Store) -> None:
-        """C088: exactly the changes after a revision."""
+        """C088: a watch yields exactly the changes after its revision."""
         created = await store.create("a/b/c/x", b"1")
         updated = await store.update("a/b/c/x", b"2", revision=created)
         deleted = await store.delete("a/b/c/x", revision=updated)

@@ -1,6 +1,6 @@
 """Kubernetes' channels: several byte streams in one WebSocket, the first byte of a message names the stream.
 
-The subprotocols: `v5.channel.k8s.io` and `v4.channel.k8s.io` (binary; v5 can also end a stream: 255 and its number),
+The subprotocols: `v5.channel.k8s.io` and `v4.channel.k8s.io` (binary; v5 can also close a stream: 255 and its number),
 `v4.base64.channel.k8s.io` (text: a digit, then base64), and `channel.k8s.io` and `base64.channel.k8s.io`, whose error
 channel carries plain text instead of a Status. Pure.
 """
@@ -26,7 +26,7 @@ Message = bytes | str
 
 
 class ChannelError(WindlassError):
-    """A message that the subprotocol does not have."""
+    """A message is invalid in the subprotocol."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -37,7 +37,7 @@ class Codec:
 
     @property
     def ends_streams(self) -> bool:
-        """Whether the peer can end one stream."""
+        """Whether the peer can close a single stream."""
         return self.protocol == V5
 
     @property
@@ -92,7 +92,7 @@ def parse_resize(data: bytes) -> tuple[int, int] | None:
 
 
 def exit_status(code: int) -> dict[str, Any]:
-    """Return the Status of a command that ended, as kubectl reads its exit code."""
+    """Return the Status of a command that exited. kubectl reads the exit code from it."""
     if code == 0:
         return {"metadata": {}, "status": "Success"}
     return {
@@ -105,7 +105,7 @@ def exit_status(code: int) -> dict[str, Any]:
 
 
 def failure_status(message: str) -> dict[str, Any]:
-    """Return the Status of a command that could not be run to its end."""
+    """Return the Status of a command that could not be run to completion."""
     return {"metadata": {}, "status": "Failure", "message": message, "reason": "InternalError", "code": 500}
 
 

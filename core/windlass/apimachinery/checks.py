@@ -12,6 +12,7 @@ from windlass.apimachinery.field_errors import invalid, too_long
 from windlass.apimachinery.schema import FieldCheck
 from windlass.errors import FieldError
 
+# Kubernetes' limit on the keys and values of all annotations, in bytes.
 TOTAL_ANNOTATIONS_MAX = 256 * 1024
 
 
@@ -60,7 +61,7 @@ def positive(value: Any, path: str) -> Sequence[FieldError]:
 
 
 def in_range(minimum: int, maximum: int) -> FieldCheck:
-    """Return a check that a number lies between two bounds, both included."""
+    """Return a check that a number is in an inclusive range."""
 
     def check(value: Any, path: str) -> Sequence[FieldError]:
         if minimum <= value <= maximum:
@@ -87,7 +88,7 @@ def no_backsteps(value: Any, path: str) -> Sequence[FieldError]:
 
 
 def local_descending_path(value: Any, path: str) -> Sequence[FieldError]:
-    """Check that a path is relative and never steps back."""
+    """Check that a path is relative and has no `..` element."""
     if value.startswith("/"):
         return [invalid(path, value, "must be a relative path")]
     return no_backsteps(value, path)

@@ -4,6 +4,7 @@ import re
 
 _MINUTE, _HOUR, _DAY, _YEAR = 60, 3600, 86400, 365 * 86400
 
+# Go accepts both the micro sign (U+00B5) and the Greek letter mu (U+03BC).
 _UNITS = {"ns": 1e-9, "us": 1e-6, "µs": 1e-6, "μs": 1e-6, "ms": 1e-3, "s": 1.0, "m": 60.0, "h": 3600.0}
 _PART = re.compile(r"([0-9]+(?:\.[0-9]*)?|\.[0-9]+)(ns|us|µs|μs|ms|s|m|h)")
 
@@ -13,8 +14,9 @@ def _pair(large: int, large_unit: str, small: int, small_unit: str) -> str:
 
 
 def human(seconds: float) -> str:
-    """Return an age as kubectl prints it: `45s`, `5m12s`, `3h`, `2d4h`, `<invalid>` when it lies in the future."""
+    """Return an age as kubectl prints it: `45s`, `5m12s`, `3h`, `2d4h`, `<invalid>` if it is negative."""
     whole = int(seconds)
+    # Like kubectl, tolerate less than two seconds of clock skew.
     if whole < -1:
         return "<invalid>"
     if whole < 2 * _MINUTE:

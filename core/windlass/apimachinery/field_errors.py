@@ -13,7 +13,7 @@ SHOWN_MAX = 1024
 
 
 def shown(value: Any) -> str:
-    """Return a value as it stands in messages: compact JSON, cut when long."""
+    """Format a value for a message, as compact JSON that is truncated if it is long."""
     text = json.dumps(value, ensure_ascii=False, separators=(",", ":"))
     return text if len(text) <= SHOWN_MAX else text[:SHOWN_MAX] + "..."
 

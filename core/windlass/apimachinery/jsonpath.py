@@ -21,7 +21,7 @@ _STEP = re.compile(
 
 
 def find(path: str, value: Any) -> list[Any]:
-    """Return everything that a path leads to. Raises ValueError for one that cannot be read."""
+    """Return all values that match a path. Raises ValueError for an invalid path."""
     found = [value]
     for step in _compiled(path):
         found = [inner for outer in found for inner in step(outer)]
@@ -29,7 +29,7 @@ def find(path: str, value: Any) -> list[Any]:
 
 
 def first(path: str, value: Any) -> Any:
-    """Return the first thing that a path leads to, None when there is nothing."""
+    """Return the first value that matches a path, or None."""
     return next(iter(find(path, value)), None)
 
 

@@ -9,16 +9,18 @@ import orjson
 
 from windlass.apimachinery.types import Obj
 
+# Kubernetes' alphabet. It has no vowels, and no digits that look like vowels, so that a suffix cannot spell a word.
 SUFFIX_ALPHABET = "bcdfghjklmnpqrstvwxz2456789"
 SUFFIX_LENGTH = 5
+# RFC 4122 fixes four version bits and two variant bits. The other bits are random.
 _UUID_FREE = (1 << 128) - 1 ^ (0xF000 << 64 | 0xC000 << 48)
 _UUID_VERSION_4 = 0x4000 << 64 | 0x8000 << 48
 
 
 def new_uid() -> str:
-    """Return a fresh uid (a random UUID, of version 4)."""
-    # Unique, not secret: random's generator is seeded by the system, anew after a fork, and needs no system call each.
-    # Every create makes one, and `uuid.UUID` takes three times as long.
+    """Return a new UID, which is a random UUID (version 4)."""
+    # A UID must be unique but not secret. `random` is seeded by the system, again after a fork, and needs no system
+    # call. Every create needs a UID, and `uuid.UUID` takes three times as long.
     text = f"{random.getrandbits(128) & _UUID_FREE | _UUID_VERSION_4:032x}"
     return f"{text[:8]}-{text[8:12]}-{text[12:16]}-{text[16:20]}-{text[20:]}"
 
@@ -34,7 +36,7 @@ def deep_copy_json(value: Any) -> Any:
 
 
 def key_of(obj: Mapping[str, Any]) -> str:
-    """Return `namespace/name`, or just `name` for objects of the whole cluster: the key of work queues."""
+    """Return `namespace/name`, or just `name` for cluster-scoped objects: the key of work queues."""
     metadata = obj["metadata"]
     namespace = metadata.get("namespace")
     return f"{namespace}/{metadata['name']}" if namespace else str(metadata["name"])

@@ -66,12 +66,12 @@ _WILDCARD_MESSAGE = (
 
 
 def max_length_message(limit: int) -> str:
-    """Return Kubernetes' words for a text that is too long."""
+    """Return Kubernetes' message for a string that is too long."""
     return f"must be no more than {limit} characters"
 
 
 def regex_message(message: str, pattern: str, *examples: str) -> str:
-    """Return Kubernetes' words for a text that does not match, with examples (and its double space)."""
+    """Return Kubernetes' message for a string that does not match a pattern, including its double space."""
     if not examples:
         return f"{message} (regex used for validation is '{pattern}')"
     shown = " or ".join(f"'{example}', " for example in examples)
@@ -79,7 +79,7 @@ def regex_message(message: str, pattern: str, *examples: str) -> str:
 
 
 def validate_dns1123_label(text: str) -> list[str]:
-    """Check a DNS label as RFC 1123 has it: `my-name`, `123-abc`."""
+    """Check a DNS label by RFC 1123: `my-name`, `123-abc`."""
     errors = [max_length_message(DNS1123_LABEL_MAX)] if len(text) > DNS1123_LABEL_MAX else []
     if not _LABEL_RE.fullmatch(text):
         if _SUBDOMAIN_RE.fullmatch(text):
@@ -113,7 +113,7 @@ def validate_wildcard_dns1123_subdomain(text: str) -> list[str]:
 
 
 def validate_dns1035_label(text: str) -> list[str]:
-    """Check a DNS label as RFC 1035 has it (Service names): starts with a letter."""
+    """Check a DNS label by RFC 1035, as for Service names: it starts with a letter."""
     errors = [max_length_message(DNS1123_LABEL_MAX)] if len(text) > DNS1123_LABEL_MAX else []
     if not _LABEL_1035_RE.fullmatch(text):
         errors.append(regex_message(_LABEL_1035_MESSAGE, _LABEL_1035, "my-name", "abc-123"))
@@ -139,7 +139,7 @@ def validate_qualified_name(text: str) -> list[str]:
 @transient
 @lru_cache(maxsize=16384)
 def _known_qualified_name(text: str) -> tuple[str, ...]:
-    """Remember what was found of a short name: a cluster's objects share a few hundred of them."""
+    """Cache the result for a short name. A cluster's objects share a few hundred names."""
     return tuple(_qualified_name(text))
 
 
@@ -215,7 +215,7 @@ def validate_port_number(port: int) -> list[str]:
 
 
 def validate_path_segment(text: str, *, prefix: bool = False) -> list[str]:
-    """Check that a name can be one segment of a URL path; `prefix` allows what only a whole name may not be."""
+    """Check that a name is a valid URL path segment. With `prefix`, `.` and `..` are allowed."""
     if not prefix and text in (".", ".."):
         return [f"may not be '{text}'"]
     return [f"may not contain '{banned}'" for banned in ("/", "%") if banned in text]
@@ -243,7 +243,7 @@ def canonical_ip(text: str) -> str:
 
 
 def validate_cidr(text: str) -> list[str]:
-    """Check that any text is an address with a prefix length and no zone. Host bits may be set, as in Kubernetes."""
+    """Check that a string is an address with a prefix length and no zone. Host bits may be set, as in Kubernetes."""
     try:
         if (
             "/" in text

@@ -29,7 +29,7 @@ _BINARY_NAMES = ("", *_BINARY)
 
 
 class QuantityError(ValueError):
-    """A text is no quantity; the message is Kubernetes'."""
+    """A string is not a valid quantity. The message is Kubernetes'."""
 
 
 class _Parsed(NamedTuple):
@@ -46,7 +46,7 @@ def _scale(text: str, exponent_text: str) -> tuple[str, int]:
         exponent = int(exponent_text)
         if abs(exponent) >= 2**63:
             raise QuantityError(_SUFFIX_WRONG)
-        # Beyond these, the value is capped or rounds to a nano anyhow: keep the integers small.
+        # Beyond these, the value is capped or rounds to a nano anyway. Clamping keeps the integers small.
         return "exponent", max(-2 * MAX_LENGTH, min(exponent, 2 * MAX_LENGTH))
     raise QuantityError(_SUFFIX_WRONG)
 
@@ -70,6 +70,7 @@ def _parse(text: str) -> _Parsed:
         digits <<= exponent
     else:
         power += exponent
+    # Negating twice turns floor division into rounding up.
     nanos = digits * 10**power if power >= 0 else -(-digits // 10**-power)
     nanos = min(nanos, MAX_VALUE * NANO)
     return _Parsed(-nanos if sign == "-" else nanos, number_format)

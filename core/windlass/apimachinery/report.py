@@ -8,7 +8,7 @@ from windlass.errors import FieldError
 MAX_FINDINGS = 100
 
 Node = tuple[Any, Any] | None
-"""A place in the object: (parent's place, step). A step is a field name, a list index, or `(key,)` in a free map."""
+"""A path in the object: (parent's path, step). A step is a field name, a list index, or `(key,)` in a free map."""
 
 DROP: Any = object()
 """What a decoder returns for a value that cannot be kept; its field is then left out."""
@@ -17,7 +17,7 @@ _JSON_TYPES = {dict: "object", list: "array", str: "string", bool: "bool", int: 
 
 
 def path_of(node: Node) -> str:
-    """Return a place as `spec.containers[0].image`; the object itself is the empty string."""
+    """Format a path as `spec.containers[0].image`. The root is the empty string."""
     steps: list[str] = []
     while node is not None:
         node, step = node
@@ -45,17 +45,17 @@ class Report:
         self.unknown: list[str] = []
 
     def add_unknown(self, node: Node) -> None:
-        """Note a field that no schema declares."""
+        """Record a field that no schema declares."""
         if len(self.unknown) < MAX_FINDINGS:
             self.unknown.append(path_of(node))
 
     def add(self, error: FieldError) -> None:
-        """Note an error."""
+        """Record an error."""
         if len(self.errors) < MAX_FINDINGS:
             self.errors.append(error)
 
     def mistyped(self, value: Any, node: Node, wanted: str) -> Any:
-        """Note a value of the wrong JSON type, in the words of Kubernetes' decoder; return DROP."""
+        """Record a value of the wrong JSON type, with the message of Kubernetes' decoder, and return DROP."""
         found = _JSON_TYPES.get(type(value), "null")
         if found == "number" and (wanted.startswith("int") or wanted == "intstr"):
             found = f"number {str(value)[:40]}"
@@ -65,6 +65,6 @@ class Report:
         return DROP
 
     def unreadable(self, node: Node, message: str) -> Any:
-        """Note a text that cannot be read as its field's type; return DROP."""
+        """Record a string that cannot be parsed as its field's type, and return DROP."""
         self.add(FieldError(path_of(node), message, TYPE_INVALID))
         return DROP

@@ -71,13 +71,12 @@ def _as_check(validator: Callable[[Any], Any]) -> FieldCheck:
 class ApiField(fields.Field[Any]):
     """Common part of every field.
 
-    `description`: one sentence of our own for `kubectl explain`. `default`: constant filled in when absent (copied).
-    `checks` and marshmallow's `validate`: further checks.
-    `patch_strategy`/`patch_merge_key`: strategic merge (`merge`, `replace`,
-    `retainKeys`, combined by comma). `list_type`/`list_map_keys`: server-side apply. `immutable`: may not be changed
-    or removed once set. List items and map entries may still be added and removed; items are matched by their merge
-    keys, or else by position. An explicit null counts as absent, as in Kubernetes. In a built-in kind so does an
-    empty string or list, so `required` rejects it; with `allow_empty`, the field is only published as required.
+    `description`: one sentence for `kubectl explain`. `default`: constant filled in when absent (copied). `checks` and
+    marshmallow's `validate`: further checks. `patch_strategy`/`patch_merge_key`: strategic merge (`merge`, `replace`,
+    `retainKeys`, combined by comma). `list_type`/`list_map_keys`: server-side apply. `immutable`: may not be changed or
+    removed once set. List items and map entries may still be added and removed; items are matched by their merge keys,
+    or else by position. An explicit null counts as absent, as in Kubernetes. In a built-in kind so does an empty string
+    or list, so `required` rejects it; with `allow_empty`, the field is only published as required.
     """
 
     openapi_type: ClassVar[str] = "object"
@@ -464,7 +463,7 @@ class ObjectSchema(marshmallow.Schema):
     keeps_unknown: ClassVar[bool] = False
     """Whether fields that are not declared are kept, as some custom resources do."""
     often_equal: ClassVar[Sequence[str]] = ()
-    """Fields, as named on the wire, that are equal in many objects, so that it pays to decode each value once."""
+    """Fields, as named on the wire, that are equal in many objects, so that each distinct value is decoded only once."""
     object_checks: ClassVar[Sequence[Callable[[Mapping[str, Any], str], Sequence[FieldError]]]] = ()
     """Checks across the fields of this one object; they get the decoded object and its path."""
 

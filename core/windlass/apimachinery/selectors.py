@@ -221,7 +221,7 @@ def format_label_selector(obj: Mapping[str, Any] | None) -> str:
 
 
 def describe_label_selector(obj: Mapping[str, Any] | None) -> str:
-    """Print a selector for a table: `<none>` when empty, `<error>` when it is none, so that the other rows still show."""
+    """Format a selector for a table: `<none>` if it is empty, `<error>` if it is invalid, so that other rows still show."""
     try:
         return format_label_selector(obj) or "<none>"
     except BadRequestError:
@@ -230,13 +230,13 @@ def describe_label_selector(obj: Mapping[str, Any] | None) -> str:
 
 @dataclass(frozen=True, slots=True)
 class FieldSelector:
-    """`requirements` are (field, `=` or `!=`, value); all must hold."""
+    """`requirements` are (field, `=` or `!=`, value); all must match."""
 
     requirements: tuple[tuple[str, str, str], ...] = ()
 
     def matches(self, fields: Mapping[str, str]) -> bool:
-        """Return whether an object's selectable fields are selected; a field that is not there is ''."""
-        for name, operator, value in self.requirements:  # noqa: SIM110 - asked for each watcher and change
+        """Return whether an object's selectable fields match. A missing field counts as ''."""
+        for name, operator, value in self.requirements:  # noqa: SIM110 - runs for each watcher and change
             if (fields.get(name, "") == value) != (operator == "="):
                 return False
         return True

@@ -62,7 +62,7 @@ def to_status(error: ApiError) -> dict[str, Any]:
 
 
 def success(*, group: str = "", kind: str = "", name: str = "", uid: str = "") -> dict[str, Any]:
-    """Return the `Status` of a deletion that left no object behind; `kind` is the plural, as Kubernetes has it."""
+    """Return the `Status` of a deletion that left no object behind; `kind` is the plural, as in Kubernetes."""
     details = {key: value for key, value in (("name", name), ("group", group), ("kind", kind), ("uid", uid)) if value}
     return {"kind": "Status", "apiVersion": "v1", "metadata": {}, "status": "Success", "details": details}
 
@@ -90,7 +90,7 @@ def from_status(status: Mapping[str, Any], code: int) -> ApiError:
 
 
 def invalid(kind: str, group: str, name: str, causes: Sequence[FieldError]) -> errors.InvalidError:
-    """Return the 422 that lists every field error, worded as kubectl users know it."""
+    """Return the 422 that lists every field error, in Kubernetes' wording."""
     lines = [f"{cause.field}: {cause.message}" for cause in causes]
     listed = lines[0] if len(lines) == 1 else f"[{', '.join(lines)}]"
     qualified = f"{kind}.{group}" if group else kind

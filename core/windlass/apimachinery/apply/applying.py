@@ -35,7 +35,7 @@ class Conflict(NamedTuple):
 
 
 class ConflictsError(Exception):
-    """Fields would change that others own; `conflicts` lists them."""
+    """An apply would change fields that other managers own. `conflicts` lists them."""
 
     def __init__(self, conflicts: Sequence[Conflict]) -> None:
         super().__init__(conflict_message(conflicts))
@@ -67,7 +67,7 @@ def created(shape: FieldsShape, config: Mapping[str, Any], writer: Writer, now: 
     return [writer.entry(fields, now)] if fields else []
 
 
-def apply(  # noqa: PLR0913 - what is applied to what, by whom, each by keyword
+def apply(  # noqa: PLR0913 - most are keyword-only
     shape: FieldsShape,
     live: Obj,
     config: Obj,
@@ -78,9 +78,9 @@ def apply(  # noqa: PLR0913 - what is applied to what, by whom, each by keyword
     force: bool,
     versions: OtherVersions | None = None,
 ) -> Applied:
-    """Apply `config` to `live`; both stay as they are. Raises ConflictsError unless `force`.
+    """Apply `config` to `live`, modifying neither. Raises ConflictsError unless `force` is set.
 
-    Fields that the writer applied before and no longer names go, unless others own them.
+    Fields that the writer applied before and no longer lists are removed, unless other managers own them.
     """
     before = list(entries) or _before_first_apply(shape, live, writer, now)
     mine = next((entry for entry in before if writer.owns(entry)), None)
@@ -127,13 +127,13 @@ def _abandoned(last: Entry, owners: Sequence[Entry]) -> FieldSet:
     A nested object stays while a field below it has an owner. A list item is removed with all its fields once the item
     itself has none.
     """
-    named: FieldSet = {"f:metadata": LEAF}  # the name is in there: whoever applies names it
+    named: FieldSet = {"f:metadata": LEAF}  # always kept, because every apply has the name
     kept = union_of([named, *(entry["fieldsV1"] for entry in owners)])
     return difference(with_parents(last["fieldsV1"]), with_parents(kept))
 
 
 def with_parents(fields: FieldSet) -> FieldSet:
-    """Return the set with every named field above a member; not the items of lists."""
+    """Return the set with the parent fields of every member added. List items are not added."""
     result: FieldSet = {}
     for step, node in fields.items():
         if step == SELF or not node:
@@ -163,7 +163,7 @@ def manager_text(entry: Entry) -> str:
 
 
 def conflict_message(conflicts: Sequence[Conflict]) -> str:
-    """Return kubectl's sentence for conflicts."""
+    """Return the error message for conflicts, in Kubernetes' wording."""
     if len(conflicts) == 1:
         return f"Apply failed with 1 conflict: conflict with {conflicts[0].text}: {conflicts[0].path}"
     by_owner: dict[str, list[str]] = {}

@@ -26,7 +26,7 @@ _SKELETONS = 1024
 _STATUS = b',"status":{'
 _NODE = b',"nodeName":"'
 _NODE_AT_THE_END = re.compile(rb'[a-z0-9.-]+"}')
-"""What a binding appends to a pod's spec, after `_NODE`: before it, pods on different nodes are still equal."""
+"""The end of a pod's spec after `_NODE`, which a binding appends. The text before it is equal across nodes."""
 _HEADS, _HEAD_BYTES = 64, 16 * 1024
 
 
@@ -41,7 +41,7 @@ class Envelope(NamedTuple):
         return self if obj is self.obj else Envelope(obj, self.managed)
 
     def encode(self) -> bytes:
-        """Return the JSON that `parse` takes apart."""
+        """Return the JSON that `parse` reads."""
         return join(dump_object(self.obj), self.managed)
 
 
@@ -59,7 +59,7 @@ def dump_object(obj: Obj) -> bytes:
 
 
 def join(plain: bytes, managed: bytes) -> bytes:
-    """Return an encoded object, whose last key is `metadata`, with its managed fields (b'': it has none)."""
+    """Append managed fields, which may be b'', to an encoded object whose last key is `metadata`."""
     return b"".join((plain[:-2], _KEY, managed, _END)) if managed else plain
 
 
@@ -116,7 +116,7 @@ class SharingParser:
         try:
             head = orjson.loads(text + b"}")
         except orjson.JSONDecodeError:
-            return None  # that was the status of something inside
+            return None  # the marker matched a nested `status`
         return None if "metadata" in head else self._prepare(drop_nulls(head, text))
 
 
@@ -128,7 +128,7 @@ def last(obj: dict[str, Any]) -> dict[str, Any]:
 
 
 def entries_of(managed: bytes) -> list[Entry]:
-    """Return encoded entries, parsed. Their field sets are shared between objects: never change one.
+    """Parse encoded entries. Their field sets are shared between objects and must not be modified.
 
     Objects from one template differ only in their timestamps, so the rest is parsed once and cached.
     """
@@ -142,7 +142,7 @@ def entries_of(managed: bytes) -> list[Entry]:
 
 
 def retimed(managed: bytes, time: str) -> bytes:
-    """Return encoded entries of which the last one has another time."""
+    """Return encoded entries with a new time in the last one."""
     at = managed.rfind(_TIME) + len(_TIME)
     return managed[:at] + time.encode() + managed[at + _TIME_LENGTH :]
 
@@ -158,5 +158,5 @@ def _skeleton(managed: bytes) -> tuple[Entry, ...] | None:
 
 
 def dump(entries: list[Entry]) -> bytes:
-    """Return entries encoded; b'' for none."""
+    """Encode entries, or return b'' if there are none."""
     return orjson.dumps(entries) if entries else b""

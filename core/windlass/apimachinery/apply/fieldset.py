@@ -2,7 +2,7 @@
 
 A set is a tree of dicts. A key is one step of a path: `f:name` (a field or a map's key), `k:{"name":"web"}` (an item of
 a list that is a map), `v:"text"` (an item of a set). A node is a member of the set when it is empty or has the key `.`;
-a node without members does not occur. The root is no member itself: `{}` there is the empty set.
+a node without members does not occur. The root is not a member itself: `{}` there is the empty set.
 
     {"f:metadata": {"f:labels": {".": {}, "f:app": {}}}, "f:spec": {"f:replicas": {}}}
 
@@ -17,16 +17,16 @@ from windlass.apimachinery.apply.steps import step_text
 FieldSet = dict[str, Any]
 SELF = "."
 LEAF: FieldSet = {}
-"""The node of a member without further members below it. Shared by all sets: never to be changed."""
+"""The node of a member without children. All sets share it, so it must not be modified."""
 
 
 def is_member(node: FieldSet) -> bool:
-    """Return whether the place of a node (not a root) is in the set."""
+    """Return whether a node, other than the root, is a member of the set."""
     return not node or SELF in node
 
 
 def union(one: FieldSet, other: FieldSet) -> FieldSet:
-    """Return what is in either set."""
+    """Return the fields that are in either set."""
     if one is other or not other:
         return one
     if not one:
@@ -41,7 +41,7 @@ def _union(one: FieldSet, other: FieldSet) -> FieldSet:
         merged = node if known is None else known if not known and not node else _union_nodes(known, node)
         if merged is not known:
             if joined is one:
-                joined = dict(one)  # mostly nothing is new, and the set stays what it was
+                joined = dict(one)  # copy on write: usually nothing is new
             joined[step] = merged
     return joined
 
@@ -57,7 +57,7 @@ def _union_nodes(one: FieldSet, other: FieldSet) -> FieldSet:
 
 
 def union_of(sets: Iterable[FieldSet]) -> FieldSet:
-    """Return what is in any of the sets. Unlike repeated `union`, it does not copy the result for each of them."""
+    """Return the union of all sets. Unlike repeated `union`, it does not copy the result for each of them."""
     by_step: dict[str, list[FieldSet]] = {}
     for one in sets:
         for step, node in one.items():
@@ -72,7 +72,7 @@ def _union_of_nodes(nodes: list[FieldSet]) -> FieldSet:
 
 
 def difference(one: FieldSet, other: FieldSet) -> FieldSet:
-    """Return what is in the first set and not, itself, in the second; fields below a member of the second stay."""
+    """Return the members of the first set that are not members of the second. Their children are kept."""
     kept = one
     # A large change is compared with each manager, and a large manager with each change: walk the smaller set.
     for step in one if len(one) < len(other) else other:
@@ -83,7 +83,7 @@ def difference(one: FieldSet, other: FieldSet) -> FieldSet:
         if left is known or left == known:
             continue
         if kept is one:
-            kept = dict(one)  # mostly nothing is removed, and the set stays what it was
+            kept = dict(one)  # copy on write: usually nothing is removed
         if left is None:
             del kept[step]
         else:
@@ -92,7 +92,7 @@ def difference(one: FieldSet, other: FieldSet) -> FieldSet:
 
 
 def recursive_difference(one: FieldSet, other: FieldSet) -> FieldSet:
-    """Return what is in the first set and neither in the second nor below a member of it."""
+    """Return the members of the first set that are neither in the second nor below a member of it."""
     kept: FieldSet = {}
     for step, node in one.items():
         taken = other.get(step)
@@ -106,7 +106,7 @@ def recursive_difference(one: FieldSet, other: FieldSet) -> FieldSet:
 
 
 def intersection(one: FieldSet, other: FieldSet) -> FieldSet:
-    """Return what is in both sets."""
+    """Return the fields that are in both sets."""
     both: FieldSet = {}
     if one is other:
         return one
@@ -129,7 +129,7 @@ def paths(fields: FieldSet, prefix: str = "") -> Iterator[str]:
 
 
 def is_field_set(value: Any) -> bool:
-    """Return whether a JSON value has the form of a set: objects all the way down, with steps as keys."""
+    """Return whether a JSON value has the form of a set: nested objects, with steps as keys."""
     return isinstance(value, dict) and all(
         (step == SELF and node == {}) or (step[:2] in ("f:", "k:", "v:", "i:") and is_field_set(node))
         for step, node in value.items()
@@ -141,7 +141,7 @@ def _below(node: FieldSet) -> FieldSet:
 
 
 def _node(below: FieldSet, *, member: bool) -> FieldSet | None:
-    """Return the node of a place, None when neither it nor anything below is in the set."""
+    """Return a node, or None if neither it nor any of its children is a member."""
     if not below:
         return LEAF if member else None
     return {SELF: LEAF, **below} if member else below

@@ -16,10 +16,11 @@ from windlass.apimachinery.apply.shapes import Comparison
 Entry = dict[str, Any]
 APPLY, UPDATE = "Apply", "Update"
 BEFORE_FIRST_APPLY = "before-first-apply"
-"""Manager of what an object had when it was applied to for the first time without anybody having been recorded."""
+"""The manager of the fields that an object without managed fields had at its first apply."""
 ANCIENT_CHANGES = "ancient-changes"
 MAX_UPDATE_MANAGERS = 10
-"""How many updaters keep an entry of their own; the oldest ones beyond share one for each API version."""
+"""How many updaters keep their own entry, as in Kubernetes. Older ones are merged into one for each API version."""
+# Kubernetes' limit on the length of a field manager's name.
 MAX_MANAGER = 128
 
 
@@ -41,7 +42,7 @@ class Writer(NamedTuple):
         )
 
     def entry(self, fields: FieldSet | orjson.Fragment, time: str) -> Entry:
-        """Return the writer's entry; its fields may be encoded already."""
+        """Return the writer's entry. `fields` may already be encoded."""
         result = {
             "manager": self.manager,
             "operation": self.operation,
@@ -128,7 +129,7 @@ def ordered(entries: list[Entry]) -> list[Entry]:
 
 
 def readable(value: Any) -> list[Entry] | None:
-    """Return entries that a client sent, None when they are not well formed."""
+    """Return the entries that a client sent, or None if they are malformed."""
     if not isinstance(value, list) or not all(_is_entry(entry) for entry in value):
         return None
     return [
@@ -159,7 +160,7 @@ def _is_entry(entry: Any) -> bool:
 
 
 def is_manager(name: Any) -> bool:
-    """Return whether a text can be the name of a manager."""
+    """Return whether a value is a valid manager name."""
     return isinstance(name, str) and 0 < len(name) <= MAX_MANAGER and name.isprintable()
 
 

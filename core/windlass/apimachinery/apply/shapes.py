@@ -1,15 +1,15 @@
-"""What server-side apply has to know of a type: which parts of a value have an owner each, and which only one together.
+"""The shapes of server-side apply: which parts of a value are owned separately, and which are atomic.
 
-`kinds` compiles schemas to shapes. `None` stands for a value that has one owner as a whole: scalars, atomic lists and maps.
-Each other shape has four operations, and they are all that tracking and applying need:
+`kinds` compiles schemas to shapes. `None` is the shape of atomic values: scalars, atomic lists and atomic maps. Every
+other shape has the four operations that field tracking and apply need:
 
-- `extract`: the fields that a value has. `added` also counts an object or list itself as a field, as an update that makes it
-  does; who applies one owns its keys or items only.
+- `extract`: the fields that a value has. `added` also counts an object or list itself as a field, as an update that creates it
+  does; an applier owns only its keys or items.
 - `compare`: which fields differ between two values: changed or new ones, and removed ones.
-- `merge`: a value with what was applied laid over it (structured merge).
+- `merge`: the applied value merged into the live one (structured merge).
 - `prune`: a value without some of its fields.
 
-A value that does not fit its shape counts as a whole. https://kubernetes.io/docs/reference/using-api/server-side-apply
+A value that does not match its shape is atomic. https://kubernetes.io/docs/reference/using-api/server-side-apply
 """
 
 from collections.abc import Iterable, Mapping
@@ -21,27 +21,27 @@ from windlass.apimachinery.apply.steps import FIELD, key_step, step_text, value_
 
 
 class Shape(Protocol):
-    """A type whose values have more than one owner."""
+    """A type whose values can have more than one owner."""
 
     def extract(self, value: Any, *, added: bool) -> FieldSet | None:
-        """Return the node of a value, None when it has no field at all."""
+        """Return the node of a value, or None if it has no fields."""
         ...
 
     def compare(self, old: Any, new: Any) -> "Comparison":
-        """Return the fields that differ, for values that are both there and not equal."""
+        """Return the fields that differ between two values that are present and not equal."""
         ...
 
     def merge(self, live: Any, applied: Any) -> Any:
-        """Return the live value with the applied one laid over it; parts of both are shared, neither is changed."""
+        """Merge the applied value into the live one. The result shares parts with both, and neither is modified."""
         ...
 
     def prune(self, value: Any, fields: FieldSet) -> Any:
-        """Return the value without the members of the set and all that is below them."""
+        """Return the value without the members of the set and their children."""
         ...
 
 
 Typed = Shape | None
-"""The shape of a value, None for one that has one owner as a whole."""
+"""The shape of a value, or None if it is atomic."""
 
 
 class Comparison(NamedTuple):
@@ -67,14 +67,14 @@ def extract(shape: Typed, value: Any, *, added: bool) -> FieldSet | None:
 
 
 def compare(shape: Typed, old: Any, new: Any) -> Comparison:
-    """Return what differs between two values."""
+    """Return the fields that differ between two values."""
     if old is new or old == new:
         return SAME
     return WHOLE if shape is None else shape.compare(old, new)
 
 
 def merge(shape: Typed, live: Any, applied: Any) -> Any:
-    """Return the live value with the applied one laid over it."""
+    """Merge the applied value into the live one."""
     return applied if shape is None else shape.merge(live, applied)
 
 
@@ -82,7 +82,7 @@ class FieldsShape:
     """An object whose fields are owned separately. Unknown fields have no owner and are kept."""
 
     empty: Mapping[str, Any] = MappingProxyType({"metadata": {}})
-    """For a whole object: what all objects of the kind have, and what the creator of one therefore does not own."""
+    """The fields that every object of the kind has, and that its creator therefore does not own."""
 
     def __init__(self, fields: Mapping[str, Typed], nullable: Iterable[str] = ()) -> None:
         """Take the fields' shapes. An applied null leaves the parts of a field to their owners, unless it is `nullable`."""
@@ -148,7 +148,7 @@ class FieldsShape:
                 removed[step[0]] = LEAF
 
     def merge(self, live: Any, applied: Any) -> Any:
-        """Return the live value with the applied one laid over it."""
+        """Merge the applied value into the live one."""
         if type(live) is not dict or type(applied) is not dict:
             return applied
         merged = dict(live)
@@ -177,7 +177,7 @@ class FieldsShape:
 
 
 class KeysShape(FieldsShape):
-    """A map whose keys have owners of their own."""
+    """A map whose keys are owned separately."""
 
     def __init__(self, value: Typed) -> None:
         super().__init__({})
@@ -198,7 +198,7 @@ class KeysShape(FieldsShape):
 
 
 class UntypedShape(KeysShape):
-    """A value that no schema describes: objects by their keys, everything else as a whole."""
+    """A value without a schema. The keys of an object are owned separately, and everything else is atomic."""
 
     def __init__(self) -> None:
         super().__init__(self)
@@ -209,7 +209,7 @@ class UntypedShape(KeysShape):
 
 
 class SetShape:
-    """A list of scalars, each with owners of its own."""
+    """A list of scalars that are owned separately."""
 
     def step_to(self, item: Any) -> str:
         """Return the step to an item."""
@@ -274,7 +274,7 @@ class ItemsShape:
             return value_step(item)
         keys = self.keys_of(item)
         if not _PLAIN_KEYS.issuperset(map(type, keys)):
-            return key_step(self.names, keys)  # true equals 1 as a dict's key, and what is no scalar is none
+            return key_step(self.names, keys)  # not cached: True equals 1, and lists are not hashable
         known = self._known.get(keys)
         if known is None:
             if len(self._known) >= _KNOWN_STEPS:
@@ -317,7 +317,7 @@ class ItemsShape:
         return Comparison(changed or None, removed or None)
 
     def merge(self, live: Any, applied: Any) -> Any:
-        """Return the items of both, those of one key merged. Applied items keep their order."""
+        """Return the items of both, merging those with the same key. Applied items keep their order."""
         if type(live) is not list or type(applied) is not list:
             return applied
         ours = self._by_step(live)
@@ -372,7 +372,7 @@ def _set_child(node: FieldSet, step: str, below: FieldSet | None) -> None:
 
 
 def _order(ours: list[str], theirs: list[str]) -> list[str]:
-    """Merge two orders: items of the second keep theirs; one only in the first stays before what it stood before."""
+    """Merge two orders. Items of the second keep their order, and items only in the first stay before their successors."""
     first, second = set(ours), set(theirs)
     shared = [step for step in theirs if step in first]
     merged: list[str] = []
@@ -385,7 +385,7 @@ def _order(ours: list[str], theirs: list[str]) -> list[str]:
                 left += 1
                 continue
             if right >= len(theirs) or common >= len(shared) or step != shared[common]:
-                left += 1  # its place is where the second order has it
+                left += 1  # the second order determines its position
                 continue
         step = theirs[right]
         merged.append(step)
@@ -398,7 +398,7 @@ def _order(ours: list[str], theirs: list[str]) -> list[str]:
 
 
 def duplicates(shape: Typed, value: Any, steps: tuple[str, ...] = ()) -> list[tuple[str, str]]:
-    """Return the paths of the lists that have two items of one key, and the key."""
+    """Return the path and the key of each duplicate list item."""
     found = []
     if type(value) is dict and isinstance(shape, FieldsShape):
         for key, item in value.items():

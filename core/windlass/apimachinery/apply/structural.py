@@ -11,7 +11,7 @@ UNTYPED = UntypedShape()
 
 
 class OpenFieldsShape(FieldsShape):
-    """An object that keeps fields which no schema declares: those have owners as well, but for the excluded ones."""
+    """An object that preserves unknown fields. They have owners too, except for the excluded ones."""
 
     def __init__(self, fields: Mapping[str, Typed], excluded: Iterable[str] = ()) -> None:
         super().__init__(fields)

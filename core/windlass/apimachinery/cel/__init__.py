@@ -1,4 +1,4 @@
-"""The Common Expression Language, as Kubernetes has it in schemas and policies. Pure; imported only where a rule exists.
+"""The Common Expression Language, as Kubernetes uses it in schemas and policies. Pure; imported only where a rule exists.
 
     program = compile_expression("self.replicas <= self.max", {"self": type_of_schema(schema)})
     program.run({"self": {"replicas": 1, "max": 3}}, Budget())

@@ -28,7 +28,7 @@ Decide = Callable[[tuple[str, str] | None, Mapping[str, str]], Decision]
 
 @dataclass(frozen=True, slots=True)
 class _Check:
-    """An action whose verb is still open."""
+    """An authorization check that has no verb yet."""
 
     authorizer: "Authorizer"
     attributes: Mapping[str, str]

@@ -5,18 +5,18 @@ from windlass.apimachinery.cel.values import Semver
 from windlass.errors import WindlassError
 
 MAX_STEPS = 2_000_000
-"""Some tenths of a second, whatever the expression."""
+"""Some tenths of a second of CPU time, for any expression."""
 BYTES_PER_STEP = 16
 REPORTED_STEPS, STEPS_PER_MICROSECOND = 1000, 4
 """How often the cost is reported to the event loop, and how it is estimated."""
 
 
 class BudgetError(WindlassError):
-    """An expression was cut off."""
+    """An expression exceeded its cost limit."""
 
 
 class Budget:
-    """Steps that are left. Loops and whatever depends on the length of a text or list pay; all else is bounded already."""
+    """The remaining steps. Only loops, and operations that depend on the length of a string or list, are charged."""
 
     __slots__ = ("_report_at", "left")
 
@@ -25,7 +25,7 @@ class Budget:
         self._report_at = max(0, steps - REPORTED_STEPS)
 
     def spend(self, steps: int) -> None:
-        """Take steps. Raises BudgetError when there are not so many."""
+        """Charge steps. Raises BudgetError if the budget is exhausted."""
         self.left -= steps
         if self.left < self._report_at:
             if self.left < 0:
@@ -34,7 +34,7 @@ class Budget:
             self._report_at = max(0, self.left - REPORTED_STEPS)
 
     def spend_length(self, value: object) -> None:
-        """Take steps for a text or the items of a list, not for what is in them."""
+        """Charge for the length of a string or a collection, but not for its contents."""
         if isinstance(value, str | bytes):
             self.spend(len(value) // BYTES_PER_STEP + 1)
         elif isinstance(value, list | dict):
@@ -43,12 +43,12 @@ class Budget:
             self.spend(len(value.prerelease))
 
     def spend_pairs(self, one: object, other: object) -> None:
-        """Take a step for each pair of two lists' items."""
+        """Charge a step for each pair of items of two lists."""
         if isinstance(one, list) and isinstance(other, list):
             self.spend(len(one) * len(other))
 
     def spend_size(self, value: object) -> None:
-        """Take steps for a whole value, as comparing it costs."""
+        """Charge for a value and all of its contents, which is the cost of comparing it."""
         self.spend_length(value)
         if isinstance(value, list | dict):
             for item in value.values() if isinstance(value, dict) else value:

@@ -36,25 +36,25 @@ NAMESPACES = frozenset({"optional", "sets", "ip", "format"})
 TYPE_NAMES = frozenset({"bool", "int", "uint", "double", "string", "bytes", "list", "map", "null_type", "type"})
 COMPARISONS = frozenset({"==", "!=", "<", "<=", ">", ">=", "in"})
 FREE = frozenset({"size", "type", "dyn", "hasValue", "orValue"})
-"""Functions that do not read what they are given."""
+"""Functions whose cost does not depend on the size of their arguments."""
 PAIRING = frozenset({"sets.contains", "sets.intersects", "sets.equivalent"})
 """Functions that compare each item of one list with each item of another."""
 PARSING = frozenset({"validate", "semver", "isSemver"})
-"""Functions that take their last argument apart: a step for each letter."""
+"""Functions that parse their last argument. They cost a step for each character."""
 MACROS: dict[str, dict[int, int]] = {
     **{name: {2: 1, 3: 2} for name in ("all", "exists", "exists_one", "existsOne")},
     **{name: {3: 2, 4: 2} for name in ("transformList", "transformMap", "transformMapEntry")},
     **{name: {2: 1} for name in ("filter", "optMap", "optFlatMap")},
     "map": {2: 1, 3: 1},
 }
-"""How many arguments each may have, and how many of these are its variables then."""
+"""For each macro, the number of loop variables by the number of arguments."""
 _ESCAPED = re.compile("__([a-z]+)__")
 _SIGNS = {"underscores": "__", "dot": ".", "dash": "-", "slash": "/"}
 assert all((authorizer, formats, libraries))  # imported for the functions that they register
 
 
 class Typed(NamedTuple):
-    """A compiled part: what runs, and what is known of its values."""
+    """A compiled subexpression: its closure and its static type."""
 
     run: Run
     type: Type
@@ -69,7 +69,7 @@ class Program:
     names: frozenset[str]
 
     def run(self, variables: Mapping[str, Any], budget: Budget) -> Any:
-        """Evaluate. Raises EvaluationError, and BudgetError when it is cut off."""
+        """Evaluate the expression. Raises EvaluationError, and BudgetError if it exceeds the cost limit."""
         try:
             return self.run_in({**variables, BUDGET: budget})
         except RecursionError:
@@ -100,7 +100,7 @@ class _Compiler:
         self.names: set[str] = set()
 
     def compile(self, node: Node, scope: Mapping[str, Type]) -> Typed:
-        """Compile one node and all below it."""
+        """Compile a node and its children."""
         build: Callable[[Node, Mapping[str, Type]], Typed] = getattr(self, f"_{node.kind}")
         return build(node, scope)
 
@@ -139,7 +139,7 @@ class _Compiler:
         pairs = list(zip(parts[::2], parts[1::2], strict=True))
         return Typed(lambda variables: {key(variables): value(variables) for key, value in pairs}, MAP)
 
-    # -- what is below a value
+    # -- field selection and indexing
 
     def _field_type(self, node: Node, operand: Type, name: str) -> Type:
         """Return the type of a field."""
@@ -166,7 +166,7 @@ class _Compiler:
                     return value.step(name)
                 if not isinstance(value, dict):
                     raise no_overload()
-                return value[name]  # a mapping that finds its values when it is asked
+                return value[name]  # a mapping that computes its values lazily
             item = value.get(name)
             if item is None and (name not in value or found is not DYN):
                 raise EvaluationError(f"no such key: {name}")
@@ -275,7 +275,7 @@ class _Compiler:
 
 
 def unescaped(name: str) -> str:
-    """Return the field that a name means: `__dash__` is a dash, `__namespace__` a word that the language reserves."""
+    """Return the field name of an identifier: `__dash__` is a dash, and `__namespace__` escapes a reserved word."""
     return _ESCAPED.sub(lambda found: _SIGNS.get(found[1], found[1]), name) if "__" in name else name
 
 
@@ -285,7 +285,7 @@ def _mismatch(name: str, arguments: list[Typed]) -> str:
 
 
 def _cost(node: Node | None) -> int:
-    """Return how many steps a part takes, loops in it aside."""
+    """Return the cost of a subexpression in steps, not counting the iterations of loops in it."""
     return 0 if node is None else 1 + sum(map(_cost, node.parts))
 
 
@@ -334,8 +334,8 @@ def _truth(value: Any) -> bool:
     return value
 
 
-def _logical_operator(decisive: bool) -> Callable[[Run, Run], Run]:  # noqa: FBT001 - the one thing it is about
-    """Return `||` or `&&`: one decisive side is enough, whatever the other one's trouble is."""
+def _logical_operator(decisive: bool) -> Callable[[Run, Run], Run]:  # noqa: FBT001 - the only argument
+    """Return `||` or `&&`. As CEL specifies, one decisive operand is enough, even if the other one raises an error."""
 
     def build(left: Run, right: Run) -> Run:
         def predicate(variables: Scope) -> bool:
@@ -364,7 +364,7 @@ Loop = Callable[[Scope], Iterator[tuple[Scope, Any]]]
 
 
 def _looping(items: Run, names: list[str], read: Callable[[Any], Any] | None, weight: int) -> Loop:
-    """Return what yields the variables of each round, and its item. They are valid for that round alone."""
+    """Return a loop that yields the variables and the item of each iteration. The variables are valid only until the next."""
     (name,) = names
 
     def loop(variables: Scope) -> Iterator[tuple[Scope, Any]]:
@@ -381,7 +381,7 @@ def _looping(items: Run, names: list[str], read: Callable[[Any], Any] | None, we
 
 
 def _looping_in_pairs(items: Run, names: list[str], read: Callable[[Any], Any] | None, weight: int) -> Loop:
-    """Return the same for two variables, an index or key and its value. Each round comes with the first."""
+    """Return a loop with two variables: an index or key, and its value. It yields the variables and the index or key."""
     first, second = names
 
     def loop(variables: Scope) -> Iterator[tuple[Scope, Any]]:

@@ -4,7 +4,7 @@ from windlass.errors import WindlassError
 
 
 class CompileError(WindlassError):
-    """An expression cannot be understood; the message shows where, as cel-go prints it."""
+    """An expression does not compile. The message shows the position, as cel-go does."""
 
     def __init__(self, source: str, position: int, problem: str) -> None:
         line = source.count("\n", 0, position)
@@ -15,9 +15,9 @@ class CompileError(WindlassError):
 
 
 class EvaluationError(WindlassError):
-    """An expression has no value for these variables: a missing key, a division by zero, arguments that do not fit."""
+    """An expression failed at run time, for example on a missing key, a division by zero or a wrong argument type."""
 
 
 def no_overload(name: str = "") -> EvaluationError:
-    """Return the error for an operator or function that its arguments do not fit."""
+    """Return the error for an operator or function that has no overload for its arguments."""
     return EvaluationError(f"no such overload{': ' + name if name else ''}")

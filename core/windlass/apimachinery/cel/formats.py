@@ -20,7 +20,7 @@ _SEMVER = re.compile(
 
 
 def _prefix(check: Check) -> Check:
-    """Return the check of a name's beginning: that may end with a dash."""
+    """Return the check for a name prefix, which may end with a dash."""
     return lambda text: check(f"{text[:-2]}a" if len(text) > 1 and text.endswith("-") else text)
 
 
@@ -52,7 +52,7 @@ function("format.named", DYN)(lambda name: Optional(there=True, value=Format(nam
 
 @member("validate", DYN)
 def _validate(known: Any, text: Any) -> Optional:
-    """Return what a text has wrong, no value when it is fine."""
+    """Return the errors of a string, or an empty optional if it is valid."""
     if type(known) is not Format or type(text) is not str:
         raise no_overload("validate")
     problems = _CHECKS[known.name](text)
@@ -65,6 +65,7 @@ def _semver(text: Any) -> Semver:
     if found is None:
         raise EvaluationError(f"{text!r} is not a semantic version")
     prerelease = found[4].split(".") if found[4] else ()
+    # Numeric identifiers have lower precedence than alphanumeric ones (semver.org, 11).
     ranked = tuple(
         (0, int(identifier), "") if identifier.isdecimal() else (1, 0, identifier) for identifier in prerelease
     )

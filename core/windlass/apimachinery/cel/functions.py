@@ -33,7 +33,7 @@ MAX_TEXT = 4 << 20
 
 
 class Function(NamedTuple):
-    """A function: what it does, what it gives, and how many arguments it takes (a member's target is the first)."""
+    """A function's implementation, result type and number of arguments. A member function's target is the first."""
 
     run: Callable[..., Any]
     type: Type
@@ -70,7 +70,7 @@ def _text(value: Any) -> str:
 
 
 def _of_text(name: str, result: Type, run: Callable[..., Any]) -> None:
-    """Register a function of texts alone."""
+    """Register a member function whose arguments are all strings."""
 
     def checked(text: Any, *others: Any) -> Any:
         return run(_text(text), *[_text(other) for other in others])
@@ -184,7 +184,7 @@ def _check_length(length: int) -> None:
 
 @function("string", STRING)
 def to_text(value: Any) -> str:
-    """Return a value as text."""
+    """Convert a value to a string."""
     if isinstance(value, bool):
         return "true" if value else "false"
     if isinstance(value, datetime):
@@ -199,7 +199,7 @@ def to_text(value: Any) -> str:
 
 
 def _digits(value: float) -> Decimal:
-    """Return the shortest text that identifies a number."""
+    """Return the shortest decimal that round-trips to the float."""
     return Decimal(repr(value)).normalize()
 
 
@@ -225,7 +225,7 @@ def _uint(value: Any) -> int:
     return int(value)
 
 
-function("double", DOUBLE)(lambda value: float(value))  # noqa: PLW0108 - `float` tells not how many arguments it takes
+function("double", DOUBLE)(lambda value: float(value))  # noqa: PLW0108 - `float` has no `__code__` for the argument count
 function("bytes", Type("bytes"))(lambda value: _text(value).encode())
 function("dyn", DYN)(lambda value: value)
 function("type", Type("type"))(lambda value: TypeName(type_name(value)))
@@ -233,6 +233,7 @@ function("bool", BOOL)(lambda value: value if isinstance(value, bool) else {"tru
 function("timestamp", TIMESTAMP)(lambda value: read_time(_text(value)))
 function("duration", DURATION)(lambda value: read_duration(_text(value)))
 
+# CEL counts months, `getDayOfMonth` and days of the year from 0, and weekdays from Sunday.
 _PARTS: dict[str, Callable[[datetime], int]] = {
     "getFullYear": lambda moment: moment.year,
     "getMonth": lambda moment: moment.month - 1,

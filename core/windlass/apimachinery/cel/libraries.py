@@ -44,7 +44,7 @@ def _url(text: str) -> SplitResult:
     parts = urlsplit(text)
     if not (parts.scheme or text.startswith("/")):
         raise EvaluationError(f'URL parse error during conversion from string: parse "{text}": invalid URI for request')
-    _ = parts.port  # raises ValueError for one that is no number
+    _ = parts.port  # raises ValueError for a port that is not a number
     return parts
 
 

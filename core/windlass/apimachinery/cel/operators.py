@@ -12,14 +12,15 @@ _NUMBERS = (int, float)
 
 
 def in_range(value: int) -> int:
-    """Return an integer that has 64 bits. Raises EvaluationError for others."""
+    """Return the value if it fits in 64 bits. Raises EvaluationError otherwise."""
     if MIN_INT64 <= value <= MAX_INT64:
         return value
     raise EvaluationError("integer overflow")
 
 
 def equal(one: Any, other: Any) -> bool:
-    """Compare any two values; those of different types differ, but for numbers."""
+    """Compare any two values. Values of different types are unequal, except for numbers."""
+    # True equals 1 in Python, but not in CEL.
     if isinstance(one, bool) is not isinstance(other, bool):
         return False
     return bool(one == other)
@@ -72,6 +73,7 @@ def _divide(one: Any, other: Any) -> Any:
         raise no_overload()
     if other == 0:
         raise EvaluationError("division by zero")
+    # CEL truncates toward zero, but Python's `//` rounds down.
     quotient = abs(one) // abs(other)
     return in_range(quotient if (one < 0) == (other < 0) else -quotient)
 
@@ -81,6 +83,7 @@ def _remainder(one: Any, other: Any) -> int:
         raise no_overload()
     if other == 0:
         raise EvaluationError("modulus by zero")
+    # In CEL the remainder has the sign of the dividend. In Python it has that of the divisor.
     rest = abs(one) % abs(other)
     return -rest if one < 0 else rest
 
@@ -94,7 +97,7 @@ def _contains(item: Any, where: Any) -> bool:
 
 
 def negative(value: Any) -> Any:
-    """Return a number or length of time with the other sign."""
+    """Negate a number or a duration."""
     if type(value) is int:
         return in_range(-value)
     if type(value) in (float, timedelta):

@@ -24,7 +24,7 @@ _REASONS = {"FieldValueRequired": "Required value", "FieldValueForbidden": "Forb
 
 @dataclass(frozen=True, slots=True)
 class Rule:
-    """One rule. `compares`: it looks at the old value; `optional`: also where there is none."""
+    """A compiled validation rule."""
 
     declared: Mapping[str, Any]
     program: Program
@@ -32,18 +32,18 @@ class Rule:
 
     @property
     def compares(self) -> bool:
-        """Whether the rule is about changes."""
+        """Whether this is a transition rule, which uses `oldSelf`."""
         return OLD in self.program.names
 
     @property
     def optional(self) -> bool:
-        """Whether it is evaluated without an old value, too."""
+        """Whether the rule is also evaluated without an old value."""
         return bool(self.declared.get("optionalOldSelf"))
 
 
 @dataclass(frozen=True, slots=True)
 class Ruled:
-    """A node of a schema with its rules, and those nodes below that have some."""
+    """A schema node with its rules, and its children that have rules."""
 
     schema: Schema
     rules: tuple[Rule, ...]
@@ -53,13 +53,13 @@ class Ruled:
 
     @property
     def compares(self) -> bool:
-        """Whether some rule, here or below, is about changes."""
+        """Whether this node or a descendant has a transition rule."""
         below = (*self.fields.values(), self.values, self.items)
         return any(rule.compares for rule in self.rules) or any(one is not None and one.compares for one in below)
 
 
 def compile_rules(schema: Schema, *, root: bool = False) -> Ruled | None:
-    """Compile all rules of a schema that has been checked; None when there are none."""
+    """Compile all rules of a validated schema, or return None if it has none."""
     known, additional, items = (
         type_of_schema(schema, root=root),
         schema.get("additionalProperties"),
@@ -137,7 +137,7 @@ def evaluate_rules(ruled: Ruled, value: Any, old: Any = ABSENT, *, changes: bool
     The other rules are skipped for values that are unchanged from `old`.
     """
     found: list[FieldError] = []
-    with suppress(BudgetError):  # which is among what was found
+    with suppress(BudgetError):  # already added to `found`
         _evaluate(ruled, (value, old), None, found, _Pass(Budget(), changes))
     return found
 

@@ -12,9 +12,9 @@ from windlass.apimachinery.structural.validation import INT_OR_STRING
 
 
 class Type(NamedTuple):
-    """A type as messages name it. `item`: of lists and maps. `fields`: what an object has; None: anything.
+    """A CEL type. `item` is that of a list's items or a map's values. `fields` are an object's, or None for any.
 
-    `read` turns the JSON value into the expression's, None when they are the same.
+    `read` converts a JSON value to the CEL value. It is None if they are the same.
     """
 
     name: str
@@ -41,18 +41,18 @@ KNOWN = frozenset(
 )
 _META: Schema = {"type": "object", "properties": {"name": {"type": "string"}, "generateName": {"type": "string"}}}
 TYPED: Mapping[str, Schema] = {"apiVersion": {"type": "string"}, "kind": {"type": "string"}, "metadata": _META}
-"""What an expression sees of every object's own fields."""
+"""The type and metadata fields that an expression can read in every object."""
 
 
 def read_time(text: str) -> datetime:
-    """Return a time; a date is its beginning, in UTC."""
+    """Parse a timestamp. A date means midnight in UTC."""
     if "T" not in text.upper():
         return datetime.combine(date.fromisoformat(text), datetime.min.time(), UTC)
     return datetime.fromisoformat(text)
 
 
 def read_duration(text: str) -> timedelta:
-    """Return a length of time from Go's form."""
+    """Parse a duration in Go's syntax."""
     return timedelta(seconds=durations.parse(text))
 
 
@@ -92,6 +92,6 @@ def comparable(one: Type, other: Type) -> bool:
 
 
 def addable(one: Type, other: Type) -> bool:
-    """Return whether one can calculate with values of two types, as far as is known. Lengths of time go with times."""
+    """Return whether the static types allow arithmetic on two values. Durations combine with timestamps."""
     names = {one.name, other.name}
     return len(names) == 1 or not names <= KNOWN or names == {TIMESTAMP.name, DURATION.name}

@@ -12,13 +12,13 @@ from windlass.apimachinery.cel.errors import EvaluationError, no_overload
 
 @dataclass(frozen=True, slots=True)
 class Optional:
-    """A value that may not be there."""
+    """An optional value."""
 
     there: bool
     value: Any = None
 
     def step(self, key: Any) -> "Optional":
-        """Return what is below, if there is anything."""
+        """Return an item or a field of the value, if both are present."""
         return below(self.value, key) if self.there else self
 
     def get(self) -> Any:
@@ -46,21 +46,21 @@ def below(value: Any, key: Any) -> Optional:
 
 @dataclass(frozen=True, slots=True)
 class TypeName:
-    """What `type(x)` gives."""
+    """The result of `type(x)`."""
 
     name: str
 
 
 @dataclass(frozen=True, slots=True)
 class Format:
-    """A form that texts can be held against."""
+    """A named format that strings can be validated against."""
 
     name: str
 
 
 @dataclass(frozen=True, slots=True, order=True)
 class Semver:
-    """A semantic version. Its fields are in the order of precedence (semver.org, 11), in which builds have no part."""
+    """A semantic version. Its fields are in the order of precedence (semver.org, 11), which ignores build metadata."""
 
     major: int
     minor: int

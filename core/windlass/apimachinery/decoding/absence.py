@@ -20,7 +20,7 @@ from windlass.apimachinery.schema import ApiField
 from windlass.apimachinery.types import Obj
 
 Filler = Callable[[Obj, Report, Node], None]
-"""Handles an absent field. Takes the decoded object that lacks it, the report, and the object's place."""
+"""Handles an absent field. Takes the decoded object that lacks it, the report, and the object's path."""
 
 
 def absent_type(field: ApiField, go: GoField | None) -> type | None:
@@ -58,7 +58,7 @@ def _is_container(value: Any) -> bool:
 
 
 def _missing(name: str, zero: Any) -> Filler:
-    """Report the field. It gets its zero value, because an update goes on if the stored object has the same error."""
+    """Report the field. It gets its zero value, because an update is accepted if the stored object has the same error."""
     fill = None if zero is None else _constant(name, zero)
 
     def report_missing(decoded: Obj, report: Report, node: Node) -> None:

@@ -42,12 +42,12 @@ from windlass.errors import FieldError
 __all__ = ["TYPE_INVALID", "Decoded", "decode", "decode_as_sent", "decode_field", "struct_of"]
 
 KNOWN_SCHEMAS = 8192
-"""How many compiled schemas are kept: many more than there are, but for custom kinds that change for ever."""
+"""How many compiled schemas are cached. Only custom resources whose definitions keep changing reach the limit."""
 ObjectDecoder = Callable[[Any, Report, Node], Any]
 
 
 class Decoded(NamedTuple):
-    """A decoded object, new through and through. `unknown` are the paths of fields that no schema declares."""
+    """A decoded object, which shares nothing with the input. `unknown` has the paths of undeclared fields."""
 
     obj: dict[str, Any]
     unknown: list[str]
@@ -57,7 +57,7 @@ class Decoded(NamedTuple):
 def decode(
     schema: type[ObjectSchema], raw: Mapping[str, Any], report: Report | None = None, *, trusted: Any = None
 ) -> Decoded:
-    """Decode an object; `raw` stays as it is. Never raises for bad data: `errors` has it. For `trusted`, see `Report`."""
+    """Decode an object without modifying `raw`. Invalid data is reported in `errors`. For `trusted`, see `Report`."""
     report = report or Report(_type_name(schema))
     report.trusted = trusted
     obj = _object_decoder(schema, struct_of(schema))(raw, report, None)
@@ -83,7 +83,7 @@ def struct_of(schema: type[ObjectSchema]) -> str:
 
 
 def decode_field(field: ApiField, value: Any, step: str = "") -> tuple[Any, list[FieldError]]:
-    """Decode a value of one field, not null; `step` begins the paths in errors."""
+    """Decode a non-null value of one field. The paths in errors start with `step`."""
     decoder: Decoder | None = field.__dict__.get("compiled")
     if decoder is None:
         decoder = field.__dict__["compiled"] = field_decoder(field)

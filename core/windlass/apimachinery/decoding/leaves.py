@@ -26,7 +26,7 @@ _GO_TYPES = ((Time, "v1.Time"), (MicroTime, "v1.MicroTime"), (Bytes, "[]uint8"),
 
 
 def plain_type(field: ApiField) -> type | None:
-    """Return the Python type of values that need no decoder at all, None when each value must be looked at."""
+    """Return the Python type of values that need no decoder, or None if every value must be checked."""
     if field.checks:
         return None
     if type(field) is Str and not (field.enum or field.pattern or field.min_length or field.max_length is not None):

@@ -1,4 +1,4 @@
-"""Schemas to OpenAPI definitions."""
+"""Convert schemas to OpenAPI definitions."""
 
 from collections.abc import Iterable, Mapping
 from enum import Enum
@@ -36,7 +36,7 @@ _NAMED_SCALARS: tuple[tuple[type[ApiField], str], ...] = (
 
 
 class Flavor(Enum):
-    """The two dialects: where definitions live, and how a reference carries a description."""
+    """The OpenAPI version. It determines the path of definitions, and how a reference carries a description."""
 
     V2 = "#/definitions/"
     V3 = "#/components/schemas/"
@@ -154,7 +154,7 @@ class Definitions:
         return result
 
     def _value(self, field: ApiField) -> Json:
-        """Return what a field's values look like, without the field's own description."""
+        """Return the schema of a field's values, without the field's description."""
         if field.origin is None:
             return self._declared_value(field)
         if isinstance(field, Nested | ListOf | MapOf):

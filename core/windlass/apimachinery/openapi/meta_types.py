@@ -1,7 +1,7 @@
 """Types that operations refer to and no kind's schema does, and the named scalars.
 
-Written out here because this layer is below `windlass.apis`, where the schemas of meta/v1 stand; where a kind's schema
-reaches a type of the same name, the schema's definition wins.
+They are defined here because this layer is below `windlass.apis`, which has the schemas of meta/v1. If a kind's schema
+refers to a type of the same name, the schema's definition takes precedence.
 """
 
 from typing import Any

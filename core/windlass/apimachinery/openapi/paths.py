@@ -1,4 +1,4 @@
-"""Kinds to paths and operations, with the extensions by which kubectl finds them."""
+"""Convert kinds to OpenAPI paths and operations, with the extensions by which kubectl finds them."""
 
 from collections.abc import Sequence
 from typing import Any
@@ -57,7 +57,7 @@ _PARAMETERS = {
     "deletecollection": _SELECT + _DELETE,
 }
 VERB_OF = {"post": "create", "put": "update"}
-"""Where an operation's name is not Kubernetes' verb."""
+"""The Kubernetes verbs of the operations whose names differ from them."""
 _DESCRIPTIONS = {
     "get": "Read the {}.",
     "list": "List or watch objects of kind {}.",

@@ -25,7 +25,8 @@ _KEY = re.compile(rb'"[ \t\r\n]*:')
 _SHAPE = bytes(
     ord("0") if chr(byte) in "0123456789." else ord("e") if chr(byte) in "eE" else ord(" ") for byte in range(256)
 )
-"""What matters of a body to see whether a number may be out of range: digits and dots, exponents, the rest."""
+"""A translation table for finding numbers that may be out of range. It keeps only digits, dots and exponents."""
+# The limits of int64 have 19 digits, so a shorter integer is always in range.
 _LONG = b"0" * 19
 _NUMBER_TOKEN = re.compile(rb'"(?:[^"\\]|\\.)*"|(-?[0-9]+(?:\.[0-9]+)?(?:[eE][+-]?[0-9]+)?)', re.DOTALL)
 _BRACKET = re.compile(rb'"(?:[^"\\]|\\.)*"|([\[{])|([\]}])', re.DOTALL)
@@ -41,7 +42,7 @@ class Parsed:
 
 
 def parse_object(body: bytes, *, find_duplicates: bool = True) -> Parsed:
-    """Parse a JSON object, or an array (a JSON Patch). Raises BadRequestError naming the place."""
+    """Parse a JSON object, or an array (a JSON Patch). Raises BadRequestError with the position."""
     if (value := _canonical(body)) is not None:
         if body.count(b"{") + body.count(b"[") > MAX_DEPTH:
             _check_nesting(value, body)
@@ -51,7 +52,7 @@ def parse_object(body: bytes, *, find_duplicates: bool = True) -> Parsed:
         raise BadRequestError(f"the body must be a JSON object, not {_describe(value)}")
     keys = _check_nesting(value, body)
     if not find_duplicates or len(_KEY.findall(body)) == keys:
-        return Parsed(value)  # no more colons after quotes than keys: nothing can have come twice
+        return Parsed(value)  # as many keys in the text as in the value: no duplicates
     return Parsed(value, _duplicates(body))
 
 
@@ -81,7 +82,7 @@ def parse_value(body: bytes) -> Any:
         raise BadRequestError(f"the body is not valid JSON: {_reason(error, body)}") from None
     shape = body.translate(_SHAPE)
     if _LONG in shape or (b"0e" in shape and orjson.dumps(value) != body):
-        _check_numbers(body)  # nearly every uid looks like an exponent; what comes out as it went in is no such number
+        _check_numbers(body)  # most UIDs look like exponents, so a body that round-trips is not scanned
     nul = _NUL.search(body) if b"\\u0000" in body else None
     if nul is not None:
         raise BadRequestError(f"a string in the body holds a NUL character: {place(body, nul.end() - 6)}")
@@ -96,7 +97,7 @@ def place(body: bytes, offset: int) -> str:
 
 
 def _reason(error: orjson.JSONDecodeError, body: bytes) -> str:
-    # orjson counts characters, people and editors do too; only bytes that are no text at all have no column.
+    # orjson counts columns in characters, as editors do. Only invalid UTF-8 needs a byte offset.
     try:
         body.decode()
     except UnicodeDecodeError as bad:
@@ -155,7 +156,7 @@ def _too_deep_at(body: bytes) -> int:
 
 
 class _Pairs(dict[str, Any]):
-    """A dict that remembers which of its keys came more than once."""
+    """A dict that records its duplicate keys."""
 
     repeated: tuple[str, ...] = ()
 

@@ -22,6 +22,7 @@ from windlass.apimachinery.parsing.jsonparse import MAX_DEPTH, MAX_DUPLICATES, P
 from windlass.config.text import EncodingError, decode_text, paste_hint
 from windlass.errors import BadRequestError, TooLargeError
 
+# kube-apiserver's default limit on a request body.
 MAX_BYTES = 3 * 1024 * 1024
 MAX_NODES = 200_000
 

@@ -1,4 +1,4 @@
-"""JSON Patch (RFC 6902) and JSON Merge Patch (RFC 7386), bounded and atomic.
+"""JSON Patch (RFC 6902) and JSON Merge Patch (RFC 7386), atomic and with size limits.
 
 Kubernetes' JSON Patch is more lenient than the RFC, and clients rely on that, so a conforming library does not fit. An
 absent member of an object counts as null for `replace`, `test` and `copy`. A negative index counts from the end of a list.
@@ -17,10 +17,11 @@ JSON_PATCH = "application/json-patch+json"
 MERGE_PATCH = "application/merge-patch+json"
 STRATEGIC_PATCH = "application/strategic-merge-patch+json"
 APPLY_PATCH = "application/apply-patch+yaml"
+# kube-apiserver's limit.
 MAX_OPERATIONS = 10_000
 MAX_RESULT_BYTES = 3 * 1024 * 1024
 MAX_COPIED_BYTES = MAX_RESULT_BYTES
-"""How much all `copy` operations of one patch may copy together: ends doubling early, and copying in circles."""
+"""The limit for all `copy` operations of one patch. It stops exponential growth and repeated copying early."""
 
 _TEXTS = ("op", "path", "from")
 _INDEX = re.compile(r"[+-]?[0-9]{1,18}")
@@ -60,7 +61,7 @@ def apply_json_patch(original: dict[str, Any], operations: Any) -> Any:
 
 
 class _OperationError(Exception):
-    """An operation is malformed or does not fit the document."""
+    """An operation is malformed or cannot be applied to the document."""
 
 
 class _Document:

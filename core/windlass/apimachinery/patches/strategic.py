@@ -170,6 +170,7 @@ def _merge_in_order(merged: dict[str, Any], name: str, field: ApiField | None, p
         raise BadRequestError(f"{ELEMENT_ORDER}{name:.200} and the field that it orders must be lists")
     key = getattr(field, "patch_merge_key", "")
     plain = [item for item in changes if not _has_directive(item)]
+    # `in` consumes the generator, so this checks that the patch's items are a subsequence of `order`.
     remaining = (_identity(item, key) for item in order)
     if order and not all(_identity(item, key) in remaining for item in plain):
         raise BadRequestError(

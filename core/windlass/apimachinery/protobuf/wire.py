@@ -1,8 +1,9 @@
-"""The protobuf wire format: varints, tagged fields. Bounded by the body that it reads."""
+"""The protobuf wire format: varints and tagged fields. The work is limited by the size of the body."""
 
 from windlass.errors import BadRequestError
 
 VARINT, FIXED64, BYTES, FIXED32 = 0, 1, 2, 5
+# A varint has 7 bits per byte, so 64 bits need 10 bytes.
 MAX_VARINT_BYTES = 10
 
 

@@ -15,17 +15,17 @@ ABSENT: Any = object()
 
 
 def is_unchanged(value: Any, old: Any) -> bool:
-    """Return whether two values are the same to JSON, for which 1 is not true."""
+    """Return whether two values are equal as JSON. Unlike in Python, 1 does not equal true."""
     return bool(value == old) and _encoded(value) == _encoded(old)
 
 
 def old_field(old: Any, name: str) -> Any:
-    """Return what a field was."""
+    """Return the old value of a field."""
     return old.get(name, ABSENT) if type(old) is dict else ABSENT
 
 
 def with_old_items(schema: Schema, items: list[Any], old: Any) -> Iterator[tuple[Any, Any]]:
-    """Return each item of a list with what it was."""
+    """Return each item of a list with its old value."""
     if type(old) is not list or schema.get("x-kubernetes-list-type") != "map":
         return ((item, ABSENT) for item in items)
     known = {_key_of(schema, item): item for item in old}

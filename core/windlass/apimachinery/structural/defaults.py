@@ -10,9 +10,9 @@ from windlass.apimachinery.structural.structure import Structure
 
 @dataclass(frozen=True, slots=True)
 class Defaults:
-    """A node of a schema with its fields' defaults, and those nodes below that have some.
+    """A schema node with its fields' defaults, and its children that have defaults.
 
-    `nullable`: the fields in `own` whose null is a value. `each`: of all items, or all values of a map.
+    `nullable` has the fields in `own` for which null is a value. `each` applies to all list items or map values.
     """
 
     own: Mapping[str, Any]

@@ -19,6 +19,7 @@ _URI_PATH = r"(/([^%?\x00-\x1f]|%[0-9a-f]{2})*)?(\?[^\x00-\x1f]*)?"
 _BYTE = r" *(25[0-5]|2[0-4]\d|1\d\d|[1-9]?\d) *"
 _UNITS = {"ns|nano.*": 1e-9, "us|µs|micro.*": 1e-6, "ms|milli.*": 1e-3, "s|sec.*": 1, "m|min.*": 60, "h|hr|hour.*": 3600,
           "d|day.*": 86400, "w|wk|week.*": 604800}  # fmt: skip
+# Kubernetes accepts leading zeros in IPv4 addresses, which `ipaddress` rejects.
 _LEADING_ZEROS = re.compile(r"(?<![0-9a-fA-F])0+(?=\d+(\.|/|$))")
 
 
@@ -74,6 +75,7 @@ def _is_cidr(text: str) -> bool:
 
 def _is_card_number(text: str) -> bool:
     digits = [int(one) for one in reversed(re.findall("[0-9]", text))]
+    # The Luhn algorithm.
     checksum = sum(sum(divmod(digit * weight, 10)) for digit, weight in zip(digits, cycle((1, 2))))
     return 13 <= len(digits) <= 16 and checksum % 10 == 0
 
@@ -124,6 +126,6 @@ FORMATS: dict[str, Check] = {
 
 
 def is_of_format(name: str, text: str) -> bool:
-    """Return whether a text has a format. Every text has an unknown format."""
+    """Return whether a string is valid in a format. Any string is valid in an unknown format."""
     check = FORMATS.get(name.replace("-", ""))
     return check is None or check(text)

@@ -15,7 +15,7 @@ from windlass.apimachinery.meta import deep_copy_json
 from windlass.apimachinery.report import Node, Report
 
 Schema = Mapping[str, Any]
-"""A JSONSchemaProps as it travels."""
+"""A JSONSchemaProps in its JSON form."""
 
 KEEPS_UNKNOWN = "x-kubernetes-preserve-unknown-fields"
 EMBEDDED = "x-kubernetes-embedded-resource"
@@ -30,7 +30,7 @@ METADATA_FIELDS = frozenset({
 
 @dataclass(frozen=True, slots=True)
 class Structure:
-    """One node of a schema: of what its values consist. `defaults` are whole: their own defaults are filled in."""
+    """A compiled schema node. The values in `defaults` have their own defaults filled in."""
 
     schema: Schema
     properties: Mapping[str, "Structure"]
@@ -57,7 +57,7 @@ def schema_at(schema: Schema, path: str) -> Schema | None:
 
 
 def compile_structure(schema: Schema, *, defaults: bool = True) -> Structure:
-    """Compile a schema that has been found structural; without `defaults` it only prunes."""
+    """Compile a schema that is known to be structural. Without `defaults`, the result only prunes."""
     below = partial(compile_structure, defaults=defaults)
     additional, items = schema.get("additionalProperties"), schema.get("items")
     properties = {name: below(part) for name, part in (schema.get("properties") or {}).items()}
@@ -78,7 +78,7 @@ def compile_structure(schema: Schema, *, defaults: bool = True) -> Structure:
 
 
 def fit(structure: Structure, value: Any, report: Report, place: Node) -> Any:
-    """Return a value of its own without what the schema does not know, and with defaults; `report` gets what went."""
+    """Return a pruned and defaulted copy of a value. Pruned fields are added to `report`."""
     if type(value) is dict:
         return _fit_object(structure, value, report, place)
     if type(value) is list:

@@ -30,7 +30,7 @@ INT_OR_STRING = "x-kubernetes-int-or-string"
 MAX_ERRORS = 100
 _TYPES = {dict: "object", list: "array", str: "string", bool: "boolean", int: "integer", float: "number"}
 _NIL_PATH = "<nil>"
-"""Where Kubernetes puts what a combination of schemas has wrong: it names the place in the message."""
+"""The field path that Kubernetes reports for `anyOf`, `oneOf` and `not`. The real path is in the message."""
 
 
 class CompiledSchema:
@@ -179,7 +179,7 @@ def _label_errors(entries: Any, path: str, *, are_labels: bool) -> Iterator[Fiel
 
 
 def _closest_match(outcomes: list[list[FieldError]]) -> list[FieldError]:
-    """Return what the value has wrong by the schema that it comes nearest to."""
+    """Return the errors of the alternative that has the fewest."""
     return min(outcomes, key=lambda errors: len(errors))  # noqa: PLW0108 - mypy loses the type with `len` itself
 
 
@@ -246,7 +246,7 @@ def _format(value: Any, name: str, _schema: Schema, place: Node) -> Iterable[Fie
 
 
 def _list_type(value: Any, list_type: str, schema: Schema, place: Node) -> Iterable[FieldError]:
-    """Find items that a set or a map has twice."""
+    """Find duplicate items in a list of type `set` or `map`."""
     if type(value) is not list or list_type not in ("set", "map"):
         return
     seen: set[bytes] = set()
@@ -257,7 +257,7 @@ def _list_type(value: Any, list_type: str, schema: Schema, place: Node) -> Itera
     for index, item in enumerate(value):
         if list_type == "map":
             if type(item) is not dict:
-                continue  # its type is wrong, which is said elsewhere
+                continue  # the wrong type is reported elsewhere
             identity = {key: item.get(key, defaults[key]) for key in keys if item.get(key, defaults[key]) is not None}
         else:
             identity = item

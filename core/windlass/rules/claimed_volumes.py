@@ -56,7 +56,7 @@ def is_claimed_by(volume: ObjView, claim: ObjView) -> bool:
 
 
 def node_terms(volume: ObjView) -> Sequence[ObjView] | None:
-    """Return the node selector terms of which a node must meet one to use a volume; None when every node may."""
+    """Return the node selector terms of which a node must match one to use a volume, or None if any node may."""
     required = ((volume.get("spec") or {}).get("nodeAffinity") or {}).get("required")
     return None if required is None else required.get("nodeSelectorTerms") or ()
 
@@ -77,7 +77,7 @@ def source_of(volume: ObjView) -> str:
 
 
 def storage_of(resources: ObjView | None) -> int:
-    """Return the bytes of `storage` in a resource list, 0 when it has none."""
+    """Return the bytes of `storage` in a resource list, or 0 if it has none."""
     written = (resources or {}).get("storage")
     return int_value(str(written)) if written else 0
 

@@ -8,7 +8,7 @@ from windlass.apimachinery.types import ObjView
 
 
 def format_map(values: Mapping[str, str]) -> str:
-    """Return labels or annotations as a file shows them: a line `key="value"` each, sorted, quoted as in Go."""
+    """Format labels or annotations for a file: one `key="value"` line each, sorted, and quoted as in Go."""
     return "\n".join(f"{key}={quote(str(values[key]))}" for key in sorted(values))
 
 

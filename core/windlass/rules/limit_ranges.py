@@ -112,7 +112,7 @@ def _ratio(constraint: str, bound: str, request: str | None, limit: str | None) 
     elif limit is None or parse_quantity(limit) == 0:
         yield f"{constraint}, but no limit is specified or limit is 0"
     else:
-        # In thousandths, as long as they fit: that is how finely Kubernetes compares.
+        # Like Kubernetes, compare in thousandths if the values fit in 64 bits that way.
         fine = all(int_value(text) <= MAX_MILLI_VALUE for text in (request, limit, bound))
         measure = cpu_millis if fine else int_value
         ratio = measure(limit) / measure(request)

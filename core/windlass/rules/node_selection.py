@@ -35,7 +35,7 @@ def _expression(labels: Mapping[str, str], expression: ObjView) -> bool:
 
 
 def matches_term(node: ObjView, term: ObjView) -> bool:
-    """Return whether a node meets all of a node selector term; an empty term matches none."""
+    """Return whether a node matches all requirements of a node selector term. An empty term matches no node."""
     expressions: Sequence[ObjView] = term.get("matchExpressions") or ()
     fields: Sequence[ObjView] = term.get("matchFields") or ()
     if not expressions and not fields:

@@ -11,12 +11,12 @@ MOST = 2**52
 
 
 def resource_amount(name: str, text: Any) -> int:
-    """Read a quantity in whole units: cpu in millicores, all else in whole units, rounded up; at most `MOST`."""
+    """Convert a quantity to an integer, rounded up and capped at `MOST`: millicores for CPU, whole units otherwise."""
     return min(quantity.cpu_millis(str(text)) if name == CPU else quantity.int_value(str(text)), MOST)
 
 
 def container_requests(container: Mapping[str, Any]) -> dict[str, int]:
-    """Return what one container requests."""
+    """Return the requests of one container."""
     return _amounts(container.get("resources", {}).get("requests"))
 
 

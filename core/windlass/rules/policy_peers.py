@@ -34,7 +34,7 @@ class PodPeer:
 
 
 def named_ports(rule: ObjView) -> tuple[tuple[str, str], ...]:
-    """Return the ports that a rule calls by name, with their protocols."""
+    """Return a rule's named ports, with their protocols."""
     ports = rule.get("ports") or ()
     return tuple(sorted({(p["port"], p.get("protocol") or "TCP") for p in ports if isinstance(p.get("port"), str)}))
 

@@ -22,7 +22,7 @@ MAX_PENDING = 1000
 
 
 class QuotaExceededError(Exception):
-    """An object does not fit; the message is Kubernetes'."""
+    """A write would exceed a quota. The message is Kubernetes'."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -83,8 +83,9 @@ def pending_charges(quota: Mapping[str, Any]) -> list[Pending]:
 
 
 def with_pending(quota: Obj, charges: Iterable[Pending]) -> Obj:
-    """Return the quota with these charges in its annotation, the newest of them if they are too many."""
+    """Return the quota with these charges in its annotation. Only the newest MAX_PENDING are kept."""
     kept = sorted(charges, key=lambda one: one.made)[-MAX_PENDING:]
+    # The keys are short because all pending charges share one annotation.
     listed = {one.key: {"g": one.sort[0], "r": one.sort[1], "u": one.used, "t": round(one.made, 3)} for one in kept}
     metadata = dict(quota["metadata"])
     annotations = {key: text for key, text in (metadata.get("annotations") or {}).items() if key != PENDING}
@@ -97,7 +98,7 @@ def with_pending(quota: Obj, charges: Iterable[Pending]) -> Obj:
 
 
 def charge(quota: Obj, request: ChargeRequest) -> Obj | None:
-    """Return the quota with a write charged; None when it does not count. Raises QuotaExceededError."""
+    """Return the quota with a write charged, or None if the write does not count. Raises QuotaExceededError."""
     status, name = quota.get("status") or {}, quota["metadata"]["name"]
     hard, used = status.get("hard") or {}, status.get("used") or {}
     names = concerned(hard, request.sort)
@@ -132,7 +133,7 @@ def _delta(quota: Obj, request: ChargeRequest, names: set[str]) -> Amounts:
 
 
 def refund(quota: Obj, key: str) -> Obj | None:
-    """Return the quota without a charge whose write failed; None when it is not there any more."""
+    """Return the quota without the charge of a failed write, or None if the charge is no longer pending."""
     waiting = pending_charges(quota)
     found = next((one for one in waiting if one.key == key), None)
     if found is None:
@@ -145,14 +146,14 @@ def refund(quota: Obj, key: str) -> Obj | None:
 
 
 class Sum:
-    """Adds up many usages of one quota's names, written as the first that is not zero is."""
+    """Sums usages for a quota's resource names. Each sum has the format of its first non-zero amount."""
 
     def __init__(self, names: Iterable[str]) -> None:
         self._first: dict[str, str] = {}
         self._rest = {name: parse_quantity("0") for name in names}
 
     def add(self, usage: Mapping[str, str]) -> None:
-        """Take one object's usage."""
+        """Add one object's usage."""
         for name, text in usage.items():
             if name not in self._rest or is_zero(text):
                 continue

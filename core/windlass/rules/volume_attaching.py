@@ -30,4 +30,5 @@ def unique_name(volume: ObjView) -> str:
 def attachment_name(name: str, node_name: str) -> str:
     """Return the name of the VolumeAttachment for a volume, by its unique name, and a node."""
     driver, _, handle = name.removeprefix(PREFIX).partition("^")
+    # Kubernetes derives the name in the same way.
     return f"csi-{hashlib.sha256(f'{handle}{driver}{node_name}'.encode()).hexdigest()}"

@@ -15,7 +15,7 @@ BOUND_BY_CONTROLLER = "pv.kubernetes.io/bound-by-controller"
 
 
 def claim_ref(volume: Mapping[str, Any]) -> Mapping[str, Any]:
-    """Return the claim that a volume names, {} for none."""
+    """Return a volume's claimRef, or {} if it has none."""
     return (volume.get("spec") or {}).get("claimRef") or {}
 
 
@@ -43,7 +43,7 @@ def requested(claim: Mapping[str, Any]) -> int:
 
 
 def capacity(volume: Mapping[str, Any]) -> int:
-    """Return the bytes that a volume has."""
+    """Return a volume's capacity in bytes."""
     return storage_of((volume.get("spec") or {}).get("capacity"))
 
 

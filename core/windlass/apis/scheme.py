@@ -1,4 +1,4 @@
-"""The built-in kinds, gathered."""
+"""The list of built-in kinds."""
 
 from windlass.apimachinery.scheme import KindDefinition, Scheme
 from windlass.apis.admissionregistration import v1 as admissionregistration

@@ -175,7 +175,7 @@ def object_schema(name: str, schema: Schema) -> type[ObjectSchema]:
 
 
 class CustomStrategy(Strategy):
-    """Behaviour of a custom kind's objects, as its definition has it."""
+    """Behaviour of custom resources, as their definition declares it."""
 
     allow_unconditional_update = False
     has_generation = True
@@ -202,7 +202,7 @@ class CustomStrategy(Strategy):
             )
 
     def prepare_for_create(self, obj: Obj) -> None:
-        """Reset the status where it has an endpoint of its own. Raises 405 while the definition is being deleted."""
+        """Reset the status if it is a subresource. Raises 405 while the definition is being deleted."""
         if self._terminating:
             raise MethodNotAllowedError("create not allowed while custom resource definition is terminating")
         if self._has_status:
@@ -211,17 +211,17 @@ class CustomStrategy(Strategy):
                 obj["status"] = deep_copy_json(self._first_status)
 
     def prepare_for_update(self, new: Obj, old: Obj) -> None:
-        """Keep the status where it has an endpoint of its own."""
+        """Keep the status if it is a subresource."""
         if self._has_status:
             super().prepare_for_update(new, old)
 
     def is_new_generation(self, new: Obj, old: Obj) -> bool:
-        """Count changes of everything but metadata and, where it has its own endpoint, the status."""
+        """Count changes of everything except the metadata and a status subresource."""
         left_out = {"metadata", "status"} if self._has_status else {"metadata"}
         return any(new.get(key) != old.get(key) for key in (new.keys() | old.keys()) - left_out)
 
     def validate(self, obj: Obj) -> list[FieldError]:
-        """Check an object by the schema, and by its rules where it has the form that these rely on."""
+        """Validate against the schema, and then against the CEL rules if the object has the form that they rely on."""
         return self._all_errors(obj, ABSENT)
 
     def unsettled(self, found: list[FieldError], new: Obj, old: Obj) -> list[FieldError]:  # noqa: ARG002
@@ -233,7 +233,7 @@ class CustomStrategy(Strategy):
         return self._rule_errors(obj, ABSENT, changes=True) if self._has_rules else []
 
     def validate_update(self, new: Obj, old: Obj) -> list[FieldError]:
-        """Check rules about changes."""
+        """Evaluate the transition rules."""
         return self._rule_errors(new, old, changes=True) if self._has_rules else []
 
     def _all_errors(self, obj: Obj, old: Obj) -> list[FieldError]:
@@ -263,7 +263,7 @@ class CustomStrategy(Strategy):
         return self._warnings
 
     def selectable_fields(self, obj: Obj) -> Mapping[str, str]:
-        """Return the fields that the definition offers to selectors."""
+        """Return the definition's selectable fields."""
         return {name: _text(jsonpath.first(path, obj)) for name, path in self._fields.items()}
 
 
@@ -289,7 +289,7 @@ def _blocks(found: list[FieldError]) -> bool:
 
 
 def _with_names_only(obj: Obj) -> Obj:
-    """Return an object without the metadata that no schema sees, so that one may always take a finalizer off."""
+    """Return an object without the metadata that schemas cannot read, so that a finalizer can always be removed."""
     return {
         **obj,
         "metadata": {key: value for key, value in obj["metadata"].items() if key in ("name", "generateName")},

@@ -74,7 +74,7 @@ def _service(obj: Obj, _now: datetime) -> str:
 
 
 def _available(obj: Obj, _now: datetime) -> str:
-    """Return the status, and why it is not True."""
+    """Return the status of the Available condition, with the reason if it is not True."""
     found = get_condition(obj, AVAILABLE) or {"status": "Unknown"}
     why = found.get("reason") if found["status"] != "True" else ""
     return f"{found['status']} ({why})" if why else str(found["status"])
@@ -152,7 +152,7 @@ KINDS = (API_SERVICES,)
 
 
 def is_valid_api_service(obj: Obj) -> bool:
-    """Return whether an APIService may be relied on: one from a backup was never checked."""
+    """Return whether an APIService is valid. One that was restored from a backup has not been validated."""
     try:
         return not API_SERVICES.strategy.validate(obj)
     except (KeyError, TypeError, AttributeError):

@@ -68,7 +68,7 @@ TOKEN_REQUESTS = KindDefinition(
     "authentication.k8s.io", "v1", "TokenRequest", "tokenrequests", "tokenrequest",
     namespaced=True, schema=TokenRequest, verbs=("create",),
 )  # fmt: skip
-"""Posted to `serviceaccounts/NAME/token`; no collection of its own."""
+"""Posted to `serviceaccounts/NAME/token`. It is not a resource of its own."""
 TOKEN_REVIEWS = KindDefinition(
     "authentication.k8s.io", "v1", "TokenReview", "tokenreviews", "tokenreview",
     namespaced=False, schema=TokenReview, verbs=("create",),

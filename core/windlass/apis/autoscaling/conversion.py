@@ -20,7 +20,7 @@ KEPT = {"spec": (("metrics", "metrics"), ("behavior", "behavior")),
 
 
 def to_storage(older: Obj) -> Obj:
-    """Return the newer form of an autoscaler in the older."""
+    """Convert a v1 autoscaler to v2."""
     annotations = dict(older["metadata"].get("annotations") or {})
     newer = {**older, "apiVersion": "autoscaling/v2"}
     for part, names in KEPT.items():
@@ -37,7 +37,7 @@ def to_storage(older: Obj) -> Obj:
 
 
 def from_storage(newer: Obj) -> Obj:
-    """Return the older form of a stored autoscaler."""
+    """Convert a stored v2 autoscaler to v1."""
     annotations = dict(newer["metadata"].get("annotations") or {})
     older = {**newer, "apiVersion": "autoscaling/v1"}
     for part, names in KEPT.items():
@@ -59,7 +59,7 @@ def from_storage(newer: Obj) -> Obj:
 
 
 def _cpu_of(metric: Mapping[str, Any], where: str) -> int | None:
-    """Return the use of processors that a metric is about and the older form has a field for."""
+    """Return the CPU utilization of a metric, if v1 has a field for it."""
     resource = metric.get("resource") or {}
     found = resource.get(where) or {}
     plain = where == "current" or found.get("type") == "Utilization"
@@ -67,7 +67,7 @@ def _cpu_of(metric: Mapping[str, Any], where: str) -> int | None:
 
 
 def _move_cpu(part: Obj | None, field: str, metrics: str, where: str) -> None:
-    """Turn the older form's field into the last metric. The status annotation has all metrics, so it takes precedence."""
+    """Convert the v1 CPU field into the last metric. The status annotation has all metrics, so it takes precedence."""
     percent = part.pop(field, None) if part is not None else None
     if part is None or percent is None or (where == "current" and part.get(metrics)):
         return

@@ -117,7 +117,7 @@ def _newer_cell(column: Column, obj: Obj, now: datetime) -> Any:
 
 
 class HorizontalPodAutoscalerStrategy(Strategy):
-    """Behaviour of the older form: that of the newer, seen through the conversion."""
+    """Behaviour of v1 autoscalers, which are converted and then handled as v2."""
 
     columns = tuple(replace(column, value=partial(_newer_cell, column)) for column in v2.KIND.strategy.columns)
 
@@ -128,7 +128,7 @@ class HorizontalPodAutoscalerStrategy(Strategy):
         obj.update(from_storage(newer))
 
     def validate(self, obj: Obj) -> list[FieldError]:
-        """Check as the newer form is checked; fields are named as they are there."""
+        """Validate the object as v2. Errors have the v2 field paths."""
         return v2.KIND.strategy.validate(to_storage(obj))
 
     def validate_status(self, obj: Obj) -> list[FieldError]:
@@ -147,4 +147,4 @@ KINDS = (
         from_storage=from_storage,
     ),
 )
-"""Both forms; the newer is preferred. Scales are not stored."""
+"""Both versions, with v2 preferred. Scales are not stored."""

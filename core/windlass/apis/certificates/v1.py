@@ -69,7 +69,7 @@ def conditions_of(obj: Mapping[str, Any]) -> dict[str, Obj]:
 
 
 def _state(obj: Obj, _now: datetime) -> str:
-    """Return the words of `kubectl get csr`."""
+    """Return the CONDITION column of `kubectl get csr`."""
     found = conditions_of(obj)
     decided = [str(name) for name in FINAL if name in found]
     issued = ["Issued"] if (obj.get("status") or {}).get("certificate") else []
@@ -102,7 +102,7 @@ class CertificateSigningRequestStrategy(Strategy):
         new["spec"] = old["spec"]
 
     def selectable_fields(self, obj: Obj) -> Mapping[str, str]:
-        """Return the signer, by which signers pick theirs."""
+        """Return the signer name, by which signers select their requests."""
         return {"spec.signerName": obj["spec"].get("signerName") or ""}
 
     def prepare_for_status(self, new: Obj, old: Obj, now: str) -> None:

@@ -19,6 +19,7 @@ USAGES = (
     "microsoft sgc", "netscape sgc",
 )  # fmt: skip
 MIN_SECONDS = 600
+# As in Kubernetes: a domain (253), a slash, a namespace (63), a dot and a name (253).
 MAX_SIGNER_LENGTH = 571
 PEM_TYPE = re.compile(rb"-----BEGIN (.*)-----")
 

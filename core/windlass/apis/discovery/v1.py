@@ -1,4 +1,4 @@
-"""EndpointSlices: the addresses behind a Service, in bounded pieces."""
+"""EndpointSlices: the addresses behind a Service, in slices of limited size."""
 
 from collections.abc import Sequence
 from datetime import datetime
@@ -142,7 +142,7 @@ class EndpointSliceStrategy(Strategy):
         return found
 
     def validate_update(self, new: Obj, old: Obj) -> list[FieldError]:
-        """Keep the family."""
+        """Reject a change of the address type."""
         return immutable("addressType", new.get("addressType"), old.get("addressType"))
 
 

@@ -97,7 +97,7 @@ class EventsStrategy(Strategy):
         return [_renamed(error) for error in (*validate_event(stored), *new)]
 
     def validate_update(self, new: Obj, old: Obj) -> list[FieldError]:
-        """Let only the series and the note change."""
+        """Allow changes only to the series and the note."""
         return [_renamed(error) for error in validate_event_update(to_storage(new), to_storage(old))]
 
     def selectable_fields(self, obj: Obj) -> dict[str, str]:

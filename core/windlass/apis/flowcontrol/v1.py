@@ -27,6 +27,7 @@ SHARES = "Share of the server's concurrency, relative to other levels."
 LENDABLE = "Percentage of its share that other levels can borrow. Windlass lends no seats."
 VERBS = ("*", "create", "delete", "deletecollection", "get", "list", "patch", "proxy", "update", "watch")
 MAX_QUEUES = 10_000_000
+# Kubernetes' shuffle sharding deals a hand of queues from at most this many bits of a hash.
 MAX_ENTROPY_BITS = 60
 URL_PATH = re.compile(r"\*|/|(/[^/* ]+)*(/[^/* ]+/?|/\*)")
 percentage = in_range(0, 100)
@@ -230,7 +231,7 @@ class FlowControlStrategy(Strategy, ABC):
         )
 
     def validate_status(self, obj: Obj) -> list[FieldError]:
-        """Check that each condition has a type of its own."""
+        """Check that the condition types are unique."""
         types = [condition.get("type") for condition in (obj.get("status") or {}).get("conditions") or ()]
         missing = [required(f"status.conditions[{index}].type") for index, name in enumerate(types) if not name]
         return missing + duplicates("status.conditions", types, "type")

@@ -45,12 +45,12 @@ def validate_labels(labels: Mapping[str, Any], path: str) -> list[FieldError]:
 
 
 def validate_annotations(annotations: Mapping[str, Any], path: str) -> list[FieldError]:
-    """Check the keys of annotations and their size taken together."""
+    """Check the keys of annotations and their total size."""
     return list(checks.annotations(annotations, path))
 
 
 def validate_owner_references(references: Sequence[Mapping[str, Any]], path: str) -> list[FieldError]:
-    """Check that each owner is named in full and that at most one of them is the controller."""
+    """Check that each owner reference is complete, and that at most one is the controller."""
     found = []
     controller = ""
     for index, reference in enumerate(references):
@@ -99,7 +99,7 @@ def validate_status_conditions(obj: Mapping[str, Any]) -> list[FieldError]:
 
 
 def validate_label_selector(selector: Mapping[str, Any] | None, path: str) -> list[FieldError]:
-    """Check a LabelSelector object; None is well formed."""
+    """Check a LabelSelector object; None is valid."""
     found: list[FieldError] = []
     if selector is None:
         return found

@@ -51,7 +51,7 @@ def _memory(obj: Obj, _now: datetime) -> str:
 
 
 class UsageStrategy(Strategy):
-    """Only shown, never written."""
+    """Behaviour of metrics, which are read-only."""
 
     columns = (
         Column("Cpu", _cpu, description="Cores used."),

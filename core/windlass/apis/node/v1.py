@@ -75,7 +75,7 @@ class RuntimeClassStrategy(Strategy):
         return found + validate_tolerations(tolerations, "scheduling.tolerations")
 
     def validate_update(self, new: Obj, old: Obj) -> list[FieldError]:
-        """Keep the handler: running pods rely on it."""
+        """Reject a change of the handler, which running pods rely on."""
         return immutable("handler", new.get("handler"), old.get("handler"))
 
 

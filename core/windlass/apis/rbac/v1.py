@@ -108,7 +108,7 @@ class RbacStrategy(Strategy):
         self._namespaced = namespaced
 
     def check_name(self, name: str) -> list[str]:
-        """Allow whatever fits into a path."""
+        """Allow any name that fits into a URL path."""
         return names.validate_path_segment(name) or (
             [] if name.isprintable() else ["may not contain unprintable characters"]
         )

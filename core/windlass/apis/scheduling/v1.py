@@ -51,7 +51,7 @@ class PriorityClassStrategy(Strategy):
     )
 
     def validate(self, obj: Obj) -> list[FieldError]:
-        """Keep system names and system priorities to the system's own classes."""
+        """Reserve the system names and priorities for the system's own classes."""
         name, value = (obj.get("metadata") or {}).get("name") or "", obj.get("value") or 0
         if name.startswith(SYSTEM_PREFIX):
             if SYSTEM_CLASSES.get(name) == value:
@@ -68,7 +68,7 @@ class PriorityClassStrategy(Strategy):
         return []
 
     def validate_update(self, new: Obj, old: Obj) -> list[FieldError]:
-        """Keep the value: pods carry copies of it."""
+        """Reject a change of the value, because pods have copies of it."""
         found = immutable("preemptionPolicy", new.get("preemptionPolicy"), old.get("preemptionPolicy"))
         if new.get("value") != old.get("value"):
             found.append(forbidden("value", "may not be changed in an update."))

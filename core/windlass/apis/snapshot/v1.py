@@ -166,7 +166,7 @@ class VolumeSnapshotStrategy(Strategy):
         return found
 
     def validate_update(self, new: Obj, old: Obj) -> list[FieldError]:
-        """Keep the source."""
+        """Reject a change of the source."""
         return immutable("spec.source", new["spec"].get("source"), old["spec"].get("source"))
 
 
@@ -204,7 +204,7 @@ class VolumeSnapshotContentStrategy(Strategy):
         ]
 
     def selectable_fields(self, obj: Obj) -> dict[str, str]:
-        """Select by the node that keeps the copy: that node watches no others."""
+        """Select by the node that stores the snapshot, which watches only its own."""
         return {MADE_BY_NODE: annotations(obj).get(MADE_BY_NODE, "")}
 
 

@@ -89,7 +89,7 @@ def _validate_rule(rule: Mapping[str, Any], path: str) -> Iterator[FieldError]:
 
 
 def _validate_overlaps(resources: Sequence[str], path: str) -> Iterator[FieldError]:
-    """Find resources that a wildcard covers already. As in Kubernetes, a wildcard covers only the entries after it."""
+    """Find resources that a wildcard already covers. As in Kubernetes, a wildcard covers only the entries after it."""
     wildcards: set[str] = set()
     for index, text in enumerate(resources):
         resource, slash, subresource = text.partition("/")

@@ -173,7 +173,7 @@ class PolicyStrategy(Strategy):
         return list(_validate_policy(obj.get("spec") or {}, obj["metadata"].get("name") or ""))
 
     def validate_status(self, obj: Obj) -> list[FieldError]:
-        """Check the conditions, and compile nothing again."""
+        """Check the conditions. The expressions are not compiled again."""
         return validate_status_conditions(obj)
 
 

@@ -55,7 +55,7 @@ def plan_status(definition: Obj, others: Iterable[Obj], builtin: tuple[set[str],
 
 
 def _accepted(definition: Obj) -> tuple[set[str], set[str]]:
-    """Return the resource names and the kinds that a definition has been given."""
+    """Return the resource names and the kinds in a definition's accepted names."""
     names = (definition.get("status") or {}).get("acceptedNames") or {}
     resources = {names.get("plural") or "", names.get("singular") or "", *(names.get("shortNames") or ())}
     return resources - {""}, {names.get("kind") or "", names.get("listKind") or ""} - {""}

@@ -63,7 +63,7 @@ class DefinitionStrategy(Strategy):
     has_generation = True
 
     def default(self, obj: Obj) -> None:
-        """Fill in the names that follow from others, and note the version that objects are stored in."""
+        """Default the derived names, and record the storage version."""
         spec = obj["spec"]
         names = spec["names"]
         if names.get("kind"):
@@ -101,7 +101,7 @@ class DefinitionStrategy(Strategy):
         return validate_definition(obj)
 
     def validate_status(self, obj: Obj) -> list[FieldError]:
-        """Check the accepted names, but not the long declaration again."""
+        """Check the accepted names. The spec is not validated again."""
         return validate_accepted_names(obj)
 
     def validate_update(self, new: Obj, old: Obj) -> list[FieldError]:

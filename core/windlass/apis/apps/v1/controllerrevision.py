@@ -46,7 +46,7 @@ class ControllerRevisionStrategy(Strategy):
         return found
 
     def validate_update(self, new: Obj, old: Obj) -> list[FieldError]:
-        """Keep the data."""
+        """Reject changes to `data`."""
         return immutable("data", new.get("data"), old.get("data"))
 
 

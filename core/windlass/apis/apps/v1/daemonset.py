@@ -123,7 +123,7 @@ class DaemonSetBehaviour(WorkloadStrategy):
         super().default(obj)
 
     def prepare_for_create(self, obj: Obj) -> None:
-        """Begin with no pods."""
+        """Reset the status to zero pods."""
         names = ("currentNumberScheduled", "numberMisscheduled", "desiredNumberScheduled", "numberReady")
         obj["status"] = dict.fromkeys(names, 0)
         _set_template_generation(obj, max(1, _template_generation(obj)))
@@ -144,11 +144,11 @@ class DaemonSetBehaviour(WorkloadStrategy):
             }
 
     def validate(self, obj: Obj) -> list[FieldError]:
-        """Check the update strategy, and that selector and template fit."""
+        """Check the update strategy, and that the selector matches the template."""
         return validate_workload(obj) + _validate_strategy((obj.get("spec") or {}).get("updateStrategy") or {})
 
     def validate_update(self, new: Obj, old: Obj) -> list[FieldError]:
-        """Keep the selector and the collision count."""
+        """Reject a changed selector or a lower collision count."""
         return validate_selector_update(new, old) + validate_collision_count(new, old)
 
 

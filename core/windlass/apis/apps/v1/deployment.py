@@ -116,7 +116,7 @@ class DeploymentBehaviour(WorkloadStrategy):
         super().default(obj)
 
     def validate(self, obj: Obj) -> list[FieldError]:
-        """Check the update strategy, the deadlines, and that selector and template fit."""
+        """Check the update strategy, the deadlines, and that the selector matches the template."""
         spec = obj.get("spec") or {}
         found = _validate_strategy(spec.get("strategy") or {})
         deadline, minimum = spec.get("progressDeadlineSeconds"), spec.get("minReadySeconds") or 0
@@ -125,7 +125,7 @@ class DeploymentBehaviour(WorkloadStrategy):
         return validate_workload(obj) + found
 
     def validate_update(self, new: Obj, old: Obj) -> list[FieldError]:
-        """Keep the selector and the collision count."""
+        """Reject a changed selector or a lower collision count."""
         return validate_selector_update(new, old) + validate_collision_count(new, old)
 
     def is_new_generation(self, new: Obj, old: Obj) -> bool:
@@ -152,7 +152,7 @@ def _validate_strategy(strategy: Obj) -> list[FieldError]:
 def validate_bound(value: Any, path: str) -> list[FieldError]:
     """Check a number of pods, or a percentage of them."""
     if isinstance(value, str):
-        detail = "a valid percent string must be a numeric string followed by an ending '%' (e.g. '1%',  or '93%', regex used for validation is '[0-9]+%')"  # noqa: E501 - Kubernetes' words
+        detail = "a valid percent string must be a numeric string followed by an ending '%' (e.g. '1%',  or '93%', regex used for validation is '[0-9]+%')"  # noqa: E501 - Kubernetes' message
         return [] if PERCENT.fullmatch(value) else [invalid(path, value, detail)]
     return [invalid(path, value, "must be greater than or equal to 0")] if value < 0 else []
 

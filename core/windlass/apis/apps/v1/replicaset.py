@@ -48,11 +48,11 @@ class ReplicaSetStrategy(ReplicaStrategy):
     """Behaviour of ReplicaSets."""
 
     def validate(self, obj: Obj) -> list[FieldError]:
-        """Check that selector and template fit."""
+        """Check that the selector matches the template's labels."""
         return validate_workload(obj)
 
     def validate_update(self, new: Obj, old: Obj) -> list[FieldError]:
-        """Keep the selector."""
+        """Reject changes to the selector."""
         return validate_selector_update(new, old)
 
     def warnings(self, obj: Obj) -> list[str]:

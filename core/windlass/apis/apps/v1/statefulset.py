@@ -188,11 +188,11 @@ class StatefulSetBehaviour(WorkloadStrategy):
         super().default(obj)
 
     def prepare_for_create(self, obj: Obj) -> None:
-        """Begin with no pods."""
+        """Reset the status to zero pods."""
         obj["status"] = {"replicas": 0}
 
     def validate(self, obj: Obj) -> list[FieldError]:
-        """Check the selector and the update strategy. The pod spec's errors reject nothing; the pods inherit them."""
+        """Check the selector and the update strategy. Errors in the pod spec are left to the pods."""
         return [
             *validate_selection(obj),
             *_validate_strategy(value_at(obj, "spec.updateStrategy")),
@@ -201,7 +201,7 @@ class StatefulSetBehaviour(WorkloadStrategy):
         ]
 
     def validate_update(self, new: Obj, old: Obj) -> list[FieldError]:
-        """Keep all but a few fields."""
+        """Reject changes to the spec, except for its few mutable fields."""
         after, before = new.get("spec") or {}, old.get("spec") or {}
         frozen = (after.keys() | before.keys()) - set(MUTABLE)
         changed = any(after.get(name) != before.get(name) for name in frozen)
@@ -226,7 +226,7 @@ def _template_errors(obj: Obj) -> list[FieldError]:
 
 
 def _with_claimed_volumes(obj: Obj) -> Obj:
-    """Return the set with the volumes that its pods will have: those of the claims take the place of namesakes."""
+    """Return the set with the volumes that its pods will have. A claim template replaces a volume of the same name."""
     spec = obj.get("spec") or {}
     claimed = [
         (template.get("metadata") or {}).get("name") or "" for template in spec.get("volumeClaimTemplates") or []

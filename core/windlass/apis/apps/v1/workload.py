@@ -39,7 +39,7 @@ def _validate_selector(selector: Obj | None, labels: Mapping[str, str]) -> list[
 
 
 def validate_selector_update(new: Obj, old: Obj) -> list[FieldError]:
-    """Keep the selector: pods would be left behind."""
+    """Reject changes to the selector, which would orphan the pods."""
     return immutable("spec.selector", (new.get("spec") or {}).get("selector"), (old.get("spec") or {}).get("selector"))
 
 

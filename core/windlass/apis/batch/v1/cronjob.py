@@ -26,7 +26,7 @@ from windlass.apis.resources import CRONJOBS
 from windlass.errors import FieldError
 
 MAX_NAME = 52
-"""A Job's name is the CronJob's and a number, and has to fit into a label."""
+"""A Job's name is the CronJob's with a suffix of 11 characters, and must fit into a label value of 63."""
 FORMER_DEFAULTS = frozenset({"backoffLimit", "completionMode", "parallelism", "podReplacementPolicy", "suspend"})
 """A template with all of these was stored by a release that gave it the defaults of a Job."""
 
@@ -96,7 +96,7 @@ class CronJobStrategy(WorkloadStrategy):
     )  # fmt: skip
 
     def prepare_for_create(self, obj: Obj) -> None:
-        """Begin with no Jobs."""
+        """Reset the status."""
         obj["status"] = {}
 
     def prepare_for_update(self, new: Obj, old: Obj) -> None:
@@ -108,7 +108,7 @@ class CronJobStrategy(WorkloadStrategy):
             del after["podReplacementPolicy"]
 
     def validate(self, obj: Obj) -> list[FieldError]:
-        """Check schedule, time zone, name and the Jobs' pattern."""
+        """Check the schedule, the time zone, the name and the Job template."""
         spec, name = _spec(obj), obj["metadata"].get("name") or ""
         found: list[FieldError] = []
         if len(name) > MAX_NAME:

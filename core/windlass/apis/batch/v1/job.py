@@ -136,7 +136,7 @@ class JobStrategy(WorkloadStrategy):
     )
 
     def prepare_for_create(self, obj: Obj) -> None:
-        """Begin with no pods, and select by labels that no other Job has."""
+        """Reset the status, and generate a selector that is unique to this Job."""
         obj["status"] = {}
         spec = obj.get("spec") or {}
         if not spec or spec.get("manualSelector"):

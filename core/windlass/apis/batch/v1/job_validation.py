@@ -45,7 +45,7 @@ def default_job_spec(spec: Obj) -> None:
 
 
 def validate_job_spec(spec: Mapping[str, Any], path: str) -> list[FieldError]:
-    """Check numbers against each other, policies and the template. The selector is checked by `validate_selector`."""
+    """Check the counts, the policies and the template. `validate_selector` checks the selector."""
     template = spec.get("template") or {}
     pod_spec = template.get("spec") or {}
     found = validate_pod_template(template, f"{path}.template")
@@ -108,7 +108,7 @@ def _validate_index_limits(spec: Mapping[str, Any], path: str) -> list[FieldErro
 
 
 def validate_selector(spec: Mapping[str, Any], path: str) -> list[FieldError]:
-    """Check that selector and template labels fit."""
+    """Check that the selector matches the template's labels."""
     selector = spec.get("selector")
     if selector is None:
         return [required(f"{path}.selector")]

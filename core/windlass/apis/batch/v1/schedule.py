@@ -1,4 +1,4 @@
-"""Schedules of CronJobs: five fields, the usual short names, `@every`; in a time zone, with cron's rules for clock changes."""
+"""Cron schedules: five fields, the usual macros and `@every`, in a time zone and with cron's rules for clock changes."""
 
 import re
 from datetime import UTC, datetime, timedelta
@@ -18,6 +18,7 @@ MACROS = {
     "@hourly": "0 * * * *",
 }
 EVERY = "@every "
+# The longest Go duration, which is an int64 of nanoseconds.
 MAX_INTERVAL_SECONDS = 2**63 // 10**9
 RANGE = re.compile(r"(?:([*?])(?:-[^/]*)?|\+?(\w{1,9})(?:-\+?(\w{1,9}))?)(?:/\+?([0-9]{1,9}))?", re.ASCII)
 MONTHS = ("", "jan", "feb", "mar", "apr", "may", "jun", "jul", "aug", "sep", "oct", "nov", "dec")
@@ -35,7 +36,7 @@ class ScheduleError(ValueError):
 
 
 def time_zone(name: str) -> ZoneInfo:
-    """Return a time zone. Raises ScheduleError for names that are none, or that look outside the database."""
+    """Return a time zone. Raises ScheduleError for an unknown name, or a path outside the time zone database."""
     if not re.fullmatch(r"[A-Za-z0-9_+\-]+(/[A-Za-z0-9_+\-]+)*", name) or name.lower() == "local":
         raise ScheduleError(f"unknown time zone {name}")
     try:

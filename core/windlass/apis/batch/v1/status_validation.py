@@ -79,7 +79,7 @@ def _validate_finished(status: Mapping[str, Any]) -> Errors:
 
 
 def validate_job_status_update(new: Job, old: Job) -> Errors:
-    """Check that a status update takes nothing back."""
+    """Check that a status update does not revert any progress."""
     spec, after, before = new.get("spec") or {}, new.get("status") or {}, old.get("status") or {}
     ended = _conditions(before) - _conditions(after)
     for name in sorted(ended.intersection(FINAL_CONDITIONS)):

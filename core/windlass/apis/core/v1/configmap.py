@@ -68,7 +68,7 @@ class ConfigMapStrategy(Strategy):
     )
 
     def validate(self, obj: Obj) -> list[FieldError]:
-        """Check the keys, keep text and binary ones apart, and the whole within 1 MiB."""
+        """Check that the keys are valid and unique across `data` and `binaryData`, and the size limit of 1 MiB."""
         data, binary = obj.get("data") or {}, obj.get("binaryData") or {}
         found, size = validate_keys(data, "data"), text_bytes(data)
         if binary:
@@ -80,7 +80,7 @@ class ConfigMapStrategy(Strategy):
         return [*found, too_long("", MAX_BYTES)] if size > MAX_BYTES else found
 
     def validate_update(self, new: Obj, old: Obj) -> list[FieldError]:
-        """Respect `immutable`."""
+        """Reject changes if `immutable` is set."""
         return validate_frozen(new, old, ("data", "binaryData"))
 
 

@@ -52,14 +52,14 @@ class Event(ApiObject):
 
 
 def last_seen(event: Mapping[str, Any]) -> str | None:
-    """Return the newest time that an event names."""
+    """Return an event's latest timestamp."""
     series = (event.get("series") or {}).get("lastObservedTime")
     times = (series, event.get("lastTimestamp"), event.get("eventTime"), event["metadata"].get("creationTimestamp"))
     return next((str(time) for time in times if time), None)
 
 
 def first_seen(event: Mapping[str, Any]) -> str | None:
-    """Return the oldest time that an event names."""
+    """Return an event's earliest timestamp."""
     times = (event.get("firstTimestamp"), event.get("eventTime"), event["metadata"].get("creationTimestamp"))
     return next((str(time) for time in times if time), None)
 
@@ -104,7 +104,7 @@ class EventStrategy(Strategy):
         return validate_path_segment(name) or ([] if name.isprintable() else ["may not contain unprintable characters"])
 
     def validate(self, obj: Obj) -> list[FieldError]:
-        """Check the involved object and, for an event in the newer form, its reporter."""
+        """Check the involved object and, for a new-style event, its reporter."""
         return validate_event(obj)
 
     def selectable_fields(self, obj: Obj) -> dict[str, str]:

@@ -34,7 +34,7 @@ def validate_event(event: Mapping[str, Any]) -> list[FieldError]:
     namespace = (event.get("metadata") or {}).get("namespace") or ""
     about = (event.get("involvedObject") or {}).get("namespace") or ""
     is_new = bool(event.get("eventTime"))
-    # Objects of the whole cluster have their events in these.
+    # Events about cluster-scoped objects are in these namespaces.
     cluster = CLUSTER_NAMESPACES if is_new else ("", "default")
     fits = (is_new or about == namespace) if about else namespace in cluster
     found = [] if fits else [invalid("involvedObject.namespace", about, "does not match event.namespace")]
@@ -65,7 +65,7 @@ def validate_new_event(event: Mapping[str, Any]) -> list[FieldError]:
 
 
 def validate_series(event: Mapping[str, Any]) -> list[FieldError]:
-    """Check that a series is one: at least two, the last at a known time."""
+    """Check that a series has a count of at least two and a last observed time."""
     series = event.get("series")
     if series is None:
         return []

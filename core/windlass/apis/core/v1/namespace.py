@@ -57,7 +57,7 @@ class NamespaceStrategy(Strategy):
         return names.validate_dns1123_label(name)
 
     def default(self, obj: Obj) -> None:
-        """Put the namespace's own name among its labels, so that selectors can name it."""
+        """Add the namespace's name as a label, so that selectors can match it."""
         name = obj["metadata"].get("name")
         if name:
             obj["metadata"].setdefault("labels", {})[NAME_LABEL] = name

@@ -65,7 +65,7 @@ class ReplicationControllerStrategy(ReplicaStrategy):
         super().default(obj)
 
     def validate(self, obj: Obj) -> list[FieldError]:
-        """Check that selector and template fit."""
+        """Check that the selector matches the template's labels."""
         spec = obj.get("spec") or {}
         template = spec.get("template")
         found = [] if spec.get("selector") else [required("spec.selector")]

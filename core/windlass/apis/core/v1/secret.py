@@ -51,7 +51,7 @@ class SecretStrategy(Strategy):
     )
 
     def default(self, obj: Obj) -> None:
-        """Fold `stringData` into `data`."""
+        """Merge `stringData` into `data`."""
         text = obj.pop("stringData", None)
         if text:
             data = obj.setdefault("data", {})
@@ -75,7 +75,7 @@ class SecretStrategy(Strategy):
         return found + ([too_long("data", MAX_BYTES)] if decoded_bytes(data) > MAX_BYTES else [])
 
     def validate_update(self, new: Obj, old: Obj) -> list[FieldError]:
-        """Keep the type, and respect `immutable`."""
+        """Reject a change of the type, and any change of the data if `immutable` is set."""
         return [*immutable("type", new.get("type"), old.get("type")), *validate_frozen(new, old, ("data",))]
 
     def selectable_fields(self, obj: Obj) -> dict[str, str]:

@@ -1,4 +1,4 @@
-"""Ingresses: HTTP from outside to Services, by host name and path."""
+"""Ingresses: route external HTTP requests to Services, by host name and path."""
 
 from collections.abc import Mapping
 from datetime import datetime
@@ -222,7 +222,7 @@ def validate_typed_reference(reference: Mapping[str, Any], path: str) -> list[Fi
 
 
 def validate_backend(backend: Mapping[str, Any], path: str) -> list[FieldError]:
-    """Check that a backend is exactly one thing, and that thing's name and port."""
+    """Check that a backend is either a Service or a resource, and its name and port."""
     service, resource = backend.get("service"), backend.get("resource")
     if resource is not None and service is not None:
         return [invalid(path, "", "cannot set both resource and service backends")]

@@ -78,7 +78,7 @@ class IngressClassStrategy(Strategy):
         return found
 
     def validate_update(self, new: Obj, old: Obj) -> list[FieldError]:
-        """Keep the controller."""
+        """Reject a change of the controller."""
         return immutable(
             "spec.controller", (new.get("spec") or {}).get("controller"), (old.get("spec") or {}).get("controller")
         )

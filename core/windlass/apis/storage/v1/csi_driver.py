@@ -103,7 +103,7 @@ class CSIDriverStrategy(Strategy):
         return found
 
     def validate_update(self, new: Obj, old: Obj) -> list[FieldError]:
-        """Keep how volumes are attached and how long they live."""
+        """Reject changes to `attachRequired` and the lifecycle modes."""
         after, before = new.get("spec") or {}, old.get("spec") or {}
         return [
             *immutable("spec.attachedRequired", after.get("attachRequired"), before.get("attachRequired")),

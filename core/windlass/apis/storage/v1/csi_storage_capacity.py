@@ -45,7 +45,7 @@ class CSIStorageCapacityStrategy(Strategy):
         return found
 
     def validate_update(self, new: Obj, old: Obj) -> list[FieldError]:
-        """Keep which storage is meant."""
+        """Reject changes to the storage class and the node topology."""
         return [
             *immutable("nodeTopology", new.get("nodeTopology"), old.get("nodeTopology")),
             *immutable("storageClassName", new.get("storageClassName"), old.get("storageClassName")),

@@ -121,7 +121,7 @@ class VolumeAttachmentStrategy(Strategy):
         return found
 
     def validate_update(self, new: Obj, old: Obj) -> list[FieldError]:
-        """Keep the spec: another attachment is another object."""
+        """Reject changes to the spec. A different attachment needs a new object."""
         return immutable("spec", new.get("spec"), old.get("spec"))
 
 

@@ -92,11 +92,11 @@ def _validate_device_clashes(
 
 
 def validate_no_backsteps(value: str, path: str) -> list[FieldError]:
-    """Check that a path does not climb out of where it starts."""
+    """Check that a path has no `..` element."""
     return [invalid(path, value, "must not contain '..'")] if ".." in value.split("/") else []
 
 
 def validate_relative_path(value: str, path: str) -> list[FieldError]:
-    """Check that a path, if given, is relative and stays below where it starts."""
+    """Check that a path, if given, is relative and has no `..` element."""
     found = [invalid(path, value, "must be a relative path")] if value.startswith("/") else []
     return found + validate_no_backsteps(value, path)

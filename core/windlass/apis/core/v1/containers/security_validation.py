@@ -46,7 +46,7 @@ def validate_pod_security_context(spec: Mapping[str, Any], path: str) -> list[Fi
 
 
 def _validate_sysctls(sysctls: Sequence[Mapping[str, Any]], host_network: bool, path: str) -> list[FieldError]:  # noqa: FBT001
-    """Check the names, each once; of the host's network a pod may change nothing."""
+    """Check that the names are valid and unique. A pod on the host's network may not set network sysctls."""
     found, seen = [], set()
     for index, sysctl in enumerate(sysctls):
         name, item = sysctl.get("name") or "", f"{path}[{index}].name"

@@ -86,7 +86,7 @@ class NodeStrategy(Strategy):
         ]
 
     def warnings(self, obj: Obj) -> list[str]:
-        """Name fields that are no longer used."""
+        """Warn about fields that are no longer used."""
         spec = obj.get("spec") or {}
         return [
             f"spec.{field}: deprecated in {version}, no longer used"

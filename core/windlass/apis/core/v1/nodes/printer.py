@@ -14,7 +14,7 @@ ROLE_LABEL = "kubernetes.io/role"
 
 
 def node_state(node: Obj, _now: datetime) -> str:
-    """Return whether the node is ready and takes pods: `Ready`, `NotReady`, `Ready,SchedulingDisabled`."""
+    """Return whether the node is ready and schedulable: `Ready`, `NotReady`, `Ready,SchedulingDisabled`."""
     conditions = (node.get("status") or {}).get("conditions") or []
     words = [
         "Ready" if condition.get("status") == "True" else "NotReady"
@@ -27,7 +27,7 @@ def node_state(node: Obj, _now: datetime) -> str:
 
 
 def node_roles(node: Obj, _now: datetime) -> str:
-    """Return the roles that the node's labels give it."""
+    """Return the roles in the node's labels."""
     labels = (node.get("metadata") or {}).get("labels") or {}
     roles = {key.removeprefix(ROLE_PREFIX) for key in labels if key.startswith(ROLE_PREFIX)}
     roles.add(labels.get(ROLE_LABEL) or "")

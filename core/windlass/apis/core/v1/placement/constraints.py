@@ -1,4 +1,4 @@
-"""Taints, tolerations and even spreading of pods."""
+"""Taints, tolerations and topology spread constraints."""
 
 from windlass.apimachinery.schema import Int, ListOf, Nested, ObjectSchema, Str, Time
 from windlass.apis.meta.v1 import LabelSelector

@@ -1,4 +1,4 @@
-"""Checks of where pods may run: node selectors, affinity, taints, tolerations, spreading."""
+"""Validation of node selectors, affinity, taints, tolerations and topology spread constraints."""
 
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any
@@ -138,7 +138,7 @@ def _validate_pod_term(term: Mapping[str, Any], path: str) -> list[FieldError]:
 
 
 def validate_topology_key(key: str, path: str) -> list[FieldError]:
-    """Check the node label that delimits an area."""
+    """Check the node label that identifies a topology domain."""
     return invalid_each(path, key, names.validate_qualified_name(key)) if key else [required(path, "can not be empty")]
 
 

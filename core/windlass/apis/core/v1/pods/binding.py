@@ -1,4 +1,4 @@
-"""The request by which a scheduler puts a pod on a node."""
+"""The request by which a scheduler binds a pod to a node."""
 
 from windlass.apimachinery.schema import Nested
 from windlass.apimachinery.scheme import KindDefinition

@@ -104,7 +104,7 @@ def _default_volume(volume: Obj) -> None:
 
 
 def _default_service_account(spec: Obj) -> None:
-    # The older name mirrors the newer one, which wins.
+    # The deprecated `serviceAccount` mirrors `serviceAccountName`, which takes precedence.
     name = spec.get("serviceAccountName") or spec.get("serviceAccount")
     if name:
         spec["serviceAccountName"] = spec["serviceAccount"] = name

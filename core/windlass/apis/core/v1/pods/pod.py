@@ -1,4 +1,4 @@
-"""Pods: containers that live and run together."""
+"""Pods."""
 
 from collections.abc import Iterator, Mapping
 
@@ -111,7 +111,7 @@ class PodStrategy(Strategy):
         return [*validate_pod_status(obj), *validate_pod_annotations(obj, "metadata.annotations")]
 
     def validate_update(self, new: Obj, old: Obj) -> list[FieldError]:
-        """Reject changes of the spec, except the few that a running pod can take, and impossible status changes."""
+        """Reject changes to the spec's immutable fields, and impossible status changes."""
         after, before = new.get("spec") or {}, old.get("spec") or {}
         found = [] if after == before else validate_pod_spec_update(after, before, "spec")
         if known := (old.get("status") or {}).get("qosClass"):
@@ -131,7 +131,7 @@ class PodStrategy(Strategy):
         return EPHEMERAL_CONTAINERS if name == "ephemeralcontainers" else self
 
     def selectable_fields(self, obj: Obj) -> Mapping[str, str]:
-        """Return the fields by which agents, schedulers and users pick pods."""
+        """Return the fields by which agents, schedulers and users select pods."""
         spec, status = obj.get("spec") or {}, obj.get("status") or {}
         return {
             "spec.nodeName": spec.get("nodeName") or "",
@@ -184,7 +184,7 @@ class EphemeralContainersStrategy(PodStrategy):
         keep_all_but_ephemeral(new, old)
 
     def validate_update(self, new: Obj, old: Obj) -> list[FieldError]:
-        """Reject changed and removed ones."""
+        """Reject changing or removing an ephemeral container."""
         return validate_ephemeral_update(new, old)
 
 

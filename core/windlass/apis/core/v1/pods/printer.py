@@ -13,7 +13,7 @@ TERMINAL_PHASES = frozenset({"Succeeded", "Failed"})
 
 
 class PodSummary(NamedTuple):
-    """State of a pod in the words of `kubectl get pods`."""
+    """The state of a pod as `kubectl get pods` shows it."""
 
     ready: int
     total: int
@@ -35,7 +35,7 @@ class _Count:
 
 
 def summarize(pod: Obj) -> PodSummary:
-    """Sum a pod up as kubectl does."""
+    """Summarize a pod as kubectl does."""
     spec, status = pod.get("spec") or {}, pod.get("status") or {}
     init = spec.get("initContainers")
     sidecars = {one.get("name") for one in init if one.get("restartPolicy") == "Always"} if init else set()

@@ -11,7 +11,7 @@ ZERO = "0"
 
 
 def is_zero(text: str) -> bool:
-    """Return whether a quantity is nothing."""
+    """Return whether a quantity is zero."""
     return compare(text, ZERO) == 0
 
 
@@ -37,7 +37,7 @@ def _negative(text: str) -> str:
 
 
 def total(parts: Iterable[Mapping[str, str]]) -> Amounts:
-    """Add all."""
+    """Return the sum of all amounts."""
     found: Amounts = {}
     for part in parts:
         found = plus(found, part)
@@ -58,7 +58,7 @@ def pod_amounts(spec: Mapping[str, Any], field: str) -> Amounts:
     """Sum a pod's `requests` or `limits` as the API defines them.
 
     Containers and sidecars run together; each other init container runs with the sidecars started before it; the pod
-    needs the larger. The overhead is requested on top, and limited where anything is.
+    needs the larger. The overhead is added to the requests, and to the limits that are set.
     """
     running = total(container_amounts(container, field) for container in spec.get("containers") or ())
     sidecars: Amounts = {}

@@ -17,7 +17,7 @@ SERVED_VOLUMES = frozenset({
 
 
 class IgnoredField(NamedTuple):
-    """A field that `part` does not act upon yet, unless its value is among `harmless`."""
+    """A field that the component `part` ignores. It causes a warning unless its value is among `harmless`."""
 
     path: str
     part: str = AGENT

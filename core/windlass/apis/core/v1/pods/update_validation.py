@@ -77,7 +77,7 @@ def _validate_gates(new: Mapping[str, Any], old: Mapping[str, Any], path: str) -
 
 
 def _without_changeable(spec: Mapping[str, Any], old: Mapping[str, Any]) -> dict[str, Any]:
-    """Return a copy of `spec` in which all that may change reads as in `old`."""
+    """Return a copy of `spec` in which the mutable fields have their values from `old`."""
     copy: dict[str, Any] = deep_copy_json(dict(spec))
     for field in ("activeDeadlineSeconds", "tolerations", GATED):
         copy[field] = old.get(field)

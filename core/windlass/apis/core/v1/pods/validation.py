@@ -17,6 +17,7 @@ from windlass.apis.meta.validation import validate_annotations, validate_labels
 from windlass.errors import FieldError
 
 MAX_SECONDS = 2147483647
+# glibc's resolver uses at most three name servers. All three limits are those of Kubernetes.
 MAX_NAMESERVERS = 3
 MAX_SEARCHES = 32
 MAX_SEARCH_CHARACTERS = 2048
@@ -40,7 +41,7 @@ def validate_pod_template(template: Mapping[str, Any] | None, path: str) -> list
 
 @memoize_by_value
 def validate_pod_spec(spec: Mapping[str, Any], path: str) -> tuple[FieldError, ...]:
-    """Check a PodSpec (decoded and defaulted) and return all that is wrong with it; `path` is the spec's own."""
+    """Check a decoded and defaulted PodSpec, and return all errors. `path` is the spec's."""
     volumes = spec.get("volumes") or []
     facts = PodFacts(
         volumes={volume.get("name") or "": volume for volume in volumes},

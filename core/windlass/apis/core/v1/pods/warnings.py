@@ -33,7 +33,7 @@ def _build_tree() -> _Branch:
 
 
 _TREE = _build_tree()
-"""The table as a tree: a pod is walked once, not once for every line."""
+"""The table as a tree, so that a pod is walked once and not once for each entry."""
 RENAMED_NODE_LABELS = {
     "beta.kubernetes.io/arch": 'deprecated since v1.14; use "kubernetes.io/arch" instead',
     "beta.kubernetes.io/os": 'deprecated since v1.14; use "kubernetes.io/os" instead',
@@ -56,7 +56,7 @@ def pod_spec_warnings(spec: Mapping[str, Any], path: str) -> tuple[str, ...]:
 
 
 def _ignored_fields(value: Any, branch: _Branch, path: str) -> Iterator[tuple[int, str]]:
-    """Yield a warning, with its line's place in the table, for everything set below a branch."""
+    """Yield a warning, with its entry's index in the table, for each ignored field that is set below a branch."""
     if value in ([], {}):
         return
     for line in branch.lines:
@@ -96,7 +96,7 @@ def _hidden(spec: Mapping[str, Any], path: str) -> Iterator[str]:
 
 
 def _fractional_bytes(spec: Mapping[str, Any], path: str) -> Iterator[str]:
-    """Yield a warning for every amount such as `512m` of memory: half a byte, where half a gigabyte was meant."""
+    """Yield a warning for every amount such as `512m` of memory: half a byte, where `512Mi` was meant."""
     for place, container in _containers(spec, path):
         for part in ("requests", "limits"):
             amounts = (container.get("resources") or {}).get(part) or {}

@@ -143,7 +143,7 @@ class ReplicaStrategy(WorkloadStrategy):
     )  # fmt: skip
 
     def prepare_for_create(self, obj: Obj) -> None:
-        """Start with no pods."""
+        """Reset the status to zero pods."""
         obj["status"] = {"replicas": 0}
 
     def selectable_fields(self, obj: Obj) -> dict[str, str]:

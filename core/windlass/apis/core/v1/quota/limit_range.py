@@ -52,7 +52,7 @@ class LimitRange(ApiObject):
 
 
 def _default(item: Obj) -> None:
-    """Take a container's default limit from the maximum, its default request from the default limit or else the minimum."""
+    """Default a container's limit to the maximum, and its request to the default limit or else the minimum."""
     if item.get("type") != CONTAINER:
         return
     limits = {**(item.get("max") or {}), **(item.get("default") or {})}
@@ -101,7 +101,7 @@ ORDER = (
     ("min", "default", "default", "min value {} is greater than default value {}"),
     ("default", "max", "default", "default value {} is greater than max value {}"),
 )
-"""Which must not be above which, the field that is to blame, and the words."""
+"""The pairs of fields that must be in order, the field that gets the error, and the message."""
 
 
 def _validate_order(given: dict[str, str], name: str, path: str) -> Iterable[FieldError]:

@@ -26,7 +26,7 @@ PROTOCOLS = ("TCP", "UDP", "SCTP")
 
 
 def endpoint_ip(value: str, path: str) -> Sequence[FieldError]:
-    """Reject addresses that never lead to a pod or an outside server; malformed ones are another check's business."""
+    """Reject addresses that cannot belong to a pod or an external server. Another check reports malformed ones."""
     if validate_ip_address(value):
         return ()
     address = ip_address_of(value)

@@ -222,7 +222,7 @@ class ServiceStrategy(Strategy):
                 ingress.setdefault("ipMode", "VIP")
 
     def prepare_for_create(self, obj: Obj) -> None:
-        """Begin with no load balancer."""
+        """Reset the load balancer status."""
         obj["status"] = {"loadBalancer": {}}
 
     def prepare_for_update(self, new: Obj, old: Obj) -> None:
@@ -243,7 +243,7 @@ class ServiceStrategy(Strategy):
         return list(validate_service_status(obj))
 
     def validate_update(self, new: Obj, old: Obj) -> list[FieldError]:
-        """Keep the cluster IPs, the health check port and the load balancer class while the type has them."""
+        """Reject changes to the cluster IPs, the health check port and the load balancer class while the type has them."""
         return validate_service_update(_spec(new), _spec(old))
 
     def selectable_fields(self, obj: Obj) -> dict[str, str]:

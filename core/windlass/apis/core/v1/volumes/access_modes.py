@@ -29,13 +29,13 @@ def storage_class_of(obj: Mapping[str, Any]) -> str:
 
 
 def shown_storage(amounts: Mapping[str, Any] | None) -> str:
-    """Return the size among amounts as tables show it; 0 when it is not there."""
+    """Return the storage amount as tables show it, or 0 if there is none."""
     size = (amounts or {}).get("storage")
     return "0" if size is None else canonical(str(size))
 
 
 def shown_phase(obj: Mapping[str, Any]) -> str:
-    """Return the phase, or that the object is going."""
+    """Return the phase, or Terminating if the object is being deleted."""
     return "Terminating" if obj["metadata"].get("deletionTimestamp") else (obj.get("status") or {}).get("phase") or ""
 
 

@@ -1,4 +1,4 @@
-"""Claims for storage, as pods and claim objects write them."""
+"""The claim spec that pod volumes and PersistentVolumeClaims share."""
 
 from windlass.apimachinery.schema import Bool, ListOf, Nested, ObjectSchema, Str
 from windlass.apis.core.v1.containers.resources import VolumeResourceRequirements

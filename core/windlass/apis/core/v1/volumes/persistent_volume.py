@@ -149,7 +149,7 @@ class PersistentVolumeStrategy(Strategy):
         obj.setdefault("status", {}).setdefault("phase", "Pending")
 
     def prepare_for_create(self, obj: Obj) -> None:
-        """Start out of use."""
+        """Reset the status of a new volume."""
         obj["status"] = {"phase": "Pending", "lastPhaseTransitionTime": obj["metadata"].get("creationTimestamp")}
 
     def prepare_for_status(self, new: Obj, old: Obj, now: str) -> None:
@@ -162,12 +162,12 @@ class PersistentVolumeStrategy(Strategy):
                 after["lastPhaseTransitionTime"] = moment
 
     def validate(self, obj: Obj) -> list[FieldError]:
-        """Check size, modes, source and nodes."""
+        """Check the capacity, the access modes, the source and the node affinity."""
         found = validate_volume_spec(_spec(obj), "spec")
         return [*found, *validate_iscsi_name(obj["metadata"].get("name", ""), _spec(obj), "metadata.name")]
 
     def validate_update(self, new: Obj, old: Obj) -> list[FieldError]:
-        """Keep where the data is."""
+        """Reject changes to the source, the volume mode and the node affinity."""
         return validate_volume_update(new.get("spec") or {}, old.get("spec") or {}, "spec")
 
     def warnings(self, obj: Obj) -> list[str]:

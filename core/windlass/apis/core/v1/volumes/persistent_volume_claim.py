@@ -113,7 +113,7 @@ class PersistentVolumeClaimStrategy(Strategy):
         )
 
     def prepare_for_create(self, obj: Obj) -> None:
-        """Start without a volume."""
+        """Reset the status of a new claim."""
         obj["status"] = {"phase": "Pending"}
 
     def validate(self, obj: Obj) -> list[FieldError]:
@@ -125,7 +125,7 @@ class PersistentVolumeClaimStrategy(Strategy):
         return list(validate_claim_status(obj.get("status") or {}))
 
     def validate_update(self, new: Obj, old: Obj) -> list[FieldError]:
-        """Keep all but the volume's name, once, and the size of a bound claim."""
+        """Reject changes to the spec, except for setting the volume's name once and resizing a bound claim."""
         return validate_claim_update(new, old)
 
     def selectable_fields(self, obj: Obj) -> dict[str, str]:

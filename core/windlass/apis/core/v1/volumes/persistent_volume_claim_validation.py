@@ -62,7 +62,7 @@ def _validate_data_source(source: Spec, path: str) -> list[FieldError]:
 
 
 def normalize_data_sources(spec: dict[str, Any]) -> None:
-    """Copy one spelling of the data source to the other. In place."""
+    """Copy `dataSource` to `dataSourceRef` or the other way round, in place."""
     source, reference = spec.get("dataSource"), spec.get("dataSourceRef")
     if source is not None and reference is None:
         spec["dataSourceRef"] = dict(source)

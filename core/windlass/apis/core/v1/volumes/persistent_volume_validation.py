@@ -113,7 +113,7 @@ def _validate_csi(source: Spec, path: str) -> list[FieldError]:
 
 
 def validate_volume_update(new: Spec, old: Spec, path: str) -> list[FieldError]:
-    """Keep where the data is, whether it is a block device, and, once they are named, the nodes that reach it."""
+    """Reject changes to the source, the volume mode and, once it is set, the node affinity."""
     found = []
     if any(_comparable_source(source, new, old) != old.get(source) for source in SOURCES):
         found.append(
@@ -126,7 +126,7 @@ def validate_volume_update(new: Spec, old: Spec, path: str) -> list[FieldError]:
 
 
 def _comparable_source(source: str, new: Spec, old: Spec) -> Any:
-    """Return the new source, without a secret for expansion that the old one lacks: that may be added."""
+    """Return the new source for comparison with the old one. An expansion secret may be added, so it is omitted."""
     value = new.get(source)
     if source != "csi" or value is None or "controllerExpandSecretRef" in (old.get(source) or {}):
         return value

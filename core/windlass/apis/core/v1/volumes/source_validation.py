@@ -40,7 +40,7 @@ _byte = checks.in_range(0, 255)
 
 
 def validate_external_source(name: str, source: Source, path: str, *, persistent: bool = False) -> Errors:
-    """Check one source by its name, such as `iscsi`. Other names pass. A persistent one names namespaces, too."""
+    """Check one source by its name, such as `iscsi`. Other names pass. A persistent source also names namespaces."""
     if name not in REQUIRED:
         return
     yield from (required(f"{path}.{field}") for field in REQUIRED[name] if not source.get(field))

@@ -97,7 +97,7 @@ def validate_profiles_agree(pod: Spec, path: str) -> Iterator[FieldError]:
 
 
 def validate_annotations_update(new: Spec, old: Spec) -> list[FieldError]:
-    """Keep the AppArmor and mirror annotations of a pod."""
+    """Reject changes to the AppArmor and mirror annotations of a pod."""
     after, before = _annotations(new), _annotations(old)
     return [
         forbidden(f"metadata.annotations[{key}]", "may not be added, changed or removed")

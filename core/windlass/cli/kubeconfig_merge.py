@@ -124,6 +124,7 @@ def _edit(text: str, key: str, old: Any, new: Any) -> str:
     indent, at = " " * node.start_mark.column, _line_end(text, _end(node))
     if added := new[len(old) :]:
         text = text[:at] + textwrap.indent(_dump(added), indent) + text[at:]
+    # Edit from the end, so that the offsets of earlier items stay valid.
     for item, before, after in reversed(list(zip(node.value, old, new, strict=False))):
         if before != after:
             block = textwrap.indent(_dump(after), " " * item.start_mark.column).strip()

@@ -21,7 +21,7 @@ if TYPE_CHECKING:
 
 ARGUMENTS, COMMANDS = "windlass.arguments", "windlass.plugin_commands"
 BUILT_IN = "builtin:"
-"""Before a command's name, selects the built-in command where a plugin has taken that name."""
+"""A prefix that selects the built-in command if a plugin has taken its name."""
 OWN_COMMANDS = {
     "apply": "windlass.cli.commands.apply:apply",
     "delete": "windlass.cli.commands.apply:delete",
@@ -57,7 +57,7 @@ class WindlassGroup(click.Group):
     def resolve_command(
         self, ctx: click.Context, args: list[str]
     ) -> tuple[str | None, click.Command | None, list[str]]:
-        """Find the command to run. Its arguments may say where its plugin is, or name a configuration that disables it."""
+        """Find the command to run. Its arguments may name its plugin's directory, or name a configuration that disables it."""
         ctx.meta[ARGUMENTS] = args
         if command := self._overriding(ctx, args[0]):
             ctx.with_resource(unfiltered_output())
@@ -106,7 +106,7 @@ def cli() -> None:
 
 
 def main(run: Callable[..., Any] = cli.main) -> None:
-    """Entry point: an error that we raise on purpose is one line on stderr and exit code 1."""
+    """Run the command line. An expected error is reported as one line on stderr, with exit code 1."""
     atexit.register(gc.freeze)  # the interpreter's last collections take a fifth of a short command's time
     with filtered_output():
         try:

@@ -77,7 +77,7 @@ def _remember_directories(directories: Sequence[Path]) -> None:
 
 
 def log_level_option(function: F) -> F:
-    """Add `--log-level`. The variable reaches the processes that `windlass up` starts as well."""
+    """Add `--log-level`. Its environment variable also applies to the processes that `windlass up` starts."""
     return click.option(
         "--log-level",
         type=click.Choice(["debug", "info", "warning", "error"]),

@@ -23,7 +23,7 @@ if TYPE_CHECKING:
 
 RESPONSE_SECONDS = 5.0
 OLD_KUBELET_VERSION = "v1.32.0"
-"""What the agents of 0.1.0 report. Later ones append `+windlass.VERSION`."""
+"""The `kubeletVersion` that agents of 0.1.0 report. Later ones append `+windlass.VERSION`."""
 CHOSEN = ("stores/", "runtimes/", "network_drivers/", "service_proxies/", "policy_drivers/", "dns_drivers/")
 """The built-in drivers that a summary names, because they are chosen from several."""
 
@@ -58,7 +58,7 @@ async def _read(client: "Client", node: str = "") -> list[Obj]:
 
 
 def _warn_about_old_nodes(nodes: Sequence[Obj], reports: Sequence[Obj]) -> None:
-    """Name the nodes of release 0.1.0 that publish no report, and so would be missing from the comparison."""
+    """Warn about the nodes of release 0.1.0 that publish no report, and so would be missing from the comparison."""
     old = {
         node["metadata"]["name"]
         for node in nodes
@@ -84,7 +84,7 @@ def summary(report: Obj, *, wide: bool = False) -> str:
 
 
 def rows(reports: Sequence[Obj], *, wide: bool) -> Iterator[tuple[str, str, str]]:
-    """Yield a table row for each group of processes that run the same."""
+    """Yield a table row for each group of processes with the same version and plugins."""
     groups: dict[tuple[str, str], list[str]] = {}
     for report in reports:
         groups.setdefault((report["spec"]["process"], summary(report, wide=wide)), []).append(

@@ -1,7 +1,7 @@
 """Filters what commands print, because much of it is text that nodes and tenants wrote.
 
-A terminal obeys control characters: they can hide or overwrite lines, set the title or fill the clipboard. The filter
-replaces `sys.stdout` and `sys.stderr`, so no command has to remember it.
+A terminal interprets control characters: they can hide or overwrite lines, set the title or fill the clipboard. The
+filter replaces `sys.stdout` and `sys.stderr`, so no command has to remember it.
 """
 
 import re

@@ -34,6 +34,7 @@ def _manifest_options(command: Callable[..., None]) -> Callable[..., None]:
         click.option("--dry-run", is_flag=True, help="Validate on the server without changing anything."),
         click.option("--timeout", type=Seconds(), default="10m", show_default=True, help="How long to wait."),
     ]
+    # Decorators apply from the bottom up, so this keeps the order in --help.
     for option in reversed(options):
         command = option(command)
     return command

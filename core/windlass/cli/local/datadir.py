@@ -78,7 +78,7 @@ class DataDir:
         return self.run / "apiserver.sock"
 
     def agent(self, node: str) -> Path:
-        """State of a host agent, its runtime and its network."""
+        """Return the state directory of a host agent, its runtime and its network."""
         return self.root / "agent" / node
 
     def dns_keeper(self, node: str) -> Path:
@@ -86,7 +86,7 @@ class DataDir:
         return self.agent(node) / "dns_drivers/builtin/standby.sock"
 
     def docker(self, node: str) -> Path:
-        """Images and containers of a host's own Docker daemon."""
+        """Return the directory of a host's private Docker daemon."""
         return self.root / "docker" / node
 
     def kubeconfig(self, user: str) -> Path:

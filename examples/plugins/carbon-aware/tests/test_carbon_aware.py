@@ -1,4 +1,4 @@
-"""Pods wait and go in a whole cluster inside the test."""
+"""Tests deferred pods in an in-process cluster."""
 
 import pytest
 from windlass_carbon_aware import plugin

@@ -25,7 +25,7 @@ class Section(marshmallow.Schema):
 
 
 class CarbonAware:
-    """Follows one ConfigMap, and asks again for the pods that wait when it changes."""
+    """Watches one ConfigMap, and requeues the waiting pods when it changes."""
 
     def __init__(self, config: Mapping[str, Any]) -> None:
         self._limit = config["limit_grams_per_kwh"]
@@ -37,11 +37,11 @@ class CarbonAware:
         await self._config_maps.wait_synced()
 
     def events_to_register(self) -> Sequence[ClusterEvent]:
-        """Name what may let a pod in."""
+        """Return the events that may make a waiting pod schedulable."""
         return [ClusterEvent(CONFIGMAPS, lambda _pod, old, new: _is_ours(new or old or {}))]
 
     def pre_filter(self, pod: PodInfo, nodes: Any) -> PluginStatus:  # noqa: ARG002 - power is the same everywhere
-        """Let the pod wait, or say nothing."""
+        """Reject a flexible pod while the intensity is above the limit, and skip otherwise."""
         if pod.requirements.labels.get(FLEXIBLE) != "true":
             return SKIP
         grams = _grams(self._config_maps.get(NAMESPACE, NAME))
@@ -57,7 +57,7 @@ def _is_ours(config_map: Mapping[str, Any]) -> bool:
 
 
 def _grams(config_map: Mapping[str, Any] | None) -> float:
-    """Return the intensity; 0 when nobody tells, so that nobody waits for ever."""
+    """Return the intensity, or 0 if it is unknown, so that no pod waits forever."""
     try:
         return float((config_map or {}).get("data", {}).get(KEY, 0))
     except ValueError:
@@ -66,11 +66,11 @@ def _grams(config_map: Mapping[str, Any] | None) -> float:
 
 @hookimpl
 def register_config_schema() -> Mapping[str, Any]:
-    """Bring the schema of our own configuration section."""
+    """Register the schema of the plugin's configuration section."""
     return {"section": "carbon-aware", "schema": Section}
 
 
 @hookimpl
 def register_scheduler_plugins() -> Sequence[SchedulerPluginRegistration]:
-    """Hand out the policy."""
+    """Register the policy."""
     return [SchedulerPluginRegistration("CarbonAware", CarbonAware)]

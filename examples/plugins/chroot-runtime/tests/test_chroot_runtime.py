@@ -1,4 +1,4 @@
-"""The runtime through the suite that Windlass' own runtimes pass. A chroot and an overlay need root."""
+"""Runs the runtime conformance suite. chroot and overlayfs require root."""
 
 import asyncio
 import os
@@ -55,7 +55,7 @@ class TestChroot(RuntimeConformance):
 
 
 async def anext_after(events, act):
-    """Return the first event that comes after an act."""
+    """Call `act`, and check that the next event is `stopped`."""
     waiting = asyncio.ensure_future(anext(events))
     await asyncio.sleep(0)
     await act()

@@ -1,4 +1,4 @@
-"""The runtime: see `windlass.plugin.interfaces.runtime` for what each verb owes."""
+"""A `RuntimeDriver`: see `windlass.plugin.interfaces.runtime` for each method's contract."""
 
 import asyncio
 import os
@@ -46,7 +46,7 @@ PAGE = os.sysconf("SC_PAGE_SIZE")
 
 
 class ChrootDriver:
-    """Sandboxes and containers are directories; what is in memory is only who listens."""
+    """Sandboxes and containers are directories. Only the event subscribers are kept in memory."""
 
     def __init__(self, state_dir: str, images: Mapping[str, str]) -> None:
         self._sandboxes, self._containers = Path(state_dir) / "sandboxes", Path(state_dir) / "containers"
@@ -54,7 +54,7 @@ class ChrootDriver:
         self._listeners: set[asyncio.Queue[RuntimeEvent]] = set()
 
     async def start(self) -> None:
-        """Listen for the ends of what an earlier agent left running."""
+        """Watch the containers that an earlier agent left running."""
         for directory in (self._sandboxes, self._containers):
             directory.mkdir(parents=True, exist_ok=True, mode=0o700)
         for container in await self.list_containers():
@@ -62,16 +62,16 @@ class ChrootDriver:
                 self._watch_exit(container)
 
     async def close(self) -> None:
-        """Do nothing: containers go on, and there is nothing to let go of."""
+        """Do nothing: containers keep running, and there are no connections to close."""
 
     async def status(self) -> RuntimeStatus:
-        """Say that pods can be taken."""
+        """Report that the runtime is ready."""
         return RuntimeStatus(ready=True, name="chroot", version="0.1.0", image_filesystem=str(self._containers))
 
     # -- sandboxes
 
     async def run_pod_sandbox(self, config: SandboxConfig) -> str:
-        """Make a network namespace, by name, so that it needs no process."""
+        """Create a named network namespace, which needs no process to keep it alive."""
         sandbox_id = id_of(config.uid, config.attempt)
         found = sandbox_status(self._sandboxes / sandbox_id)
         if found is not None and found.ready:
@@ -86,7 +86,7 @@ class ChrootDriver:
         return sandbox_id
 
     async def stop_pod_sandbox(self, sandbox_id: str) -> None:
-        """Stop what runs in it."""
+        """Stop the sandbox and its containers."""
         for container in await self.list_containers(sandbox_id):
             await self.stop_container(container.id, 0)
         if (self._sandboxes / sandbox_id).exists():
@@ -94,7 +94,7 @@ class ChrootDriver:
             self._emit("stopped", sandbox_id)
 
     async def remove_pod_sandbox(self, sandbox_id: str) -> None:
-        """Remove it with all its containers."""
+        """Remove the sandbox and its containers."""
         for container in await self.list_containers(sandbox_id):
             await self.remove_container(container.id)
         found = sandbox_status(self._sandboxes / sandbox_id)
@@ -106,17 +106,17 @@ class ChrootDriver:
         self._emit("removed", sandbox_id)
 
     async def pod_sandbox_status(self, sandbox_id: str) -> SandboxStatus | None:
-        """Describe it."""
+        """Return the sandbox's status, or None."""
         return sandbox_status(self._sandboxes / sandbox_id)
 
     async def list_pod_sandboxes(self) -> Sequence[SandboxStatus]:
-        """List them all."""
+        """List all sandboxes."""
         return [found for one in self._sandboxes.iterdir() if (found := sandbox_status(one)) is not None]
 
     # -- containers
 
     async def create_container(self, sandbox_id: str, config: ContainerConfig) -> str:
-        """Lay the container's own layer over the image, and the volumes into it."""
+        """Mount a writable overlay on the image, and bind-mount the volumes into it."""
         container_id = id_of(sandbox_id, config.name, config.attempt)
         directory = self._containers / container_id
         if (directory / "config.json").exists():
@@ -142,7 +142,7 @@ class ChrootDriver:
         return container_id
 
     async def start_container(self, container_id: str) -> None:
-        """Start its keeper, and wait until the command has begun."""
+        """Start the container's keeper, and wait until the command has started."""
         container = self._known(container_id)
         if container.state is not ContainerState.CREATED:
             return
@@ -154,7 +154,7 @@ class ChrootDriver:
         self._watch_exit(container)
 
     async def stop_container(self, container_id: str, timeout_seconds: float) -> None:
-        """Send TERM, and KILL after the timeout; with its first process all of the container ends."""
+        """Send SIGTERM, and SIGKILL after the timeout. When PID 1 exits, the kernel kills the other processes."""
         container = container_status(self._containers / container_id)
         if container is None or container.state is not ContainerState.RUNNING:
             return
@@ -166,7 +166,7 @@ class ChrootDriver:
             await asyncio.sleep(0.02)
 
     async def remove_container(self, container_id: str) -> None:
-        """Kill it if need be, and remove its layer."""
+        """Kill the container if necessary, and remove its writable layer."""
         container = container_status(self._containers / container_id)
         await self.stop_container(container_id, 0)
         mounts.unmount_all(str(self._containers / container_id / "root"))
@@ -175,23 +175,23 @@ class ChrootDriver:
             self._emit("removed", container.sandbox_id, container_id)
 
     async def container_status(self, container_id: str) -> ContainerStatus | None:
-        """Describe it."""
+        """Return the container's status, or None."""
         return container_status(self._containers / container_id)
 
     async def list_containers(self, sandbox_id: str = "") -> Sequence[ContainerStatus]:
-        """List those of one sandbox, or all."""
+        """List the containers of one sandbox, or all containers."""
         found = [container_status(directory) for directory in self._containers.iterdir()]
         return [one for one in found if one is not None and sandbox_id in ("", one.sandbox_id)]
 
     async def container_stats(self) -> Sequence[ContainerStats]:
-        """Measure the first process of each: without cgroups there is no sum."""
+        """Return the usage of each container's first process. Without cgroups, there is no total."""
         running = [one for one in await self.list_containers() if one.state is ContainerState.RUNNING]
         return [_stats_of(one) for one in running if is_alive(one.pid)]
 
     async def container_logs(
         self, container_id: str, *, follow: bool, since: float = 0.0, tail: int = -1
     ) -> AsyncIterator[LogLine]:
-        """Yield what it wrote."""
+        """Yield the container's log lines."""
         self._known(container_id)
         path = Path(read(self._containers / container_id / "config.json")["log_path"])
 
@@ -205,7 +205,7 @@ class ChrootDriver:
     # -- commands
 
     async def exec(self, container_id: str, command: Sequence[str], *, stdin: bool, tty: bool) -> ContainerStream:
-        """Begin a command in the container's root and network."""
+        """Start a command in the container's root and network namespace."""
         container = self._known(container_id)
         if container.state is not ContainerState.RUNNING:
             raise RuntimeDriverError(f"container {container.name} is not running", reason="NotFound")
@@ -213,7 +213,7 @@ class ChrootDriver:
             raise RuntimeDriverError(
                 "the chroot runtime does not support terminals; omit --tty", reason="NotImplemented"
             )
-        # In its pid namespace too, so that the command ends with the container at the latest.
+        # Also enter the PID namespace, so that the command is killed when the container exits.
         inside = ("nsenter", f"--pid=/proc/{container.pid}/ns/pid", *self._inside(container)[1:])
         whole = (*inside, *KEEPER, "exec", str(self._containers / container_id), *command)
         return await CommandStream.begin(whole, stdin=stdin)
@@ -221,7 +221,7 @@ class ChrootDriver:
     async def exec_sync(
         self, container_id: str, command: Sequence[str], *, timeout_seconds: float, max_output_bytes: int = 16_384
     ) -> ExecResult:
-        """Run a command to its end, or kill it."""
+        """Run a command until it exits, or kill it after the timeout."""
         stream = await self.exec(container_id, command, stdin=False, tty=False)
         output = bytearray()
         try:
@@ -235,7 +235,7 @@ class ChrootDriver:
             await stream.close()
 
     async def attach(self, container_id: str, *, stdin: bool) -> ContainerStream:  # noqa: ARG002
-        """Refuse: nobody holds the container's streams but its keeper."""
+        """Raise an error: only the keeper has the container's streams."""
         raise RuntimeDriverError(
             f"the chroot runtime does not support attach; read the log of {container_id} instead",
             reason="NotImplemented",
@@ -244,14 +244,14 @@ class ChrootDriver:
     # -- images
 
     async def pull_image(self, image: str, auth: RegistryAuth | None = None) -> str:  # noqa: ARG002 - no registry
-        """Find a configured directory."""
+        """Return the ID of a configured image. Nothing is downloaded."""
         if image not in self._images:
             known = ", ".join(self._images) or "none"
             raise RuntimeDriverError(f"{image}: not configured; images: {known}", reason="ErrImagePull")
         return id_of(image)
 
     async def import_images(self, archive: str) -> Sequence[str]:
-        """Refuse: images are what the configuration says."""
+        """Raise an error: images come only from the configuration."""
         raise RuntimeDriverError(
             f"unpack {archive} into a directory and add it to [plugins.config.chroot-runtime.images]"
         )
@@ -261,7 +261,7 @@ class ChrootDriver:
         return Image(id_of(image), (image,), 0, pinned=True) if image in self._images else None
 
     async def list_images(self) -> Sequence[Image]:
-        """List the configured images; they are not ours to remove."""
+        """List the configured images. They are pinned, because the driver does not own their directories."""
         return [Image(id_of(image), (image,), 0, pinned=True) for image in self._images]
 
     async def remove_image(self, image: str) -> None:
@@ -270,7 +270,7 @@ class ChrootDriver:
     # -- events
 
     async def events(self) -> AsyncIterator[RuntimeEvent]:
-        """Yield what happens from now on."""
+        """Yield the events that occur from now on."""
         queue: asyncio.Queue[RuntimeEvent] = asyncio.Queue()
         self._listeners.add(queue)
         try:
@@ -284,7 +284,7 @@ class ChrootDriver:
             queue.put_nowait(RuntimeEvent(kind, sandbox_id, container_id))
 
     def _watch_exit(self, container: ContainerStatus) -> None:
-        """Have the kernel say when the keeper ends, whoever started it."""
+        """Emit `stopped` when the keeper exits. A pidfd also works for a keeper that an earlier agent started."""
         started = read(self._containers / container.id / "started.json")
         try:
             descriptor = os.pidfd_open(started["keeper"])
@@ -307,13 +307,13 @@ class ChrootDriver:
         return found
 
     def _inside(self, container: ContainerStatus) -> Sequence[str]:
-        """Return what puts a command into the pod's network."""
+        """Return the command prefix that enters the pod's network namespace."""
         netns = read(self._sandboxes / container.sandbox_id / "config.json").get("netns")
         return ("nsenter", f"--net={netns}") if netns else ()
 
 
 def _mount(source: str, target: str) -> None:
-    """Bind a volume; a file is bound on a file."""
+    """Bind-mount a volume. The mount point of a file must be a file."""
     place = Path(target)
     if Path(source).is_dir():
         place.mkdir(parents=True, exist_ok=True)
@@ -329,6 +329,7 @@ def _signal(pid: int, number: int) -> None:
 
 
 def _stats_of(container: ContainerStatus) -> ContainerStats:
+    # See proc(5). After the command name, index 11 is utime, 12 is stime and 21 is rss.
     fields = Path(f"/proc/{container.pid}/stat").read_text().rpartition(")")[2].split()
     cpu = (int(fields[11]) + int(fields[12])) * 1_000_000_000 // os.sysconf("SC_CLK_TCK")
     resident = int(fields[21]) * PAGE
@@ -336,7 +337,7 @@ def _stats_of(container: ContainerStatus) -> ContainerStats:
 
 
 async def _run(*command: str) -> None:
-    """Run a command to its end. Raises RuntimeDriverError with what it said."""
+    """Run a command and wait for it. Raises RuntimeDriverError with its stderr."""
     child = await asyncio.create_subprocess_exec(*command, stderr=asyncio.subprocess.PIPE)
     _, errors = await child.communicate()
     if child.returncode:

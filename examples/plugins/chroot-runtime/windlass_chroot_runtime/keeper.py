@@ -1,8 +1,8 @@
 # ruff: noqa: PTH104, PTH123
-"""Stays beside one container: starts it, writes its log, waits for its end. It outlives the agent, which finds files.
+"""Supervises one container: starts it, writes its log and records its exit in files. It outlives the agent.
 
-    python -S keeper.py keep DIR            # returns when the command has begun, or says why it cannot
-    python -S keeper.py exec DIR COMMAND... # becomes another command in the container
+    python -S keeper.py keep DIR            # returns when the command has started or failed to start
+    python -S keeper.py exec DIR COMMAND... # executes another command in the container
 
 DIR has `config.json` and the root file system `root`; `started.json` and `exited.json` are written here. It imports
 little, not even pathlib: there is one per container.
@@ -21,7 +21,7 @@ MAX_LINE_BYTES = 16384
 
 
 def enter(directory, config):
-    """Become a process of the container."""
+    """Enter the container's root, and switch to its user."""
     os.chroot(f"{directory}/root")
     os.chdir(config["working_dir"] or "/")
     user, _, group = config["user"].partition(":")
@@ -32,14 +32,14 @@ def enter(directory, config):
 
 
 def write(path, content):
-    """Write a file that is there whole or not at all."""
+    """Write a file atomically."""
     with open(f"{path}.new", "w") as file:
         json.dump(content, file)
     os.rename(f"{path}.new", path)
 
 
 def write_log(child, path):
-    """Copy both streams to a log as CRI has it: time, stream, F or P (the line goes on), text."""
+    """Copy both streams to a log in CRI's format: time, stream, F (full line) or P (partial line), text."""
     with selectors.DefaultSelector() as selector, open(path, "ab", buffering=0) as log:
         for name in ("stdout", "stderr"):
             selector.register(getattr(child, name), selectors.EVENT_READ, [name, b""])
@@ -59,7 +59,7 @@ def write_log(child, path):
 
 
 def keep(directory, config):
-    """Run the container in a pid namespace, so that nothing of it is left when its first process ends."""
+    """Run the container in a PID namespace, so that all of its processes are killed when the first one exits."""
     if ctypes.CDLL(None).unshare(CLONE_NEWPID):
         raise OSError("cannot create a PID namespace")
     started_at = time.time()
@@ -69,14 +69,14 @@ def keep(directory, config):
     )  # fmt: skip
     write(f"{directory}/started.json", {"pid": child.pid, "keeper": os.getpid(), "at": started_at})
     for stream in (0, 1, 2):
-        os.dup2(os.open(os.devnull, os.O_RDWR), stream)  # whoever started us waits for the end of these
+        os.dup2(os.open(os.devnull, os.O_RDWR), stream)  # the driver waits for EOF on stderr
     write_log(child, config["log_path"])
     code = child.wait()
     write(f"{directory}/exited.json", {"code": code if code >= 0 else 128 - code, "at": time.time()})
 
 
 def main(verb, directory, *command):
-    """Do one of the two things."""
+    """Run `keep` or `exec`."""
     with open(f"{directory}/config.json") as file:
         config = json.load(file)
     if verb == "exec":

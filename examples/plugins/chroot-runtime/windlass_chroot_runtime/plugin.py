@@ -1,4 +1,4 @@
-"""Hands out the runtime.
+"""Registers the runtime.
 
 [plugins.config.chroot-runtime.images]
 "busybox:local" = "/srv/images/busybox"
@@ -27,11 +27,11 @@ def _build(config: Mapping[str, Any]) -> Any:
 
 @hookimpl
 def register_config_schema() -> Mapping[str, Any]:
-    """Bring the schema of our own configuration section."""
+    """Register the schema of the plugin's configuration section."""
     return {"section": "chroot-runtime", "schema": Section}
 
 
 @hookimpl
 def register_runtimes() -> Sequence[DriverRegistration]:
-    """Hand out the driver."""
+    """Register the driver."""
     return [DriverRegistration("chroot-runtime", _build, "containers are processes in a chroot")]

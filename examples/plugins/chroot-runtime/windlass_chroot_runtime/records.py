@@ -1,4 +1,4 @@
-"""What the driver keeps on disk, and how that reads as CRI's records. A new agent finds everything here."""
+"""The driver's state on disk, and its conversion to CRI's statuses. A restarted agent recovers from it."""
 
 import hashlib
 import json
@@ -11,12 +11,12 @@ from windlass.plugin.interfaces.runtime import ContainerState, ContainerStatus, 
 
 
 def id_of(*parts: object) -> str:
-    """Return the same id for the same parts: that makes creating safe to repeat."""
+    """Return a deterministic ID, which makes creation idempotent."""
     return hashlib.sha256("/".join(map(str, parts)).encode()).hexdigest()
 
 
 def read(path: Path) -> dict[str, Any]:
-    """Return a file's content, nothing when it is not there."""
+    """Return a JSON file's content, or {} if it does not exist."""
     try:
         found: dict[str, Any] = json.loads(path.read_text())
     except FileNotFoundError:
@@ -25,7 +25,7 @@ def read(path: Path) -> dict[str, Any]:
 
 
 def write(path: Path, content: Mapping[str, Any]) -> None:
-    """Write a file that is there whole or not at all."""
+    """Write a file atomically."""
     path.parent.mkdir(parents=True, exist_ok=True, mode=0o700)
     new = path.with_suffix(".new")
     new.write_text(json.dumps(content))
@@ -33,12 +33,12 @@ def write(path: Path, content: Mapping[str, Any]) -> None:
 
 
 def touch(path: str) -> None:
-    """Make an empty file where there is none."""
+    """Create an empty file if it does not exist."""
     Path(path).touch()
 
 
 def is_alive(pid: int) -> bool:
-    """Say whether a process is there; one that has ended and is not yet waited for is not."""
+    """Return whether a process exists and is not a zombie."""
     try:
         return ") Z " not in Path(f"/proc/{pid}/stat").read_text()
     except (FileNotFoundError, ProcessLookupError):
@@ -46,12 +46,12 @@ def is_alive(pid: int) -> bool:
 
 
 def is_namespace(path: str) -> bool:
-    """Say whether a named network namespace is there: a mount, on a file that a crash may leave behind."""
+    """Return whether a named network namespace exists. It is a mount, and a crash may leave only its mount point."""
     return os.path.ismount(path)
 
 
 def sandbox_status(directory: Path) -> SandboxStatus | None:
-    """Describe a sandbox by its directory. Its network namespace does not survive the machine's end, so neither does it."""
+    """Return a sandbox's status from its directory. After a reboot it is not ready, because its namespace is lost."""
     config = read(directory / "config.json")
     if not config:
         return None
@@ -63,7 +63,7 @@ def sandbox_status(directory: Path) -> SandboxStatus | None:
 
 
 def container_status(directory: Path) -> ContainerStatus | None:
-    """Describe a container by its directory."""
+    """Return a container's status from its directory."""
     config, started, exited = (read(directory / f"{name}.json") for name in ("config", "started", "exited"))
     if not config:
         return None

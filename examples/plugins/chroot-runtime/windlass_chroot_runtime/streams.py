@@ -1,4 +1,4 @@
-"""Commands in containers, and what containers wrote."""
+"""The streams of commands in containers, and container logs."""
 
 import asyncio
 import os
@@ -30,7 +30,7 @@ class CommandStream:
         )
 
     async def output(self) -> AsyncIterator[tuple[str, bytes]]:
-        """Yield what it writes, until both streams have ended."""
+        """Yield the command's output until both streams are closed."""
         pieces: asyncio.Queue[tuple[str, bytes]] = asyncio.Queue(maxsize=8)
 
         async def read(name: str, stream: asyncio.StreamReader | None) -> None:
@@ -58,7 +58,7 @@ class CommandStream:
             await self._process.stdin.drain()
 
     async def close_stdin(self) -> None:
-        """End stdin."""
+        """Close stdin."""
         if self._process.stdin is not None:
             self._process.stdin.close()
 
@@ -71,7 +71,7 @@ class CommandStream:
         return code if code >= 0 else 128 - code
 
     async def close(self) -> None:
-        """End the command with all that it started."""
+        """Kill the command's process group."""
         if self._process.returncode is None:
             os.killpg(self._process.pid, signal.SIGKILL)
         await self._process.wait()
@@ -87,7 +87,7 @@ async def read_log(path: Path, *, since: float, tail: int, should_follow: Callab
                 yield parsed
         more = True
         while more:
-            more = should_follow()  # asked before the last look, so that nothing is missed
+            more = should_follow()  # checked before the last read, so that no line is missed
             while line := log.readline():
                 yield _parse(line)
             if more:

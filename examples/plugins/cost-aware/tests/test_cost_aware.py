@@ -1,4 +1,4 @@
-"""The policy in a whole cluster inside the test."""
+"""Tests the policy in an in-process cluster."""
 
 import pytest
 from windlass_cost_aware import plugin

@@ -26,7 +26,7 @@ class Section(marshmallow.Schema):
 
 
 class CostAware:
-    """Scores by price alone; what a pod needs is for the filters, and how full nodes are for the other scores."""
+    """Scores by price alone. The filters check a pod's requirements, and other plugins score utilization."""
 
     def __init__(self, config: Mapping[str, Any]) -> None:
         self._prices: dict[str, float] = config["cents_per_core_hour"]
@@ -44,11 +44,11 @@ class CostAware:
 
 @hookimpl
 def register_config_schema() -> Mapping[str, Any]:
-    """Bring the schema of our own configuration section."""
+    """Register the schema of the plugin's configuration section."""
     return {"section": "cost-aware", "schema": Section}
 
 
 @hookimpl
 def register_scheduler_plugins() -> Sequence[SchedulerPluginRegistration]:
-    """Hand out the policy."""
+    """Register the policy."""
     return [SchedulerPluginRegistration("CostAware", CostAware, weight=5)]

@@ -1,4 +1,4 @@
-"""Gangs in a whole cluster inside this process."""
+"""Tests gangs in an in-process cluster."""
 
 import time
 
@@ -10,7 +10,7 @@ from windlass.testing.cluster import ClusterOptions, InProcessCluster
 
 @pytest.fixture
 def cluster(tmp_path):
-    """Two nodes with two processors each."""
+    """Run two nodes with two CPUs each."""
     options = ClusterOptions(nodes=2, cpu="2", plugins=[windlass_gang_scheduler.plugin])
     with InProcessCluster(tmp_path, options) as running:
         yield running
@@ -61,14 +61,14 @@ def test_only_one_of_two_gangs_starts_if_only_one_fits(cluster):
 
 
 def test_reserved_pods_report_what_they_wait_for(cluster):
-    """The third pod is there, but may not be scheduled yet."""
+    """The third pod exists, but has a scheduling gate."""
     cluster.apply(worker("a", 0), worker("a", 1), worker("a", 2, schedulingGates=[{"name": "example.com/licence"}]))
     waits = 'waiting for gang "a": 2 of 3 pods have a node'
     cluster.wait_for("pods", "a-0", lambda it: waits in message(it))
 
 
 def test_reservations_are_released_if_a_member_is_unschedulable(cluster):
-    """The third pod wants a node that is not there: the others must not hold theirs."""
+    """The third pod matches no node, so the others must release theirs."""
     cluster.apply(worker("a", 0), worker("a", 1), worker("a", 2, nodeSelector={"gpu": "yes"}))
     cluster.wait_for("pods", "a-0", lambda it: 'another pod of gang "a" found no node' in message(it))
     assert placed(cluster, "a") == 0

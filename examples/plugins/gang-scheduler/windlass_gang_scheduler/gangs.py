@@ -1,7 +1,7 @@
-"""Holds each pod of a gang back until enough of them have a node, and gives all their nodes back when one finds none.
+"""Delays each pod of a gang until enough of them have a node, and releases their nodes if one is unschedulable.
 
-A gang is the pods of a namespace with the same label `gang.example.com/name`; `gang.example.com/size` says how many must
-start together.
+A gang is the pods of a namespace with the same label `gang.example.com/name`; `gang.example.com/size` is the number
+that must start together.
 """
 
 import asyncio
@@ -19,7 +19,7 @@ PODS = Resource("", "v1", "pods")
 
 
 class Gang:
-    """Pods by uid: those that there are, and those that have a node or are about to.
+    """A gang's pods by UID: all members, and those that are bound or have reserved a node.
 
     `rejections` counts pods that found no node; `placed` has what it was when a pod got its node.
     """
@@ -31,13 +31,13 @@ class Gang:
         self.changed = asyncio.Event()
 
     def notify(self) -> None:
-        """Wake all who wait for news."""
+        """Wake all tasks that wait for a change."""
         previous, self.changed = self.changed, asyncio.Event()
         previous.set()
 
 
 class GangScheduler:
-    """`pre_filter`: is there room for those still missing. `permit`: wait for them. `post_filter`: one found no node."""
+    """`pre_filter` checks the capacity for the gang, `permit` waits for it, and `post_filter` rejects it."""
 
     row_local = False
 
@@ -45,14 +45,14 @@ class GangScheduler:
         self._gangs: dict[tuple[str, str], Gang] = {}
 
     async def start(self, handle: SchedulerHandle) -> None:
-        """Follow all pods."""
+        """Watch all pods."""
         self._handle, self._loop = handle, asyncio.get_running_loop()
         pods = handle.informers.informer(PODS)
         await pods.wait_synced()
         self._stop = pods.on_event(self._on_pod, replay=True)
 
     def stop(self) -> None:
-        """Follow them no more."""
+        """Stop watching pods."""
         self._stop()
 
     def _on_pod(self, _event: str, old: Mapping[str, Any] | None, new: Mapping[str, Any] | None) -> None:
@@ -77,14 +77,14 @@ class GangScheduler:
             gang.notify()
 
     def _of(self, pod: PodInfo) -> tuple[str, int, Gang]:
-        """Return a gang's name and size, and what is known of it."""
+        """Return the name, the size and the state of a pod's gang."""
         labels = pod.requirements.labels
         size = labels.get(SIZE, "")
         gang = self._gangs.get((pod.namespace, labels[NAME])) or Gang()
         return labels[NAME], int(size) if size.isdecimal() else 1, gang
 
     def pre_filter(self, pod: PodInfo, nodes: NodeColumns) -> PluginStatus:
-        """Refuse the pod while its gang is incomplete, or surely has no room."""
+        """Reject the pod while its gang is incomplete or cannot fit."""
         if NAME not in pod.requirements.labels:
             return SKIP
         name, size, gang = self._of(pod)
@@ -98,16 +98,16 @@ class GangScheduler:
         return SUCCESS
 
     def reserve(self, pod: PodInfo, _node_name: str) -> PluginStatus:
-        """Count the pod; the others may have been sent back before."""
+        """Count the pod as placed. The first one requeues the others, which may have been rejected before."""
         _, _, gang = self._of(pod)
         if not gang.placed:
             self._handle.activate(gang.members - {pod.uid})
         gang.placed[pod.uid] = gang.rejections
-        self._loop.call_soon_threadsafe(gang.notify)  # Windlass calls other people's plugins in a thread
+        self._loop.call_soon_threadsafe(gang.notify)  # Windlass calls third-party plugins in a thread
         return SUCCESS
 
     def unreserve(self, pod: PodInfo, _node_name: str) -> None:
-        """Count it no more."""
+        """Stop counting the pod as placed."""
         self._of(pod)[2].placed.pop(pod.uid, None)
 
     async def permit(self, pod: PodInfo, _node_name: str) -> PluginStatus:
@@ -123,26 +123,26 @@ class GangScheduler:
             await changed.wait()
 
     def waits_for(self, pod: PodInfo) -> str:
-        """Say how many of the gang have a node."""
+        """Return a message with the number of the gang's pods that have a node."""
         if NAME not in pod.requirements.labels:
             return ""
         name, size, gang = self._of(pod)
         return f'waiting for gang "{name}": {len(gang.placed)} of {size} pods have a node'
 
     def post_filter(self, pod: PodInfo, _cluster: Preview) -> None:
-        """Send those back who wait for this pod."""
+        """Reject the pods that wait for this one."""
         if NAME in pod.requirements.labels:
             _, _, gang = self._of(pod)
             gang.rejections += 1
             self._loop.call_soon_threadsafe(gang.notify)
 
     def events_to_register(self) -> tuple[()]:
-        """Name nothing: whom this plugin sent back, it activates itself."""
+        """Return no events: the plugin itself activates the pods that it rejected."""
         return ()
 
 
 def capacity_for(pod: PodInfo, nodes: NodeColumns) -> int:
-    """Return how many such pods the nodes take at most, by resources alone."""
+    """Return an upper limit on how many such pods fit on the nodes, by resources alone."""
     free = np.where(nodes.unschedulable(), 0, nodes.allowed_pods() - nodes.pod_counts())
     for resource, amount in pod.requirements.requests.items():
         if amount:

@@ -1,4 +1,4 @@
-"""Registers the plugin. Every Windlass process imports this module, so what schedules is imported in `build`."""
+"""Registers the plugin. Every Windlass process imports this module, so the scheduling code is imported in `build`."""
 
 from collections.abc import Mapping, Sequence
 from typing import Any
@@ -7,7 +7,7 @@ from windlass import SchedulerPluginRegistration, hookimpl
 
 
 def build(_options: Mapping[str, Any]) -> Any:
-    """Build the plugin in the process that schedules."""
+    """Build the plugin in the scheduler's process."""
     from windlass_gang_scheduler.gangs import GangScheduler
 
     return GangScheduler()
@@ -15,5 +15,5 @@ def build(_options: Mapping[str, Any]) -> Any:
 
 @hookimpl
 def register_scheduler_plugins() -> Sequence[SchedulerPluginRegistration]:
-    """Hand out the gang scheduler."""
+    """Register the gang scheduler."""
     return [SchedulerPluginRegistration("GangScheduler", build)]

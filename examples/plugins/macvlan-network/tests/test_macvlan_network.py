@@ -1,4 +1,4 @@
-"""The driver through the suite that Windlass' own network drivers pass, in namespaces of its own. Links need root."""
+"""Runs the network conformance suite in a private network namespace. Requires root."""
 
 import os
 import subprocess
@@ -33,7 +33,7 @@ class TestMacvlan(NetworkConformance):
             ip("link", "add", "wire0", "type", "veth", "peer", "name", "wire1")
             for link in ("wire0", "wire1"):
                 ip("link", "set", link, "up")
-            FORWARDING.write_text("0")  # a namespace begins with what the machine has
+            FORWARDING.write_text("0")  # a new namespace inherits the machine's setting
             driver = MacvlanDriver({"parent": "wire0"})
             await driver.setup(
                 NodeNetworkConfig("node1", "192.0.2.1", ("10.9.1.0/24",), ("10.9.0.0/16",), (), str(tmp_path))

@@ -18,10 +18,11 @@ from windlass import Attachment, DriverRegistration, NetworkDriverError, NodeNet
 from windlass.plugin.hostnet.ipam import FileIpam
 
 HOST_LINK = "wlmacvlan0"
-"""The node's own link among its pods: a macvlan's parent and its children do not hear each other."""
+"""The node's own macvlan link. A macvlan's parent cannot exchange traffic with its children."""
 
 FORWARDING = Path("/proc/sys/net/ipv4/ip_forward")
 TABLE = f"ip {HOST_LINK}"
+# Deleting a missing table is an error, so the table is added first.
 DELETE_TABLE = (f"add table {TABLE}", f"delete table {TABLE}")
 
 
@@ -32,7 +33,7 @@ class Section(marshmallow.Schema):
 
 
 class MacvlanDriver:
-    """See `windlass.plugin.interfaces.network` for what each verb owes."""
+    """A `NetworkDriver`: see `windlass.plugin.interfaces.network` for each method's contract."""
 
     def __init__(self, config: Mapping[str, Any]) -> None:
         self._parent = config["parent"]
@@ -41,7 +42,7 @@ class MacvlanDriver:
         self._ipam: FileIpam | None = None
 
     async def setup(self, config: NodeNetworkConfig) -> None:
-        """Put the node among its pods, as their gateway."""
+        """Create the node's macvlan link, which is the pods' gateway."""
         if not config.pod_cidrs:
             raise NetworkDriverError(f"node {config.node_name} has no podCIDR")
         self._range = ipaddress.ip_network(config.pod_cidrs[0])
@@ -64,11 +65,11 @@ class MacvlanDriver:
         return str(self._range.network_address + 1)
 
     def node_addresses(self) -> Sequence[str]:
-        """Return where pods reach the node: its DNS is served there."""
+        """Return the addresses at which pods reach the node and its DNS server."""
         return [self._gateway]
 
     async def add(self, sandbox_id: str, netns_path: str) -> Attachment:
-        """Make the pod's link in its namespace. Every step may be repeated: a killed agent begins again."""
+        """Create the pod's link in its namespace. Every step is idempotent, because a restarted agent retries."""
         address = self._addresses().reserve(sandbox_id)
         inside = ("nsenter", f"--net={netns_path}", "ip")
         if "eth0" not in await _run(*inside, "-o", "link"):
@@ -83,7 +84,7 @@ class MacvlanDriver:
         return Attachment(sandbox_id, (address,))
 
     async def check(self, sandbox_id: str, netns_path: str) -> Attachment:
-        """Look whether the pod still has its address."""
+        """Check that the pod still has its address."""
         address = self._addresses().find(sandbox_id)
         shown = await _run("nsenter", f"--net={netns_path}", "ip", "-o", "address") if address else ""
         if not address or f" {address}/" not in shown:
@@ -91,7 +92,7 @@ class MacvlanDriver:
         return Attachment(sandbox_id, (address,))
 
     async def delete(self, sandbox_id: str, netns_path: str) -> None:
-        """Remove the link, which a namespace that has gone took along, then free the address."""
+        """Remove the link, unless it was deleted with its namespace, then release the address."""
         if _exists(netns_path):
             inside = ("nsenter", f"--net={netns_path}", "ip")
             if "eth0" in await _run(*inside, "-o", "link"):
@@ -100,7 +101,7 @@ class MacvlanDriver:
             self._ipam.release(sandbox_id)
 
     async def gc(self, valid_sandbox_ids: Sequence[str]) -> None:
-        """Free the addresses of sandboxes that have gone; their links went with them."""
+        """Release the addresses of deleted sandboxes. Their links were deleted with them."""
         self._addresses().release_all_but(valid_sandbox_ids)
 
     async def status(self) -> None:
@@ -110,7 +111,7 @@ class MacvlanDriver:
             raise NetworkDriverError(f"link {HOST_LINK} no longer exists")
 
     async def teardown(self) -> None:
-        """Take the node away from among its pods. It needs no `setup`: that may be what failed."""
+        """Remove the node's link and rules. It needs no `setup`, which may have failed."""
         self._ipam = None
         await _run("nft", "; ".join(DELETE_TABLE))
         if HOST_LINK in _links():
@@ -123,12 +124,12 @@ class MacvlanDriver:
 
 
 def _enable_forwarding() -> None:
-    """Let the node pass on what its pods send to Services."""
+    """Enable forwarding, so that the node routes its pods' traffic to Services."""
     FORWARDING.write_text("1")
 
 
 def _masquerade_commands(pods: str) -> str:
-    """Return nft's commands for it: else a Service's endpoint answers its client under an address that it did not ask."""
+    """Return nft commands that masquerade Service traffic. Otherwise an endpoint replies directly, from the wrong address."""
     chain = f"{TABLE} answers"
     return (
         f"add table {TABLE}; add chain {chain} {{ type nat hook postrouting priority 90; }}; "
@@ -145,7 +146,7 @@ def _links() -> set[str]:
 
 
 async def _choose_parent(named: str) -> str:
-    """Return the link that was named, else that of the default route. Raises NetworkDriverError."""
+    """Return the configured link, or else that of the default route. Raises NetworkDriverError."""
     routes = json.loads(await _run("ip", "-j", "route", "show", "default"))
     parent = named or (routes[0].get("dev", "") if routes else "")
     if parent in _links():
@@ -169,11 +170,11 @@ async def _run(*command: str) -> str:
 
 @hookimpl
 def register_config_schema() -> Mapping[str, Any]:
-    """Bring the schema of our own configuration section."""
+    """Register the schema of the plugin's configuration section."""
     return {"section": "macvlan-network", "schema": Section}
 
 
 @hookimpl
 def register_network_drivers() -> Sequence[DriverRegistration]:
-    """Hand out the driver."""
+    """Register the driver."""
     return [DriverRegistration("macvlan-network", MacvlanDriver, "pods on the node's own network")]

@@ -1,4 +1,4 @@
-"""The source alone, and in a cluster whose autoscaler asks it."""
+"""Tests the metrics source alone, and with the autoscaler of a cluster."""
 
 import sqlite3
 from contextlib import closing
@@ -33,7 +33,7 @@ spec:
 
 @pytest.fixture
 def jobs(tmp_path):
-    """Make a database with a hundred jobs."""
+    """Create a database with a hundred jobs."""
     path = tmp_path / "jobs.sqlite"
     with closing(sqlite3.connect(path)) as database, database:
         database.execute("CREATE TABLE jobs (id INTEGER)")

@@ -1,4 +1,4 @@
-"""Figures from a database, so that workers are scaled by how much work waits for them.
+"""Metrics from a database, so that workers scale with the length of their queue.
 
 [plugins.config.queue-length]
 database = "/srv/shop/jobs.sqlite"
@@ -27,19 +27,19 @@ class Section(marshmallow.Schema):
 
 
 class QueueLength:
-    """Answers the external metrics that have a query of their name."""
+    """Provides the external metrics that have a configured query."""
 
     def __init__(self, config: Mapping[str, Any]) -> None:
         self._database, self._queries = config["database"], config["queries"]
 
     async def pods_metric(self, query: MetricQuery, pods: Sequence[Mapping[str, Any]]) -> None:
-        """Know nothing of pods."""
+        """Return None: there are no pod metrics."""
 
     async def object_metric(self, query: MetricQuery, described: Mapping[str, Any]) -> None:
-        """Know nothing of objects."""
+        """Return None: there are no object metrics."""
 
     async def external_metric(self, query: MetricQuery) -> float | None:
-        """Ask the database, in a thread: a hook's driver never holds up the event loop."""
+        """Query the database in a thread, because a driver must not block the event loop."""
         text = self._queries.get(query.name)
         return None if text is None else await asyncio.to_thread(self._run_query, text)
 
@@ -50,11 +50,11 @@ class QueueLength:
 
 @hookimpl
 def register_config_schema() -> Mapping[str, Any]:
-    """Bring the schema of our own configuration section."""
+    """Register the schema of the plugin's configuration section."""
     return {"section": "queue-length", "schema": Section}
 
 
 @hookimpl
 def register_metrics_sources() -> Sequence[DriverRegistration]:
-    """Hand out the one source."""
+    """Register the metrics source."""
     return [DriverRegistration("queue-length", QueueLength, "lengths of queues in a SQLite database")]

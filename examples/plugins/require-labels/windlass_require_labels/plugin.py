@@ -1,4 +1,4 @@
-"""Refuse workloads that lack the labels which this cluster requires.
+"""Reject workloads that lack the labels which this cluster requires.
 
 [plugins.config.require-labels]
 labels = ["team"]
@@ -34,7 +34,7 @@ class Hooks:
 
 
 class RequireLabels:
-    """Asks for labels on workloads that nobody owns (what a controller makes has its owner's)."""
+    """Requires labels on workloads without an owner. Those that a controller creates get their owner's labels."""
 
     name = "RequireLabels"
 
@@ -45,9 +45,10 @@ class RequireLabels:
         """Change nothing."""
 
     def validate(self, request: AdmissionRequest) -> None:
-        """Refuse with 422, naming the first missing label.
+        """Reject with 422, naming the first missing label.
 
-        An update may not take a label away; what lacked one before the policy came may still be changed and deleted.
+        An update may not remove a label. An object that lacked one before the policy existed may still be changed and
+        deleted.
         """
         if request.operation not in ("CREATE", "UPDATE") or request.subresource or request.obj is None:
             return
@@ -73,25 +74,25 @@ def add_hooks(pluginmanager: pluggy.PluginManager) -> None:
 
 @hookimpl
 def register_config_schema() -> Mapping[str, Any]:
-    """Bring the schema of our own configuration section."""
+    """Register the schema of the plugin's configuration section."""
     return {"section": "require-labels", "schema": Section}
 
 
 @hookimpl
 def register_admission_plugins() -> Sequence[DriverRegistration]:
-    """Hand out the one admission plugin."""
+    """Register the admission plugin."""
     return [DriverRegistration("RequireLabels", RequireLabels, "rejects workloads that lack the required labels")]
 
 
 @hookimpl
 def on_startup(process: str) -> None:
-    """Say that the policy is in force, in the process that enforces it."""
+    """Log that the policy is in force, in the process that enforces it."""
     if process == "apiserver":
         log.warning("require-labels is in force")
 
 
 @hookimpl
 def on_shutdown(process: str) -> None:
-    """Say that it no longer is."""
+    """Log that the policy is no longer in force."""
     if process == "apiserver":
         log.warning("require-labels is no longer in force")

@@ -1,4 +1,4 @@
-"""The driver through the suite that Windlass' own drivers pass, and what is special about it."""
+"""Runs the volume conformance suite, and the driver's own tests."""
 
 import pytest
 from windlass_shared_folder.plugin import SharedFolderDriver

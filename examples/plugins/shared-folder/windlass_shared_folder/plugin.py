@@ -33,7 +33,7 @@ class Section(marshmallow.Schema):
 
 
 class SharedFolderDriver:
-    """Makes the folder when the first pod asks for it, and leaves it when the last one has gone."""
+    """Creates a folder for the first pod that requests it, and keeps it after the last pod is deleted."""
 
     sources = ("shared-folder.example.com",)
     stages = False
@@ -48,7 +48,7 @@ class SharedFolderDriver:
         """Do nothing."""
 
     async def node_publish_volume(self, request: PublishRequest, access: VolumeAccess) -> Published:  # noqa: ARG002
-        """Make the folder. The name is checked, so that no pod asks for a folder outside of ours."""
+        """Create the folder. The name is validated, so that no pod can request a folder outside the root."""
         source = request.volume["csi"]
         name = (source.get("volumeAttributes") or {}).get("folder", "")
         if NAME.fullmatch(name) is None:
@@ -60,10 +60,10 @@ class SharedFolderDriver:
         return Published(str(folder), readonly=bool(source.get("readOnly")))
 
     async def node_unpublish_volume(self, target: str) -> None:
-        """Do nothing: the folder is there for the next pod, and nothing was mounted on the target."""
+        """Do nothing: the folder stays for the next pod, and nothing was mounted on the target."""
 
     async def node_get_volume_stats(self, path: str) -> VolumeUsage:
-        """Count the files; others write them too, so no pod is to be blamed."""
+        """Return the folder's usage. It is marked as shared, so that it does not count against one pod."""
         try:
             used = await asyncio.to_thread(trees.measure, path)
         except FileNotFoundError:
@@ -79,11 +79,11 @@ def _create_folder(folder: Path, group: int | None) -> None:
 
 @hookimpl
 def register_config_schema() -> Mapping[str, Any]:
-    """Bring the schema of our own configuration section."""
+    """Register the schema of the plugin's configuration section."""
     return {"section": "shared-folder", "schema": Section}
 
 
 @hookimpl
 def register_volume_drivers() -> Sequence[DriverRegistration]:
-    """Hand out the one driver."""
+    """Register the driver."""
     return [DriverRegistration("shared-folder", SharedFolderDriver, "node directories that pods share by name")]

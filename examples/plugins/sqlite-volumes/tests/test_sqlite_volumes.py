@@ -1,4 +1,4 @@
-"""The driver through the suites that Windlass' own drivers pass. Mounting needs root."""
+"""Runs the volume and provisioner conformance suites. Mounting requires root."""
 
 import os
 import sqlite3

@@ -1,4 +1,4 @@
-"""Directories in a database, and out again. All functions block, and each is one transaction."""
+"""Save directories in a database and restore them. All functions block, and each is one transaction."""
 
 import os
 import sqlite3
@@ -18,7 +18,7 @@ create table if not exists files (
 
 
 class VolumeDatabase:
-    """Volumes by name. A file's content is bytes, a symlink's its goal, a directory's null."""
+    """Volumes by name. The content is a file's bytes, a symlink's target, or null for a directory."""
 
     def __init__(self, path: Path) -> None:
         self._path = path
@@ -33,7 +33,7 @@ class VolumeDatabase:
                 yield connection
 
     def create(self, name: str, capacity: int, source: str = "") -> int:
-        """Make a volume, or find it; empty, or a copy. Return its capacity."""
+        """Create a volume if it is missing, either empty or as a copy of `source`. Return its capacity."""
         with self._opened() as connection:
             created = connection.execute("insert or ignore into volumes values (?, ?)", (name, capacity)).rowcount
             if created and source:
@@ -43,7 +43,7 @@ class VolumeDatabase:
             return int(found)
 
     def delete(self, name: str) -> None:
-        """Forget a volume and its files."""
+        """Delete a volume and its files."""
         with self._opened() as connection:
             connection.execute("delete from volumes where name = ?", (name,))
 
@@ -65,7 +65,7 @@ class VolumeDatabase:
 
 
 def _read(directory: Path) -> Iterator[tuple[str, int, int, int, bytes | None]]:
-    """Yield what is below a directory, itself first; sockets and devices stay out. No symlink is followed."""
+    """Yield a directory and then its entries, except sockets and devices. No symlink is followed."""
     below = (Path(parent) / name for parent, names, files in os.walk(directory) for name in (*names, *files))
     for path in (directory, *below):
         status = path.lstat()

@@ -1,7 +1,7 @@
-"""The driver: a volume that is staged is a directory, one that is not is rows.
+"""The driver. A staged volume is a directory, and an unstaged one is rows in the database.
 
-Staging writes the rows into a directory and binds it to the place that the agent names; unstaging does the opposite. The
-directory goes only after the transaction that holds its content, so that a kill at any moment loses nothing.
+Staging writes the rows into a directory and bind-mounts it at the staging path. Unstaging does the opposite. The
+directory is removed only after its content is committed, so that a crash at any moment loses nothing.
 """
 
 import asyncio
@@ -22,7 +22,7 @@ NAME = re.compile(r"[a-z0-9][-a-z0-9.]*")
 
 
 class SqliteVolumes:
-    """See `windlass.plugin.interfaces.volume` for what each verb owes."""
+    """A volume driver and provisioner: see `windlass.plugin.interfaces.volume` for each method's contract."""
 
     sources = (DRIVER,)
     stages = True
@@ -33,10 +33,10 @@ class SqliteVolumes:
         self._volumes = VolumeDatabase(database)
         self._work = database.parent / "work"
 
-    # -- making volumes
+    # -- provisioning
 
     async def create_volume(self, request: CreateVolumeRequest) -> CreatedVolume:
-        """Make the volume, or find it."""
+        """Create the volume if it does not exist."""
         if NAME.fullmatch(request.name) is None:
             raise VolumeDriverError(f"{request.name!r} is not a valid volume name")
         if request.capacity_bytes > await self.get_capacity(request.parameters):
@@ -48,21 +48,21 @@ class SqliteVolumes:
         return CreatedVolume(capacity, {"csi": {"driver": DRIVER, "volumeHandle": request.name}})
 
     async def delete_volume(self, persistent_volume: Obj) -> None:
-        """Forget the volume and its content."""
+        """Delete the volume and its content."""
         name = _handle(persistent_volume)
         if (self._work / name).exists():
             raise VolumeDriverError(f"volume {name} is in use on this node")
         await asyncio.to_thread(self._volumes.delete, name)
 
     async def get_capacity(self, parameters: Mapping[str, str]) -> int:  # noqa: ARG002 - all classes share the disk
-        """Return what the disk has left."""
+        """Return the disk's free space."""
         self._work.mkdir(parents=True, exist_ok=True, mode=0o700)
         return shutil.disk_usage(self._work).free
 
-    # -- using them
+    # -- staging and publishing
 
     async def node_stage_volume(self, persistent_volume: Obj, staging: str) -> None:
-        """Bring the content to where pods can use it. A directory that is there is newer than the rows: it is kept."""
+        """Restore the content into a directory. An existing directory is newer than the rows, so it is kept."""
         await asyncio.to_thread(self._stage, _handle(persistent_volume), staging)
 
     def _stage(self, name: str, staging: str) -> None:
@@ -78,7 +78,7 @@ class SqliteVolumes:
         mounts.bind(str(work), staging)
 
     async def node_unstage_volume(self, persistent_volume: Obj, staging: str) -> None:
-        """Bring the content back into the database."""
+        """Save the content in the database."""
         if persistent_volume:
             await asyncio.to_thread(self._unstage, _handle(persistent_volume), staging)
 
@@ -92,7 +92,7 @@ class SqliteVolumes:
             trees.remove(str(self._work / f".{name}"))
 
     async def node_publish_volume(self, request: PublishRequest, access: VolumeAccess) -> Published:  # noqa: ARG002
-        """Give the pod the staged directory: all pods of the node see the same."""
+        """Publish the staged directory, which all pods of the node share."""
         if request.fs_group is not None:
             await asyncio.to_thread(trees.give_to_group, request.staging, request.fs_group, only_on_mismatch=True)
         return Published(request.staging, readonly=request.readonly)
@@ -101,7 +101,7 @@ class SqliteVolumes:
         """Do nothing: nothing was mounted on the target."""
 
     async def node_get_volume_stats(self, path: str) -> VolumeUsage:
-        """Count what is there."""
+        """Return the volume's usage."""
         try:
             used = await asyncio.to_thread(trees.measure, path)
         except FileNotFoundError:

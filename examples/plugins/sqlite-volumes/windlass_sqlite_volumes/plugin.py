@@ -1,8 +1,8 @@
-"""Hands out the volume driver.
+"""Registers the volume driver.
 
 [plugins.config.sqlite-volumes]
 database = "/srv/volumes.db"        # by default in the agent's data directory
-max_volumes = 256                   # in use on one node at a time; the scheduler keeps to it
+max_volumes = 256                   # in use on one node at a time; the scheduler enforces it
 """
 
 from collections.abc import Mapping, Sequence
@@ -29,11 +29,11 @@ def _build(config: Mapping[str, Any]) -> Any:
 
 @hookimpl
 def register_config_schema() -> Mapping[str, Any]:
-    """Bring the schema of our own configuration section."""
+    """Register the schema of the plugin's configuration section."""
     return {"section": "sqlite-volumes", "schema": Section}
 
 
 @hookimpl
 def register_volume_drivers() -> Sequence[DriverRegistration]:
-    """Hand out the driver."""
+    """Register the driver."""
     return [DriverRegistration("sqlite-volumes", _build, "volumes in one SQLite file")]

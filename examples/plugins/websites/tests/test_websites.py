@@ -1,4 +1,4 @@
-"""The plan alone, then the whole plugin in a cluster inside the test's process."""
+"""Tests the plan alone, then the whole plugin in an in-process cluster."""
 
 import pytest
 import windlass_websites.plugin

@@ -6,7 +6,7 @@ Obj = dict[str, Any]
 
 
 def plan(website: Obj) -> list[tuple[str, Obj]]:
-    """Return the objects that a Website needs, each with the name of its collection."""
+    """Return the objects that a Website needs, each with its resource name."""
     name, spec = website["metadata"]["name"], website["spec"]
     labels = {"example.org/website": name}
     container = {"name": "site", "image": spec["image"], "ports": [{"containerPort": spec["port"]}]}

@@ -1,4 +1,4 @@
-"""The shop's front: a page with the last orders, and the same as JSON."""
+"""The shop's front end: a page with the latest orders, and the same data as JSON."""
 
 import html
 import os
@@ -56,7 +56,7 @@ class Reports:
 
 
 class Ready:
-    """`/ready`: whether the database answers. `/alive` does not ask it: a restart would not help."""
+    """`/ready`: whether the database responds. `/alive` does not query it, because a restart would not help."""
 
     def on_get(self, _request: falcon.Request, _response: falcon.Response) -> None:
         with transaction() as cursor:

@@ -1,4 +1,4 @@
-"""The shop's database: where it is comes from the environment, its tables from images/database/schema.sql."""
+"""The shop's database. Its address comes from the environment, and its tables from images/database/schema.sql."""
 
 import os
 import threading
@@ -19,14 +19,14 @@ def _connection() -> Any:
     except (AttributeError, psycopg2.OperationalError, psycopg2.InterfaceError):
         _thread.connection = psycopg2.connect(
             host=os.environ["DATABASE_HOST"], dbname="shop", user="shop", password=os.environ["DATABASE_PASSWORD"],
-            connect_timeout=10, tcp_user_timeout=10_000,  # milliseconds: a machine without power says no goodbye
+            connect_timeout=10, tcp_user_timeout=10_000,  # milliseconds; a machine that loses power sends no reset
         )  # fmt: skip
     return _thread.connection
 
 
 @contextmanager
 def transaction() -> Iterator[Any]:
-    """Yield a cursor; commit when the block ends well. Raises psycopg2.OperationalError when the database is away."""
+    """Yield a cursor, and commit if the block succeeds. Raises psycopg2.OperationalError if the database is unavailable."""
     connection = _connection()
     with connection, connection.cursor() as cursor:
         yield cursor

@@ -1,4 +1,4 @@
-"""What the CronJob runs: count the orders and write that down."""
+"""The CronJob's script: count the orders and store the result."""
 
 from shop.database import transaction
 

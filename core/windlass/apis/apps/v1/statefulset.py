@@ -236,8 +236,10 @@ def _with_claimed_volumes(obj: Obj) -> Obj:
     template = spec.get("template") or {}
     pod_spec = template.get("spec") or {}
     own = [volume for volume in pod_spec.get("volumes") or [] if volume.get("name") not in claimed]
-    made = [{"name": name, "persistentVolumeClaim": {"claimName": name}} for name in dict.fromkeys(claimed) if name]
-    whole = {**template, "spec": {**pod_spec, "volumes": [*own, *made]}}
+    claim_volumes = [
+        {"name": name, "persistentVolumeClaim": {"claimName": name}} for name in dict.fromkeys(claimed) if name
+    ]
+    whole = {**template, "spec": {**pod_spec, "volumes": [*own, *claim_volumes]}}
     return {**obj, "spec": {**spec, "template": whole}}
 
 

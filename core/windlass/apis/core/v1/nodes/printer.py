@@ -16,14 +16,14 @@ ROLE_LABEL = "kubernetes.io/role"
 def node_state(node: Obj, _now: datetime) -> str:
     """Return whether the node is ready and schedulable: `Ready`, `NotReady`, `Ready,SchedulingDisabled`."""
     conditions = (node.get("status") or {}).get("conditions") or []
-    words = [
+    states = [
         "Ready" if condition.get("status") == "True" else "NotReady"
         for condition in conditions
         if condition.get("type") == "Ready"
     ]
     if (node.get("spec") or {}).get("unschedulable"):
-        return ",".join([*(words or ["Unknown"]), "SchedulingDisabled"])
-    return ",".join(words or ["Unknown"])
+        return ",".join([*(states or ["Unknown"]), "SchedulingDisabled"])
+    return ",".join(states or ["Unknown"])
 
 
 def node_roles(node: Obj, _now: datetime) -> str:

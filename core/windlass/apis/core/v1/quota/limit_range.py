@@ -105,14 +105,14 @@ ORDER = (
 
 
 def _validate_order(given: dict[str, str], name: str, path: str) -> Iterable[FieldError]:
-    for low, high, field, words in ORDER:
+    for low, high, field, message in ORDER:
         if low in given and high in given and parse_quantity(given[low]) > parse_quantity(given[high]):
-            yield invalid(f"{path}.{field}[{name}]", given[field], words.format(given[low], given[high]))
+            yield invalid(f"{path}.{field}[{name}]", given[field], message.format(given[low], given[high]))
     if not may_be_overcommitted(name) and "default" in given and "defaultRequest" in given:
         limit, request = given["default"], given["defaultRequest"]
         if parse_quantity(limit) != parse_quantity(request):
-            words = f"default value {limit} must equal to defaultRequest value {request} in {name}"
-            yield invalid(f"{path}.default[{name}]", limit, words)
+            message = f"default value {limit} must equal to defaultRequest value {request} in {name}"
+            yield invalid(f"{path}.default[{name}]", limit, message)
 
 
 def _validate_ratio(given: dict[str, str], name: str, path: str) -> Iterable[FieldError]:

@@ -119,8 +119,8 @@ def _validate_resize(after: Spec, before: Spec, old: Mapping[str, Any]) -> list[
     wanted, former = requested_storage(after), requested_storage(before)
     if wanted is None or former is None or compare(wanted, former) >= 0:
         return []
-    there = ((old.get("status") or {}).get("capacity") or {}).get("storage")
-    if there is not None and compare(wanted, str(there)) > 0:
+    capacity = ((old.get("status") or {}).get("capacity") or {}).get("storage")
+    if capacity is not None and compare(wanted, str(capacity)) > 0:
         return []
     return [forbidden("spec.resources.requests.storage", "field can not be less than status.capacity")]
 

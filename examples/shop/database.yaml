@@ -1,11 +1,11 @@
-# PostgreSQL with a volume of its own: what it knows outlives its pod.
+# PostgreSQL with a volume of its own: its data outlives its pod.
 apiVersion: v1
 kind: Service
 metadata:
   name: database
 spec:
   clusterIP: None
-  publishNotReadyAddresses: true # whoever asks it is told that it starts, instead of that there is no such name
+  publishNotReadyAddresses: true # while it starts, clients get a connection error instead of a DNS failure
   selector: {app: database}
   ports:
     - {name: postgresql, port: 5432}

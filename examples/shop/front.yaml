@@ -1,9 +1,9 @@
-# The web front: at least three pods on as many nodes, more of them under load, never fewer than two.
+# The web front end: at least three pods on as many nodes, more of them under load, never fewer than two.
 apiVersion: apps/v1
 kind: Deployment
 metadata:
   name: front
-spec: # no replicas: they are the autoscaler's
+spec: # no replicas: the autoscaler sets them
   selector:
     matchLabels: {app: front}
   strategy:
@@ -37,7 +37,7 @@ spec: # no replicas: they are the autoscaler's
             httpGet: {path: /alive, port: http}
             timeoutSeconds: 5
           lifecycle:
-            preStop: # new requests go elsewhere first
+            preStop: # keep serving until new requests are routed to other pods
               sleep: {seconds: 3}
           resources:
             requests: {cpu: 50m, memory: 64Mi}

@@ -1,4 +1,4 @@
-# Every five minutes a Job counts the orders. Now: kubectl -n shop create job --from=cronjob/report now
+# Every five minutes a Job counts the orders. To run it now: kubectl -n shop create job --from=cronjob/report now
 apiVersion: batch/v1
 kind: CronJob
 metadata:

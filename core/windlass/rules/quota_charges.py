@@ -85,7 +85,6 @@ def pending_charges(quota: Mapping[str, Any]) -> list[Pending]:
 def with_pending(quota: Obj, charges: Iterable[Pending]) -> Obj:
     """Return the quota with these charges in its annotation. Only the newest MAX_PENDING are kept."""
     kept = sorted(charges, key=lambda one: one.made)[-MAX_PENDING:]
-    # The keys are short because all pending charges share one annotation.
     listed = {one.key: {"g": one.sort[0], "r": one.sort[1], "u": one.used, "t": round(one.made, 3)} for one in kept}
     metadata = dict(quota["metadata"])
     annotations = {key: text for key, text in (metadata.get("annotations") or {}).items() if key != PENDING}

@@ -73,7 +73,7 @@ def image(root):
     shutil.copy(shutil.which("busybox"), root / "bin/busybox")
     for name in ("sh", "cat", "echo", "sleep"):
         (root / "bin" / name).symlink_to("busybox")
-    (root / "www/index.html").write_text("made of other people's parts")
+    (root / "www/index.html").write_text("served by third-party plugins")
     (root / "entrypoint").write_text("#!/bin/sh\nexec busybox httpd -f -p 80 -h /www\n")
     (root / "entrypoint").chmod(0o755)
     return root
@@ -135,7 +135,7 @@ def test_all_five_families_replaced_at_once(environment, tmp_path):
             shown = "jsonpath={.items[0].metadata.name} {.items[0].status.podIP}"
             server, address = kubectl("get", "pods", "-l", "example.org/website=blog", "-o", shown).split()
             fetch = ("timeout", "30", "busybox", "wget", "-qO-", f"http://{address}/")
-            assert wait_until(lambda: run(*fetch, check=False)) == "made of other people's parts"
+            assert wait_until(lambda: run(*fetch, check=False)) == "served by third-party plugins"
             assert "CostAware" in run("windlass", "explain", "pod", server, "--config", config)
             listed = json.loads(run("windlass", "plugins", "list", "-o", "json", "--config", config))
         finally:
@@ -163,7 +163,7 @@ def test_the_recipe_for_all_at_once_works_as_it_is_written(environment, tmp_path
             done = environment.run("bash", "-c", script, cwd=EXAMPLES, **places)
         finally:
             environment.run("windlass", "down", "--purge", check=False, **places)
-    assert done.stdout.count("made of other people's parts") == 2
+    assert done.stdout.count("served by third-party plugins") == 2
     assert "requires the label 'team'" in done.stderr
     for line in (
         r"runtimes/chroot-runtime +chroot-runtime +node1, node2",

@@ -78,7 +78,7 @@ class CommandStream:
 
 
 async def read_log(path: Path, *, since: float, tail: int, should_follow: Callable[[], bool]) -> AsyncIterator[LogLine]:
-    """Yield a log's lines, and those to come for as long as `should_follow` says so."""
+    """Yield a log's lines, and then new ones while `should_follow` returns True."""
     with path.open("rb") as log:
         lines = log.readlines()
         for line in lines[len(lines) - tail :] if 0 <= tail < len(lines) else lines:

@@ -21,7 +21,7 @@ PODS = Resource("", "v1", "pods")
 class Gang:
     """A gang's pods by UID: all members, and those that are bound or have reserved a node.
 
-    `rejections` counts pods that found no node; `placed` has what it was when a pod got its node.
+    `rejections` counts the pods that found no node. `placed` has its value at the time that each pod got its node.
     """
 
     def __init__(self) -> None:

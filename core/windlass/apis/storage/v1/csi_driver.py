@@ -106,6 +106,7 @@ class CSIDriverStrategy(Strategy):
         """Reject changes to `attachRequired` and the lifecycle modes."""
         after, before = new.get("spec") or {}, old.get("spec") or {}
         return [
+            # Kubernetes misspells the path in this error too.
             *immutable("spec.attachedRequired", after.get("attachRequired"), before.get("attachRequired")),
             *immutable("spec.volumeLifecycleModes", after.get("volumeLifecycleModes"),
                        before.get("volumeLifecycleModes")),

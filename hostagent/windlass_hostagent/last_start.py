@@ -87,10 +87,11 @@ def run_cleanup(config: main.AgentConfig, *, grace_seconds: float = 0.0) -> Sequ
         for name in (plugins.drivers(main.VOLUMES) if config.runtime != "hollow" else ())
     }
     volumes = {name: driver for name, driver in built.items() if driver is not None}
+    configured_cidrs = [config.pod_cidr] if config.pod_cidr else []
     node = NodeNetworkConfig(
         node_name=node_name,
         node_ip=config.node_ip,
-        pod_cidrs=remembered_pod_cidrs(config.data_dir) or [config.pod_cidr] * bool(config.pod_cidr),
+        pod_cidrs=remembered_pod_cidrs(config.data_dir) or configured_cidrs,
         cluster_cidrs=config.cluster_cidrs,
         service_cidrs=config.service_cidrs,
         state_dir=str(config.data_dir / "network"),

@@ -20,9 +20,8 @@ def desired_drivers(node_name: str, drivers: Iterable[NodeVolumeDriver], known: 
     """
     found = {entry["name"]: entry for entry in known}
     for driver in drivers:
-        for name in (
-            source for source in driver.sources if "." in source
-        ):  # the others are no CSI drivers: `nfs`, `emptyDir`
+        # Sources without a dot, such as `nfs` and `emptyDir`, are not CSI drivers.
+        for name in (source for source in driver.sources if "." in source):
             entry: Obj = {**found.get(name, {}), "name": name, "nodeID": node_name}
             if isinstance(driver, VolumeLimiter):
                 entry["allocatable"] = {"count": driver.max_volumes_per_node}

@@ -41,7 +41,8 @@ class NodeDns:
             except Exception as error:  # noqa: BLE001 - a driver must not end the agent
                 why, cause = f"serve raised {error!r}", error
             if why != last:
-                self._extension.calls.failure("serve", last := why, cause)
+                last = why
+                self._extension.calls.failure("serve", why, cause)
             self._degrade(f"{title}: {why}")
             self.tried.set()
             await clock.sleep(RETRY_SECONDS)

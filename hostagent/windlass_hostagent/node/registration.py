@@ -131,14 +131,17 @@ async def until_replaced(
             continue
         name = node["metadata"]["name"]
         try:
-            current, missing = await client.get(NODES, name), 0
+            current = await client.get(NODES, name)
+            missing = 0
         except NotFoundError:
             missing += 1  # a deletion revokes the certificate a moment later, so do not act on the first miss
             current = await _register_again(client, node, clock) if missing > 1 else node
         except (ApiError, OSError) as error:
-            if REVOKED in str(error) and (revoked := revoked + 1) == REVOKED_CHECKS:
-                log.warning("node_deleted", node=name, error=str(error))
-                remove_pods()
+            if REVOKED in str(error):
+                revoked += 1
+                if revoked == REVOKED_CHECKS:
+                    log.warning("node_deleted", node=name, error=str(error))
+                    remove_pods()
             continue
         if current["metadata"]["uid"] != node["metadata"]["uid"]:
             raise WindlassError(f"the Node {name} was replaced, so the host agent must start again")

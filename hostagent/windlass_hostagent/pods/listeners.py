@@ -23,9 +23,12 @@ def events_so_far(container: ContainerStatus | None) -> list[ContainerEventType]
     """Return the events that have led to a status. Pure."""
     if container is None:
         return []
-    has_started = container.state is ContainerState.RUNNING or container.started_at > 0
-    has_exited = container.state is ContainerState.EXITED
-    return [ContainerEventType.STARTED] * has_started + [ContainerEventType.EXITED] * has_exited
+    events = []
+    if container.state is ContainerState.RUNNING or container.started_at > 0:
+        events.append(ContainerEventType.STARTED)
+    if container.state is ContainerState.EXITED:
+        events.append(ContainerEventType.EXITED)
+    return events
 
 
 class _Delivery:

@@ -167,7 +167,8 @@ class _Planner:
         name = container["name"]
         if not self.observed.is_current(last):
             # A start that failed because its sandbox was stopping has been counted, so its number is used again.
-            self.start.append(ContainerStart(container, last.attempt + has_started(last), restart=True))
+            attempt = last.attempt + 1 if has_started(last) else last.attempt
+            self.start.append(ContainerStart(container, attempt, restart=True))
             return
         is_interrupted = last.id in self.observed.interrupted
         if last.id in self.observed.forced or is_outdated(container, last) or (is_interrupted and not last.attempt):
@@ -280,7 +281,7 @@ def pending_init(pod: Obj, observed: PodObservation) -> Sequence[Obj]:
     for index in reversed(range(len(init))):
         if last := current(init[index]):
             has_passed = observed.started(last) if is_sidecar(init[index]) else has_succeeded(pod, observed, last)
-            return init[index + has_passed :]
+            return init[index + 1 :] if has_passed else init[index:]
     return init
 
 

@@ -319,7 +319,10 @@ class PodWorker:
         if not kills:
             return True
         for kill in kills:
-            (self._history.forced if kill.forced else self._history.interrupted).add(kill.container.id)
+            if kill.forced:
+                self._history.forced.add(kill.container.id)
+            else:
+                self._history.interrupted.add(kill.container.id)
         self._save_history()
         return await self._unless_interrupted(self._reporting_readiness(every(*map(self._kill_one, kills))))
 

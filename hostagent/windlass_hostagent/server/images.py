@@ -46,9 +46,9 @@ class Images:
 class ImageImport:
     """`/images/import`: the request's body is an archive of `docker save`, or an OCI image layout in a tar.
 
-    The body is streamed to disk, up to a size limit. The response has one JSON object per line: `{}` as a heartbeat
-    while the runtime unpacks, and finally `{"images": [names]}` or `{"error": message}`. A problem with the upload
-    itself is an HTTP error.
+    The body is streamed to disk, up to a size limit and while `RESERVE_BYTES` stay free. The response has one JSON
+    object per line: `{}` as a heartbeat while the runtime unpacks, and finally `{"images": [names]}` or `{"error":
+    message}`. A problem with the upload itself is an HTTP error.
     """
 
     def __init__(self, runtime: RuntimeDriver, directory: Path, *, limit: int = MAX_ARCHIVE_BYTES) -> None:
@@ -92,6 +92,7 @@ class ImageImport:
             raise falcon.HTTPError(507, description=message)
 
     async def _receive(self, req: falcon.asgi.Request, file: BinaryIO) -> int:
+        # Bytes that were written no longer need free space, so below the limit only the reserve is checked.
         received, pending = 0, bytearray()
         async for chunk in req.stream:
             received += len(chunk)

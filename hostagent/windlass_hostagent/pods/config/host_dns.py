@@ -42,7 +42,8 @@ class HostDns:
         servers = [one for one in dict.fromkeys([*config.nameservers, *config.uplinks]) if one not in own_addresses]
         if servers != self._logged:
             self._logged = servers
-            (log.info if servers else log.warning)("dns_upstreams_changed", path=str(self._paths[0]), servers=servers)
+            report = log.info if servers else log.warning
+            report("dns_upstreams_changed", path=str(self._paths[0]), servers=servers)
         return servers
 
     def _read(self) -> DnsConfig:

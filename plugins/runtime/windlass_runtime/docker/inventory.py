@@ -78,8 +78,12 @@ class Inventory:
 
     def created(self, container_id: str, sandbox_id: str) -> None:
         """Record a new container, or a new sandbox if `sandbox_id` is empty."""
-        if self.live:
-            self._members[sandbox_id or container_id].update({container_id} if sandbox_id else ())
+        if not self.live:
+            return
+        if sandbox_id:
+            self._members[sandbox_id].add(container_id)
+        else:
+            self._members.setdefault(container_id, set())
 
     @contextmanager
     def starting(self, container_id: str) -> Iterator[None]:

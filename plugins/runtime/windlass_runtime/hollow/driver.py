@@ -83,7 +83,8 @@ class HollowDriver:
             await self._clock.sleep(delay)
         fault = self._config.faults.get(verb)
         if fault is not None and fault.times != 0:
-            fault.times -= fault.times > 0
+            if fault.times > 0:
+                fault.times -= 1
             raise RuntimeDriverError(fault.message, reason=fault.reason)
         configured = fault_of(annotations, verb) if annotations else None
         if configured is not None:

@@ -31,7 +31,9 @@ def allowed(add: Sequence[str], drop: Sequence[str], *, privileged: bool = False
         return frozenset(NAMES)
     added, dropped = {_plain(name) for name in add}, {_plain(name) for name in drop}
     # In containerd's order: add ALL, drop ALL, add by name, drop by name.
-    start = () if "ALL" in dropped else NAMES if "ALL" in added else DEFAULT
+    start = set(NAMES if "ALL" in added else DEFAULT)
+    if "ALL" in dropped:
+        start.clear()
     return frozenset({*start, *added} - dropped).intersection(NAMES)
 
 

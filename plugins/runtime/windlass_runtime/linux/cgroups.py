@@ -115,9 +115,10 @@ def create(group: str, resources: Mapping[str, int], devices: Sequence[str] | No
 
     Raises OSError if a limit cannot be enforced. A missing controller that no limit needs is not an error.
     """
+    create_groups = _create_v2 if is_unified(root) else _create_v1
     for remaining in reversed(range(CREATE_ATTEMPTS)):
         try:
-            (_create_v2 if is_unified(root) else _create_v1)(group, resources, devices, root)
+            create_groups(group, resources, devices, root)
         except OSError:
             if not remaining:  # otherwise `prune` may have removed a parent in between
                 raise

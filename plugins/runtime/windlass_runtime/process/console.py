@@ -53,9 +53,8 @@ class Console:
         self._waiting = False
         self._clients: list[Client] = []
         self._listener = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM)
-        with contextlib.suppress(
-            OSError
-        ):  # on a full disk, the container runs, and `attach` reports the missing socket
+        # On a full disk the container still runs, and `attach` reports the missing socket.
+        with contextlib.suppress(OSError):
             listen(self._listener, directory / "attach.sock")
             selector.register(self._listener, selectors.EVENT_READ, self._accept)
         if stdin >= 0:

@@ -178,9 +178,10 @@ class Pump:
 
     def _listen(self) -> None:
         """Read the container's output unless a client has to catch up."""
-        if self._reading != self.console.congested:
+        should_read = not self.console.congested
+        if self._reading == should_read:
             return
-        self._reading = not self._reading
+        self._reading = should_read
         for descriptor in self._sources:
             if self._reading:
                 os.set_blocking(descriptor, False)

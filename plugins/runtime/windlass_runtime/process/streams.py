@@ -89,9 +89,8 @@ class ExecStream:
         try:
             await self._wake.wait()
         finally:
-            for (
-                descriptor
-            ) in self._outputs:  # not `watched`: `close` may have closed them, and the numbers may be reused
+            # Not `watched`: `close` may have closed them, and their numbers may have been reused.
+            for descriptor in self._outputs:
                 loop.remove_reader(descriptor)
 
     async def write(self, data: bytes) -> None:

@@ -17,7 +17,7 @@ from kazoo.protocol.serialization import (
 )
 
 from windlass.store.zookeeper.changelog import ChangeLog
-from windlass.store.zookeeper.commits import SEQUENTIAL, Committer
+from windlass.store.zookeeper.commits import Committer
 from windlass.store.zookeeper.encryption import Cipher
 from windlass.store.zookeeper.layout import Paths, decode_entry
 from windlass.store.zookeeper.reply import Reply
@@ -26,6 +26,8 @@ from windlass.store.zookeeper.versions import Versions
 PATHS = Paths("/t")
 SEGMENT_ENTRIES = 16
 GUARD_SECONDS = 30
+PERSISTENT, SEQUENTIAL = 0, 2
+ANY_VERSION = -1
 
 
 class RefusedError(Exception):
@@ -75,6 +77,7 @@ class Tree:
         if isinstance(request, Create):
             return Reply(self._apply(request), self.zxid, None)
         if isinstance(request, Delete):
+            assert request.version in {ANY_VERSION, node.version}
             del self.nodes[request.path]
             return Reply(True, self.zxid, None)
         if isinstance(request, Sync | Exists):
@@ -98,6 +101,7 @@ class Tree:
     def _apply(self, operation):
         path, node = operation.path, self.nodes.get(operation.path)
         if isinstance(operation, Create):
+            assert operation.flags in {PERSISTENT, SEQUENTIAL}
             if operation.flags == SEQUENTIAL:
                 parent = self.nodes[path.rstrip("/")]
                 path, parent.entries, parent.pzxid = f"{path}{parent.entries:010d}", parent.entries + 1, self.zxid

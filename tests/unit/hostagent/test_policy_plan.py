@@ -81,6 +81,7 @@ BLOCK = {"ipBlock": {"cidr": "fd00::1/64"}}
     [
         ({}, PolicyRule()),
         ({"from": [BLOCK]}, PolicyRule(blocks=("fd00::/64",))),
+        ({"from": [{"ipBlock": {"cidr": "10.0.0.9/32"}}]}, PolicyRule(blocks=("10.0.0.9/32",))),
         ({"from": [BLOCK, {"podSelector": {}}]}, PolicyRule(frozenset({"10.0.0.2"}), ("fd00::/64",))),
         ({"ports": [{"port": 80}]}, PolicyRule(ports=(PortRange("TCP", 80, 80),))),
         ({"ports": [{"port": 80, "endPort": 90}]}, PolicyRule(ports=(PortRange("TCP", 80, 90),))),

@@ -153,7 +153,7 @@ LINKS, MARK = 'iifname { "wl0", "vx0" }', "ct mark & 0x2000 == 0x2000"
         ("input", "counter", TUNNEL, [LINKS, MARK, "udp dport 8472"]),
         ("input", "counter", Tunnel("vx0", 8472, "eth0"), [LINKS, MARK]),
         ("input", 'iifname "wl1" accept', None, ['iifname { "wl0" }', MARK]),
-        ("input", 'iifname "eth*" accept', None, ['iifname { "wl0" }', MARK]),
+        ("input", 'iifname "wg*" accept', None, ['iifname { "wl0" }', MARK]),
         ("input", "jump other", TUNNEL, []),
     ],
 )

@@ -50,6 +50,17 @@ async def test_settings_follow_the_traffic(settings, tmp_path):
     assert list(tmp_path.iterdir()) == []
 
 
+async def test_unbridged_pods_are_trusted_by_address(settings):
+    await sync_firewalld("wl0", ClusterTraffic("wl0", unbridged_pods=["10.0.1.0/24"]))
+    assert settings == {BRIDGE, SOURCE}
+
+
+async def test_nothing_happens_without_firewalld(settings, monkeypatch, tmp_path):
+    monkeypatch.setattr(firewalld, "_connect", nullcontext)
+    await sync_firewalld("wl0", TRAFFIC)
+    assert (settings, list(tmp_path.iterdir())) == (set(), [])
+
+
 async def test_the_administrators_settings_stay(settings):
     settings.add(SOURCE)
     await sync_firewalld("wl0", TRAFFIC)

@@ -1,5 +1,6 @@
 """Who goes first, who never goes, and who has broken a limit of its own."""
 
+import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
@@ -85,3 +86,30 @@ def test_the_message_names_the_resource_and_its_consumer():
     message = eviction_message(pod("p", memory="1Mi"), PodUsage(memory=5 * MIB), "memory", 7, 9)
     assert message.startswith("The node was low on resource: memory. Threshold quantity: 9, available: 7. ")
     assert f"Container(s) main was using {5 * MIB}, request is {MIB}" in message
+
+
+def test_the_message_does_not_blame_a_pod_within_its_request():
+    assert "Container" not in eviction_message(pod("p", memory="1Mi"), PodUsage(memory=MIB), "memory", 7, 9)
+
+
+def test_a_pod_exactly_at_its_request_is_within_it():
+    pods = [pod("at", memory="1Mi"), pod("over", memory="1Mi", priority=10)]
+    usage = {"at": PodUsage(memory=MIB), "over": PodUsage(memory=MIB + 1)}
+    assert rank(pods, usage, "memory") == pods[::-1]
+
+
+def test_a_pod_without_optional_fields_has_priority_zero_and_no_limits():
+    bare = {"metadata": {"name": "bare", "uid": "bare"}, "spec": {"containers": [{"name": "main"}]}}
+    pods = [pod("high", priority=1), bare, pod("low", priority=-1)]
+    assert order(pods, {"high": 3, "bare": 2, "low": 1}) == ["low", "bare", "high"]
+    assert limit_breach(bare, PodUsage(ephemeral_storage=MIB, containers={"main": MIB})) == ""
+
+
+@pytest.mark.parametrize("source", [{"configMap": {}}, {"emptyDir": {}}, {"emptyDir": {"sizeLimit": "0"}}])
+def test_a_volume_without_a_size_limit_may_grow(source):
+    assert limit_breach(pod("p", volumes=[{"name": "v", **source}]), PodUsage(volumes={"v": MIB})) == ""
+
+
+@pytest.mark.parametrize("limit", ["0", "1Mi"])
+def test_a_storage_limit_that_is_zero_or_just_reached_is_not_exceeded(limit):
+    assert limit_breach(pod("p", storage=limit), PodUsage(ephemeral_storage=MIB, containers={"main": MIB})) == ""

@@ -1,6 +1,7 @@
 """What others find, and leave, in our part of ZooKeeper."""
 
 import gc
+import socket
 
 import pytest
 from kazoo.client import KazooClient
@@ -8,8 +9,11 @@ from kazoo.exceptions import NoAuthError
 from kazoo.security import make_digest_acl
 
 from windlass.errors import StoreUnavailableError
+from windlass.plugin.interfaces.prerequisites import Level
 from windlass.store.interface import Change, ChangeType
 from windlass.store.zookeeper.layout import Paths, shard_of
+from windlass.store.zookeeper.prerequisites import check_ensemble
+from windlass.store.zookeeper.settings import ZooKeeperSettings
 
 pytestmark = [
     pytest.mark.zookeeper,
@@ -136,3 +140,13 @@ async def test_trimming_leaves_nothing_behind(opened, client):
     assert friend.exists(paths.object("a/b/c/gone")) is None
     assert (await store.get("a/b/c/kept")).revision == kept
     assert (await store.get("a/b/c/kept")).value == large
+
+
+def test_doctor_names_each_servers_role_and_those_that_are_down(ensemble):
+    with socket.socket() as closed:
+        closed.bind(("127.0.0.1", 0))
+        down = f"127.0.0.1:{closed.getsockname()[1]}"
+        url = f"zookeeper://{ensemble.hosts},{down}"
+        serving, missing = check_ensemble(url, ZooKeeperSettings(), thorough=True)
+    assert (serving.level, serving.detail.count("leader"), serving.detail.count("follower")) == (Level.OK, 1, 2)
+    assert (missing.level, missing.detail) == (Level.WARNING, f"not serving: {down} (Connection refused)")

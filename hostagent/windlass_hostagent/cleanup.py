@@ -179,5 +179,5 @@ async def release_volumes(data_dir: Path, drivers: Mapping[str, NodeVolumeDriver
     problems: list[str] = []
     for uid in await asyncio.to_thread(uses.pods):
         with _collecting_errors(problems, "volumes"):
-            await uses.stop(uid)
+            await uses.end(uid)
     return problems

@@ -54,7 +54,7 @@ def fallbacks(*, proxy: str, policies: str) -> list[Degradation]:
     if not why:
         return []
     message = (
-        f"{' and '.join(effects)} ({why}). Install the package nftables, on a kernel with nf_tables, and restart the "
-        "host agent (`windlass down`, then `windlass up`)."
+        f"{' and '.join(effects)} ({why}). Install the package nftables, on a kernel with nf_tables, and run "
+        "`windlass restart`."
     )
     return [Degradation(DegradedCondition.NETWORK, "NftablesUnavailable", message)]

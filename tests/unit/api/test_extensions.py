@@ -148,7 +148,7 @@ async def handshake(api, target, **who):
 class TestReadme:
     @pytest.fixture
     def hooks(self, tmp_path):
-        (source,) = re.findall(r"```python\n(.*?)```", (EXAMPLES.parents[2] / "README.md").read_text(), re.DOTALL)
+        source, *_ = re.findall(r"```python\n(.*?)```", (EXAMPLES.parents[2] / "README.md").read_text(), re.DOTALL)
         (tmp_path / "greeting.py").write_text(source)
         return load(*find_files([tmp_path]))
 

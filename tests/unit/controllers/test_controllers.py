@@ -88,7 +88,8 @@ async def test_orphans_are_adopted_and_non_matching_pods_released(cluster):
     await cluster.client.patch(PODS, "mine", {"metadata": {"labels": {"app": "other"}}}, "default")
 
     async def released():
-        return not (await cluster.client.get(PODS, "mine", "default"))["metadata"].get("ownerReferences")
+        mine = await cluster.client.get(PODS, "mine", "default")
+        return not mine["metadata"].get("ownerReferences") and len(await cluster.items(PODS)) == 3
 
     await cluster.eventually(released)
     await cluster.eventually(ready(cluster, REPLICASETS, "web", 2))

@@ -89,7 +89,7 @@ async def test_a_failing_authenticator_or_authorizer_is_named_without_its_messag
             response = await server.call("POST", TOKEN_REVIEWS, review(token))
             assert f'plugin odd: authenticate raised {cause}"' in response.body.decode()
         for user, cause in {"raises": "ZeroDivisionError", "none": "AttributeError"}.items():
-            response = await server._transport.request(HttpRequest("GET", BUCKETS, [], {"Impersonate-User": user}))
+            response = await server.transport.request(HttpRequest("GET", BUCKETS, [], {"Impersonate-User": user}))
             assert response.status == 500
             assert f'plugin odd: authorize raised {cause}"' in response.body.decode()
 
@@ -109,5 +109,5 @@ async def test_a_failing_strategy_check_or_column_is_named(started):
                 assert response.status == 500
                 assert f"plugin odd: {message}" in response.body.decode()
         table = {"Accept": "application/json;as=Table;v=v1;g=meta.k8s.io"}
-        response = await server._transport.request(HttpRequest("GET", f"{BUCKETS}/b", [], table))
+        response = await server.transport.request(HttpRequest("GET", f"{BUCKETS}/b", [], table))
         assert b"plugin odd: column Size raised KeyError: 'size'" in response.body

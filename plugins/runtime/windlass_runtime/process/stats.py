@@ -9,7 +9,7 @@ from typing import Any
 
 from windlass.plugin.interfaces.runtime import ContainerStats, ContainerStatus
 from windlass_runtime.linux import cgroups
-from windlass_runtime.process.crilog import MAX_FILES, rotated
+from windlass_runtime.process.crilog import rotated
 from windlass_runtime.usage import Usage, read_groups, tree_bytes
 
 DISK_SECONDS = 15.0
@@ -49,7 +49,7 @@ class StatsReader:
         """Measure one running container."""
         usage = group_usage(config["cgroup"]) if config["cgroups"] else session_usage(found.pid)
         log = Path(config["log_path"])
-        parts = [log, *(rotated(log, number) for number in range(1, MAX_FILES))]
+        parts = [log, *(rotated(log, number) for number in range(1, config["log_max_files"]))]
         return ContainerStats(
             container_id=found.id,
             name=found.name,

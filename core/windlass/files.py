@@ -38,7 +38,7 @@ def atomic_file(path: Path, *, mode: int = PRIVATE, sync: bool = False, exclusiv
     descriptor, name = tempfile.mkstemp(prefix=f".{path.name[:NAME_CHARACTERS]}.", dir=path.parent)
     temporary = Path(name)
     try:
-        with os.fdopen(descriptor, "w+b") as file:
+        with open(name, "w+b", opener=lambda *_: descriptor) as file:  # unlike `fdopen`, this sets `file.name`
             if mode != PRIVATE:  # which it already has; FAT, where a backup may go, rejects any chmod
                 os.fchmod(descriptor, mode)
             yield file

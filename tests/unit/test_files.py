@@ -45,3 +45,8 @@ def test_the_oldest_backup_is_dropped(tmp_path):
     for text in "abc":
         shift_backups(tmp_path / "log", 2).write_text(text)
     assert contents(tmp_path) == {"log.1": "c", "log.2": "b"}
+
+
+def test_the_new_file_has_a_path_while_it_is_written(tmp_path):
+    with atomic_file(tmp_path / "config") as file:
+        assert [str(path) for path in tmp_path.iterdir()] == [file.name]

@@ -177,6 +177,6 @@ def _replace(path: Path, text: str) -> None:
         if path.exists():
             status = path.stat()
             os.fchown(file.fileno(), status.st_uid, status.st_gid)
-            shutil.copystat(path, f"/proc/self/fd/{file.fileno()}")
+            shutil.copystat(path, file.name)
             text = text.replace("\n", "\r\n") if b"\r\n" in path.read_bytes() else text
         file.write(text.encode())

@@ -1,7 +1,7 @@
 """Keeps the node's policy driver in sync with the NetworkPolicies that select its pods.
 
 Changes that arrive close together are applied in one step. A new pod is isolated before its first container starts. A failed
-step, or a `check` that finds foreign changes, is followed by a full `sync` with back-off.
+step, or a `check` that finds external changes, is followed by a full `sync` with back-off.
 """
 
 import asyncio

@@ -34,7 +34,7 @@ from windlass_hostagent.server.lookup import Lookup
 from windlass_hostagent.server.port_forward import ChannelForward, SpdyForward, parse_ports
 from windlass_hostagent.server.remote_command import RemoteCommand, StreamOptions
 
-REFUSAL_HEADER = "windlass-refusal"
+ERROR_HEADER = "windlass-refusal"
 MAX_STREAMS = 1000
 MAX_HEADER_LENGTH = 2000
 log = get_logger(__name__)
@@ -166,5 +166,5 @@ class StreamRoutes:
 
 async def _reject(peer: WebSocketPeer, error: ApiError) -> None:
     message = quote(error.message[:MAX_HEADER_LENGTH], safe=" ")[:MAX_HEADER_LENGTH]
-    headers = [("content-type", "application/json"), (REFUSAL_HEADER, message)]
+    headers = [("content-type", "application/json"), (ERROR_HEADER, message)]
     await peer.reject(error.code, headers, orjson.dumps(to_status(error)))

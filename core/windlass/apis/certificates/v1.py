@@ -82,7 +82,7 @@ class CertificateSigningRequestStrategy(Strategy):
     columns = (
         AGE,
         Column("SignerName", lambda obj, _now: obj["spec"].get("signerName"), description="Name of the signer."),
-        Column("Requestor", lambda obj, _now: obj["spec"].get("username"), description="Who asks."),
+        Column("Requestor", lambda obj, _now: obj["spec"].get("username"), description="User who created the request."),
         Column("RequestedDuration", lambda obj, _now: _duration(obj["spec"].get("expirationSeconds")),
                description="Requested lifetime."),
         Column("Condition", _state, description="Approval and issuance status."),

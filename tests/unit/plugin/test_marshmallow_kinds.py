@@ -1,5 +1,6 @@
 """Ordinary marshmallow fields, validators and hooks work in a plugin's kind."""
 
+import json
 import re
 from contextlib import asynccontextmanager
 from importlib import metadata
@@ -292,3 +293,22 @@ def test_a_schema_without_marshmallow_features_is_not_translated():
 
     assert translate(Plain, ApiObject) == (Plain, [])
     assert translate(Pod, ApiObject) == (Pod, [])
+
+
+def test_a_hook_gets_a_dict_whose_methods_accept_wire_names():
+    class Sizes(ObjectSchema):
+        min_size = Int("")
+        max_size = Int("")
+        old_size = Int("")
+        summary = fields.String()
+
+        @marshmallow.post_load
+        def summarize(self, data, **_):
+            data = data.copy()
+            data.update(maxSize=data.pop("oldSize") + data.get("maxSize"))
+            data.setdefault("minSize", 9)
+            return data | {"summary": json.dumps(data)}
+
+    decoded = decode(translate(Sizes, ApiObject).schema, {"minSize": 1, "maxSize": 2, "oldSize": 3})
+    assert decoded.errors == []
+    assert decoded.obj == {"minSize": 1, "maxSize": 5, "summary": '{"min_size": 1, "max_size": 5}'}

@@ -1,11 +1,10 @@
 """Convert between the JSON values that are stored and the Python values that marshmallow's hooks work with."""
 
-from collections import UserDict
-from collections.abc import Collection, Mapping
+from collections.abc import Collection, Mapping, MutableMapping
 from contextlib import suppress
 from decimal import Decimal
 from functools import lru_cache
-from typing import Any, ClassVar
+from typing import Any, ClassVar, Self
 
 import marshmallow
 import orjson
@@ -34,22 +33,38 @@ def reads_undeclared(schema: type[ObjectSchema]) -> bool:
     return schema.keeps_unknown or (issubclass(schema, TranslatedSchema) and schema.has_pre_load)
 
 
-class Loaded(UserDict[str, Any]):
-    """An object as a hook gets it. Its keys are attribute names, and each wire name is an alias."""
+class Loaded(dict[str, Any]):
+    """An object as a hook gets it. Its keys are attribute names, and each wire name is an alias.
+
+    It is a real dict, as in marshmallow, because hooks pass it to `json.dumps` and to other libraries.
+    """
 
     attributes: ClassVar[Mapping[str, str]] = {}
 
+    # dict's own methods do not call the overridden ones.
+    get: Any = MutableMapping.get
+    setdefault: Any = MutableMapping.setdefault
+    update: Any = MutableMapping.update
+
     def __getitem__(self, key: str) -> Any:
-        return self.data[self.attributes.get(key, key)]
+        return super().__getitem__(self.attributes.get(key, key))
 
     def __setitem__(self, key: str, value: Any) -> None:
-        self.data[self.attributes.get(key, key)] = value
+        super().__setitem__(self.attributes.get(key, key), value)
 
     def __delitem__(self, key: str) -> None:
-        del self.data[self.attributes.get(key, key)]
+        self.pop(key)
 
     def __contains__(self, key: Any) -> bool:
-        return self.attributes.get(key, key) in self.data
+        return super().__contains__(self.attributes.get(key, key))
+
+    def pop(self, key: str, *default: Any) -> Any:
+        """Remove a key, and return its value."""
+        return super().pop(self.attributes.get(key, key), *default)
+
+    def copy(self) -> Self:
+        """Return a shallow copy that has the aliases too."""
+        return type(self)(self)
 
 
 @lru_cache(maxsize=1024)

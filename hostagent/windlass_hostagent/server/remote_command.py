@@ -63,7 +63,7 @@ class RemoteCommand:
         self._codec = codec
         self._stream = stream
         self._options = options
-        self._tells_exit_code = reports_exit_code
+        self._reports_exit_code = reports_exit_code
 
     async def run(self) -> None:
         """Copy until either side closes, and then close both."""
@@ -96,7 +96,7 @@ class RemoteCommand:
         except (RuntimeDriverError, OSError) as error:
             await self._send_failure(f"the stream from the container failed: {error}")
             return
-        status = exit_status(code if self._tells_exit_code else 0)
+        status = exit_status(code if self._reports_exit_code else 0)
         await self._send_status(error_message(self._codec, status))
 
     async def _send_failure(self, message: str) -> None:

@@ -33,7 +33,7 @@ if TYPE_CHECKING:
     from windlass.client import EventRecorder, Informer
 
 SERVICE_LABEL = "kubernetes.io/service-name"
-FOREIGN_PROXY_LABEL = "service.kubernetes.io/service-proxy-name"
+PROXY_NAME_LABEL = "service.kubernetes.io/service-proxy-name"
 COALESCE_SECONDS = 0.05
 CHECK_SECONDS = 15.0
 FAILING = "ServicesNotApplied"
@@ -210,7 +210,7 @@ class ServiceProxier:
 
 def _is_ours(service: Mapping[str, Any]) -> bool:
     """Whether no other proxy claims the Service by label."""
-    return FOREIGN_PROXY_LABEL not in (service["metadata"].get("labels") or {})
+    return PROXY_NAME_LABEL not in (service["metadata"].get("labels") or {})
 
 
 def _pod_changed(old: Obj, new: Obj) -> bool:

@@ -154,13 +154,13 @@ class GuardedAdmission:
 
     async def admit(self, request: AdmissionRequest) -> None:
         """See `AdmissionPlugin.admit`."""
-        await self._ask("admit", request)
+        await self._run_phase("admit", request)
 
     async def validate(self, request: AdmissionRequest) -> None:
         """See `AdmissionPlugin.validate`."""
-        await self._ask("validate", request)
+        await self._run_phase("validate", request)
 
-    async def _ask(self, method: str, request: AdmissionRequest) -> None:
+    async def _run_phase(self, method: str, request: AdmissionRequest) -> None:
         request.old = deep_copy_json(request.old)  # it shares parts with other objects
         await self._calls.call(method, lambda: getattr(self._plugin, method)(request))
 

@@ -121,7 +121,7 @@ class HostIntegration:
     def _table_plan(
         self, netlink: Any, config: NodeNetworkConfig, underlay: str, peers: Sequence[NodePeer]
     ) -> ruleset.TablePlan:
-        names = self._foreign([name for _, name in socket.if_nameindex()])
+        names = self._other_links([name for _, name in socket.if_nameindex()])
         closed = forwarding.enable_forwarding(Path(config.state_dir), _versions(config.pod_cidrs), names)
         # Frames that a bridge only switches may pass the forward hook too, so bridges are never closed.
         bridges = links.bridges(netlink, (name for name in names if not name.startswith("veth")))
@@ -139,7 +139,7 @@ class HostIntegration:
             is_unbridged=self._is_unbridged(),
         )
 
-    def _foreign(self, names: Sequence[str]) -> list[str]:
+    def _other_links(self, names: Sequence[str]) -> list[str]:
         own = {"lo", NODE_LINK, self._bridge, self._tunnel}
         return [
             name for name in names if name not in own and not (name.startswith(VETH_PREFIX) or self._is_pod_link(name))
@@ -204,7 +204,7 @@ class HostIntegration:
         """Undo everything. Without `state_dir`, forwarding was never enabled. Raises NetworkDriverError."""
         with self._lock:
             if state_dir:
-                users = forwarding.restore_forwarding(Path(state_dir), self._foreign(links.virtual_links(netlink)))
+                users = forwarding.restore_forwarding(Path(state_dir), self._other_links(links.virtual_links(netlink)))
                 if users:
                     log.info("forwarding_left_on", used_by=users)
             if find_tool("nft") and _has_tables():

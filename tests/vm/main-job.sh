@@ -84,15 +84,25 @@ node_ports() {
         ! lan curl -ksm 5 https://192.0.2.10:6443/livez
 }
 
+oom_kill() {
+    kubectl run hog --restart=Never --image=busybox:local --overrides='{"spec": {"containers": [{"name": "hog",
+        "image": "busybox:local", "command": ["dd", "if=/dev/zero", "of=/dev/null", "bs=64M", "count=1"],
+        "resources": {"limits": {"memory": "16Mi"}}}]}}' &&
+        eventually eval "field pod/hog '.status.containerStatuses[0].state.terminated.reason' | grep OOMKilled"
+}
+
 memory_limit() {
     local uid
     uid=$(field pod/client .metadata.uid)
     in_pod 'busybox cat /sys/fs/cgroup/memory.max' | grep -x 134217728 &&
         grep -x 134217728 "$(find /sys/fs/cgroup -maxdepth 3 -name "*pod${uid//-/_}.slice")/memory.max" &&
-        kubectl run hog --restart=Never --image=busybox:local --overrides='{"spec": {"containers": [{"name": "hog",
-            "image": "busybox:local", "command": ["dd", "if=/dev/zero", "of=/dev/null", "bs=64M", "count=1"],
-            "resources": {"limits": {"memory": "16Mi"}}}]}}' &&
-        eventually eval "field pod/hog '.status.containerStatuses[0].state.terminated.reason' | grep OOMKilled"
+        oom_kill
+}
+
+# The kubelet's weights for two CPUs and for pods without requests.
+cpu_weights() {
+    grep -x 79 /sys/fs/cgroup/kubepods.slice/cpu.weight &&
+        grep -x 1 /sys/fs/cgroup/kubepods.slice/kubepods-besteffort.slice/cpu.weight
 }
 
 # The client pod keeps 40 MiB in /dev/shm.
@@ -125,13 +135,25 @@ service_keeps_containers() {
 
 application_returns_after_a_reboot() { systemctl is-active windlass && eventually eval "page | grep 'before the reboot'"; }
 
+last_watchdog_notification() { systemctl show --value --property WatchdogTimestampMonotonic windlass; }
+
+watchdog() { eventually eval "[ \$(last_watchdog_notification) -gt $(last_watchdog_notification) ]"; }
+
 service_uninstall() { windlass service uninstall && ! systemctl cat windlass && windlass down --purge; }
+
+# This runtime manages cgroups itself.
+process_runtime() {
+    windlass up --runtime process && windlass hello && kubectl exec deployment/hello -- cat /sys/fs/cgroup/memory.current &&
+        grep -x 79 /sys/fs/cgroup/kubepods/cpu.weight && oom_kill && windlass down --purge && [ ! -e /sys/fs/cgroup/kubepods ]
+}
 
 # test_debian.py boots the machine twice. multi-user.target, and so this script, waits until the unit is ready.
 if [ -e /root/second-boot ]; then
     check application_returns_after_a_reboot
     [ -z "${failed:-}" ] || { journalctl -b -u windlass; kubectl get pods,endpointslices -o wide; kubectl exec keeper-0 -- ls -l /data; tail -n 40 /var/lib/windlass/logs/*.log; }
+    check watchdog
     check service_uninstall
+    check process_runtime
     exit
 fi
 touch /root/second-boot
@@ -146,6 +168,7 @@ check pod_lists_pods
 check egress
 check node_ports
 check memory_limit
+check cpu_weights
 check kubectl_top
 check firewall_reload
 check deleted_pod_leaves_no_slice

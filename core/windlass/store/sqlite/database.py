@@ -21,9 +21,9 @@ CREATE TABLE compaction (id INTEGER PRIMARY KEY CHECK (id = 1), revision INTEGER
 INSERT INTO compaction VALUES (1, 0);
 """
 BUSY_TIMEOUT_MS = 5000
-PAGE_BYTES = 8192
-"""The page size of new files. A row over a quarter of it needs an overflow page, which costs a create 6% more CPU time.
-But even the renewal of a Lease writes three pages, so larger ones wear out flash storage sooner."""
+PAGE_BYTES = 16384
+"""The page size of new files. A row over a quarter of it needs an overflow page: with 4 KiB, a create takes 6% more CPU time.
+The price is more bytes written, because even the renewal of a Lease writes three pages."""
 STATEMENTS = 160
 """The number of cached prepared statements: inserts of 1 to 64 rows into two tables, and the few others."""
 LAST = "\U0010ffff"

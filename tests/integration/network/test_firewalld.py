@@ -7,6 +7,7 @@ import pytest
 from dbus_fast import Message
 from dbus_fast.aio import MessageBus
 
+from windlass.errors import NetworkDriverError
 from windlass.plugin.hostnet import firewalld
 from windlass.plugin.hostnet.traffic import ClusterTraffic, HostPorts, Tunnel
 from windlass.testing.netns import private_network
@@ -38,6 +39,8 @@ async def settings(bus_address):
             return None
         if call.member == "getActiveZones":
             return Message.new_method_return(call, "a{sa{sas}}", [{"dmz": {}, "trusted": {}}])
+        if call.member == "addInterface" and call.body[1] == "taken":
+            return Message.new_error(call, f"{firewalld.NAME}.Exception", "ZONE_CONFLICT")
         for verb, change in (("query", None), ("add", present.add), ("remove", present.remove)):
             if call.member.startswith(verb):
                 setting = (call.member.removeprefix(verb), *call.body[:2])
@@ -78,6 +81,11 @@ async def test_the_ports_of_a_server_are_opened_in_every_zone_in_use(settings):
     assert settings == {("RichRule", zone, 'rule port port="80" protocol="tcp" accept') for zone in ("home", "dmz")}
     await firewalld.sync_firewalld("web", None)
     assert not settings
+
+
+async def test_an_error_of_firewalld_is_raised(settings):
+    with pytest.raises(NetworkDriverError, match="addInterface failed: ZONE_CONFLICT"):
+        await firewalld.sync_firewalld("taken", ClusterTraffic("taken"))
 
 
 @pytest.mark.root

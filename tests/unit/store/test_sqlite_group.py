@@ -66,6 +66,7 @@ def test_a_rejected_operation_writes_nothing_and_takes_no_revision(connection):
     )
     kinds = [KeyExistsError, RevisionMismatchError, RevisionMismatchError, GuardError, GuardError, Change]
     assert [type(outcome) for outcome in outcomes] == kinds
+    assert str(outcomes[1]) == "a is at revision 1, not 7"
     assert stored(connection) == [("a", b"1", 1, 1), ("b", b"3", 2, 2)]
 
 

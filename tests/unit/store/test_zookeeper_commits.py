@@ -85,6 +85,7 @@ async def test_a_guard_fails_after_another_process_takes_the_lease(tree):
     with pytest.raises(GuardError):
         await ours.update(KEY, LARGE, created, guard)
     assert (tree.entries()[KEY], blobs(tree)) == (created, [])
+    assert PATHS.segment(1) not in tree.nodes, "the failed check is not mistaken for a sealed segment"
 
 
 async def test_a_guarded_write_moves_on_from_a_sealed_segment(tree):

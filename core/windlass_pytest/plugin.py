@@ -21,6 +21,7 @@ CLUSTER_FIXTURES = frozenset({"windlass_cluster_factory", "windlass_module_clust
 PACKAGES = frozenset({
     "windlass", "windlass_hostagent", "windlass_scheduler", "windlass_runtime", "windlass_network", "windlass_storage",
     "windlass_controllers", "windlass_admission", "windlass_audit", "windlass_oidc", "windlass_dashboard", "windlass_cluster",
+    "windlass_apps",
 })  # fmt: skip
 
 

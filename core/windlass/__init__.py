@@ -49,7 +49,7 @@ from windlass.plugin.interfaces.network import Attachment, NetworkDriver, NodeNe
 from windlass.plugin.interfaces.runtime import RuntimeDriver
 from windlass.plugin.interfaces.scheduler import SchedulerPluginRegistration
 from windlass.plugin.interfaces.volume import NodeVolumeDriver, Published, PublishRequest, VolumeAccess, VolumeUsage
-from windlass.plugin.registration import DriverRegistration
+from windlass.plugin.registration import CommandRegistration, DriverRegistration
 from windlass.store.interface import MAX_VALUE_BYTES, Change, ChangeType, Guard, Page, Progress, Store, Stored
 from windlass.version import __version__
 
@@ -67,6 +67,7 @@ __all__ = [
     "ChangeType",
     "Clock",
     "Column",
+    "CommandRegistration",
     "CompactedError",
     "ConfigError",
     "ConflictError",

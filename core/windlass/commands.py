@@ -10,6 +10,7 @@ from windlass.cli.connection import Connection, connect, kubeconfig_options
 from windlass.cli.local.datadir import DataDir
 from windlass.cli.local.recall import recall_plugins
 from windlass.cli.options import config_option, data_dir_option, log_level_option
+from windlass.cli.terminal import echo_styled, unfiltered_output
 from windlass.config import load_config
 from windlass.errors import PluginError
 from windlass.plugin.loading.manager import PluginManager
@@ -20,9 +21,11 @@ __all__ = [
     "PluginManager",
     "config_option",
     "data_dir_option",
+    "echo_styled",
     "load_plugins",
     "log_level_option",
     "plugin_options",
+    "unfiltered_output",
 ]
 
 

@@ -8,11 +8,12 @@ from typing import Any
 import click
 from marshmallow import Schema, ValidationError, fields, validate, validates_schema
 
-from windlass import ConfigError, DriverRegistration, hookimpl
+from windlass import CommandRegistration, ConfigError, DriverRegistration, hookimpl
 from windlass.apis.core.v1.containers.resource_validation import is_extended
 from windlass.config.option_files import use_as_defaults
 from windlass.gc_tuning import importing_for_life
 from windlass.logs import configure_logging
+from windlass_hostagent.command_table import COMMANDS
 
 windlass_hookspec_versions = (1,)
 CONFIG_ERROR = "windlass.config_error"
@@ -304,6 +305,6 @@ def register_device_drivers() -> Sequence[DriverRegistration]:
 
 
 @hookimpl
-def register_commands() -> Sequence[click.Command]:
+def register_commands() -> Sequence[CommandRegistration]:
     """Register the command."""
-    return [hostagent]
+    return COMMANDS

@@ -22,6 +22,10 @@ CASES = {
         "import click; from windlass.cli.main import cli; cli.get_command(click.Context(cli), 'status')",
         "docker aiohttp kazoo yaml structlog prometheus_client marshmallow",
     ),
+    "help": (
+        "import click; from windlass.cli.main import cli; cli.get_help(click.Context(cli))",
+        f"{HEAVY} yaml structlog prometheus_client marshmallow windlass.cli.commands.apply",
+    ),
     "command": ("import windlass.cli.main", HEAVY),
 }
 

@@ -5,54 +5,56 @@ import errno
 import gc
 import sys
 from collections.abc import Callable
-from importlib import import_module
 from typing import TYPE_CHECKING, Any
 
 import click
 
+from windlass.cli import overview
 from windlass.cli.commands.version import version
+from windlass.cli.own_commands import OWN_COMMANDS, Command, resolve
 from windlass.cli.terminal import filtered_output, unfiltered_output
 from windlass.errors import WindlassError
 from windlass.gc_tuning import seldom_collecting
 from windlass.plugin.loading.reserved import is_reserved
 
 if TYPE_CHECKING:
+    from click.shell_completion import CompletionItem
+
     from windlass.cli.plugin_commands import PluginCommands
 
 ARGUMENTS, COMMANDS = "windlass.arguments", "windlass.plugin_commands"
 BUILT_IN = "builtin:"
 """A prefix that selects the built-in command if a plugin has taken its name."""
-OWN_COMMANDS = {
-    "apply": "windlass.cli.commands.apply:apply",
-    "delete": "windlass.cli.commands.apply:delete",
-    "kubeconfig": "windlass.cli.commands.kubeconfig:kubeconfig",
-    "apiserver": "windlass.cli.commands.servers.apiserver:apiserver",
-    "manager": "windlass.cli.commands.servers.manager:manager",
-    "plugins": "windlass.cli.commands.plugins:plugins",
-    "version": "windlass.cli.commands.version:version",
-}
 
 
 class WindlassGroup(click.Group):
     """Imports each command on first use, so that `windlass version` does not import the API server."""
 
     def list_commands(self, ctx: click.Context) -> list[str]:
-        """Return the cluster manager's commands, core's own, then those of the other plugins."""
-        plugins = self._from_plugins(ctx)
-        names = plugins.names()
-        first = [name for name in plugins.of_cluster_manager if name in names]
-        return list(dict.fromkeys((*first, *OWN_COMMANDS, *sorted(names))))
+        """Return the names of all commands, including hidden ones."""
+        return list(self._all(ctx))
+
+    def format_commands(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
+        """List the commands by group."""
+        overview.write_groups(formatter, self._visible(ctx))
+
+    def shell_complete(self, ctx: click.Context, incomplete: str) -> "list[CompletionItem]":
+        """Complete a command or an option. Click's version would import every command that matches."""
+        from click.shell_completion import CompletionItem  # noqa: PLC0415 - only a shell needs it
+
+        matching = {name: one for name, one in self._visible(ctx).items() if name.startswith(incomplete)}
+        commands = [CompletionItem(name, help=overview.summary(one)) for name, one in matching.items()]
+        return commands + click.Command.shell_complete(self, ctx, incomplete)
 
     def get_command(self, ctx: click.Context, cmd_name: str) -> click.Command | None:
         """Find a command. Core's own come first; `resolve_command` makes the exceptions."""
+        name = cmd_name.removeprefix(BUILT_IN)
         with seldom_collecting():
-            if target := OWN_COMMANDS.get(cmd_name.removeprefix(BUILT_IN)):
-                module, name = target.split(":")
-                command: click.Command = getattr(import_module(module), name)
-                return command
-            if cmd_name.startswith(BUILT_IN):
-                return self._from_plugins(ctx).built_in(cmd_name.removeprefix(BUILT_IN))
-            return self._from_plugins(ctx).get(cmd_name)
+            if name in OWN_COMMANDS:
+                return resolve(OWN_COMMANDS[name])
+            plugins = self._from_plugins(ctx)
+            found = plugins.get(name) if name == cmd_name else plugins.built_in(name)
+            return resolve(found) if found else None
 
     def resolve_command(
         self, ctx: click.Context, args: list[str]
@@ -62,6 +64,8 @@ class WindlassGroup(click.Group):
         if command := self._overriding(ctx, args[0]):
             ctx.with_resource(unfiltered_output())
             return args[0], command, args[1:]
+        if not (ctx.resilient_parsing or args[0].startswith("-") or self.get_command(ctx, args[0])):
+            ctx.fail(overview.unknown_command(args[0], self._visible(ctx)))
         name, command, rest = super().resolve_command(ctx, args)
         is_own = not name or name in OWN_COMMANDS or name.startswith(BUILT_IN)
         if not is_own and not self._from_plugins(ctx).is_built_in(args[0]):
@@ -80,7 +84,17 @@ class WindlassGroup(click.Group):
             return None
         advice = f"run `windlass {BUILT_IN}{name}` for that one"
         click.echo(f"warning: plugin {owned.owner} overrides the built-in command {name}; {advice}", err=True)
-        return owned.value
+        return resolve(owned.value)
+
+    def _all(self, ctx: click.Context) -> dict[str, Command]:
+        """Return the cluster manager's commands, core's own, then those of the other plugins."""
+        with seldom_collecting():
+            found = self._from_plugins(ctx).enabled()
+        first = {name: one for name, one in found.items() if self._from_plugins(ctx).is_cluster_managers(name)}
+        return {**first, **OWN_COMMANDS} | {name: one for name, one in found.items() if name not in OWN_COMMANDS}
+
+    def _visible(self, ctx: click.Context) -> dict[str, Command]:
+        return {name: one for name, one in self._all(ctx).items() if not getattr(one, "hidden", False)}
 
     def _from_plugins(self, ctx: click.Context) -> "PluginCommands":
         from windlass.cli.plugin_commands import PluginCommands  # noqa: PLC0415 - see the class docstring
@@ -97,7 +111,11 @@ def _print_version(context: click.Context, _option: click.Parameter, is_given: b
         context.exit()
 
 
-@click.command(cls=WindlassGroup, context_settings={"help_option_names": ["-h", "--help"]})
+@click.command(
+    cls=WindlassGroup,
+    context_settings={"help_option_names": ["-h", "--help"]},
+    epilog="`windlass COMMAND --help` describes a command and its options.",
+)
 @click.option(
     "--version", is_flag=True, is_eager=True, expose_value=False, callback=_print_version, help="Print the version."
 )

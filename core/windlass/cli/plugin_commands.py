@@ -8,23 +8,27 @@ from functools import cached_property
 from importlib import metadata
 from itertools import pairwise
 from pathlib import Path
-from typing import TYPE_CHECKING
+from typing import NamedTuple
 
-import click
-
-from windlass.cli.lazy import resolve
 from windlass.cli.local.datadir import DataDir, default_data_dir
 from windlass.cli.local.recall import recorded_options
+from windlass.cli.own_commands import Command
 from windlass.config import PluginsConfig, load_config
 from windlass.errors import ConfigError, PluginError
 from windlass.plugin import hookspecs
 from windlass.plugin.files import find_files
 
-if TYPE_CHECKING:
-    from windlass.plugin.loading.discovery import Source
-    from windlass.plugin.loading.manager import Owned, PluginManager
-
 CLUSTER_MANAGER = "windlass-cluster"
+TABLES = "windlass.commands"
+"""The entry point group that lists the built-in plugins' commands. Importing all plugins would triple the start-up time."""
+
+
+class Found(NamedTuple):
+    """A command and the name of its plugin."""
+
+    owner: str
+    value: Command
+    is_third_party: bool = False
 
 
 class PluginCommands:
@@ -46,52 +50,44 @@ class PluginCommands:
         self._path = self._path or options.get("config", "")
         self._directories = self._directories or list(filter(None, options.get("plugins_dirs", "").split(os.pathsep)))
 
-    def names(self) -> list[str]:
-        """Return the names of the commands that are neither disabled nor blocked."""
-        found = {**self._from_directories, **self._installed}
-        return [name for name, owned in found.items() if not self._disabled_reason(name, owned.owner)]
+    def enabled(self) -> dict[str, Command]:
+        """Return the commands that are neither disabled nor blocked."""
+        found = {**self._from_directories, **self._installed, **self._of_cluster_manager}
+        return {name: one.value for name, one in found.items() if not self._disabled_reason(name, one.owner)}
 
-    def get(self, name: str) -> click.Command | None:
+    def get(self, name: str) -> Command | None:
         """Return a command. Raises ConfigError if it is disabled, or if its plugin is blocked."""
-        if name in self.of_cluster_manager:
-            owner, command = CLUSTER_MANAGER, self.of_cluster_manager[name]
-        elif owned := self._installed.get(name) or self._from_directories.get(name):
-            owner, command = owned.owner, owned.value
-        else:
-            return None
-        if reason := self._disabled_reason(name, owner):
+        found = self._of_cluster_manager.get(name) or self._installed.get(name) or self._from_directories.get(name)
+        if found and (reason := self._disabled_reason(name, found.owner)):
             raise ConfigError(f"{self._path}: {reason}")
-        return resolve(command)
+        return found.value if found else None
 
-    def third_party(self, name: str) -> "Owned[click.Command] | None":
+    def third_party(self, name: str) -> Found | None:
         """Return a third party's command of this name. Nothing is loaded if there is no third-party plugin."""
-        installed = [one for one in metadata.entry_points(group=hookspecs.PROJECT) if one not in self._own]
-        files = find_files(dict.fromkeys((*self._config.directories, *self._directories)))
-        if not installed and not files:
+        if not self._has_third_parties:
             return None
         from windlass.logs import silenced  # noqa: PLC0415 - see `_load`
 
         # A broken plugin must not keep `doctor` or `restart` from running.
         with silenced(), suppress(PluginError):
-            manager = _load(replace(self._config, on_contract_error="skip"), [*self._own, *installed, *files])
-            owned = manager.drivers(hookspecs.register_commands).get(name)
-            if owned is not None and manager.records[owned.owner].is_third_party:
-                return owned
+            config = replace(self._config, directories=self._all_directories, on_contract_error="skip")
+            found = _load(config).get(name)
+            return found if found and found.is_third_party else None
         return None
 
     def is_built_in(self, name: str) -> bool:
         """Return whether a command belongs to a built-in plugin."""
-        if name in self.of_cluster_manager:
-            return True
-        owned = self._installed.get(name)
-        return owned is not None and not self._manager.records[owned.owner].is_third_party
+        found = self._of_cluster_manager.get(name) or self._installed.get(name)
+        return found is not None and not found.is_third_party
 
-    def built_in(self, name: str) -> click.Command | None:
+    def is_cluster_managers(self, name: str) -> bool:
+        """Return whether a command belongs to the cluster manager."""
+        return name in self._of_cluster_manager
+
+    def built_in(self, name: str) -> Command | None:
         """Return a built-in plugin's command, even if a third party's overrides it."""
-        if name in self.of_cluster_manager:
-            return resolve(self.of_cluster_manager[name])
-        owned = self._of_built_in_plugins.get(name)
-        return None if owned is None else resolve(owned.value)
+        found = self._of_cluster_manager.get(name) or self._of_built_in_plugins.get(name)
+        return found.value if found else None
 
     def _disabled_reason(self, name: str, plugin: str) -> str:
         if plugin in self._config.blocked:
@@ -100,44 +96,52 @@ class PluginCommands:
         return f"{full} is in [plugins] disabled" if full in self._config.disabled else ""
 
     @cached_property
-    def of_cluster_manager(self) -> dict[str, click.Command]:
+    def _of_cluster_manager(self) -> dict[str, Found]:
         """The commands that stop and diagnose a cluster. No other plugin is loaded, so none can delay or break them."""
-        found = self._own.select(name=CLUSTER_MANAGER)
-        return {command.name: command for plugin in found for command in plugin.load().register_commands()}
+        return _read_tables(self._own.select(group=TABLES, name=CLUSTER_MANAGER))
 
     @cached_property
-    def _of_built_in_plugins(self) -> "dict[str, Owned[click.Command]]":
-        return _load(PluginsConfig(), self._own).drivers(hookspecs.register_commands)
+    def _of_built_in_plugins(self) -> dict[str, Found]:
+        return _read_tables(self._own.select(group=TABLES))
 
     @cached_property
     def _own(self) -> metadata.EntryPoints:
-        return metadata.distribution(hookspecs.PROJECT).entry_points.select(group=hookspecs.PROJECT)
+        return metadata.distribution(hookspecs.PROJECT).entry_points
 
     @cached_property
-    def _manager(self) -> "PluginManager":
-        return _load(load_config(None).plugins)
+    def _all_directories(self) -> tuple[str, ...]:
+        return tuple(dict.fromkeys((*self._config.directories, *self._directories)))
 
     @cached_property
-    def _installed(self) -> "dict[str, Owned[click.Command]]":
-        return self._manager.drivers(hookspecs.register_commands)
+    def _has_third_parties(self) -> bool:
+        installed = metadata.entry_points(group=hookspecs.PROJECT)
+        return any(one not in self._own for one in installed) or bool(find_files(self._all_directories))
 
     @cached_property
-    def _from_directories(self) -> "dict[str, Owned[click.Command]]":
+    def _installed(self) -> dict[str, Found]:
+        """Third parties can wrap the hook, so with any of them it is called instead of reading the tables."""
+        return _load(load_config(None).plugins) if self._has_third_parties else self._of_built_in_plugins
+
+    @cached_property
+    def _from_directories(self) -> dict[str, Found]:
         """Loaded only if needed, so that an agent never imports the files of another cluster on this machine."""
-        directories = tuple(dict.fromkeys((*self._config.directories, *self._directories)))
-        if directories == load_config(None).plugins.directories:
+        if self._all_directories == load_config(None).plugins.directories:
             return {}
-        config = replace(self._config, directories=directories, disabled=(), on_contract_error="skip")
-        return _load(config).drivers(hookspecs.register_commands)
+        return _load(replace(self._config, directories=self._all_directories, disabled=(), on_contract_error="skip"))
 
 
-def _load(config: PluginsConfig, sources: "Iterable[Source] | None" = None) -> "PluginManager":
+def _read_tables(tables: Iterable[metadata.EntryPoint]) -> dict[str, Found]:
+    return {one.name: Found(table.name, one) for table in tables for one in table.load()}
+
+
+def _load(config: PluginsConfig) -> dict[str, Found]:
     """Load plugins. The loader imports logging and metrics, which would add a sixth to the start of `windlass status`."""
     from windlass.plugin.loading.manager import PluginManager  # noqa: PLC0415
 
     manager = PluginManager(config)
-    manager.load(sources)
-    return manager
+    manager.load()
+    commands = manager.drivers(hookspecs.register_commands).items()
+    return {name: Found(one.owner, one.value, manager.records[one.owner].is_third_party) for name, one in commands}
 
 
 def _values(arguments: Sequence[str], option: str) -> list[str]:

@@ -4,14 +4,21 @@ A terminal interprets control characters: they can hide or overwrite lines, set 
 filter replaces `sys.stdout` and `sys.stderr`, so no command has to remember it.
 """
 
+import os
 import re
 import sys
 from collections.abc import Iterable, Iterator
 from contextlib import AbstractContextManager, contextmanager, redirect_stderr, redirect_stdout
 from typing import Any, TextIO
 
+import click
+
 CONTROLS = re.compile(r"[\x00-\x08\x0b-\x1f\x7f-\x9f\u202a-\u202e\u2066-\u2069]")
 """C0 and C1 controls except tab and newline, and the characters that reorder bidirectional text."""
+
+
+def _escaped(text: str) -> str:
+    return CONTROLS.sub(lambda found: ascii(found.group())[1:-1], text)
 
 
 class _Filter:
@@ -21,7 +28,7 @@ class _Filter:
         self.unfiltered = stream
 
     def write(self, text: str) -> int:
-        self.unfiltered.write(CONTROLS.sub(lambda found: ascii(found.group())[1:-1], text))
+        self.unfiltered.write(_escaped(text))
         return len(text)
 
     def writelines(self, lines: Iterable[str]) -> None:
@@ -47,5 +54,26 @@ def filtered_output() -> AbstractContextManager[None]:
 
 
 def unfiltered_output() -> AbstractContextManager[None]:
-    """Suspend the filter, for a third party's command, which may draw on the terminal."""
+    """Suspend the filter, for a command that draws on the terminal or passes bytes through."""
     return _redirected(*(getattr(stream, "unfiltered", stream) for stream in (sys.stdout, sys.stderr)))
+
+
+def echo_styled(*parts: str | tuple[str, str], err: bool = False) -> None:
+    """Print a line, in colour if it goes to a terminal and NO_COLOR is not set.
+
+        echo_styled(("error:", "red"), " the image was not found")
+
+    A pair is a text and its style: `bold`, `dim` or a colour of `click.style`. Control characters in the texts are escaped.
+    """
+    with unfiltered_output():
+        stream = sys.stderr if err else sys.stdout
+        has_colour = (
+            bool(stream) and stream.isatty() and not os.environ.get("NO_COLOR") and os.environ.get("TERM") != "dumb"
+        )
+        line = "".join(_escaped(part) if isinstance(part, str) else _styled(*part) for part in parts)
+        click.echo(line, err=err, color=has_colour)
+
+
+def _styled(text: str, style: str) -> str:
+    colour = None if style in ("bold", "dim") else style
+    return click.style(_escaped(text), fg=colour, bold=style == "bold" or None, dim=style == "dim" or None)

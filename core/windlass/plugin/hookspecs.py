@@ -16,7 +16,7 @@ import pluggy
 from windlass.apimachinery.scheme import KindDefinition
 from windlass.plugin.interfaces.controller import ControllerRegistration
 from windlass.plugin.interfaces.scheduler import SchedulerPluginRegistration
-from windlass.plugin.registration import DriverRegistration
+from windlass.plugin.registration import CommandRegistration, DriverRegistration
 
 if TYPE_CHECKING:
     import click
@@ -278,8 +278,8 @@ def register_prerequisites() -> Sequence[DriverRegistration]:
 
 
 @hookspec
-def register_commands() -> "Sequence[click.Command]":
-    """Return click commands for `windlass`. See docs/plugins.md for their options and for names that are taken.
+def register_commands() -> "Sequence[click.Command | CommandRegistration]":
+    """Return commands for `windlass`. See docs/plugins.md for their options and for names that are taken.
 
     Built-in: `windlass_cluster.plugin`, `windlass_hostagent.plugin`.
     """

@@ -1,8 +1,10 @@
-"""A named driver, as `register_*` hooks return it."""
+"""A named driver or command, as `register_*` hooks return it."""
 
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
-from typing import Any
+from typing import Any, Literal
+
+CommandGroup = Literal["applications", "cluster", "plugins", "daemons"]
 
 
 @dataclass(frozen=True, slots=True)
@@ -17,3 +19,18 @@ class DriverRegistration:
     build: Callable[[Mapping[str, Any]], Any]
     description: str = ""
     replaces: str | Sequence[str] = ()
+
+
+@dataclass(frozen=True, slots=True)
+class CommandRegistration:
+    """A click command that is imported only when it runs, so that it does not slow down `windlass --help`.
+
+        CommandRegistration("prices", "node_prices.cli:prices", "List the nodes' prices.", group="cluster")
+
+    `target` is `module:attribute`. `summary` is the command's line in `--help`, under the heading of its `group`.
+    """
+
+    name: str
+    target: str
+    summary: str
+    group: CommandGroup = "plugins"

@@ -1,37 +1,37 @@
 """Registration of the cluster manager's commands."""
 
 from collections.abc import Sequence
-from typing import TYPE_CHECKING
 
-from windlass import hookimpl
-
-if TYPE_CHECKING:
-    import click
+from windlass import CommandRegistration, hookimpl
 
 windlass_hookspec_versions = (1,)
-COMMANDS = {
-    "up": "up:up",
-    "down": "down:down",
-    "restart": "restart:restart",
-    "service": "service:service",
-    "config": "config:config",
-    "host": "host:host",
-    "token": "token:token",
-    "join": "join:join",
-    "status": "status:status",
-    "doctor": "doctor:doctor",
-    "hello": "hello:hello",
-    "backup": "backup:backup",
-    "restore": "backup:restore",
-    "reset-identity": "backup:reset_identity",
-    "images": "images:images",
-}
-"""Each command's module in `commands` and its function, in the order of `windlass --help`."""
+
+
+def _command(name: str, target: str, summary: str) -> CommandRegistration:
+    return CommandRegistration(name, f"windlass_cluster.commands.{target}", summary, "cluster")
+
+
+COMMANDS = [
+    _command("up", "up:up", "Start a cluster on this machine."),
+    _command("down", "down:down", "Stop the cluster and remove its containers."),
+    _command("restart", "restart:restart", "Restart Windlass's processes. Pods keep running."),
+    _command("status", "status:status", "Show the state of the cluster."),
+    _command("doctor", "doctor:doctor", "Check this machine and the pod network."),
+    _command("hello", "hello:hello", "Deploy three example web servers and call them."),
+    _command("join", "join:join", "Add this machine to a cluster."),
+    _command("token", "token:token", "Manage tokens for joining and for calling the API."),
+    _command("images", "images:images", "Import image archives and list the nodes' images."),
+    _command("service", "service:service", "Run the cluster or node as a systemd service."),
+    _command("config", "config:config", "Inspect the configuration."),
+    _command("host", "host:host", "Simulate failures of the hosts of `up --nodes N`."),
+    _command("backup", "backup:backup", "Write a snapshot of the cluster to a file."),
+    _command("restore", "backup:restore", "Restore a backup."),
+    _command("reset-identity", "backup:reset_identity", "Let the cluster switch to another CA or token key."),
+]
+"""In the order of `windlass --help`."""
 
 
 @hookimpl
-def register_commands() -> "Sequence[click.Command]":
+def register_commands() -> Sequence[CommandRegistration]:
     """Register the commands without importing them, because the host agent and the API server call this hook too."""
-    from windlass.cli.lazy import LazyCommand  # noqa: PLC0415 - imports click
-
-    return [LazyCommand(name, f"windlass_cluster.commands.{target}") for name, target in COMMANDS.items()]
+    return COMMANDS

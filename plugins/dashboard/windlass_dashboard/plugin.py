@@ -1,14 +1,12 @@
 """Registers the dashboard's route, the permission to read it, its command, and the hook for other plugins' pages."""
 
 from collections.abc import Mapping, Sequence
-from typing import TYPE_CHECKING, Any, ClassVar
+from typing import Any, ClassVar
 
-from windlass import DriverRegistration, hookimpl
+from windlass import CommandRegistration, DriverRegistration, hookimpl
 from windlass_dashboard import pages
+from windlass_dashboard.command_table import COMMANDS
 from windlass_dashboard.site import SITE_PATH, SiteArchive, SiteAuthorizer, read_pages
-
-if TYPE_CHECKING:
-    import click
 
 windlass_hookspec_versions = (1,)
 
@@ -45,8 +43,6 @@ def register_authorizers() -> Sequence[DriverRegistration]:
 
 
 @hookimpl
-def register_commands() -> "Sequence[click.Command]":
-    """Register `windlass dashboard`."""
-    from windlass_dashboard.command import dashboard  # noqa: PLC0415 - most processes do not need it
-
-    return [dashboard]
+def register_commands() -> Sequence[CommandRegistration]:
+    """Register the command."""
+    return COMMANDS

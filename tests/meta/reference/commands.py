@@ -3,13 +3,11 @@
 import inspect
 import re
 from importlib import metadata
-from pkgutil import resolve_name
 
 import click
 
 from tests.meta.reference.markdown import anchor, code, prose, table
-from windlass.cli.lazy import resolve
-from windlass.cli.main import OWN_COMMANDS
+from windlass.cli.own_commands import OWN_COMMANDS, resolve
 
 STATED_DEFAULT = re.compile(r"\s*\[default: (.*)\]$")
 
@@ -70,7 +68,7 @@ def row(option):
 def render():
     plugins = builtin_plugins()
     top = {one.name: resolve(one) for one in plugins.pop("windlass-cluster").register_commands()}
-    top |= {name: resolve_name(target) for name, target in OWN_COMMANDS.items()}
+    top |= {name: resolve(one) for name, one in OWN_COMMANDS.items()}
     for plugin in plugins.values():
         top |= {one.name: resolve(one) for one in getattr(plugin, "register_commands", list)()}
     commands = [found for name, command in top.items() for found in walk(f"windlass {name}", command)]

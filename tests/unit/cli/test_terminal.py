@@ -7,6 +7,7 @@ import pytest
 
 from windlass import ConfigError
 from windlass.cli.main import cli, main
+from windlass.commands import echo_styled
 
 HOSTILE = "a\x1b]0;title\x07\x9b2J\rb\u202e\té\n"
 SHOWN = "a\\x1b]0;title\\x07\\x9b2J\\rb\\u202e\té\n"
@@ -47,3 +48,15 @@ def test_a_third_partys_command_controls_the_terminal(capsys, monkeypatch, tmp_p
     with pytest.raises(SystemExit, match="0"):
         main(lambda **options: cli.main(["draw"], **options))
     assert capsys.readouterr().out == "\x1b[2J\n"
+
+
+@pytest.mark.parametrize(
+    ("is_terminal", "no_color", "expected"),
+    [(True, "", f"\x1b[31m{SHOWN}\x1b[0m{SHOWN}\n"), (True, "1", f"{SHOWN * 2}\n"), (False, "", f"{SHOWN * 2}\n")],
+)
+def test_colour_appears_on_a_terminal_only(capsys, monkeypatch, is_terminal, no_color, expected):
+    monkeypatch.setattr(sys.stdout, "isatty", lambda: is_terminal)
+    monkeypatch.setenv("NO_COLOR", no_color)
+    monkeypatch.setenv("TERM", "xterm")
+    main(lambda **_: echo_styled((HOSTILE, "red"), HOSTILE))
+    assert capsys.readouterr().out == expected

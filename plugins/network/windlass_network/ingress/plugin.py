@@ -7,10 +7,11 @@ from typing import Any
 
 import click
 
-from windlass import DriverRegistration, hookimpl
+from windlass import CommandRegistration, DriverRegistration, hookimpl
 from windlass.logs import configure_logging
 from windlass.plugin.hostnet.tools import find_tool
 from windlass.plugin.interfaces.prerequisites import Finding, Level, Prerequisites
+from windlass_network.command_table import COMMANDS
 
 windlass_hookspec_versions = (1,)
 PORT = click.IntRange(1, 65535)
@@ -68,6 +69,6 @@ def register_prerequisites() -> Sequence[DriverRegistration]:
 
 
 @hookimpl
-def register_commands() -> Sequence[click.Command]:
+def register_commands() -> Sequence[CommandRegistration]:
     """Register the command."""
-    return [ingress]
+    return COMMANDS

@@ -6,10 +6,9 @@ This is a separate plugin from the default policies (`windlass_scheduler.plugin`
 from collections.abc import Mapping, Sequence
 from typing import Any
 
-import click
-
-from windlass import DriverRegistration, hookimpl
+from windlass import CommandRegistration, DriverRegistration, hookimpl
 from windlass.logs import get_logger
+from windlass_scheduler.command_table import COMMANDS
 from windlass_scheduler.framework.config import SECTION, SchedulerSchema, option_errors
 
 windlass_hookspec_versions = (1,)
@@ -39,8 +38,6 @@ def register_config_schema() -> Mapping[str, Any]:
 
 
 @hookimpl
-def register_commands() -> Sequence[click.Command]:
-    """Register `windlass explain`."""
-    from windlass_scheduler.framework.explain.command import explain  # noqa: PLC0415 - most processes do not need it
-
-    return [explain]
+def register_commands() -> Sequence[CommandRegistration]:
+    """Register the command."""
+    return COMMANDS

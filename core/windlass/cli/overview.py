@@ -1,0 +1,57 @@
+"""The list of commands in `windlass --help`, and the advice for a name that is not in it. No command is imported."""
+
+import inspect
+from collections.abc import Collection, Mapping
+from difflib import get_close_matches
+from typing import get_args
+
+import click
+
+from windlass.cli.own_commands import Command
+from windlass.plugin.registration import CommandGroup, CommandRegistration
+
+GROUPS = get_args(CommandGroup)
+KUBECTL_COMMANDS = """
+    annotate api-resources api-versions attach auth autoscale certificate cluster-info cordon cp create debug edit events
+    expose kustomize label patch proxy replace run set taint wait
+"""
+SYNONYMS = {
+    "deploy": "apply",
+    "ls": "get",
+    "list": "get",
+    "ps": "get",
+    "rm": "delete",
+    "start": "up",
+    "stop": "down",
+    "help": "--help",
+}
+"""What users of other tools type, which no comparison of spellings would find."""
+
+
+def summary(command: Command) -> str:
+    """Return a command's description in full. Click's own short help is cut off at the terminal's width."""
+    if isinstance(command, CommandRegistration):
+        return command.summary
+    return " ".join((command.short_help or inspect.cleandoc(command.help or "").partition("\n\n")[0]).split())
+
+
+def write_groups(formatter: click.HelpFormatter, commands: Mapping[str, Command]) -> None:
+    """Write one section per group, with the descriptions of all sections aligned."""
+    width = max(map(len, commands))
+    for group in GROUPS:
+        if rows := [(name.ljust(width), summary(one)) for name, one in commands.items() if _group(one) == group]:
+            with formatter.section(group.capitalize()):
+                formatter.write_dl(rows)
+
+
+def unknown_command(name: str, known: Collection[str]) -> str:
+    """Return the error for a command that does not exist."""
+    error = f"No such command {name!r}."
+    if name in KUBECTL_COMMANDS.split():
+        return f"{error} It is a command of kubectl, which works with this cluster after `windlass kubeconfig --merge`."
+    close = [SYNONYMS[name]] if name in SYNONYMS else get_close_matches(name.lower(), known, n=2, cutoff=0.7)
+    return f"{error} Did you mean {' or '.join(f'`windlass {one}`' for one in close)}?" if close else error
+
+
+def _group(command: Command) -> str:
+    return command.group if isinstance(command, CommandRegistration) and command.group in GROUPS else "plugins"

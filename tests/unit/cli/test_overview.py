@@ -1,0 +1,88 @@
+"""`windlass --help`, suggestions and shell completion."""
+
+import re
+from importlib import metadata
+
+import click
+import pytest
+from click.testing import CliRunner
+
+from windlass.cli.main import cli
+from windlass.config import PLUGINS_VARIABLE
+
+LONG = "A description that is far too long for one line of the terminal, and has a second sentence. This one."
+PLUGIN = f"""
+import click, windlass
+
+@windlass.hookimpl
+def register_commands():
+    lazy = windlass.CommandRegistration("lazy", "windlass.cli.commands.version:version", "Lazy.", "cluster")
+    return [click.Command("plain", help="{LONG}"), click.Command("secret", hidden=True), lazy]
+"""
+
+
+@pytest.fixture(autouse=True)
+def _no_cluster(tmp_path, monkeypatch):
+    monkeypatch.setenv("WINDLASS_DATA_DIR", str(tmp_path))
+    monkeypatch.setenv(PLUGINS_VARIABLE, str(tmp_path))
+
+
+def groups():
+    output = CliRunner().invoke(cli, ["--help"]).output
+    assert "...\n" not in output.partition("Options:")[2]
+    return {title: " ".join(rows.split()) for title, rows in re.findall(r"^(\w+):\n((?: .*\n)+)", output, re.MULTILINE)}
+
+
+def test_help_is_grouped():
+    found = groups()
+    assert list(found) == ["Options", "Applications", "Cluster", "Plugins", "Daemons"]
+    assert found["Applications"].startswith("apply Create or update")
+    assert found["Cluster"].startswith("up Start a cluster")
+    assert "hostagent Run" in found["Daemons"]
+
+
+def test_third_parties_are_listed_in_full(tmp_path):
+    (tmp_path / "mine.py").write_text(PLUGIN)
+    found = groups()
+    assert found["Plugins"].endswith(f"plain {LONG}")
+    assert "lazy Lazy." in found["Cluster"]
+    assert CliRunner().invoke(cli, ["lazy"]).output.startswith("windlass ")
+
+
+def test_the_tables_list_what_the_hooks_register():
+    own = metadata.distribution("windlass").entry_points
+    tables = {one.name: one.load() for one in own.select(group="windlass.commands")}
+    hooks = {one.name: getattr(one.load(), "register_commands", list)() for one in own.select(group="windlass")}
+    assert {name: one for name, one in tables.items() if one} == {name: one for name, one in hooks.items() if one}
+
+
+def test_every_listed_command_exists():
+    context = click.Context(cli)
+    for name in cli.list_commands(context):
+        assert cli.get_command(context, name).name == name
+
+
+@pytest.mark.parametrize(
+    ("typed", "advice"),
+    [
+        ("aply", " Did you mean `windlass apply`?"),
+        ("DOCTOR", " Did you mean `windlass doctor`?"),
+        ("stop", " Did you mean `windlass down`?"),
+        ("edit", " It is a command of kubectl"),
+        ("xyzzy", "\n"),
+    ],
+)
+def test_an_unknown_command_gets_advice(typed, advice):
+    result = CliRunner().invoke(cli, [typed])
+    assert result.exit_code == 2
+    assert f"No such command {typed!r}.{advice}" in result.output
+
+
+@pytest.mark.parametrize(("line", "word"), [("doc", "doctor"), ("--v", "--version"), ("apply --dry", "--dry-run")])
+def test_the_shell_completes_commands_and_options(line, word):
+    env = {
+        "_WINDLASS_COMPLETE": "bash_complete",
+        "COMP_WORDS": f"windlass {line}",
+        "COMP_CWORD": str(len(line.split())),
+    }
+    assert CliRunner().invoke(cli, env=env, prog_name="windlass").output == f"plain,{word}\n"

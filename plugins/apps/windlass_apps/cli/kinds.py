@@ -1,0 +1,120 @@
+"""Finds the kind that a user means by `po`, `Pod`, `deployments.apps` or `all`."""
+
+from collections.abc import Callable, Iterator
+from dataclasses import dataclass
+from difflib import get_close_matches
+from functools import cached_property
+from urllib.parse import quote
+
+from windlass import Obj, Resource, WindlassError
+
+AGGREGATED = "application/json;g=apidiscovery.k8s.io;v=v2;as=APIGroupDiscoveryList"
+
+
+@dataclass(frozen=True, slots=True)
+class Kind:
+    """A kind in one API version, as discovery describes it."""
+
+    resource: Resource
+    kind: str
+    aliases: tuple[str, ...] = ()
+    """The singular name and the short names."""
+    categories: tuple[str, ...] = ()
+    verbs: tuple[str, ...] = ()
+    subresources: tuple[str, ...] = ()
+
+    @property
+    def names(self) -> tuple[str, ...]:
+        """Every name of the kind, without its group."""
+        return (self.resource.plural, self.kind.lower(), *self.aliases)
+
+    @property
+    def key(self) -> str:
+        """The kind with its group, such as `deployment.apps`."""
+        return f"{self.kind.lower()}.{self.resource.group}".removesuffix(".")
+
+    def label(self, name: str) -> str:
+        """Return an object's name as kubectl prints it: `deployment.apps/web`."""
+        return f"{self.key}/{name}"
+
+    def path(self, namespace: str = "", name: str = "", subresource: str = "") -> str:
+        """Return the URL path of a collection, an object or a subresource."""
+        return path_of(self.resource, namespace, name, subresource)
+
+    def is_named(self, text: str) -> bool:
+        """Return whether `text` is NAME, NAME.GROUP or NAME.VERSION.GROUP."""
+        name, _, qualifier = text.lower().partition(".")
+        group, version = self.resource.group, self.resource.version
+        return name in self.names and qualifier in ("", group, f"{version}.{group}")
+
+
+class Kinds:
+    """The kinds that a server has. The core group takes precedence, so the others are requested only if needed."""
+
+    def __init__(self, get: Callable[..., Obj]) -> None:
+        self._get = get
+
+    def __iter__(self) -> Iterator[Kind]:
+        """Yield every version of every kind, the preferred version first."""
+        yield from self._core
+        yield from self._grouped
+
+    def find(self, text: str) -> Kind:
+        """Return the kind with this name. Raises WindlassError, which suggests a similar name."""
+        for kind in self:
+            if kind.is_named(text):
+                return kind
+        similar = get_close_matches(text.lower(), [name for kind in self for name in kind.names], n=1, cutoff=0.75)
+        suggestion = f'; did you mean "{similar[0]}"?' if similar else ""
+        raise WindlassError(f'the server doesn\'t have a resource type "{text}"{suggestion}')
+
+    def expand(self, text: str) -> list[Kind]:
+        """Return the kinds of a comma-separated list of names and categories."""
+        found: dict[str, Kind] = {}
+        for name in filter(None, text.split(",")):
+            for kind in self._of_category(name) or [self.find(name)]:
+                found.setdefault(kind.key, kind)
+        return list(found.values()) or [self.find(text)]
+
+    def _of_category(self, name: str) -> list[Kind]:
+        if any(kind.is_named(name) for kind in self):
+            return []
+        return [kind for kind in self if name in kind.categories]
+
+    @cached_property
+    def _core(self) -> list[Kind]:
+        return self._discover("/api")
+
+    @cached_property
+    def _grouped(self) -> list[Kind]:
+        return self._discover("/apis")
+
+    def _discover(self, path: str) -> list[Kind]:
+        return [
+            _kind(group["metadata"].get("name", ""), version["version"], entry)
+            for group in self._get(path, headers={"Accept": AGGREGATED}).get("items", ())
+            for version in group.get("versions") or ()
+            for entry in version.get("resources") or ()
+            if entry.get("responseKind")
+        ]
+
+
+def _kind(group: str, version: str, entry: Obj) -> Kind:
+    return Kind(
+        Resource(group, version, entry["resource"], namespaced=entry["scope"] == "Namespaced"),
+        entry["responseKind"]["kind"],
+        aliases=tuple(filter(None, (entry.get("singularResource"), *(entry.get("shortNames") or ())))),
+        categories=tuple(entry.get("categories") or ()),
+        verbs=tuple(entry.get("verbs") or ()),
+        subresources=tuple(one["subresource"] for one in entry.get("subresources") or ()),
+    )
+
+
+def path_of(resource: Resource, namespace: str = "", name: str = "", subresource: str = "") -> str:
+    """Return a URL path. Raises WindlassError for a name that would address something else."""
+    if invalid := {namespace, name} & {".", ".."}:
+        raise WindlassError(f'"{invalid.pop()}" is not a valid name')
+    root = "/apis" if resource.group else "/api"
+    scope = ("namespaces", namespace) if namespace and resource.namespaced else ()
+    parts = (*scope, resource.plural, name, subresource)
+    return "/".join((root, resource.api_version, *(quote(part, safe="") for part in parts if part)))

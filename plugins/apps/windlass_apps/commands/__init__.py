@@ -1,0 +1,1 @@
+"""One module for each application command. `windlass_apps.command_table` lists them."""

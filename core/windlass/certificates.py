@@ -4,18 +4,16 @@ A renewal keeps the private key, so it replaces one file atomically and a reader
 module does not import `cryptography`, which the host agent and the manager otherwise do not need.
 """
 
-import asyncio
 import base64
 import re
-import ssl
 import time
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Iterable
 from contextlib import suppress
 from datetime import UTC, datetime, timedelta
 from pathlib import Path
-from typing import NamedTuple
+from typing import Generic, NamedTuple, TypeVar
 
-from windlass.errors import ConfigError
+from windlass.errors import WindlassError
 from windlass.files import write_atomically
 
 LIFETIME_SECONDS = 365 * 86400
@@ -26,8 +24,12 @@ LONG_BACKDATE = timedelta(days=20 * 365)
 RENEW_AFTER = 2 / 3
 """The fraction of its lifetime after which a certificate is renewed."""
 RELOAD_SECONDS = 2.0
+"""A running process uses a changed file after this long at most."""
+ROTATION = "rotation"
+"""The folder of `pki` that exists while `windlass rotate-ca` is unfinished."""
 EMBEDDED_CERTIFICATE = re.compile(rb"""(client-certificate-data["']?:\s*["']?)([A-Za-z0-9+/=]+)""")
 EXPLICIT_VERSION_TAG, UTC_TIME_LENGTH = 0xA0, 13
+T = TypeVar("T")
 
 
 class Validity(NamedTuple):
@@ -126,38 +128,35 @@ def write_private(path: Path, content: bytes) -> None:
     write_atomically(path, content, sync=True)
 
 
-class Reloader:
-    """Loads a context's certificate again when its files have changed. Open connections keep the old one.
+def is_rotating(pki: Path) -> bool:
+    """Return whether a rotation of the CA is unfinished. `ca.crt` may then have both the old CA and the new one."""
+    return (pki / ROTATION).is_dir()
 
-    `load` puts the current certificate into a context, and raises OSError, ValueError or ConfigError if it cannot.
+
+class Reloader(Generic[T]):
+    """A value that is loaded again when its files have changed, such as a TLS context.
+
+    The value is replaced instead of updated, because a TLS context cannot forget a CA. The files are checked when the
+    value is used, not by a timer, so that `RELOAD_SECONDS` is a limit on a busy machine too.
     """
 
-    def __init__(self, context: ssl.SSLContext, files: Sequence[Path], load: Callable[[ssl.SSLContext], None]) -> None:
-        self._context = context
+    def __init__(self, files: Callable[[], Iterable[Path]], load: Callable[[], T]) -> None:
+        """Load the first value, and raise the errors of `load`."""
         self._files = files
         self._load = load
-        self._stamps: list[tuple[int, int]] = []
         self._checked_at = time.monotonic()
+        self._stamps = self._read_stamps()
+        self._value = load()
 
-    @classmethod
-    def of_pair(cls, context: ssl.SSLContext, certificate: Path, key: Path) -> "Reloader":
-        """Follow a certificate file and its key."""
-        return cls(context, (certificate, key), lambda into: into.load_cert_chain(certificate, key))
+    @property
+    def current(self) -> T:
+        """The value. The previous one stays while the files are unusable, as between two writes of a key pair."""
+        if (now := time.monotonic()) - self._checked_at >= RELOAD_SECONDS:
+            self._checked_at = now
+            with suppress(OSError, ValueError, WindlassError):
+                if (stamps := self._read_stamps()) != self._stamps:
+                    self._value, self._stamps = self._load(), stamps
+        return self._value
 
-    def refresh(self) -> None:
-        """Check the files, at most every few seconds. If they are unusable, the context stays as it is."""
-        if time.monotonic() - self._checked_at < RELOAD_SECONDS:
-            return
-        self._checked_at = time.monotonic()
-        with suppress(OSError, ValueError, ConfigError):
-            stamps = [(found.st_ino, found.st_mtime_ns) for found in map(Path.stat, self._files)]
-            if stamps != self._stamps:
-                self._load(ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER))  # a failure would leave the real one half loaded
-                self._load(self._context)
-                self._stamps = stamps
-
-    async def run(self) -> None:
-        """Refresh until cancelled."""
-        while True:
-            await asyncio.sleep(2 * RELOAD_SECONDS)
-            self.refresh()
+    def _read_stamps(self) -> list[tuple[int, int]]:
+        return [(found.st_ino, found.st_mtime_ns) for found in map(Path.stat, filter(Path.exists, self._files()))]

@@ -29,7 +29,7 @@ from windlass.apiserver.controllers.retention import Retention
 from windlass.apiserver.controllers.service_repair import ServiceRepair
 from windlass.apiserver.controllers.unserved_objects import UnservedObjects
 from windlass.apiserver.options import ServerOptions
-from windlass.apiserver.storage import open_store, scheduled_backups
+from windlass.apiserver.storage import follow_identity, open_store, scheduled_backups
 from windlass.auth.service_accounts.tokens import ServiceAccountTokens
 from windlass.clock import Clock
 from windlass.errors import StoreUnavailableError, UnknownOutcomeError, UnusableStoreError
@@ -106,6 +106,8 @@ def compose(
     controllers = [*_controllers(backend, options, config, custom, aggregation), *([backups.run] if backups else [])]
     reports = PluginReports(backend, plugins, _instance(options, config))
     controllers += [reports.publish, reports.expire]
+    if not options.store.startswith("memory"):
+        controllers.append(partial(follow_identity, store, cache, pki, clock, on_unusable))
     opening = Opening(partial(open_store, store, options), status, on_unusable)
     lifespan = Lifespan(store, cache, clock, plugins, controllers=controllers, on_startup=on_startup, opening=opening)
     lifespan.client = partial(_loopback_client, app)

@@ -2,17 +2,22 @@
 
 import asyncio
 import hashlib
+from collections.abc import Callable
+from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING
 
 from windlass.apiserver.options import ServerOptions
+from windlass.auth.service_accounts.tokens import key_files
+from windlass.certificates import RELOAD_SECONDS, Reloader
 from windlass.clock import Clock
 from windlass.errors import ConfigError, UnusableStoreError
 from windlass.logs import get_logger
 from windlass.plugin.loading.manager import PluginManager
 from windlass.store.backup.transfer import check_restore_finished
+from windlass.store.cache.watchcache import WatchCache
 from windlass.store.config import SECTION
-from windlass.store.identity import Identity, claim
+from windlass.store.identity import IDENTITY, Identity, claim, is_superseded
 from windlass.store.interface import Store
 from windlass.store.marker import StoreMarker
 
@@ -54,7 +59,27 @@ def read_identity(pki: Path) -> Identity:
     except (OSError, ConfigError) as error:  # a server without tokens can still serve clients with certificates
         log.warning("token_key_unavailable", error=str(error))
         return Identity(pki, authorities, "", frozenset())
-    return Identity(pki, authorities, tokens.key_id, frozenset(tokens.public))
+    return Identity(pki, authorities, tokens.newest.key_id, frozenset(tokens.public))
+
+
+async def follow_identity(
+    store: Store, cache: WatchCache, pki: Path, clock: Clock, on_unusable: Callable[[UnusableStoreError], None]
+) -> None:
+    """Record the keys when a rotation changes them, and stop a server that it has left behind, until cancelled.
+
+    Such a server would still accept the old CA's certificates.
+    """
+    await cache.wait_synced()
+    keys = Reloader(lambda: (pki / "ca.crt", *key_files(pki)), partial(read_identity, pki))
+    claimed = keys.current
+    while True:
+        await clock.sleep(RELOAD_SECONDS)
+        identity, recorded = keys.current, cache.lookup(IDENTITY)
+        if recorded is not None and is_superseded(recorded.bare, identity):
+            on_unusable(UnusableStoreError(f"the cluster has replaced the CA in {pki}; this machine must join again"))
+        elif identity != claimed:
+            await claim(store, identity)
+            claimed = identity
 
 
 def scheduled_backups(

@@ -16,7 +16,6 @@ from windlass.apiserver.arbiter_log import START_FAILED, report_failure
 from windlass.apiserver.certificate_renewal import CertificateRenewal
 from windlass.apiserver.composition import compose
 from windlass.apiserver.options import GRACE_SECONDS, ServerOptions
-from windlass.certificates import Reloader
 from windlass.clock import SystemClock
 from windlass.config import load_config
 from windlass.gc_tuning import calm_collector
@@ -71,13 +70,12 @@ class Worker(UvicornWorker):  # type: ignore[misc]  # untyped library
     async def _serve(self) -> None:
         """Serve, renew this machine's certificates, and use the server's own for new connections once it changes."""
         options: ServerOptions = self.app.options
-        pki, self.config.app = options.data_dir / "pki", self.wsgi
+        self.config.app = self.wsgi
         self.config.load()
-        reloader = Reloader.of_pair(self.config.ssl, pki / "apiserver.crt", pki / "apiserver.key")
-        renewal = CertificateRenewal(options.data_dir, options.limits.certificate_seconds, SystemClock())
-        background = (reloader.run(), renewal.run(), self._leave_keeper(options.keeper), self._beat())
-        tasks = [asyncio.create_task(work) for work in background]
         server = LimitedServer(self.config)
+        renewal = CertificateRenewal(options.data_dir, options.limits.certificate_seconds, SystemClock())
+        background = (server.end_distrusted(), renewal.run(), self._leave_keeper(options.keeper), self._beat())
+        tasks = [asyncio.create_task(work) for work in background]
         self._install_sigquit_handler()
         try:
             await server.serve(sockets=self.sockets)

@@ -2,6 +2,8 @@
 
 As in Kubernetes, a certificate's CN is the user and each O is a group. Keys are EC P-256, because a start needs several and
 each takes only a millisecond to generate.
+
+`ca.crt` has every CA that is trusted, which is two during a rotation. The one whose key is in `ca.key` signs.
 """
 
 import hashlib
@@ -22,7 +24,8 @@ from windlass.certificates import BACKDATE, LIFETIME_SECONDS, LONG_BACKDATE, Val
 from windlass.clock import Clock, SystemClock
 from windlass.errors import ConfigError
 
-CA_NAME = x509.Name([x509.NameAttribute(NameOID.COMMON_NAME, "windlass-ca")])
+CA_NAME = "windlass-ca"
+"""The common name of a generated CA. One that replaces another has a suffix."""
 CA_LIFETIME = timedelta(days=3650)
 EARLIEST_PLAUSIBLE = datetime(2026, 1, 1, tzinfo=UTC)
 """An earlier clock has not been set yet, and must not shorten the CA's life."""
@@ -56,13 +59,26 @@ class CertificateAuthority:
     """Issues certificates into a directory, and reuses those that are still valid."""
 
     def __init__(
-        self, directory: Path, clock: Clock | None = None, *, lifetime_seconds: float = LIFETIME_SECONDS
+        self,
+        directory: Path,
+        clock: Clock | None = None,
+        *,
+        lifetime_seconds: float = LIFETIME_SECONDS,
+        name: str = CA_NAME,
     ) -> None:
+        """`name` is the common name, if the CA has to be created."""
         self.directory = directory
         self._lifetime = timedelta(seconds=lifetime_seconds)
         self._clock = clock or SystemClock()
         directory.mkdir(mode=0o700, parents=True, exist_ok=True)
-        self._certificate, self._key = self._load_or_create()
+        self._trusted, self._key = self._load_or_create(name)
+        own = (one for one in self._trusted if one.public_key() == self._key.public_key())
+        self._certificate = next(own, self._trusted[0])
+
+    @property
+    def is_generated(self) -> bool:
+        """Whether Windlass has created this CA, rather than the user."""
+        return self._certificate.issuer.rfc4514_string().partition("@")[0] == f"CN={CA_NAME}"
 
     @property
     def certificate_path(self) -> Path:
@@ -81,9 +97,11 @@ class CertificateAuthority:
     def revalidate(self) -> None:
         """Sign the CA's own certificate again if it is not valid now. What it has issued stays trusted."""
         own = _validity(self._certificate)
-        if self._certificate.issuer == CA_NAME and not own.starts <= self._clock.now() < own.expires:
-            self._certificate = self._self_sign(self._key)
-            write_private(self.certificate_path, self._certificate.public_bytes(serialization.Encoding.PEM))
+        if self.is_generated and not own.starts <= self._clock.now() < own.expires:
+            position = self._trusted.index(self._certificate)
+            self._certificate = self._trusted[position] = self._self_sign(self._key, self._certificate.subject)
+            bundle = b"".join(one.public_bytes(serialization.Encoding.PEM) for one in self._trusted)
+            write_private(self.certificate_path, bundle)
 
     @_unreadable_is_value_error()
     def read_request(self, pem: bytes) -> tuple[ec.EllipticCurvePublicKey, str]:
@@ -131,10 +149,25 @@ class CertificateAuthority:
     def renew(self, pem: bytes, earlier: timedelta = timedelta()) -> bytes:
         """Return a certificate with the same key, subject, names and usages, dated `earlier`. Raises as `read_own`."""
         old = self._load_own(pem)
-        extensions = {type(one.value): one.value for one in old.extensions}
         key = old.public_key()
         if not isinstance(key, ec.EllipticCurvePublicKey | rsa.RSAPublicKey):
             raise ValueError("expected a certificate for an EC or RSA key")  # noqa: TRY004 - the input is invalid
+        return self._copy(old, key, earlier)
+
+    def trusts(self, pem: bytes) -> bool:
+        """Return whether one of the trusted CAs has issued a certificate. Raises ValueError if it is none."""
+        certificate = x509.load_pem_x509_certificate(pem)
+        return certificate not in self._trusted and any(_has_issued(one, certificate) for one in self._trusted)
+
+    def rekey(self, pem: bytes) -> tuple[bytes, bytes]:
+        """Return a certificate with the same subject, names and usages for a new key, and that key."""
+        key = ec.generate_private_key(ec.SECP256R1())
+        return self._copy(x509.load_pem_x509_certificate(pem), key.public_key(), timedelta()), _pem(key)
+
+    def _copy(
+        self, old: x509.Certificate, key: ec.EllipticCurvePublicKey | rsa.RSAPublicKey, earlier: timedelta
+    ) -> bytes:
+        extensions = {type(one.value): one.value for one in old.extensions}
         names, usages = extensions.get(x509.SubjectAlternativeName), list(extensions.get(x509.ExtendedKeyUsage, ()))
         # If the clock is behind, a certificate dated by it would expire or count as revoked once it is corrected.
         now, before = self._clock.now() - earlier, _validity(old).issued
@@ -147,34 +180,27 @@ class CertificateAuthority:
     @_unreadable_is_value_error()
     def _load_own(self, pem: bytes) -> x509.Certificate:
         certificate = x509.load_pem_x509_certificate(pem)
-        if certificate == self._certificate or not self._has_issued(certificate):
+        if certificate == self._certificate or not _has_issued(self._certificate, certificate):
             raise ValueError("the cluster's CA has not issued this certificate")
         return certificate
 
-    def _has_issued(self, certificate: x509.Certificate) -> bool:
-        try:
-            certificate.verify_directly_issued_by(self._certificate)  # every Windlass CA has the same name
-        except (ValueError, TypeError, InvalidSignature):
-            return False
-        return True
-
-    def _load_or_create(self) -> tuple[x509.Certificate, ec.EllipticCurvePrivateKey]:
+    def _load_or_create(self, name: str) -> tuple[list[x509.Certificate], ec.EllipticCurvePrivateKey]:
         certificate_path, key_path = self.directory / "ca.crt", self.directory / "ca.key"
         if certificate_path.exists():
             if not key_path.exists():
                 raise ConfigError(f"{key_path} is missing; restore it, or remove {self.directory} to create a new CA")
-            certificate = x509.load_pem_x509_certificate(certificate_path.read_bytes())
+            trusted = x509.load_pem_x509_certificates(certificate_path.read_bytes())
             key = serialization.load_pem_private_key(key_path.read_bytes(), password=None)
             if not isinstance(key, ec.EllipticCurvePrivateKey):
                 raise ConfigError(f"{key_path}: not an EC private key; remove {self.directory} to create a new CA")
-            return certificate, key
+            return trusted, key
         key = ec.generate_private_key(ec.SECP256R1())
-        certificate = self._self_sign(key)
+        certificate = self._self_sign(key, _subject(CertificateRequest(name)))
         write_private(key_path, _pem(key))
         write_private(certificate_path, certificate.public_bytes(serialization.Encoding.PEM))
-        return certificate, key
+        return [certificate], key
 
-    def _self_sign(self, key: ec.EllipticCurvePrivateKey) -> x509.Certificate:
+    def _self_sign(self, key: ec.EllipticCurvePrivateKey, name: x509.Name) -> x509.Certificate:
         now = self._clock.now()
         key_id = x509.SubjectKeyIdentifier.from_public_key(key.public_key())
         usage = x509.KeyUsage(
@@ -190,8 +216,8 @@ class CertificateAuthority:
         )
         return (
             x509.CertificateBuilder()
-            .subject_name(CA_NAME)
-            .issuer_name(CA_NAME)
+            .subject_name(name)
+            .issuer_name(name)
             .public_key(key.public_key())
             .serial_number(x509.random_serial_number())
             .not_valid_before(now - LONG_BACKDATE)
@@ -242,7 +268,7 @@ class CertificateAuthority:
         if (
             read_validity(path).is_due(self._clock.now(), self._lifetime)
             or certificate.subject != _subject(request)
-            or not self._has_issued(certificate)
+            or not self.trusts(path.read_bytes())
         ):
             return False
         try:
@@ -285,6 +311,14 @@ def signing_request(directory: Path, name: str) -> bytes:
     subject = _subject(CertificateRequest(name))
     request = x509.CertificateSigningRequestBuilder().subject_name(subject).sign(key, hashes.SHA256())
     return request.public_bytes(serialization.Encoding.PEM)
+
+
+def _has_issued(authority: x509.Certificate, certificate: x509.Certificate) -> bool:
+    try:
+        certificate.verify_directly_issued_by(authority)  # the first CA of every cluster has the same name
+    except (ValueError, TypeError, InvalidSignature):
+        return False
+    return True
 
 
 def _validity(certificate: x509.Certificate) -> Validity:

@@ -6,7 +6,6 @@ import os
 import ssl
 import tempfile
 from collections.abc import Sequence
-from functools import partial
 from pathlib import Path
 from typing import NamedTuple
 
@@ -38,6 +37,10 @@ class _Entry(NamedTuple):
         if name := self.settings.get(key):
             return read_text(self.file.parent / str(name), f"kubeconfig {self.file}: {key}")
         return ""
+
+    def files(self, *keys: str) -> list[Path]:
+        """Return the kubeconfig that has this entry, and the files that these keys name."""
+        return [self.file, *(self.file.parent / str(name) for name in map(self.settings.get, keys) if name)]
 
 
 class Kubeconfig:
@@ -75,22 +78,23 @@ class Kubeconfig:
         return self._cluster.text("certificate-authority")
 
     def transport(self) -> HttpTransport:
-        """Return a transport that authenticates as the context's user. It picks up a renewed client certificate."""
+        """Return a transport that authenticates as the context's user. It picks up changed certificates."""
         user = self._entry("users", self._context.get("user"))
         token = str(user.settings.get("token") or user.text("tokenFile")).strip()
-        context = self._tls(user) if self.server.startswith("https://") else None
-        transport = HttpTransport(self.server, context, token)
-        if context is not None and user.text("client-certificate"):
-            named = (user.settings.get(key) for key in ("client-certificate", "client-key"))
-            files = [user.file, *(user.file.parent / str(name) for name in named if name)]
-            transport.reloader = Reloader(context, files, partial(self._reload_identity, user.file))
+        if not self.server.startswith("https://"):
+            return HttpTransport(self.server, None, token)
+        files = [*self._cluster.files("certificate-authority"), *user.files("client-certificate", "client-key")]
+        reloader = Reloader(lambda: files, self._reload_tls)
+        transport = HttpTransport(self.server, reloader.current, token)
+        transport.reloader = reloader
         return transport
 
-    def _reload_identity(self, file: Path, context: ssl.SSLContext) -> None:
-        """Load the same user's certificate from the file as it is now."""
-        self._configs[file] = parse_kubeconfig(read_text(file, "kubeconfig"), file)
-        user = self._entry("users", self._context.get("user"))
-        _load_identity(context, f"{user.text('client-certificate')}\n{user.text('client-key')}".encode())
+    def _reload_tls(self) -> ssl.SSLContext:
+        """Return the TLS context of the same cluster and user, from the files as they are now."""
+        for file in filter(Path.is_file, self._configs):  # a pipe can be read only once
+            self._configs[file] = parse_kubeconfig(read_text(file, "kubeconfig"), file)
+        self._cluster = self._entry("clusters", self._context.get("cluster"))
+        return self._tls(self._entry("users", self._context.get("user")))
 
     def _entry(self, section: str, name: object) -> _Entry:
         for file, config in self._configs.items():

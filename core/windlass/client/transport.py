@@ -115,8 +115,8 @@ class HttpTransport:
         self._reserved: HttpTransport | None = None
         self._sockets: weakref.WeakSet[socket.socket] = weakref.WeakSet()
         self._server_name: str | None = None
-        self.reloader: Reloader | None = None
-        """Keeps the client certificate current."""
+        self.reloader: Reloader[ssl.SSLContext] | None = None
+        """Keeps the CA and the client certificate current. aiohttp opens new connections for a new context."""
         self.on_failure: Callable[[], None] = lambda: None
         """Called when a connection to the server fails."""
 
@@ -209,7 +209,7 @@ class HttpTransport:
 
     def _current_session(self) -> aiohttp.ClientSession:
         if self.reloader is not None:
-            self.reloader.refresh()
+            self._ssl = self.reloader.current
         if self._session is None:
             self._connector = _Connector(self._open_socket)
             self._session = aiohttp.ClientSession(connector=self._connector, headers=self._headers)

@@ -14,7 +14,7 @@ from pathlib import Path
 import uvloop
 
 from windlass.aio import first, heartbeat, stop_signal
-from windlass.certificates import Reloader
+from windlass.certificates import RELOAD_SECONDS, Reloader
 from windlass.client.client import Client
 from windlass.client.delegation import DelegatedAccess
 from windlass.client.election import ElectionTiming
@@ -116,22 +116,34 @@ async def _serving(options: ManagerOptions, manager: Manager, client: Client) ->
     async with AsyncExitStack() as stack:
         ports = {"port": await stack.enter_async_context(serve(listen(options.address)))}
         if options.secure_address:
-            tls, reloader = _tls(options)
-            stack.callback(asyncio.create_task(reloader.run()).cancel)
+            tls = _tls(options)
             secure = serve(listen(options.secure_address), tls=tls, access=DelegatedAccess(client, SystemClock()))
             ports["secure_port"] = await stack.enter_async_context(secure)
         yield ports
 
 
-def _tls(options: ManagerOptions) -> tuple[ssl.SSLContext, Reloader]:
-    if options.tls_cert is None or options.tls_key is None:
+def _tls(options: ManagerOptions) -> Reloader[ssl.SSLContext]:
+    certificate, key = options.tls_cert, options.tls_key
+    if certificate is None or key is None:
         raise ConfigError("--secure-address requires --tls-cert and --tls-key")
-    context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+
+    def load() -> ssl.SSLContext:
+        context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+        context.load_cert_chain(certificate, key)
+        return context
+
     try:
-        context.load_cert_chain(options.tls_cert, options.tls_key)
+        return Reloader(lambda: (certificate, key), load)
     except OSError as error:
-        raise ConfigError(f"cannot load {options.tls_cert} with the key {options.tls_key}: {error}") from error
-    return context, Reloader.of_pair(context, options.tls_cert, options.tls_key)
+        raise ConfigError(f"cannot load {certificate} with the key {key}: {error}") from error
+
+
+async def _follow_root_ca(manager: Manager, kubeconfig: Path, clock: Clock) -> None:
+    """Pass the kubeconfig's CA to the manager whenever it changes, until cancelled."""
+    authority = Reloader(lambda: (kubeconfig,), partial(cluster_authority, kubeconfig))
+    while True:
+        manager.set_root_ca(authority.current)
+        await clock.sleep(RELOAD_SECONDS)
 
 
 async def run_until_signal(options: ManagerOptions) -> None:
@@ -154,7 +166,8 @@ async def run_until_signal(options: ManagerOptions) -> None:
             report = publish_manager_report(plugins, f"{host}:{ports['port']}", client, clock)
             with watched_loop(plugins.owner_of, on_stall):
                 failover = Failover(transport, clock)
-                await first(manager.run(), failover.run(), startup.run(), report, heartbeat(), stop.wait())
+                root_ca = _follow_root_ca(manager, options.kubeconfig, clock)
+                await first(manager.run(), failover.run(), startup.run(), report, root_ca, heartbeat(), stop.wait())
             plugins.notify(hookspecs.on_shutdown, process=PROCESS)
     finally:
         await client.close()

@@ -6,10 +6,11 @@ earlier term can write in a later one. All writes carry the term's fence.
 
 import asyncio
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from functools import partial
 from typing import Any
 
+from windlass.aio import first
 from windlass.client.client import Client
 from windlass.client.election import ElectionTiming, LeaderElector
 from windlass.client.informer import InformerFactory
@@ -57,6 +58,7 @@ class Manager:
         ]
         self._schedulers = schedulers
         self._informers: InformerFactory | None = None
+        self._reconfigured = asyncio.Event()
         self.supervisor = Supervisor(clock)
         self.elector = LeaderElector(client, LEASE_NAMESPACE, LEASE_NAME, config.identity, clock, timing=config.timing)
 
@@ -67,6 +69,17 @@ class Manager:
 
     async def lead(self, client: Client) -> None:
         """Run one term. The elector passes a client whose writes are fenced."""
+        while True:
+            self._reconfigured.clear()
+            await first(self._run_loops(client), self._reconfigured.wait())
+
+    def set_root_ca(self, root_ca: str) -> None:
+        """Build the controllers again if the CA has changed, because their context is immutable. The Lease is kept."""
+        if root_ca != self._config.root_ca:
+            self._config = replace(self._config, root_ca=root_ca)
+            self._reconfigured.set()
+
+    async def _run_loops(self, client: Client) -> None:
         informers = self._informers = InformerFactory(client, self._clock)
         sources = [(one, f"{one.name}-controller") for one in self._controllers]
         sources += [(one, one.name) for one in self._schedulers]

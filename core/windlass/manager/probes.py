@@ -8,6 +8,7 @@ from contextlib import asynccontextmanager
 from aiohttp import web
 from prometheus_client import CONTENT_TYPE_LATEST, generate_latest
 
+from windlass.certificates import Reloader
 from windlass.client.delegation import DelegatedAccess
 from windlass.errors import ApiError
 from windlass.serving.acceptor import Acceptor
@@ -57,7 +58,7 @@ async def serve_probes(
     *,
     live: Mapping[str, Check],
     ready: Mapping[str, Check],
-    tls: ssl.SSLContext | None = None,
+    tls: Reloader[ssl.SSLContext] | None = None,
     access: DelegatedAccess | None = None,
 ) -> AsyncIterator[int]:
     """Serve until the context ends, and yield the port. With `access`, `/metrics` requires a token."""

@@ -11,7 +11,9 @@ import ssl
 from collections.abc import Callable, Sequence
 from typing import Any
 
+from windlass.certificates import Reloader
 from windlass.logs import get_logger
+from windlass.serving.distrust import is_distrusted
 from windlass.serving.links import Link, Links
 
 BACKLOG = 2048
@@ -25,7 +27,10 @@ class Acceptor:
     """Serves listening sockets from its creation until `close`. `protocol_of` returns the protocol of a new connection."""
 
     def __init__(
-        self, listeners: Sequence[Any], tls: ssl.SSLContext | None, protocol_of: Callable[[Link], asyncio.Protocol]
+        self,
+        listeners: Sequence[Any],
+        tls: Reloader[ssl.SSLContext] | None,
+        protocol_of: Callable[[Link], asyncio.Protocol],
     ) -> None:
         self._listeners = listeners
         self._tls = tls
@@ -38,6 +43,11 @@ class Acceptor:
             listener.setblocking(False)
             listener.listen(BACKLOG)
         self._resume()
+
+    @property
+    def links(self) -> list[Link]:
+        """The connections that have completed their handshake."""
+        return [link for link in self._links.all if link.transport is not None]
 
     def close(self) -> None:
         """Stop accepting. The caller closes the sockets afterwards."""
@@ -69,10 +79,11 @@ class Acceptor:
             self._loop.call_soon(self._links.enforce, self._links.unauthenticated)  # once the task owns the socket
 
     async def _open(self, connection: socket.socket, link: Link) -> None:
+        tls = self._tls.current if self._tls else None
         try:
             connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
             transport, _ = await self._loop.connect_accepted_socket(
-                lambda: self._protocol_of(link), connection, ssl=self._tls
+                lambda: self._protocol_of(link), connection, ssl=tls
             )
         except OSError as error:
             log.debug("handshake_failed", client=link.owner, error=str(error))
@@ -80,3 +91,6 @@ class Acceptor:
         else:
             if link.handshake is not None:  # otherwise the connection has ended already
                 link.transport, link.handshake = transport, None
+                # A client can prolong its handshake until after its CA was dropped.
+                if self._tls and self._tls.current is not tls and is_distrusted(link, self._tls.current):
+                    link.abort()

@@ -9,6 +9,7 @@ import asyncio
 from collections import Counter
 from collections.abc import Mapping
 from typing import Any
+from weakref import WeakSet
 
 from windlass.aio.turns import is_within_share
 from windlass.logs import get_logger
@@ -65,6 +66,8 @@ class Links:
         # The rest is for administrators, the store, and the second descriptor of a WebSocket or a proxied request.
         self.unauthenticated = Roster("unauthenticated", min(max_files // 8, MAX_UNAUTHENTICATED))
         self.authenticated = Roster("authenticated", min(max_files // 2, MAX_AUTHENTICATED))
+        self.all: WeakSet[Link] = WeakSet()
+        """Includes those that are exempt from the limits."""
         self._buffered: dict[Link, int] = {}
         self._buffered_by_owner: Counter[str] = Counter()
         self._free_bytes = BUFFER_BYTES
@@ -105,7 +108,9 @@ class Links:
 class Link:
     """One connection, from `accept` until its protocol calls `forget`."""
 
-    __slots__ = ("_deadline", "_links", "_received_bytes", "_roster", "handshake", "is_exempt", "owner", "transport")
+    __slots__ = (
+        "__weakref__", "_deadline", "_links", "_received_bytes", "_roster", "handshake", "is_exempt", "owner", "transport",
+    )  # fmt: skip
 
     def __init__(self, links: Links, address: str) -> None:
         self.owner = address
@@ -117,6 +122,7 @@ class Link:
         self._deadline = asyncio.get_running_loop().call_later(UNAUTHENTICATED_SECONDS, self.abort)
         self._roster: Roster | None = links.unauthenticated
         self._roster.add(self)
+        links.all.add(self)
 
     @property
     def buffered_bytes(self) -> int:

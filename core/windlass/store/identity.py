@@ -3,9 +3,11 @@
 The first server records it. Backups leave it out, so a restored store accepts the keys of the first server again.
 """
 
+from collections.abc import Mapping
 from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
+from typing import Any
 
 import orjson
 
@@ -58,6 +60,11 @@ async def reset(store: Store) -> bool:
     return stored is not None
 
 
+def is_superseded(recorded: Mapping[str, Any], identity: Identity) -> bool:
+    """Return whether the cluster has replaced every CA that a running server trusts."""
+    return bool(recorded.get("authorities")) and identity.authorities.isdisjoint(recorded["authorities"])
+
+
 def _check(recorded: bytes, identity: Identity) -> None:
     try:
         fields = orjson.loads(recorded)
@@ -77,6 +84,7 @@ def _check(recorded: bytes, identity: Identity) -> None:
         return
     raise UnusableStoreError(
         f"the store belongs to a cluster with {different}. To serve that cluster, replace {identity.pki} with a copy "
-        f"of its pki directory. For a separate cluster, choose another --store. To switch the cluster to this "
+        f"of its pki directory; a control plane that missed `windlass rotate-ca` must join again. For a separate "
+        f"cluster, choose another --store. To switch the cluster to this "
         f"server's keys, which invalidates existing credentials, {RESET}"
     )

@@ -7,7 +7,6 @@ from typing import Any
 
 import uvicorn
 
-from windlass.certificates import Reloader
 from windlass.serving.http import PeerCertificateProtocol
 from windlass.serving.server import LimitedServer
 from windlass.serving.websocket import SETTINGS, PeerWebSocketProtocol
@@ -40,10 +39,8 @@ async def serve(config: uvicorn.Config, listener: socket.socket) -> None:
     config.load()
     server.lifespan = config.lifespan_class(config)
     await server.startup(sockets=[listener])
-    assert config.ssl is not None
-    reloader = Reloader.of_pair(config.ssl, Path(str(config.ssl_certfile)), Path(str(config.ssl_keyfile)))
     try:
-        await reloader.run()  # uvicorn's own main loop would wake ten times a second, only to update the Date header
+        await server.end_distrusted()  # uvicorn's main loop would wake ten times a second, only for the Date header
     finally:
         if server.server_state.connections or server.server_state.tasks:
             await server.shutdown(sockets=[listener])

@@ -129,10 +129,16 @@ def test_a_clock_that_is_behind_does_not_shorten_a_renewed_certificate(data_dir)
 async def test_server_and_client_use_renewed_certificates_for_new_connections(data_dir, monkeypatch):
     monkeypatch.setattr(certificates, "RELOAD_SECONDS", 0)
     pki, serials = data_dir.pki, []
-    context = ssl.create_default_context(ssl.Purpose.CLIENT_AUTH, cafile=pki / "ca.crt")
-    context.verify_mode = ssl.CERT_REQUIRED
-    reloader = Reloader.of_pair(context, pki / "apiserver.crt", pki / "apiserver.key")
-    reloader.refresh()
+    pair = (pki / "apiserver.crt", pki / "apiserver.key")
+
+    def load_context():
+        context = ssl.create_default_context(ssl.Purpose.CLIENT_AUTH, cafile=pki / "ca.crt")
+        context.verify_mode = ssl.CERT_REQUIRED
+        context.load_cert_chain(*pair)
+        return context
+
+    reloader = Reloader(lambda: pair, load_context)
+    context = reloader.current
 
     async def serve(reader, writer):
         serials.append(int(writer.get_extra_info("peercert")["serialNumber"], 16))
@@ -148,7 +154,7 @@ async def test_server_and_client_use_renewed_certificates_for_new_connections(da
         renewed = CertificateAuthority(pki).renew((pki / "admin.crt").read_bytes())
         replace_certificate(pki / "admin.crt", renewed, [data_dir.kubeconfig("admin")])
         (pki / "apiserver.crt").write_bytes(renewed)  # it does not match the key, so the server keeps its own
-        reloader.refresh()
+        assert reloader.current is context
         await transport.request(HttpRequest("GET", "/"))
         await transport.close()
     assert serials == [*expected, load(pki / "admin.crt").serial_number]

@@ -23,7 +23,7 @@ from windlass.apimachinery.schema import ListOf, Nested, ObjectSchema, Str
 from windlass.apimachinery.scheme import KindDefinition
 from windlass.apis.meta.v1 import ApiObject
 from windlass.auth.revocation import JOIN_KEY, revocation_time
-from windlass.certificates import LIFETIME_SECONDS
+from windlass.certificates import LIFETIME_SECONDS, is_rotating
 from windlass.errors import AlreadyExistsError, ConflictError, FieldError, UnavailableError
 from windlass.plugin.interfaces.authn import ObjectReader
 from windlass.registry.errors import invalid
@@ -106,6 +106,8 @@ class NodeJoinHandler:
             errors = [*([] if name else [FieldError("metadata.name", "Required value")]), *self._address_errors(join)]
         if errors:
             raise invalid(NODE_JOINS, name, errors)
+        if is_rotating(self._pki):  # the holder of a leaked key can still create tokens
+            raise UnavailableError("the cluster's CA is being replaced: join after `windlass rotate-ca finish`")
         authority = load_authority(self._pki, self._lifetime_seconds)
         try:
             key, fingerprint = authority.read_request(base64.b64decode(join["spec"]["request"]))

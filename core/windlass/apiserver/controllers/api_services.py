@@ -6,6 +6,7 @@ Runs in every API server, because each forwards requests according to its own re
 import asyncio
 from collections.abc import Mapping
 from functools import partial
+from pathlib import Path
 from typing import Any, NamedTuple
 
 import orjson
@@ -22,6 +23,7 @@ from windlass.apimachinery.meta import get_condition, set_condition
 from windlass.apimachinery.types import Obj
 from windlass.apis.apiregistration.v1 import API_SERVICES, AVAILABLE, GROUP, is_valid_api_service
 from windlass.apiserver.controllers.bootstrap import ensure_object
+from windlass.certificates import Reloader
 from windlass.clock import rfc3339
 from windlass.errors import ApiError, FieldError, NotFoundError, UnavailableError
 from windlass.logs import get_logger
@@ -57,7 +59,8 @@ class ApiServiceController:
     def __init__(self, backend: Backend, aggregation: Aggregation, config: ApiConfig) -> None:
         self._backend = backend
         self._aggregation = aggregation
-        self._settings = own_settings(config.agent_ca, config.front_proxy)
+        authorities = (Path(config.agent_ca), Path(config.front_proxy) / "ca.crt")
+        self._settings = Reloader(lambda: authorities, partial(own_settings, config.agent_ca, config.front_proxy))
         self._checks: dict[str, _Check] = {}
 
     async def run(self) -> None:
@@ -84,7 +87,7 @@ class ApiServiceController:
         """Maintain the ConfigMap that aggregated API servers use to authenticate requests."""
         namespace, name = SETTINGS
         present = (self._backend.reader.get("configmaps", namespace, name) or {}).get("data") or {}
-        data = merged_settings(self._settings, present)
+        data = merged_settings(self._settings.current, present)
         if data != present:
             metadata = {"name": name, "namespace": namespace}
             settings = {"apiVersion": "v1", "kind": "ConfigMap", "metadata": metadata, "data": data}

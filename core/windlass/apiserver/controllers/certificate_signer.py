@@ -9,6 +9,7 @@ from typing import Any
 from windlass.aio.fairness import each
 from windlass.apimachinery.types import Obj
 from windlass.apis.certificates.v1 import GROUP, KINDS, conditions_of
+from windlass.certificates import is_rotating
 from windlass.clock import rfc3339
 from windlass.errors import ApiError, FieldError, StoreUnavailableError, UnknownOutcomeError
 from windlass.logs import get_logger
@@ -51,6 +52,8 @@ class CertificateSigner:
         """Sign until cancelled."""
         while (self._pki / "ca.key").exists():
             await self._backend.clock.sleep(INTERVAL_SECONDS)
+            if is_rotating(self._pki):  # the holder of a leaked key can still approve requests
+                continue
             async for obj in each(self._backend.reader.list(f"{KIND.plural}.{GROUP}"), 20):
                 if is_due(obj):
                     await self._reconcile(obj)

@@ -14,6 +14,7 @@ from windlass.auth.service_accounts.tokens import (
     Claims,
     NotOursError,
     ServiceAccountTokens,
+    signer_of,
 )
 from windlass.caches import transient
 from windlass.errors import UnauthorizedError, UnavailableError
@@ -34,7 +35,8 @@ class ServiceAccountAuthenticator:
     def __init__(self, tokens: ServiceAccountTokens, reader: ObjectReader) -> None:
         self._tokens = tokens
         self._reader = reader
-        self._verified: OrderedDict[bytes, Claims] = OrderedDict()
+        self._verified: OrderedDict[bytes, tuple[Claims, str]] = OrderedDict()
+        """Each token's claims, and the ID of its key, which may be dropped later."""
         transient(self)
 
     def cache_clear(self) -> None:
@@ -57,12 +59,13 @@ class ServiceAccountAuthenticator:
 
     def _claims(self, token: str, audiences: Sequence[str]) -> Claims:
         digest = hashlib.sha256("\0".join((token, *audiences)).encode("utf-8", "surrogateescape")).digest()
-        known = self._verified.get(digest)
-        if known is not None:
+        known, key_id = self._verified.get(digest, (None, ""))
+        if known is not None and key_id in self._tokens.keys.public:
             self._verified.move_to_end(digest)
             self._tokens.check_times(known)
             return known
-        claims = self._verified[digest] = self._tokens.verify(token, audiences)
+        claims = self._tokens.verify(token, audiences)
+        self._verified[digest] = claims, signer_of(token)
         if len(self._verified) > MAX_CACHED:
             self._verified.popitem(last=False)
         return claims

@@ -1,7 +1,7 @@
 """The ES256 key that signs service account tokens, stored in DATA_DIR/pki.
 
-To rotate it, replace `service-account.key`. Keep the old key as `service-account-*.key`, or its public key as `.pub`, until
-the last token that it signed has expired.
+The keys in `service-account-*` files verify tokens too. During `windlass rotate-ca`, the next key signs only the tokens that
+are bound to pods. Any other token that the holder of a leaked key requests meanwhile ends with the rotation.
 """
 
 import base64
@@ -19,17 +19,27 @@ from windlass.errors import ConfigError
 from windlass.files import atomic_file
 
 KEY_FILE = "service-account.key"
+NEXT_KEY_FILE = "service-account-next.key"
 OLD_KEYS = "service-account-*"
 COORDINATE_BYTES = 32
 
 
 @dataclass(frozen=True, slots=True)
 class SigningKeys:
-    """`private` signs tokens, with the key ID `key_id`. `public` has the verification keys by ID."""
+    """`private` signs tokens, with the key ID `key_id`. `public` has the verification keys by ID.
+
+    `upcoming` is the next key, once it signs the tokens of pods.
+    """
 
     key_id: str
     private: ec.EllipticCurvePrivateKey
     public: Mapping[str, ec.EllipticCurvePublicKey]
+    upcoming: "SigningKeys | None" = None
+
+    @property
+    def newest(self) -> "SigningKeys":
+        """The keys that sign the tokens of pods."""
+        return self.upcoming or self
 
     def jwks(self) -> dict[str, list[dict[str, str]]]:
         """Return the public keys as a JSON Web Key Set (RFC 7517)."""
@@ -41,12 +51,14 @@ def load_or_create(pki: Path) -> SigningKeys:
     path = pki / KEY_FILE
     if not path.exists():
         _create(path)
-    private = _load(path)
-    if not isinstance(private, ec.EllipticCurvePrivateKey):
-        raise ConfigError(f"{path}: not a private key")
+    private = _load_private(path)
     keys = [private.public_key(), *(_public(_load(old)) for old in sorted(pki.glob(OLD_KEYS)))]
     public = {key_id_of(key): key for key in keys}
-    return SigningKeys(key_id_of(private.public_key()), private, public)
+    upcoming = None
+    if (pki / NEXT_KEY_FILE).exists():
+        next_key = _load_private(pki / NEXT_KEY_FILE)
+        upcoming = SigningKeys(key_id_of(next_key.public_key()), next_key, public)
+    return SigningKeys(key_id_of(private.public_key()), private, public, upcoming)
 
 
 def key_id_of(key: ec.EllipticCurvePublicKey) -> str:
@@ -64,6 +76,13 @@ def _create(path: Path) -> None:
     path.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
     with suppress(FileExistsError), atomic_file(path, sync=True, exclusive=True) as file:
         file.write(content)
+
+
+def _load_private(path: Path) -> ec.EllipticCurvePrivateKey:
+    key = _load(path)
+    if not isinstance(key, ec.EllipticCurvePrivateKey):
+        raise ConfigError(f"{path}: not a private key")
+    return key
 
 
 def _load(path: Path) -> ec.EllipticCurvePrivateKey | ec.EllipticCurvePublicKey:

@@ -5,11 +5,12 @@ The signature libraries and the key are loaded for the first token, so an API se
 
 import uuid
 from collections.abc import Mapping, Sequence
-from functools import cached_property
+from functools import cached_property, partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from windlass.auth.service_accounts.algorithm import ALGORITHM
+from windlass.certificates import Reloader
 from windlass.clock import Clock
 from windlass.errors import UnauthorizedError
 
@@ -34,6 +35,11 @@ class NotOursError(Exception):
     """The value is not a token of this issuer. Another authenticator may accept it."""
 
 
+def key_files(pki: Path) -> list[Path]:
+    """Return the files of the keys that sign or verify tokens."""
+    return sorted(pki.glob("service-account*"))
+
+
 class ServiceAccountTokens:
     """Signs with the newest key and verifies with all. The API server's audience is the issuer, as in Kubernetes."""
 
@@ -42,12 +48,16 @@ class ServiceAccountTokens:
         self._pki = pki
         self._clock = clock
 
-    @cached_property
+    @property
     def keys(self) -> "SigningKeys":
-        """The keys of DATA_DIR/pki. Raises ConfigError."""
+        """The current keys of DATA_DIR/pki. Raises ConfigError."""
+        return self._keys.current
+
+    @cached_property
+    def _keys(self) -> "Reloader[SigningKeys]":
         from windlass.auth.service_accounts.keys import load_or_create  # noqa: PLC0415 - see above
 
-        return load_or_create(self._pki)
+        return Reloader(partial(key_files, self._pki), partial(load_or_create, self._pki))
 
     def issue(
         self,
@@ -63,8 +73,6 @@ class ServiceAccountTokens:
 
         An `extended` token stays valid beyond the returned expiry, which then only sets the time of its renewal.
         """
-        import jwt  # noqa: PLC0415
-
         now = int(self._clock.now().timestamp())
         claims = {
             "aud": list(audiences) or [self.issuer],
@@ -76,13 +84,10 @@ class ServiceAccountTokens:
             "nbf": now,
             "sub": f"system:serviceaccount:{namespace}:{name}",
         }
-        headers = {"kid": self.keys.key_id}
-        return jwt.encode(claims, self.keys.private, algorithm=ALGORITHM, headers=headers), now + seconds
+        return _sign(claims, self.keys.newest if "pod" in private else self.keys), now + seconds
 
     def issue_for_secret(self, namespace: str, name: str, uid: str, secret_name: str) -> str:
         """Return an account's token that is valid for as long as the named Secret contains it."""
-        import jwt  # noqa: PLC0415
-
         private = {
             "namespace": namespace,
             "secret.name": secret_name,
@@ -91,7 +96,7 @@ class ServiceAccountTokens:
         }
         claims = {LEGACY_CLAIMS + key: value for key, value in private.items()}
         claims |= {"iss": LEGACY_ISSUER, "sub": f"system:serviceaccount:{namespace}:{name}"}
-        return jwt.encode(claims, self.keys.private, algorithm=ALGORITHM, headers={"kid": self.keys.key_id})
+        return _sign(claims, self.keys)
 
     def verify(self, token: str, audiences: Sequence[str] = ()) -> Claims:
         """Return a token's claims. Raises NotOursError, or UnauthorizedError for an invalid token of this issuer.
@@ -149,3 +154,16 @@ class ServiceAccountTokens:
         if claims.get("iss") not in (self.issuer, LEGACY_ISSUER):
             raise NotOursError
         return header, claims["iss"]
+
+
+def signer_of(token: str) -> str:
+    """Return the ID of the key that a token names. It is not verified. Raises jwt.InvalidTokenError."""
+    import jwt  # noqa: PLC0415
+
+    return str(jwt.get_unverified_header(token).get("kid"))
+
+
+def _sign(claims: dict[str, Any], keys: "SigningKeys") -> str:
+    import jwt  # noqa: PLC0415
+
+    return jwt.encode(claims, keys.private, algorithm=ALGORITHM, headers={"kid": keys.key_id})

@@ -6,7 +6,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 
 from windlass.aio import first
-from windlass.apimachinery.channels import ChannelError, Codec
+from windlass.apimachinery.channels import CLOSE, ChannelError, Codec
 from windlass.errors import BadRequestError
 from windlass.logs import get_logger
 from windlass.serving.spdy.frames import FrameError, ResetCode
@@ -45,7 +45,10 @@ def parse_port(text: str) -> int:
 
 
 class ChannelForward:
-    """Channels 2i and 2i+1 are data and errors of the i-th port; both begin with the port's number."""
+    """Channels 2i and 2i+1 are data and errors of the i-th port; both begin with the port's number.
+
+    Version 4 cannot pass on a client's half-close, so the message with which version 5 closes a channel is accepted too.
+    """
 
     def __init__(self, peer: WebSocketPeer, codec: Codec, ports: Sequence[int], connect: Connect) -> None:
         self._peer = peer
@@ -83,11 +86,13 @@ class ChannelForward:
     async def _receive_input(self) -> None:
         while (message := await self._peer.receive()) is not None:
             channel, data = self._codec.decode(message)
-            index, errors = divmod(channel, 2)
+            is_end = channel == CLOSE and len(data) == 1
+            index, errors = divmod(data[0] if is_end else channel, 2)
             if index >= len(self._connections):
                 raise ChannelError(f"received a message on unknown channel {channel}")
             if not errors:
-                await self._connections[index].put(data)
+                connection = self._connections[index]
+                await (connection.put_end() if is_end else connection.put(data))
 
     def _connection(self, index: int, port: int) -> ForwardedConnection:
         async def send_data(data: bytes, _last: bool) -> None:  # noqa: FBT001 - the shape of SendData

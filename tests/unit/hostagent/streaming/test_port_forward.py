@@ -198,6 +198,14 @@ async def test_channel_pairs(make_socket, pod, running, unused_tcp_port):
     assert 1 not in heard
 
 
+async def test_closing_a_data_channel_is_a_half_close(make_socket, pod, running):
+    socket = make_socket((V4,))
+    async with running(ChannelForward(socket.peer, Codec(V4), [pod.port], connect).run()):
+        socket.say(b"\0echo\nuntil the end")
+        socket.say(b"\xff\0")
+        assert (await socket.hear_all())[2:] == [b"\0until the end"]
+
+
 async def test_an_unknown_channel_ends_it(make_socket, pod, running):
     socket = make_socket((V4,))
     async with running(ChannelForward(socket.peer, Codec(V4), [pod.port], connect).run()):

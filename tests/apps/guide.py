@@ -6,10 +6,10 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from tests.support.cluster import Cluster
+from tests.support.manual import script_of, sections
 from tests.support.waiting import TIMEOUT_SECONDS
 
 ROOT = Path(__file__).parents[2]
-PAGE = ROOT / "docs/web_application.md"
 BASE_IMAGE = "debian-packages:local"
 
 
@@ -20,8 +20,7 @@ class Guide:
 
     def follow(self, heading):
         """Run the shell blocks of a section, and return their output."""
-        section = PAGE.read_text().split(f"\n## {heading}\n")[1].split("\n## ")[0]
-        return self.run("".join(re.findall(r"^```sh\n(.*?)^```", section, re.MULTILINE | re.DOTALL)))
+        return self.run(script_of(sections("web_application.md")[heading]))
 
     def run(self, script):
         """Run commands in the example's folder, adapted to a machine without the internet and to the runtime under test."""

@@ -1,0 +1,137 @@
+"""Why a pod does not run or is not ready. This module decides which step of its start to examine."""
+
+from collections.abc import AsyncIterator, Hashable, Sequence
+from dataclasses import replace
+
+from windlass import Obj
+from windlass.apis.resources import CONTROLLERREVISIONS
+from windlass.objects import is_condition_true
+from windlass_apps.diagnosis.checks import exits, images, probes, references, scheduling, setup
+from windlass_apps.diagnosis.checks.containers import Container, containers_of
+from windlass_apps.diagnosis.owners import controller_uid, is_being_replaced, is_observed, owners_of
+from windlass_apps.diagnosis.problem import CERTAIN_SECONDS, Problem
+from windlass_apps.diagnosis.reader import ClusterReader
+from windlass_apps.diagnosis.wording import command, duration, event_line
+
+UNEXPLAINED_SECONDS = 300.0
+"""A pod that is not ready by then is reported even if no check finds a cause."""
+EVICTION_SECONDS = 300.0
+"""How long an evicted pod is reported after its workload has replaced it."""
+REPLACEMENT_SECONDS = 15.0
+
+
+async def examine(pod: Obj, cluster: ClusterReader) -> AsyncIterator[Problem]:
+    """Yield the problems of a pod, unless it is being replaced or a pod of the same controller has shown them."""
+    containers = containers_of(pod)
+    if _is_healthy(pod, containers, cluster) or _symptoms(pod, containers) in cluster.explained:
+        return
+    owners = await owners_of(pod, cluster)
+    if is_being_replaced(owners) or await _is_left_to_stateful_set(pod, owners, cluster):
+        return
+    async for problem in _problems(pod, containers, owners, cluster):
+        if problem.severity == "error":
+            cluster.explained.add(_symptoms(pod, containers))
+        yield _for_workload(problem, pod, owners)
+
+
+def _is_healthy(pod: Obj, containers: Sequence[Container], cluster: ClusterReader) -> bool:
+    if pod["status"].get("phase") == "Succeeded":
+        return True
+    is_ready = is_condition_true(pod["status"].get("conditions"), "Ready")
+    return is_ready and not any(exits.has_exited_recently(container, cluster) for container in containers)
+
+
+def _symptoms(pod: Obj, containers: Sequence[Container]) -> Hashable:
+    states = tuple((one.waiting_reason, one.last_exit.get("exitCode"), one.status.get("ready")) for one in containers)
+    revision = pod["metadata"].get("labels", {}).get("controller-revision-hash")
+    return controller_uid(pod) or pod["metadata"]["uid"], revision, bool(pod["spec"].get("nodeName")), states
+
+
+async def _problems(
+    pod: Obj, containers: Sequence[Container], owners: Sequence[Obj], cluster: ClusterReader
+) -> AsyncIterator[Problem]:
+    if pod["status"].get("phase") == "Failed":
+        found = await _failed(pod, owners, cluster)
+    elif not pod["spec"].get("nodeName"):
+        found = await scheduling.unscheduled(pod, owners, cluster)
+    else:
+        found = await references.missing(pod, containers, cluster) or await setup.stuck(pod, containers, cluster)
+        for container in containers:
+            found += await _container_problems(container, cluster)
+        found = found or await _unexplained(pod, cluster)
+    for problem in found:
+        yield problem
+
+
+async def _container_problems(container: Container, cluster: ClusterReader) -> list[Problem]:
+    if container.waiting_reason in images.REASONS:
+        return [await images.unavailable(container, cluster)]
+    if exits.is_crashing(container, cluster):
+        problem = await probes.killed(container, cluster) or await exits.explain(container, cluster)
+        return [replace(problem, grace_seconds=None, restarts=container.restarts)]
+    if container.state("running"):
+        return await probes.failing(container, cluster) or await exits.recent_oom(container, cluster)
+    return setup.not_created(container)
+
+
+async def _failed(pod: Obj, owners: Sequence[Obj], cluster: ClusterReader) -> list[Problem]:
+    """Explain a failed pod. A Job's is left to the Job's check, and other workloads have replaced theirs."""
+    if not owners:
+        return [replace(await exits.explain_failed_pod(pod, cluster), grace_seconds=CERTAIN_SECONDS)]
+    changed = max((one.get("lastTransitionTime") or "" for one in pod["status"].get("conditions") or ()), default="")
+    is_recent = cluster.seconds_since(changed or pod["metadata"]["creationTimestamp"]) < EVICTION_SECONDS
+    if owners[0]["kind"] != "Job" and pod["status"].get("reason") and is_recent:
+        return [replace(await exits.explain_failed_pod(pod, cluster), severity="warning")]
+    return []
+
+
+async def _unexplained(pod: Obj, cluster: ClusterReader) -> list[Problem]:
+    unmet = [one for one in pod["status"].get("conditions") or () if one["status"] != "True"]
+    seconds = min((cluster.seconds_since(one.get("lastTransitionTime")) for one in unmet), default=cluster.age(pod))
+    if is_condition_true(pod["status"].get("conditions"), "Ready"):
+        return []
+    events = await cluster.warnings(pod)
+    if events and events[0].get("reason") == "NodeNotReady":
+        cause = f"A pod runs on node {pod['spec']['nodeName']}, which is not ready."
+        fix = f"Run `windlass why node/{pod['spec']['nodeName']}`. By default, the pod is evicted after 5 minutes."
+        return [Problem("NodeNotReady", cause, fix, [f"pod {pod['metadata']['name']}"], severity="warning")]
+    if seconds < UNEXPLAINED_SECONDS:
+        return []
+    evidence = [f"pod {pod['metadata']['name']} has not been ready for {duration(seconds)}"]
+    evidence += [f"{one['type']}: {one['message']}" for one in unmet if one.get("message")]
+    fix = f"Read {command('describe', pod)} and {command('logs', pod)}."
+    evidence += map(event_line, events[:3])
+    return [Problem("NotReady", "A pod does not become ready.", fix, evidence, severity="warning")]
+
+
+def _is_outdated(pod: Obj, owners: Sequence[Obj]) -> bool:
+    """Return whether a pod of a StatefulSet has an older template."""
+    if not owners or owners[0]["kind"] != "StatefulSet":
+        return False
+    revision = pod["metadata"].get("labels", {}).get("controller-revision-hash")
+    return bool(revision != owners[0].get("status", {}).get("updateRevision"))
+
+
+async def _is_left_to_stateful_set(pod: Obj, owners: Sequence[Obj], cluster: ClusterReader) -> bool:
+    """Return whether a StatefulSet has only just been changed, and may yet replace the pod."""
+    if not _is_outdated(pod, owners):
+        return False
+    name = owners[0].get("status", {}).get("updateRevision", "")
+    revision = await cluster.get(CONTROLLERREVISIONS, name, pod["metadata"]["namespace"])
+    return revision is None or cluster.age(revision) < REPLACEMENT_SECONDS
+
+
+def _for_workload(problem: Problem, pod: Obj, owners: Sequence[Obj]) -> Problem:
+    """Adjust a problem to the workload's rules for giving up and for replacing pods."""
+    if owners and owners[0]["kind"] == "Job":  # its backoffLimit decides how many crashes are too many
+        return replace(problem, restarts=None)
+    if not all(map(is_observed, owners)):  # the pod may be of the previous template
+        return replace(problem, grace_seconds=None, restarts=None)
+    if _is_outdated(pod, owners):
+        name, namespace = pod["metadata"]["name"], pod["metadata"]["namespace"]
+        fix = (
+            f"Pod {name} still has the previous template. If the new one fixes this, delete the pod in the dashboard or "
+            f"with `kubectl delete pod {name} -n {namespace}`. Otherwise: {problem.fix}"
+        )
+        return replace(problem, fix=fix, grace_seconds=None, restarts=None)
+    return problem

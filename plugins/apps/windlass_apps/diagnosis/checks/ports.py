@@ -1,0 +1,39 @@
+"""Compares a port with the sockets that listen in a pod. Pure."""
+
+from collections.abc import Sequence
+from enum import Enum, auto
+from ipaddress import ip_address
+
+from windlass_apps.diagnosis.reader import Socket
+from windlass_apps.diagnosis.wording import listed
+
+BIND_ALL = "Make the application listen on 0.0.0.0 instead of localhost. It often has an option named host or bind."
+
+
+class Listening(Enum):
+    """What a connection from outside the pod to a port would find."""
+
+    YES = auto()
+    ON_LOOPBACK = auto()
+    ON_OTHER_PORTS = auto()
+    NOWHERE = auto()
+
+
+def listening_on(port: int, sockets: Sequence[Socket]) -> Listening:
+    """Classify a port."""
+    if port in open_ports(sockets):
+        return Listening.YES
+    if any(one.port == port for one in sockets):
+        return Listening.ON_LOOPBACK
+    return Listening.ON_OTHER_PORTS if open_ports(sockets) else Listening.NOWHERE
+
+
+def open_ports(sockets: Sequence[Socket]) -> list[int]:
+    """Return the ports that can be reached from outside the pod."""
+    return sorted({one.port for one in sockets if not ip_address(one.address).is_loopback})
+
+
+def sockets_line(pod_name: str, sockets: Sequence[Socket]) -> str:
+    """Return the sockets as a line of evidence."""
+    shown = listed(f"[{address}]:{port}" if ":" in address else f"{address}:{port}" for address, port in sockets)
+    return f"pod {pod_name} listens on {shown or 'no TCP port'}"

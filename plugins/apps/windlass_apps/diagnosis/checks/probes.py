@@ -1,0 +1,130 @@
+"""Probes that fail.
+
+A failing probe is normal while an application starts, and nobody knows how long that takes. So it is an error only if
+waiting is unlikely to help: the application listens elsewhere, the path does not exist, or the pod was ready before.
+Otherwise it is a warning at first.
+"""
+
+import re
+from collections.abc import Sequence
+from dataclasses import replace
+
+from windlass import Obj, ObjView
+from windlass.objects import find_condition
+from windlass_apps.diagnosis.checks.containers import Container
+from windlass_apps.diagnosis.checks.exits import log_evidence
+from windlass_apps.diagnosis.checks.ports import BIND_ALL, Listening, listening_on, open_ports, sockets_line
+from windlass_apps.diagnosis.problem import CLUSTER_SECONDS, Problem
+from windlass_apps.diagnosis.reader import ClusterReader, Socket, time_of
+from windlass_apps.diagnosis.wording import command, listed
+
+START_SECONDS = 15.0
+"""How long after its initial delay a probe may fail without a report."""
+SLOW_START_SECONDS = 600.0
+"""When the warning becomes an error. It is the default of a Deployment's progress deadline."""
+KILLED_CODES = (0, 137, 143)
+"""The exit codes of a container that was stopped."""
+_CLIENT_ERROR = re.compile(r"statuscode: (40[0-5])")
+
+
+async def failing(container: Container, cluster: ClusterReader) -> list[Problem]:
+    """Explain a running container that has not passed its startup or readiness probe."""
+    kind = "readiness" if container.status.get("started") else "startup"
+    probe = container.spec.get(f"{kind}Probe")
+    if container.status.get("ready") or not probe:
+        return []
+    running = cluster.seconds_since(container.state("running").get("startedAt"))
+    if running < probe.get("initialDelaySeconds", 0) + START_SECONDS:
+        return []
+    event = await _last_failure(container, [kind], cluster)
+    if event is None and kind == "readiness" and container.spec.get("startupProbe"):
+        return []  # the startup probe has only just passed
+    sockets = await cluster.sockets(container.pod) if _port(container, probe) else None
+    if certain := _misconfigured(container, kind, event, sockets):
+        return [certain]
+    if kind == "startup":  # its failureThreshold states how long the start may take
+        return []
+    ready = find_condition(container.pod["status"].get("conditions"), "ContainersReady") or {}
+    was_ready = cluster.seconds_since(ready.get("lastTransitionTime")) < running - 1
+    problem = _unspecific(container, kind, event, sockets)
+    return [problem if was_ready or running > SLOW_START_SECONDS else replace(problem, severity="warning")]
+
+
+async def killed(container: Container, cluster: ClusterReader) -> Problem | None:
+    """Explain a crash loop if a liveness or startup probe causes it."""
+    last = container.last_exit
+    if last.get("reason") == "OOMKilled" or last.get("exitCode") not in KILLED_CODES:
+        return None
+    event = await _last_failure(container, ["liveness", "startup"], cluster)
+    if event is None:
+        return None
+    kind = event["message"].split()[0].lower()
+    sockets = await cluster.sockets(container.pod) if container.state("running") else None
+    problem = _misconfigured(container, kind, event, sockets) or _unspecific(container, kind, event, sockets)
+    return replace(
+        problem,
+        reason=f"{kind.capitalize()}ProbeFailed",
+        cause=f"{container.title} keeps being restarted because its {kind} probe fails.",
+        evidence=[*problem.evidence, *await log_evidence(container, cluster)],
+    )
+
+
+async def _last_failure(container: Container, kinds: Sequence[str], cluster: ClusterReader) -> Obj | None:
+    prefixes = tuple(f"{kind.capitalize()} probe" for kind in kinds if container.spec.get(f"{kind}Probe"))
+    events = await cluster.warnings(container.pod, "Unhealthy")
+    own = [one for one in events if container.is_subject_of(one) and one.get("message", "").startswith(prefixes)]
+    return max(own, key=time_of, default=None)
+
+
+def _misconfigured(
+    container: Container, kind: str, event: Obj | None, sockets: Sequence[Socket] | None
+) -> Problem | None:
+    """Return the problem if the evidence shows more than a slow start. Pure."""
+    probe, subject = container.spec[f"{kind}Probe"], f"The {kind} probe of container {container.name}"
+    port, evidence = _port(container, probe), _evidence(container, probe, event, sockets)
+    reason = f"{kind.capitalize()}ProbeFailed"
+    if isinstance(port, str):
+        fix = f"Add a port with `name: {port}` to the container's `ports`, or give the probe a number."
+        return Problem(reason, f'{subject} uses the port "{port}", which the container does not have.', fix, evidence)
+    listening = listening_on(port, sockets) if port and sockets is not None else None
+    if listening is Listening.ON_LOOPBACK:
+        return Problem(reason, f"{subject} fails, because port {port} is open only on localhost.", BIND_ALL, evidence)
+    if listening is Listening.ON_OTHER_PORTS:  # not certain: a port for metrics may open long before the main one
+        fix = f"Set the probe's `port` to one that the application listens on: {listed(open_ports(sockets or ()))}."
+        cause = f"{subject} fails, because nothing listens on port {port}."
+        return Problem(reason, cause, fix, evidence, grace_seconds=CLUSTER_SECONDS)
+    if event and "httpGet" in probe and (status := _CLIENT_ERROR.search(event["message"])):
+        cause = f"{subject} gets HTTP status {status[1]} for {probe['httpGet'].get('path', '/')}."
+        fix = "Set the probe's `path` to one that the application serves without a login."
+        return Problem(reason, cause, fix, evidence, grace_seconds=CLUSTER_SECONDS)
+    return None
+
+
+def _unspecific(container: Container, kind: str, event: Obj | None, sockets: Sequence[Socket] | None) -> Problem:
+    probe, subject = container.spec[f"{kind}Probe"], f"The {kind} probe of container {container.name}"
+    port = _port(container, probe)
+    is_closed = isinstance(port, int) and sockets is not None and listening_on(port, sockets) is Listening.NOWHERE
+    cause = f"{subject} fails" + (f", because nothing listens on port {port}." if is_closed else ".")
+    allowance = "raise its `failureThreshold`" if kind == "startup" else "add a `startupProbe`"
+    logs = command("logs", container.pod, f"-c {container.name}")
+    fix = f"Check the probe, and read {logs}. If the application only starts slowly, {allowance}."
+    evidence = _evidence(container, probe, event, sockets)
+    return Problem(f"{kind.capitalize()}ProbeFailed", cause, fix, evidence, grace_seconds=None)
+
+
+def _port(container: Container, probe: ObjView) -> int | str | None:
+    """Return the port of the pod that a probe connects to, or its name if the container has none of that name."""
+    handler = probe.get("httpGet") or probe.get("tcpSocket") or probe.get("grpc")
+    if not handler or handler.get("host"):
+        return None
+    named = {one.get("name"): one["containerPort"] for one in container.spec.get("ports") or ()}
+    port: int | str = named.get(handler["port"], handler["port"])
+    return port
+
+
+def _evidence(container: Container, probe: ObjView, event: Obj | None, sockets: Sequence[Socket] | None) -> list[str]:
+    name = container.pod["metadata"]["name"]
+    lines = [f"pod {name}: {event['message']}" if event else f"pod {name} is not ready"]
+    if "exec" in probe:
+        lines.append(f"the probe runs: {' '.join(probe['exec'].get('command') or ())}")
+    return lines if sockets is None else [*lines, sockets_line(name, sockets)]

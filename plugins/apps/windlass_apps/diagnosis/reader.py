@@ -1,0 +1,177 @@
+"""Reads the cluster for one diagnosis, as its caller.
+
+The dashboard repeats the diagnosis every few seconds, so its cost has limits. Lists are read page by page and not kept,
+a lookup is made only once, and requests to nodes are counted. What is forbidden or over a limit goes into `skipped`.
+"""
+
+import asyncio
+from collections import Counter, defaultdict
+from collections.abc import AsyncIterator, Awaitable, Callable, Hashable, Mapping, Sequence
+from contextlib import suppress
+from typing import Any, NamedTuple, TypeVar
+
+import orjson
+
+from windlass import ApiError, Clock, NotFoundError, Obj, ObjView, Resource, WindlassError
+from windlass.apis.resources import EVENTS
+from windlass.client import Client, list_pages
+from windlass.clock import parse_rfc3339
+from windlass.errors import BadRequestError
+
+T = TypeVar("T")
+MAX_LOOKUPS = 1000
+MAX_NODE_REQUESTS = {"log": 25, "sockets": 50}
+NODE_REQUEST_SECONDS, ALL_NODE_REQUESTS_SECONDS = 3.0, 8.0
+"""A node that is down must not delay the diagnosis that reports it."""
+LOG_LINES, LOG_BYTES = 10, 16 * 1024
+NARROW = "diagnose a namespace or one object to check the rest"
+
+
+class UnreadableError(WindlassError):
+    """A read was forbidden or has failed, and is listed in `skipped`. A check that does not catch it ends."""
+
+
+class Socket(NamedTuple):
+    """A listening TCP socket."""
+
+    address: str
+    port: int
+
+
+class ClusterReader:
+    """What a check may read besides its object. Results are shared between checks, and must not be changed."""
+
+    def __init__(self, client: Client, clock: Clock) -> None:
+        self.now = clock.now()
+        self.skipped: dict[str, str] = {}
+        """The first reason for which each resource could not be read."""
+        self.explained: set[Hashable] = set()
+        """The keys of faults that a check has reported, so that it need not examine further pods with the same."""
+        self._client = client
+        self._clock = clock
+        self._results: dict[Hashable, Any] = {}
+        self._node_requests: Counter[str] = Counter()
+        self._node_seconds = 0.0
+
+    def seconds_since(self, timestamp: str | None) -> float:
+        """Return the age of an API timestamp, or 0 for None."""
+        return (self.now - parse_rfc3339(timestamp)).total_seconds() if timestamp else 0.0
+
+    def age(self, obj: ObjView) -> float:
+        """Return the seconds since an object was created."""
+        return self.seconds_since(obj["metadata"].get("creationTimestamp"))
+
+    async def get(self, resource: Resource, name: str, namespace: str = "") -> Obj | None:
+        """Return an object, or None if it does not exist. Raises UnreadableError."""
+
+        async def read() -> Obj | None:
+            try:
+                return await self._client.get(resource, name, namespace)
+            except NotFoundError:
+                return None
+            except ApiError as error:
+                raise self.skip(resource.plural, error.message) from error
+
+        return await self.once(("get", resource, namespace, name), read) if name else None
+
+    async def find(self, resource: Resource, namespace: str = "", label_selector: str = "") -> Sequence[Obj]:
+        """Return the objects of a namespace that match the selector. Raises UnreadableError."""
+
+        async def read() -> list[Obj]:
+            return [obj async for obj in self.scan(resource, namespace, label_selector=label_selector)]
+
+        return await self.once(("find", resource, namespace, label_selector), read)
+
+    async def scan(self, resource: Resource, namespace: str = "", **options: Any) -> AsyncIterator[Obj]:
+        """Yield objects without keeping them. `options` are those of `Client.list`. Raises UnreadableError."""
+        try:
+            async for page in list_pages(self._client, resource, namespace, **options):
+                for obj in page["items"]:
+                    yield {"apiVersion": resource.api_version, "kind": page["kind"].removesuffix("List"), **obj}
+        except ApiError as error:
+            raise self.skip(resource.plural, error.message) from error
+
+    async def warnings(self, obj: ObjView, *reasons: str) -> list[Obj]:
+        """Return an object's Warning events, newest first: all, or those with these reasons. Unreadable ones are left out."""
+        namespace = obj["metadata"].get("namespace", "")
+
+        async def read() -> Mapping[str, list[Obj]]:
+            by_uid = defaultdict(list)
+            async for event in self.scan(EVENTS, namespace, field_selector="type=Warning"):
+                event["metadata"].pop("managedFields", None)
+                by_uid[event["involvedObject"].get("uid", "")].append(event)
+            return by_uid
+
+        events: list[Obj] = []
+        with suppress(UnreadableError):
+            events = (await self.once(("warnings", namespace), read)).get(obj["metadata"]["uid"], [])
+        return sorted((one for one in events if not reasons or one.get("reason") in reasons), key=time_of, reverse=True)
+
+    async def log(self, pod: ObjView, container: str, *, previous: bool = False) -> list[str] | None:
+        """Return the last lines of a container's log, or None if it cannot be read."""
+        limits = {"tailLines": str(LOG_LINES), "limitBytes": str(LOG_BYTES)}
+        body = await self._from_node(pod, "log", {"container": container, "previous": str(previous).lower(), **limits})
+        return None if body is None else body.decode(errors="replace").splitlines()
+
+    async def sockets(self, pod: ObjView) -> list[Socket] | None:
+        """Return the TCP sockets that listen in a pod's network, or None if they are unknown. Nothing is sent to the pod."""
+        if pod["spec"].get("hostNetwork") or is_simulated(pod):
+            return None
+        body = await self._from_node(pod, "sockets", {})
+        return (
+            None if body is None else [Socket(one["address"], one["port"]) for one in orjson.loads(body)["listening"]]
+        )
+
+    async def once(self, key: Hashable, read: Callable[[], Awaitable[T]]) -> T:
+        """Return the result of `read`, which is called once for each key. Raises UnreadableError."""
+        if key not in self._results:
+            if len(self._results) >= MAX_LOOKUPS:
+                raise self.skip("related objects", f"only {MAX_LOOKUPS} were read; {NARROW}")
+            try:
+                self._results[key] = await read()
+            except UnreadableError as error:
+                self._results[key] = error
+        if isinstance(result := self._results[key], UnreadableError):
+            raise UnreadableError(*result.args)
+        return result  # type: ignore[no-any-return]
+
+    def skip(self, resource: str, message: str) -> UnreadableError:
+        """Record that something could not be checked, and return an error to raise."""
+        self.skipped.setdefault(resource, message)
+        return UnreadableError(message)
+
+    async def _from_node(self, pod: ObjView, subresource: str, params: Mapping[str, str]) -> bytes | None:
+        path = "/api/v1/namespaces/{namespace}/pods/{name}/".format_map(pod["metadata"]) + subresource
+        try:
+            return await self.once((path, *params.values()), lambda: self._request(path, subresource, params))
+        except UnreadableError:
+            return None
+
+    async def _request(self, path: str, subresource: str, params: Mapping[str, str]) -> bytes | None:
+        resource, made = f"pods/{subresource}", self._node_requests[subresource]
+        if made >= MAX_NODE_REQUESTS[subresource] or self._node_seconds >= ALL_NODE_REQUESTS_SECONDS:
+            raise self.skip(resource, f"only {made} pods were queried; {NARROW}")
+        self._node_requests[subresource] += 1
+        started = self._clock.monotonic()
+        try:
+            async with asyncio.timeout(NODE_REQUEST_SECONDS):
+                return (await self._client.raw("GET", path, params=params)).body
+        except (BadRequestError, NotFoundError):  # the pod has changed since it was read, or has nothing to show
+            return None
+        except ApiError as error:
+            raise self.skip(resource, error.message) from error
+        except TimeoutError as error:
+            raise self.skip(resource, f"a node did not respond within {NODE_REQUEST_SECONDS:g} s") from error
+        finally:
+            self._node_seconds += self._clock.monotonic() - started
+
+
+def time_of(event: ObjView) -> str:
+    """Return when an event last occurred."""
+    return str(event.get("lastTimestamp") or event.get("eventTime") or event["metadata"]["creationTimestamp"])
+
+
+def is_simulated(pod: ObjView) -> bool:
+    """Return whether the `hollow` runtime only simulates a pod's containers."""
+    statuses = (pod.get("status") or {}).get("containerStatuses") or ()
+    return any(one.get("containerID", "").startswith("hollow://") for one in statuses)

@@ -1,0 +1,62 @@
+"""Finds the objects that can keep one object from working."""
+
+from collections.abc import AsyncIterator, Iterator
+from contextlib import suppress
+
+from windlass import Obj, ObjView, Resource
+from windlass.apis.resources import INGRESSES, JOBS, PERSISTENTVOLUMECLAIMS, PODS, SERVICES
+from windlass.objects import from_labels
+from windlass.objects.volumes import claims_of
+from windlass_apps.diagnosis.owners import is_workload, jobs_of, pods_of, template_of
+from windlass_apps.diagnosis.reader import ClusterReader, UnreadableError
+
+Found = tuple[Resource, Obj]
+
+
+async def related(resource: Resource, obj: Obj, cluster: ClusterReader) -> list[Found]:
+    """Return an object, what it depends on, and for a workload the Services that lead to it."""
+    found: dict[str, Found] = {}
+
+    async def visit(resource: Resource, obj: Obj) -> None:
+        if obj["metadata"].get("uid", "") not in found:
+            found[obj["metadata"].get("uid", "")] = resource, obj
+            with suppress(UnreadableError):
+                async for dependency in _dependencies(resource, obj, cluster):
+                    await visit(*dependency)
+
+    await visit(resource, obj)
+    if is_workload(obj):
+        with suppress(UnreadableError):
+            services = await cluster.find(SERVICES, obj["metadata"]["namespace"])
+            found |= {one["metadata"]["uid"]: (SERVICES, one) for one in services if selects_template(one, obj)}
+    return list(found.values())
+
+
+def selects_template(service: ObjView, workload: ObjView) -> bool:
+    """Return whether a Service selects the pods that a workload creates."""
+    selector = service["spec"].get("selector")
+    return bool(selector) and from_labels(selector).matches(template_of(workload).get("metadata", {}).get("labels"))
+
+
+def backends_of(ingress: ObjView) -> Iterator[Obj]:
+    """Yield the name and port of each Service that an Ingress refers to."""
+    spec = ingress.get("spec") or {}
+    paths = [path for rule in spec.get("rules") or () for path in (rule.get("http") or {}).get("paths") or ()]
+    for backend in (spec.get("defaultBackend") or {}, *(path["backend"] for path in paths)):
+        if backend.get("service"):
+            yield backend["service"]
+
+
+async def _dependencies(resource: Resource, obj: Obj, cluster: ClusterReader) -> AsyncIterator[Found]:
+    if resource in (PODS, INGRESSES):
+        wanted = PERSISTENTVOLUMECLAIMS if resource == PODS else SERVICES
+        names = [name for name, _ in claims_of(obj)] if resource == PODS else [one["name"] for one in backends_of(obj)]
+        for name in names:
+            if found := await cluster.get(wanted, name, obj["metadata"]["namespace"]):
+                yield wanted, found
+    elif is_workload(obj) and obj["kind"] == "CronJob":
+        for job in await jobs_of(obj, cluster):
+            yield JOBS, job
+    elif is_workload(obj) or resource == SERVICES:
+        for pod in await pods_of(obj, cluster):
+            yield PODS, pod

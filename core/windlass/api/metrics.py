@@ -46,6 +46,7 @@ SUBRESOURCES = CONNECTS | {
     "finalize",
     "log",
     "scale",
+    "sockets",
     "status",
     "token",
 }

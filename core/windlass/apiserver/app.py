@@ -16,6 +16,7 @@ from windlass.api.health import Health
 from windlass.api.http.app import ApiApp
 from windlass.api.proxy.agents import AgentConnections
 from windlass.api.proxy.container_logs import AgentLogBackend, LogBackend, LogHandler
+from windlass.api.proxy.sockets import SocketsHandler
 from windlass.api.proxy.streaming import StreamingHandler
 from windlass.api.proxy.subresource import ProxyHandler
 from windlass.api.resources.handler import Connections, ResourceHandler
@@ -82,7 +83,7 @@ def build_app(  # noqa: PLR0913 - the parts of a server, all by keyword
     agents = AgentConnections(config)
     logs = LogHandler(log_backend or AgentLogBackend(agents), reader)
     streams = StreamingHandler(stream_backend or agents, reader, config)
-    connections = Connections(logs, streams, ProxyHandler(agents, reader, config))
+    connections = Connections(logs, streams, ProxyHandler(agents, reader, config), SocketsHandler(agents, reader))
     authorization = Authorization(access)
     authentication = Authentication(authenticators, authorization)
     resources = ResourceHandler(registries, connections, config, clock, authorization.check)

@@ -19,6 +19,7 @@ from windlass_hostagent.server.disconnect import until_disconnect
 from windlass_hostagent.server.images import ImageImport, Images
 from windlass_hostagent.server.logs import parse_options, stream
 from windlass_hostagent.server.lookup import Lookup, newest
+from windlass_hostagent.server.sockets import Sockets
 from windlass_hostagent.server.stats import PROMETHEUS_TEXT, Stats
 from windlass_hostagent.server.streams import StreamRoutes
 from windlass_hostagent.stats.collector import StatsCollector
@@ -146,7 +147,9 @@ def build_app(  # noqa: PLR0913 - the parts of the agent that the routes use
     app.add_route("/images", Images(runtime))
     app.add_route("/images/import", ImageImport(runtime, data_dir / "imports"))
     app.add_route("/containerLogs/{namespace}/{pod}/{container}", ContainerLogs(runtime, pods, clock))
-    streams = StreamRoutes(runtime, Lookup(runtime, pods.sandbox_ids))
+    lookup = Lookup(runtime, pods.sandbox_ids)
+    app.add_route("/sockets/{namespace}/{pod}", Sockets(lookup))
+    streams = StreamRoutes(runtime, lookup)
 
     async def serve(scope: Any, receive: Any, send: Any) -> None:
         if scope["type"] == "websocket":

@@ -17,6 +17,7 @@ from windlass.api.http.request import ApiRequest
 from windlass.api.http.response import JSON, ApiResponse, Response, json_response, warning_headers
 from windlass.api.http.streams import respond
 from windlass.api.proxy.container_logs import LogHandler
+from windlass.api.proxy.sockets import SocketsHandler
 from windlass.api.proxy.streaming import StreamingHandler
 from windlass.api.proxy.subresource import ProxyHandler
 from windlass.api.resources.node_watches import until_revoked
@@ -66,6 +67,7 @@ class Connections(NamedTuple):
     logs: LogHandler
     streams: StreamingHandler
     proxy: ProxyHandler
+    sockets: SocketsHandler
 
 
 class ResourceHandler:
@@ -105,6 +107,7 @@ class ResourceHandler:
             ("eviction", "create"): self._evict,
             ("finalize", "update"): self._finalize,
             ("log", "get"): connections.logs.handle,
+            ("sockets", "get"): connections.sockets.handle,
             ("exec", "create"): connections.streams.exec,
             ("attach", "create"): connections.streams.attach,
             ("portforward", "create"): connections.streams.port_forward,
@@ -291,7 +294,10 @@ def check_path(path: ParsedPath, kind: KindDefinition) -> None:
 
 
 def _serves(kind: KindDefinition, subresource: str) -> bool:
-    return subresource in kind.subresources or (subresource == "finalize" and kind.kind == "Namespace")
+    return subresource in kind.subresources or (kind.kind, subresource) in (
+        ("Namespace", "finalize"),
+        ("Pod", "sockets"),
+    )
 
 
 def _target(request: ApiRequest, registry: Registry) -> Target:

@@ -110,6 +110,7 @@ PARTS: Mapping[str, tuple[Sequence[Obj], Sequence[str]]] = {
     "system:aggregate-to-edit": (EDIT, ("edit",)),
     "system:aggregate-to-view": (VIEW, ("view",)),
     "system:aggregated-metrics-reader": ((rule(READ, "metrics.k8s.io", "nodes pods"),), ("view", "edit", "admin")),
+    "windlass:aggregate-to-view": ((rule("get", "", "pods/sockets"),), ("view",)),
 }
 """The roles that are aggregated into others: their rules, and the roles that aggregate them."""
 AGGREGATED_ROLES = {"view": ("edit",), "edit": ("admin",), "admin": ()}

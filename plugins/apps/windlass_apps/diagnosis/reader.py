@@ -72,7 +72,9 @@ class ClusterReader:
             except ApiError as error:
                 raise self.skip(resource.plural, error.message) from error
 
-        return await self.once(("get", resource, namespace, name), read) if name else None
+        if not _is_possible(name) or (resource.namespaced and not _is_possible(namespace)):
+            return None
+        return await self.once(("get", resource, namespace, name), read)
 
     async def find(self, resource: Resource, namespace: str = "", label_selector: str = "") -> Sequence[Obj]:
         """Return the objects of a namespace that match the selector. Raises UnreadableError."""
@@ -164,6 +166,11 @@ class ClusterReader:
             raise self.skip(resource, f"a node did not respond within {NODE_REQUEST_SECONDS:g} s") from error
         finally:
             self._node_seconds += self._clock.monotonic() - started
+
+
+def _is_possible(name: str) -> bool:
+    """Return whether an object can have this name. Any other would address a different path."""
+    return name not in ("", ".", "..") and "/" not in name
 
 
 def time_of(event: ObjView) -> str:

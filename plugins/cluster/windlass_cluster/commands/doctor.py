@@ -2,11 +2,13 @@
 
 import asyncio
 import ipaddress
+import json
 import os
 import signal
 import sys
 from collections.abc import Collection, Iterator, Sequence
 from contextlib import closing
+from dataclasses import asdict
 from datetime import UTC, datetime
 
 import click
@@ -20,6 +22,7 @@ from windlass.errors import WindlassError
 from windlass.plugin.interfaces.prerequisites import Finding, Level
 from windlass_cluster.api import Api, admin_context, read_nodes
 from windlass_cluster.cluster import Cluster
+from windlass_cluster.commands.options import output_option
 from windlass_cluster.doctor import clocks, degradations, host, network
 from windlass_cluster.doctor.connectivity import check_connectivity
 from windlass_cluster.doctor.drivers import check_drivers
@@ -33,16 +36,22 @@ MAX_PROBED_NODES = 10
 
 
 @click.command()
+@output_option
 @data_dir_option
-def doctor(data_dir: DataDir) -> None:
+def doctor(data_dir: DataDir, output: str) -> None:
     """Check this machine and, if a cluster runs, the network from inside a pod. Exit with 1 if a check fails.
 
     The pod checks import the image busybox:local and use a temporary Namespace. Nothing else is changed.
     """
-    failed = False
+    findings = []
     for finding in _findings(data_dir):
-        click.echo(_format(finding))
-        failed = failed or finding.level is Level.FAILED
+        findings.append(finding)
+        if output == "text":
+            click.echo(_format(finding))
+    failed = any(finding.level is Level.FAILED for finding in findings)
+    if output == "json":
+        checks = [asdict(finding) | {"level": finding.level.lower()} for finding in findings]
+        click.echo(json.dumps({"ok": not failed, "findings": checks}, indent=2))
     sys.exit(1 if failed else 0)
 
 

@@ -1,21 +1,26 @@
 """`windlass status`."""
 
+import json
 import sys
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 
 import click
 
+from windlass.apimachinery.types import Obj
 from windlass.cli import running_plugins
 from windlass.cli.local.datadir import DataDir
 from windlass.cli.options import data_dir_option
-from windlass.plugin.reports.comparing import mark_stale
+from windlass.plugin.reports.comparing import compare_reports, mark_stale
 from windlass_cluster.api import REPORTS, Api
 from windlass_cluster.cluster import Cluster
-from windlass_cluster.commands.starting import report_ingress
-from windlass_cluster.doctor.degradations import lost_address, report_degradations
-from windlass_cluster.doctor.node_states import report_nodes
+from windlass_cluster.commands.options import output_option
+from windlass_cluster.doctor import degradations
+from windlass_cluster.doctor.node_states import describe_node, node_states
+from windlass_cluster.doctor.problems import describe_diagnosis, read_diagnosis
+from windlass_cluster.doctor.status_report import StatusReport
 from windlass_cluster.expiry import describe_expiry
 from windlass_cluster.lifecycle.daemons import daemon_names
+from windlass_cluster.lifecycle.ingress import ingress_urls, ingress_warnings
 from windlass_cluster.lifecycle.members import members
 from windlass_cluster.lifecycle.sequence import process_names, recover_records
 from windlass_cluster.processes import ProcessTable
@@ -23,64 +28,101 @@ from windlass_cluster.processes.table import SUPERVISOR
 
 
 @click.command()
+@output_option
 @data_dir_option
-def status(data_dir: DataDir) -> None:
-    """Show the state of the cluster's processes, API server, nodes and plugins.
+def status(data_dir: DataDir, output: str) -> None:
+    """Show the state of the cluster's processes, API server, nodes and plugins, and what does not work in it.
 
-    Exits with 1 if a process, the API server, the ingress or a node on this machine is not ready.
+    Exits with 1 if a process, the API server, the ingress or a node on this machine is not ready. Problems of
+    applications do not change the exit status; use `windlass why` for those.
     """
-    cluster = Cluster.load(data_dir)
-    if cluster is None:
-        click.echo(f"no cluster in {data_dir.root}; start one with `windlass up`")
-        sys.exit(1)
+    report = StatusReport(prints=output == "text")
+    if cluster := Cluster.load(data_dir):
+        _add_cluster(report, cluster, data_dir)
+    else:
+        _add_advice(report, f"no cluster in {data_dir.root}; start one with `windlass up`")
+    if output == "json":
+        click.echo(json.dumps(report.document, indent=2))
+    sys.exit(0 if report.document["ready"] else 1)
+
+
+def _add_cluster(report: StatusReport, cluster: Cluster, data_dir: DataDir) -> None:
     processes = ProcessTable(data_dir.run, data_dir.logs)
     recover_records(data_dir, processes)
-    found = members(cluster, data_dir)
-    is_healthy = _report_processes([*process_names(cluster, data_dir), *daemon_names(processes)], processes)
+    all_run = _add_processes(report, [*process_names(cluster, data_dir), *daemon_names(processes)], processes)
     expiry = describe_expiry(cluster, data_dir)
-    click.echo(f"certificates: {expiry.detail}" + (f"; {expiry.advice}" if expiry.advice else ""))
-    if not is_healthy:
-        click.echo(lost_address(cluster) or "Run `windlass up` to start the stopped processes")
-    else:
-        api = Api.of(cluster, data_dir)
-        code, body = api.fetch("/readyz?verbose")
-        _report_api(api.server, code, body)
-        is_healthy = report_nodes(cluster, api, [member.name for member in found]) and code == 200
-        reports = mark_stale(api.visible(REPORTS, cluster), api.visible("/api/v1/nodes", cluster))
-        for process, instances, text in running_plugins.rows(reports, wide=False):
-            click.echo(f"plugins of {process} {instances}: {text}")
-        running_plugins.warn_about_findings(reports)
-        report_degradations(cluster, data_dir)
-    serves = report_ingress(cluster, data_dir)
-    sys.exit(0 if is_healthy and serves else 1)
-
-
-def _report_processes(names: Sequence[str], processes: ProcessTable) -> bool:
-    """Print each process with its restarts and last exit, and the supervisor. Return whether all of `names` run."""
-    width, running = max(map(len, (*names, SUPERVISOR))) + 3, processes.running()
-    for name in names:
-        record = processes.get(name)
-        state = f"running, pid {record.pid}" if record and name in running else "not running"
-        click.echo(f"{name:<{width}}{state:<24}{processes.log_path(name)}")
-        if record and record.last_exit:
-            count = f"{record.restarts} restart{'s' * (record.restarts != 1)}"
-            click.echo(
-                f"{'':<{width}}{count}; last exit: {record.last_exit.removeprefix('was ')} at {record.last_exit_time}"
-            )
-    pid = processes.supervisor_pid()
-    click.echo(
-        f"{SUPERVISOR:<{width}}{f'running, pid {pid}' if pid else 'not running':<24}{processes.log_path(SUPERVISOR)}"
+    report.add(
+        "certificates", expiry._asdict(), ["; ".join(filter(None, (f"certificates: {expiry.detail}", expiry.advice)))]
     )
-    if running and not pid:
-        click.echo("warning: a process that exits will not be restarted; `windlass up` starts the supervisor", err=True)
+    if all_run:
+        _add_from_api(report, cluster, data_dir)
+    else:
+        _add_advice(report, degradations.lost_address(cluster) or "Run `windlass up` to start the stopped processes")
+    if cluster.ingress:
+        urls = ingress_urls(cluster, data_dir)
+        report.add("ingress", urls, [f"ingress: {text}" for text in urls or ["not responding"]], is_ready=bool(urls))
+        report.warn(*ingress_warnings(cluster, data_dir))
+
+
+def _add_advice(report: StatusReport, advice: str) -> None:
+    report.add("advice", advice, [advice], is_ready=False)
+
+
+def _add_from_api(report: StatusReport, cluster: Cluster, data_dir: DataDir) -> None:
+    api = Api.of(cluster, data_dir)
+    is_serving = _add_api(report, api)
+    states = node_states(api, [member.name for member in members(cluster, data_dir)])
+    lines = [describe_node(state, cluster) for state in states]
+    report.add("nodes", states, lines, is_ready=all(state["ready"] for state in states if state["local"]))
+    nodes = api.visible("/api/v1/nodes", cluster)
+    _add_plugins(report, mark_stale(api.visible(REPORTS, cluster), nodes))
+    if is_serving and not cluster.joined:  # a joined machine has only its node's permissions
+        diagnosis = read_diagnosis(api)
+        report.add("diagnosis", diagnosis, describe_diagnosis(diagnosis))
+    report.warn(*degradations.of_options(cluster, data_dir), *degradations.of_nodes(nodes))
+
+
+def _add_processes(report: StatusReport, names: Sequence[str], processes: ProcessTable) -> bool:
+    """Add each process with its restarts and last exit, and the supervisor. Return whether all of `names` run."""
+    running, supervisor = processes.running(), processes.supervisor_pid()
+    states = []
+    for name in (*names, SUPERVISOR):
+        record = None if name == SUPERVISOR else processes.get(name)
+        pid = supervisor if name == SUPERVISOR else record.pid if record and name in running else None
+        state: Obj = {"name": name, "running": bool(pid), "pid": pid or None, "log": str(processes.log_path(name))}
+        if record and record.last_exit:
+            last_exit = record.last_exit.removeprefix("was ")
+            state |= {"restarts": record.restarts, "lastExit": last_exit, "lastExitTime": record.last_exit_time}
+        states.append(state)
+    report.add("processes", states, _describe_processes(states))
+    if running and not supervisor:
+        report.warn("a process that exits will not be restarted; `windlass up` starts the supervisor")
     return running.issuperset(names)
 
 
-def _report_api(server: str, code: int, body: bytes) -> None:
-    """Print the result of `/readyz?verbose`: the failed checks, and the store's warnings."""
-    lines = body.decode(errors="replace").splitlines()
-    failed = [line.removeprefix("[-]") for line in lines if line.startswith("[-]")]
-    click.echo(f"API {server}: " + ("ready" if code == 200 else f"not ready: {'; '.join(failed or lines)}"))
-    for line in lines:
-        if line.startswith("[!]"):
-            click.echo(f"warning: {line.removeprefix('[!]')}")
+def _describe_processes(states: Sequence[Obj]) -> Iterator[str]:
+    width = max(len(state["name"]) for state in states) + 3
+    for state in states:
+        text = f"running, pid {state['pid']}" if state["running"] else "not running"
+        yield f"{state['name']:<{width}}{text:<24}{state['log']}"
+        if "lastExit" in state:
+            count = f"{state['restarts']} restart{'s' * (state['restarts'] != 1)}"
+            yield f"{'':<{width}}{count}; last exit: {state['lastExit']} at {state['lastExitTime']}"
+
+
+def _add_api(report: StatusReport, api: Api) -> bool:
+    """Add the result of `/readyz?verbose`: the failed checks, and the store's warnings. Return whether it is ready."""
+    code, body = api.fetch("/readyz?verbose")
+    lines, is_ready = body.decode(errors="replace").splitlines(), code == 200
+    failed = [] if is_ready else [line.removeprefix("[-]") for line in lines if line.startswith("[-]")] or lines
+    text = f"API {api.server}: " + ("ready" if is_ready else f"not ready: {'; '.join(failed)}")
+    report.add("api", {"server": api.server, "ready": is_ready, "failures": failed}, [text], is_ready=is_ready)
+    report.warn(*(line.removeprefix("[!]") for line in lines if line.startswith("[!]")))
+    return is_ready
+
+
+def _add_plugins(report: StatusReport, reports: Sequence[Obj]) -> None:
+    rows = list(running_plugins.rows(reports, wide=False))
+    value = [{"process": process, "instances": instances, "summary": text} for process, instances, text in rows]
+    report.add("plugins", value, [f"plugins of {process} {instances}: {text}" for process, instances, text in rows])
+    report.warn(*(" ".join(finding.describe().split()) for finding in compare_reports(reports)))

@@ -7,20 +7,27 @@ import orjson
 from windlass.apimachinery.types import Obj
 from windlass_cluster.api import Api
 from windlass_cluster.cluster import Cluster
-from windlass_cluster.output import report
 
 
-def report_nodes(cluster: Cluster, api: Api, local: Sequence[str]) -> bool:
-    """Print a line for every Node, this machine's first. Return whether all of this machine's are Ready."""
+def node_states(api: Api, local: Sequence[str]) -> list[Obj]:
+    """Return the state of every Node, this machine's first."""
     code, body = api.fetch("/api/v1/nodes")
     nodes = {node["metadata"]["name"]: node for node in orjson.loads(body)["items"]} if code == 200 else {}
     absent = "the Node does not exist" if code == 200 else "the Nodes cannot be listed"
-    problems = {name: _problem(nodes[name]) if name in nodes else absent for name in (*local, *nodes)}
-    for name, problem in problems.items():
-        cordoned = ", cordoned" if nodes.get(name, {}).get("spec", {}).get("unschedulable") else ""
-        state = f"NotReady ({problem})" if problem else "Ready"
-        report(f"node {name}: {state}{cordoned}; {_drivers(cluster) if name in local else _remote(nodes[name])}")
-    return not any(problems[name] for name in local)
+    states = []
+    for name in dict.fromkeys((*local, *nodes)):
+        node = nodes.get(name, {})
+        problem, is_cordoned = _problem(node) if node else absent, bool(node.get("spec", {}).get("unschedulable"))
+        state = {"name": name, "ready": not problem, "reason": problem, "cordoned": is_cordoned}
+        states.append(state | {"local": name in local, "address": _address(node)})
+    return states
+
+
+def describe_node(state: Obj, cluster: Cluster) -> str:
+    """Return the line for one of `node_states`."""
+    readiness = ("Ready" if state["ready"] else f"NotReady ({state['reason']})") + ", cordoned" * state["cordoned"]
+    where = _drivers(cluster) if state["local"] else f"on another machine, {state['address'] or 'no address'}"
+    return f"node {state['name']}: {readiness}; {where}"
 
 
 def _problem(node: Obj) -> str:
@@ -37,6 +44,6 @@ def _drivers(cluster: Cluster) -> str:
     return f"runtime {cluster.runtime}{network}" + (f", store {cluster.store.split('://')[0]}" if cluster.store else "")
 
 
-def _remote(node: Obj) -> str:
+def _address(node: Obj) -> str:
     addresses = (one["address"] for one in node.get("status", {}).get("addresses") or () if one["type"] == "InternalIP")
-    return f"on another machine, {ascii(next(addresses, 'no address'))[1:-1]}"
+    return ascii(next(addresses, ""))[1:-1]

@@ -1,0 +1,38 @@
+"""The diagnosis of the whole cluster, summarized for `windlass status`."""
+
+from collections.abc import Iterator
+
+import orjson
+
+from windlass.apimachinery.types import Obj
+from windlass_cluster.api import Api, error_message
+
+PATH = "/windlass.dev/diagnosis"
+RESPONSE_SECONDS = 20.0
+MAX_LINES = 5
+
+
+def read_diagnosis(api: Api) -> Obj:
+    """Return the API server's diagnosis. If it has none, `skipped` says why."""
+    code, body = api.fetch(PATH, timeout=RESPONSE_SECONDS)
+    if code == 200:
+        return dict(orjson.loads(body))
+    message = "the API server has no diagnosis plugin" if code == 404 else error_message(code, body)
+    return {"problems": [], "skipped": [{"resource": "the cluster", "message": message}]}
+
+
+def describe_diagnosis(diagnosis: Obj) -> Iterator[str]:
+    """Yield a count, and the first causes. Pure."""
+    # A degraded Node has a warning of its own.
+    problems = [one for one in diagnosis["problems"] if not one["reason"].endswith("Degraded")]
+    if problems:
+        yield f"problems: {len(problems)}; `windlass why -A` shows the evidence and the fixes"
+    elif not diagnosis["skipped"]:
+        yield "problems: none" + (" besides the warnings below" if diagnosis["problems"] else "")
+    for problem in problems[:MAX_LINES]:
+        kind, namespace, name = (problem["object"][key] for key in ("kind", "namespace", "name"))
+        yield f"  {kind.lower()}/{name}{f' in {namespace}' if namespace else ''}: {problem['cause']}"
+    if len(problems) > MAX_LINES:
+        yield f"  and {len(problems) - MAX_LINES} more"
+    for one in diagnosis["skipped"]:
+        yield f"not checked for problems: {one['resource']}: {one['message']}"

@@ -1,0 +1,55 @@
+"""`status` and `doctor` as JSON, and the diagnosis in `status`."""
+
+import json
+from types import SimpleNamespace
+
+from click.testing import CliRunner
+
+from windlass.cli.local.datadir import DataDir
+from windlass.cli.main import cli
+from windlass_cluster.cluster import Cluster
+from windlass_cluster.doctor.problems import describe_diagnosis, read_diagnosis
+
+
+def as_json(command, tmp_path):
+    result = CliRunner().invoke(cli, [command, "-o", "json", "--data-dir", str(tmp_path)])
+    return result.exit_code, json.loads(result.stdout)
+
+
+def problem(name, reason="CrashLoop"):
+    return {"object": {"kind": "Deployment", "namespace": "shop", "name": name}, "reason": reason, "cause": "It exits."}
+
+
+def test_status_without_a_cluster_is_json_too(tmp_path):
+    code, status = as_json("status", tmp_path)
+    assert (code, status["ready"]) == (1, False)
+    assert status["advice"].startswith("no cluster in")
+
+
+def test_status_lists_stopped_processes(tmp_path):
+    Cluster("sqlite", "hollow", 6443, "n", "127.0.0.1", "").save(DataDir(tmp_path))
+    code, status = as_json("status", tmp_path)
+    assert (code, status["ready"]) == (1, False)
+    assert {"apiserver", "supervisor"} <= {one["name"] for one in status["processes"]}
+    assert {(one["running"], one["pid"]) for one in status["processes"]} == {(False, None)}
+
+
+def test_doctor_lists_its_findings(tmp_path):
+    Cluster("sqlite", "hollow", 6443, "n", "127.0.0.1", "").save(DataDir(tmp_path))
+    code, report = as_json("doctor", tmp_path)
+    levels = {one["check"]: one["level"] for one in report["findings"]}
+    assert (code, report["ok"], levels["machine"], levels["certificates"]) == (1, False, "skipped", "failed")
+
+
+def test_status_shows_the_first_causes():
+    lines = list(describe_diagnosis({"problems": [problem(f"web{n}") for n in range(7)], "skipped": []}))
+    assert lines[0].startswith("problems: 7; `windlass why -A`")
+    assert (lines[1], lines[6:]) == ("  deployment/web0 in shop: It exits.", ["  and 2 more"])
+    assert list(describe_diagnosis({"problems": [], "skipped": []})) == ["problems: none"]
+
+
+def test_a_server_without_the_route_is_not_called_healthy():
+    diagnosis = read_diagnosis(SimpleNamespace(fetch=lambda _path, timeout: (404, b"")))
+    assert list(describe_diagnosis(diagnosis)) == [
+        "not checked for problems: the cluster: the API server has no diagnosis plugin"
+    ]

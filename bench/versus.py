@@ -16,6 +16,8 @@ from harness import control_planes, objects
 from harness.rows import ROWS, create, stall
 from servers import ROUNDS, clean_up_on_sigterm
 
+NAMES = [row.__name__ for row in ROWS]
+
 
 def print_row(title, values, *, less_is_better=False, note=""):
     """Print one row and return its ratio, which is 1 without a second value."""
@@ -74,24 +76,31 @@ async def compare(planes, rows, size, *, shows_cpu):
     print_row("Memory at the end, MB (PSS)", [plane.memory_mb() for plane in planes], less_is_better=True)
 
 
-def main():
-    names = [row.__name__ for row in ROWS]
-    parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("rows", nargs="*", metavar="ROW", help=f"any of {', '.join(names)} (default: all)")
+def add_row_options(parser):
+    parser.add_argument("rows", nargs="*", metavar="ROW", help=f"any of {', '.join(NAMES)} (default: all)")
     parser.add_argument("--size", type=int, default=1000, help="the number of nodes, and of objects in each row")
+
+
+def chosen_rows(parser, names):
+    if unknown := set(names) - set(NAMES):
+        parser.error(f"unknown rows: {', '.join(sorted(unknown))}")
+    return [row for row in ROWS if row is create or row.__name__ in (names or NAMES)]
+
+
+def main():
+    parser = argparse.ArgumentParser(description=__doc__)
+    add_row_options(parser)
     parser.add_argument("--store", default="sqlite", help="a store's URL, or `zookeeper` to start one server")
     parser.add_argument("--alone", action="store_true", help="measure only Windlass")
     parser.add_argument("--against", type=Path, help="compare with another checkout of Windlass, which needs a .venv")
     parser.add_argument("--cpu", action="store_true", help="add each process's CPU time, divided by the size")
     options = parser.parse_args()
-    if unknown := set(options.rows) - set(names):
-        parser.error(f"unknown rows: {', '.join(sorted(unknown))}")
-    rows = [row for row in ROWS if row is create or row.__name__ in (options.rows or names)]
+    rows = chosen_rows(parser, options.rows)
     clean_up_on_sigterm()
     with ExitStack() as stack:
         planes = [stack.enter_context(control_planes.windlass(options.store))]
         if options.against:
-            program = (options.against.absolute() / ".venv/bin/python", "-m", "windlass.cli")
+            program = control_planes.program_of(options.against)
             other = stack.enter_context(control_planes.windlass(options.store, program=program))
             planes.append(replace(other, name=options.against.resolve().name))
         elif not options.alone:

@@ -41,6 +41,11 @@ def _store_url(store):
             ensemble.stop()
 
 
+def program_of(checkout):
+    """Return the `windlass` command of another checkout."""
+    return (checkout.absolute() / ".venv/bin/python", "-m", "windlass.cli")
+
+
 @contextmanager
 def windlass(store, *, expects_heartbeats=False, program=WINDLASS, manager_program=None):
     """Run an API server and a manager. `store` is a store's URL, or `zookeeper` for a new ZooKeeper server."""

@@ -1,15 +1,20 @@
 """Unset times, lists and pointers are null on the wire, as in Kubernetes, and absent everywhere else."""
 
+from datetime import UTC, datetime
+
 import orjson
 import pytest
 import yaml
 
 from tests.support.pods import pod_manifest
 from windlass.apimachinery.apply.envelope import SharingParser, dump_object
+from windlass.apimachinery.decoding.decode import struct_of
 from windlass.apimachinery.decoding.nulls import drop_nulls, with_nulls
+from windlass.apimachinery.table import columns_of
 from windlass.apis.resources import CLUSTERROLES
 from windlass.client import Client
 from windlass.client.transport import InProcessTransport
+from windlass.registry.plugin import register_kinds
 
 EVENTS, NEW_EVENTS = "/api/v1/namespaces/default/events", "/apis/events.k8s.io/v1/namespaces/default/events"
 ROLES = "/apis/rbac.authorization.k8s.io/v1/clusterroles"
@@ -38,13 +43,24 @@ async def test_every_representation_has_the_nulls(api, collection, field):
             await api.get(one),
             *(await api.get(collection))["items"],
             *(await api.get(f"{collection}?pretty=true"))["items"],
+            *yaml.safe_load((await api.call("GET", collection, headers={"accept": "application/yaml"})).body)["items"],
             (await api.get(f"{one}?includeObject=Object", headers=table))["rows"][0]["object"],
             yaml.safe_load((await api.call("GET", one, headers={"accept": "application/yaml"})).body),
             await api.patch(one, {}),
             await api.patch(one, {"metadata": {"labels": {"a": "b"}}}),
             (await watch.next())["object"],
         ]
-    assert [event[field] for event in events] == [None] * 9
+    assert [event[field] for event in events] == [None] * 10
+
+
+@pytest.mark.parametrize(
+    "kind", [kind for kind in register_kinds() if struct_of(kind.schema)], ids=lambda kind: kind.kind
+)
+def test_columns_treat_a_null_as_absent(kind):
+    obj = {"apiVersion": kind.api_version, "kind": kind.kind, "metadata": {"name": "empty"}, "spec": {}, "status": {}}
+    obj["roleRef"] = {"kind": "Role", "name": "reader"}
+    columns, now = columns_of(kind), datetime.now(UTC)
+    assert [one.value(with_nulls(obj), now) for one in columns] == [one.value(obj, now) for one in columns]
 
 
 async def test_object_stored_without_nulls_is_served_with_them_and_not_rewritten(api):

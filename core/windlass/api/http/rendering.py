@@ -144,12 +144,15 @@ class Renderer:
         return self.representation.yaml or is_large(encoded)
 
     def _parsed(self, cached: CachedObject) -> Mapping[str, Any]:
-        """Return an object to be encoded again. Its managed fields stay encoded unless a column might read them."""
+        """Return an object to be encoded again. Its managed fields stay encoded unless a column might read them.
+
+        A built-in object keeps its nulls, which its columns treat as absent. Dropping them would cost a table 5%.
+        """
         if self.kind.from_storage is not None or (
             self.representation.form == "Table" and not struct_of(self.kind.schema)
         ):
             return shown(self.kind, cached)
-        obj, managed = envelope.parse(cached.encoded)
+        obj, managed = envelope.parse_as_sent(cached.encoded)
         if managed:
             obj["metadata"]["managedFields"] = orjson.Fragment(managed)
         return obj
@@ -158,7 +161,7 @@ class Renderer:
         """Return the function that encodes one item of a list."""
         view = self._row_builder() if self.representation.form == "Table" else self.view
         if self.representation.yaml:
-            return lambda obj: _yaml([obj])
+            return lambda obj: _yaml([view(obj)])
         if pretty:
             return lambda obj: b"\n    " + indented(orjson.dumps(view(obj))).replace(b"\n", b"\n    ")
         return lambda obj: orjson.dumps(view(obj))

@@ -131,7 +131,7 @@ class LimitRangeStrategy(Strategy):
     """Behaviour of limit ranges."""
 
     allow_create_on_update = True
-    columns = (Column("Created At", lambda obj, _now: obj["metadata"].get("creationTimestamp", ""),
+    columns = (Column("Created At", lambda obj, _now: obj["metadata"].get("creationTimestamp") or "",
                       description="When the limit range was created."),)  # fmt: skip
 
     def prepare_for_create(self, obj: Obj) -> None:

@@ -11,6 +11,8 @@ from windlass.caches import Cache, transient
 KNOWN_VALUES = 512
 MAX_BYTES = 16 * 1024
 """Results for larger arguments are not cached."""
+MAX_MISSES, SAMPLE_EVERY = 32, 8
+"""After this many misses in a row, only one call in so many consults the cache. Its keys cost a pod's creation 5%."""
 Values = ParamSpec("Values")
 Result = TypeVar("Result")
 _MISSING: Any = object()
@@ -29,12 +31,18 @@ def memoize_by_value(
     """
     results: dict[bytes, Result] = {}
     seen: set[int] = set()
+    misses = 0
 
     @wraps(function)
     def cached(*values: Values.args, **_none: Values.kwargs) -> Result:
+        nonlocal misses
+        misses += 1
+        if misses > MAX_MISSES and misses % SAMPLE_EVERY:
+            return (uncached or function)(*values)  # type: ignore[call-arg]
         key = orjson.dumps(values)
         result = results.get(key, _MISSING)
         if result is not _MISSING:
+            misses = 0
             return result
         if len(key) > MAX_BYTES:
             return (uncached or function)(*values)  # type: ignore[call-arg]

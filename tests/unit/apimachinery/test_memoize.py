@@ -1,6 +1,6 @@
 """What is remembered of equal values, and what is not."""
 
-from windlass.apimachinery.memoize import MAX_BYTES, memoize_by_value
+from windlass.apimachinery.memoize import MAX_BYTES, MAX_MISSES, SAMPLE_EVERY, memoize_by_value
 
 
 def finder():
@@ -21,6 +21,15 @@ def test_equal_values_are_looked_at_once():
     assert find({"a": 2}, "spec") == ("spec.a",)
     assert find({"a": 1}, "template.spec") == ("template.spec.a",)
     assert len(asked) == 3
+
+
+def test_caching_resumes_after_many_distinct_values():
+    find, asked = finder()
+    for number in range(10 * MAX_MISSES):
+        assert find({f"key{number}": 1}, "spec") == (f"spec.key{number}",)
+    asked.clear()
+    assert {find({"a": 1}, "spec") for _ in range(100)} == {("spec.a",)}
+    assert SAMPLE_EVERY < len(asked) < 2 * SAMPLE_EVERY
 
 
 def test_large_values_are_not_kept():

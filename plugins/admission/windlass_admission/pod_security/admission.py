@@ -89,6 +89,8 @@ class PodSecurity:
     def policy(self, labels: Mapping[str, str], mode: str) -> Policy:
         """Return a namespace's policy for one mode. As in Kubernetes, an invalid level means the strictest one."""
         default = self._default(labels, mode)
+        if PREFIX + mode not in labels and f"{PREFIX}{mode}-version" not in labels:
+            return default
         level = labels.get(PREFIX + mode, default.level)
         version = labels.get(f"{PREFIX}{mode}-version", default.version)
         return Policy(level if level in LEVELS else LEVELS[-1], version if VERSION.fullmatch(version) else "latest")

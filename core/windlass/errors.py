@@ -115,6 +115,8 @@ class ApiError(WindlassError):
 
     code: ClassVar[int] = 500
     reason: ClassVar[str] = "InternalError"
+    hint = ""
+    """Advice on how to correct a manifest, one item per line. Only the manifests endpoint sets it."""
 
     def __init__(
         self, message: str, *, details: ErrorDetails | None = None, metadata: dict[str, Any] | None = None

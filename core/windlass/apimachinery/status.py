@@ -58,6 +58,7 @@ def to_status(error: ApiError) -> dict[str, Any]:
         "reason": error.reason,
         "details": details,
         "code": error.code,
+        **({"hint": error.hint} if error.hint else {}),
     }
 
 
@@ -75,7 +76,7 @@ def from_status(status: Mapping[str, Any], code: int) -> ApiError:
         FieldError(cause.get("field", ""), cause.get("message", ""), cause.get("reason", ""))
         for cause in details.get("causes") or ()
     )
-    return _error_class(str(status.get("reason") or ""), code)(
+    error = _error_class(str(status.get("reason") or ""), code)(
         str(status.get("message") or f"the server answered {code}"),
         details=ErrorDetails(
             group=details.get("group", ""),
@@ -87,6 +88,8 @@ def from_status(status: Mapping[str, Any], code: int) -> ApiError:
         ),
         metadata=dict(status.get("metadata") or {}),
     )
+    error.hint = str(status.get("hint") or "")
+    return error
 
 
 def invalid(kind: str, group: str, name: str, causes: Sequence[FieldError]) -> errors.InvalidError:

@@ -3,18 +3,24 @@
 import asyncio
 import functools
 import os
-from collections.abc import Awaitable, Callable
+from collections.abc import Awaitable, Callable, Mapping
+from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
+from http import HTTPStatus
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, TypeVar
 
 import click
+import orjson
 from click.core import ParameterSource
 
 from windlass.apimachinery import durations
-from windlass.cli.local.datadir import DataDir
+from windlass.apimachinery.types import Obj
+from windlass.cli.local.datadir import DataDir, default_data_dir
 from windlass.cli.options import data_dir_option
-from windlass.errors import ConfigError
+from windlass.client.access.failures import lost
+from windlass.client.messages import HttpRequest, HttpResponse, error_of
+from windlass.errors import ConfigError, UnavailableError
 
 if TYPE_CHECKING:
     from windlass.client.client import Client
@@ -41,6 +47,40 @@ class Connection:
                 await client.close()
 
         return asyncio.run(with_client())
+
+    def get(
+        self,
+        path: str,
+        params: Mapping[str, str] | None = None,
+        headers: Mapping[str, str] | None = None,
+        *,
+        timeout_seconds: float = 60,
+    ) -> Obj:
+        """Return the JSON at a quoted path. Blocks, and starts much faster than `run`. Raises ApiError."""
+        sent = {"Accept": "application/json", "User-Agent": "windlass", **(headers or {})}
+        request = HttpRequest("GET", path, [item for item in (params or {}).items() if item[1]], sent)
+        if self.kubeconfig.options.proxy_url:
+            response = self._get_through_proxy(request, timeout_seconds)
+        else:
+            response = self.kubeconfig.reader.get(request, timeout_seconds)
+        if response.status >= HTTPStatus.MULTIPLE_CHOICES:
+            raise error_of(response)
+        try:
+            return dict(orjson.loads(response.body))
+        except (ValueError, TypeError):
+            raise UnavailableError(
+                f"{self.kubeconfig.server}{path} did not return JSON; is it an API server?"
+            ) from None
+
+    def _get_through_proxy(self, request: HttpRequest, timeout_seconds: float) -> HttpResponse:
+        async def send(client: "Client") -> HttpResponse:
+            try:
+                return await asyncio.wait_for(client.transport.request(request), timeout_seconds)
+            except TimeoutError as error:
+                raise lost(error) from error
+
+        with ThreadPoolExecutor(1) as thread:  # the caller may be running an event loop already
+            return thread.submit(lambda: self.run(send)).result()
 
 
 class Seconds(click.ParamType):  # type: ignore[type-arg, unused-ignore]  # generic in newer versions only
@@ -88,6 +128,13 @@ def connect(data_dir: DataDir, kubeconfig: Path | None, context: str = "") -> Co
     from windlass.client.kubeconfig import Kubeconfig  # noqa: PLC0415 - as above
 
     return Connection(Kubeconfig([kubeconfig] if kubeconfig else _find_kubeconfigs(data_dir, context), context))
+
+
+def connection_of(ctx: click.Context) -> Connection:
+    """Return the connection of a command line that is still incomplete, for `shell_complete`. Raises ConfigError."""
+    data_dir, kubeconfig, context = (ctx.params.get(name) for name in ("data_dir", "kubeconfig", "context"))
+    with ctx.scope(cleanup=False):
+        return connect(data_dir or DataDir(Path(default_data_dir())), kubeconfig, context or "")
 
 
 def kubeconfig_variable() -> list[Path]:

@@ -21,7 +21,9 @@ from windlass.apimachinery.decoding.nulls import drop_nulls
 from windlass.apimachinery.scheme import Resource
 from windlass.apimachinery.status import from_status
 from windlass.apimachinery.types import Obj
-from windlass.client.transport import HttpRequest, HttpResponse, Transport
+from windlass.client.messages import HttpRequest, HttpResponse
+from windlass.client.messages import error_of as error_of  # noqa: PLC0414 - imported from here too
+from windlass.client.transport import Transport
 from windlass.errors import ApiError, BadRequestError, UnavailableError
 
 JSON = "application/json"
@@ -341,22 +343,6 @@ def delete_options(
     if preconditions:
         options["preconditions"] = preconditions
     return options
-
-
-def error_of(response: HttpResponse) -> ApiError:
-    """Return the ApiError for a failed response, including its Retry-After."""
-    try:
-        status = orjson.loads(response.body)
-    except orjson.JSONDecodeError:
-        status = None
-    if not isinstance(status, dict) or status.get("kind") != "Status":
-        text = response.body[:200].decode("utf-8", "replace").strip()
-        status = {"message": text or f"the server responded with status {response.status}"}
-    error = from_status(status, response.status)
-    retry_after = response.headers.get("retry-after", "")
-    if retry_after.isdecimal() and not error.details.retry_after_seconds:
-        error.details.retry_after_seconds = int(retry_after)
-    return error
 
 
 def _params(**params: str) -> list[tuple[str, str]]:

@@ -5,19 +5,29 @@ import binascii
 import os
 import ssl
 import tempfile
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager
+from functools import cached_property
 from pathlib import Path
-from typing import NamedTuple
+from typing import TYPE_CHECKING, NamedTuple
+from urllib.parse import urlsplit
 
 from windlass.apimachinery.parsing.yamlparse import Budget, parse_documents
 from windlass.apimachinery.types import Obj
 from windlass.certificates import Reloader
-from windlass.client.transport import HttpTransport
+from windlass.client.access import fields
+from windlass.client.access.blocking import BlockingReader
+from windlass.client.access.exec_plugin import ExecPlugin
+from windlass.client.access.options import AccessOptions
 from windlass.config.text import read_text
 from windlass.errors import ApiError, ConfigError
 
+if TYPE_CHECKING:
+    from windlass.client.transport import HttpTransport
+
 SECTIONS = {"clusters": "cluster", "users": "user", "contexts": "context"}
 """The lists of a kubeconfig, and the key under which each of their entries has its settings."""
+EXEC_EXTENSION = "client.authentication.k8s.io/exec"
 MAX_NODES, MAX_CHARACTERS = 1_000_000, 64 * 1024 * 1024
 
 
@@ -70,6 +80,8 @@ class Kubeconfig:
         server = str(self._cluster.settings.get("server") or "")
         if not server.startswith(("https://", "http://")):
             raise ConfigError(f"{self._description}: cluster {self._context.get('cluster')!r} has no server URL")
+        with self._checking(f"server {server}"):
+            urlsplit(server).port  # noqa: B018 - raises for an invalid port
         return server.rstrip("/")
 
     @property
@@ -77,48 +89,102 @@ class Kubeconfig:
         """The cluster's CA in PEM, or '' if the system's CAs apply."""
         return self._cluster.text("certificate-authority")
 
-    def transport(self) -> HttpTransport:
+    @cached_property
+    def options(self) -> AccessOptions:
+        """The proxy, the TLS server name, the impersonated user and the credential plugin."""
+        cluster, user = self._cluster.settings, self._user
+        with self._checking(f"cluster {self._context.get('cluster')!r}"):
+            server_name, proxy_url = fields.one_line(cluster, "tls-server-name") or None, fields.proxy_url(cluster)
+        with self._checking(f"user {self._context.get('user')!r}"):
+            return AccessOptions(server_name, proxy_url, fields.impersonation(user.settings), self._plugin(user))
+
+    @cached_property
+    def reader(self) -> BlockingReader:
+        """A reader that authenticates as the context's user."""
+        tls = self._tls() if self.server.startswith("https://") else None
+        return BlockingReader(self.server, tls, self._token, self.options)
+
+    def transport(self) -> "HttpTransport":
         """Return a transport that authenticates as the context's user. It picks up changed certificates."""
-        user = self._entry("users", self._context.get("user"))
-        token = str(user.settings.get("token") or user.text("tokenFile")).strip()
-        if not self.server.startswith("https://"):
-            return HttpTransport(self.server, None, token)
-        files = [*self._cluster.files("certificate-authority"), *user.files("client-certificate", "client-key")]
-        reloader = Reloader(lambda: files, self._reload_tls)
-        transport = HttpTransport(self.server, reloader.current, token)
-        transport.reloader = reloader
+        from windlass.client.transport import HttpTransport  # noqa: PLC0415 - `reader` does not need aiohttp
+
+        transport = HttpTransport(self.server, None, self._token, options=self.options)
+        if self.server.startswith("https://"):
+            files = self._cluster.files("certificate-authority") + self._user.files("client-certificate", "client-key")
+            transport.reloader = Reloader(lambda: files, self._reload_tls)
         return transport
+
+    @property
+    def _user(self) -> _Entry:
+        return self._entry("users", self._context.get("user"))
+
+    @property
+    def _token(self) -> str:
+        token = str(self._user.settings.get("token") or self._user.text("tokenFile")).strip()
+        with self._checking(f"user {self._context.get('user')!r}"):
+            return fields.one_line({"token": token}, "token")
+
+    def _plugin(self, user: _Entry) -> ExecPlugin | None:
+        """As in kubectl, a token or a certificate in the file takes precedence."""
+        if user.settings.get("exec") is None or self._token or user.text("client-certificate"):
+            return None
+        return ExecPlugin(user.settings["exec"], user.file.parent, self._cluster_info(), self._tls)
+
+    def _cluster_info(self) -> Obj:
+        """Return the cluster as `provideClusterInfo` passes it to a credential plugin."""
+        settings = self._cluster.settings
+        keys = ("server", "tls-server-name", "insecure-skip-tls-verify", "proxy-url", "disable-compression")
+        extensions = (one for one in settings.get("extensions") or () if isinstance(one, dict))
+        info = {key: settings.get(key) for key in keys}
+        info["certificate-authority-data"] = base64.b64encode(self.authority.encode()).decode()
+        config = next((one.get("extension") for one in extensions if one.get("name") == EXEC_EXTENSION), None)
+        return {key: value for key, value in info.items() if value} | {"config": config}
+
+    @contextmanager
+    def _checking(self, what: str) -> Iterator[None]:
+        try:
+            yield
+        except ValueError as error:
+            raise ConfigError(f"{self._description}: {what}: {error}") from None
 
     def _reload_tls(self) -> ssl.SSLContext:
         """Return the TLS context of the same cluster and user, from the files as they are now."""
         for file in filter(Path.is_file, self._configs):  # a pipe can be read only once
             self._configs[file] = parse_kubeconfig(read_text(file, "kubeconfig"), file)
         self._cluster = self._entry("clusters", self._context.get("cluster"))
-        return self._tls(self._entry("users", self._context.get("user")))
+        return self._tls()
 
     def _entry(self, section: str, name: object) -> _Entry:
         for file, config in self._configs.items():
             for entry in config.get(section) or ():
                 if str(entry.get("name") or "") == str(name or ""):
-                    return _Entry(entry.get(SECTIONS[section]) or {}, file)
+                    settings = entry.get(SECTIONS[section]) or {}
+                    with self._checking(f"{SECTIONS[section]} {name!r}"):
+                        fields.check_names(SECTIONS[section], settings)
+                    return _Entry(settings, file)
         raise ConfigError(f"{self._description}: no entry {name or ''!r} in {section}")
 
-    def _tls(self, user: _Entry) -> ssl.SSLContext:
-        certificate, key = user.text("client-certificate"), user.text("client-key")
+    def _tls(self, identity: str = "") -> ssl.SSLContext:
+        """Return a context that presents `identity`, a certificate and key in PEM, or else the user's own."""
+        certificate, key = self._user.text("client-certificate"), self._user.text("client-key")
+        with self._checking(f"cluster {self._context.get('cluster')!r}"):
+            is_insecure = fields.skips_verification(self._cluster.settings)
+        if certificate and not key:
+            raise ConfigError(f"{self._description}: client-certificate needs a client-key")
         try:
             # PEM is ASCII, but the comments in a CA bundle need not be.
             context = ssl.create_default_context(cadata=self.authority.encode("ascii", "ignore").decode() or None)
-            if self._cluster.settings.get("insecure-skip-tls-verify"):
+            if is_insecure:
                 context.check_hostname = False
                 context.verify_mode = ssl.CERT_NONE
-            if certificate and key:
-                _load_identity(context, f"{certificate}\n{key}".encode())
+            if identity or certificate:
+                _load_identity(context, (identity or f"{certificate}\n{key}").encode())
         except (ssl.SSLError, ValueError) as error:
             raise ConfigError(f"{self._description}: certificates cannot be used: {error}") from error
         return context
 
 
-def load_kubeconfig(path: str | os.PathLike[str], context: str = "") -> HttpTransport:
+def load_kubeconfig(path: str | os.PathLike[str], context: str = "") -> "HttpTransport":
     """Return the transport that a kubeconfig's current (or named) context describes. Raises ConfigError."""
     return Kubeconfig([Path(path)], context).transport()
 

@@ -27,7 +27,7 @@ Files = str | bytes | Mapping[str, bytes]
 
 
 class ManifestError(WindlassError):
-    """Some objects were not applied or deleted. The message has one line for each."""
+    """Some objects were not applied or deleted. The message has one line for each, followed by its hints."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -43,6 +43,10 @@ class ObjectResult:
     location: str
     warnings: Sequence[str]
     error: ApiError | None
+    hint: str = ""
+    """Advice on how to correct the manifest, or ''."""
+    object: Obj | None = None
+    """The object as it was or would be stored, if `include_object` was set."""
 
     @property
     def label(self) -> str:
@@ -59,6 +63,7 @@ async def apply_manifests(  # noqa: PLR0913 - the endpoint's parameters, each by
     dry_run: bool = False,
     force: bool = False,
     field_manager: str = "",
+    include_object: bool = False,
 ) -> list[ObjectResult]:
     """Apply every object server-side and return a result for each, including those that failed.
 
@@ -67,6 +72,7 @@ async def apply_manifests(  # noqa: PLR0913 - the endpoint's parameters, each by
     """
     params = _params(namespace, default_namespace, dry_run=dry_run)
     params |= {"fieldManager": field_manager, "force": "true" if force else ""}
+    params["includeObject"] = "true" if include_object else ""
     return await _send(client, "POST", files, params)
 
 
@@ -79,9 +85,13 @@ async def delete_manifests(
 
 def raise_for_failures(results: Sequence[ObjectResult]) -> None:
     """Raise ManifestError if any object failed."""
-    lines = [f"  {result.location}: {result.label}: {result.error}" for result in results if result.error is not None]
-    if lines:
-        raise ManifestError("\n".join([f"{len(lines)} of {len(results)} objects failed:", *lines]))
+    failed = [result for result in results if result.error is not None]
+    lines = [f"{len(failed)} of {len(results)} objects failed:"]
+    for result in failed:
+        lines.append(f"  {result.location}: {result.label}: {result.error}")
+        lines += [f"    hint: {hint}" for hint in result.hint.splitlines()]
+    if failed:
+        raise ManifestError("\n".join(lines))
 
 
 def _params(namespace: str, default_namespace: str, *, dry_run: bool) -> dict[str, str]:
@@ -132,4 +142,6 @@ def _result(entry: Obj) -> ObjectResult:
         location=f"{entry['file']}: {place}" if "file" in entry else place,
         warnings=entry.get("warnings", ()),
         error=from_status(entry["error"], 500) if "error" in entry else None,
+        hint=entry.get("hint", ""),
+        object=entry.get("object"),
     )

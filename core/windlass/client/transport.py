@@ -10,7 +10,8 @@ import ssl
 import weakref
 from collections.abc import AsyncIterator, Callable, Iterator, Mapping, Sequence
 from contextlib import AbstractAsyncContextManager, asynccontextmanager, contextmanager, suppress
-from dataclasses import dataclass, field
+from dataclasses import dataclass
+from http import HTTPStatus
 from typing import Any, Protocol
 
 import aiohttp
@@ -19,36 +20,22 @@ from yarl import URL
 
 from windlass.apimachinery.status import from_status
 from windlass.certificates import Reloader
+from windlass.client.access.blocking import CONNECT_SECONDS
+from windlass.client.access.exec_plugin import Credential
+from windlass.client.access.failures import lost, unreachable
+from windlass.client.access.options import AccessOptions, bearer
 from windlass.client.asgi import AsgiExchange, asgi_scope, call_application
-from windlass.errors import RequestTimeoutError, UnavailableError
+from windlass.client.messages import HttpRequest as HttpRequest  # noqa: PLC0414 - part of the Transport protocol
+from windlass.client.messages import HttpResponse as HttpResponse  # noqa: PLC0414
+from windlass.errors import UnavailableError
 
-CONNECT_SECONDS = 10.0
 REQUEST_SECONDS = 60.0
 MAX_HANDSHAKES = 4
 REQUESTS_PER_TURN = 16
 """How many requests start in one iteration of the event loop. Each costs about 0.3 ms. Fewer reduce throughput."""
 KEEPALIVE_IDLE_SECONDS, KEEPALIVE_INTERVAL_SECONDS, KEEPALIVE_PROBES = 15, 5, 3
 """TCP keep-alive: the idle time before the first probe, the probe interval, and the number of probes."""
-
-
-@dataclass(frozen=True, slots=True)
-class HttpRequest:
-    """One request. `path` is absolute and already quoted; `params` are not."""
-
-    method: str
-    path: str
-    params: Sequence[tuple[str, str]] = ()
-    headers: Mapping[str, str] = field(default_factory=dict)
-    body: bytes | None = None
-
-
-@dataclass(frozen=True, slots=True)
-class HttpResponse:
-    """A complete response. Header names are in lower case."""
-
-    status: int
-    headers: Mapping[str, str]
-    body: bytes
+CONNECTION_ERRORS = (aiohttp.ClientError, asyncio.IncompleteReadError, OSError)
 
 
 @dataclass(frozen=True, slots=True)
@@ -102,19 +89,46 @@ class _Connector(aiohttp.TCPConnector):
             return await super().connect(*args, **kwargs)
 
 
+class _SocksConnector(_Connector):
+    """Connects through the SOCKS5 proxy at `proxy_url`."""
+
+    def __init__(self, proxy_url: str, on_open: Callable[[socket.socket], socket.socket]) -> None:
+        super().__init__(lambda address: socket.socket(*address[:3]))
+        self._proxy_url, self._on_open = proxy_url, on_open
+
+    async def _create_connection(self, req: aiohttp.ClientRequest, *_: Any, **__: Any) -> Any:
+        from windlass.client.access.socks import open_tunnel  # noqa: PLC0415 - few users have such a proxy
+
+        host = req.url.raw_host or ""
+        tunnel = self._on_open(await open_tunnel(self._proxy_url, host, req.url.port or 0, CONNECT_SECONDS))
+        tls: Any = {"ssl": req.ssl, "server_hostname": req.server_hostname or host} if req.is_ssl() else {}
+        try:
+            return (await self._loop.create_connection(self._factory, sock=tunnel, **tls))[1]
+        except OSError as error:
+            raise unreachable(str(req.url), error, self._proxy_url) from error
+
+
 class HttpTransport:
     """HTTPS or HTTP through aiohttp. It authenticates with a client certificate in `ssl_context`, or a bearer token."""
 
-    def __init__(self, server: str, ssl_context: ssl.SSLContext | None = None, token: str = "") -> None:
+    def __init__(
+        self,
+        server: str,
+        ssl_context: ssl.SSLContext | None = None,
+        token: str = "",
+        *,
+        options: AccessOptions | None = None,
+    ) -> None:
+        """`load_kubeconfig` sets `options`."""
         self.server = server.rstrip("/")
         self._ssl = ssl_context
         self._token = token
-        self._headers = {"Authorization": f"Bearer {token}"} if token else {}
+        self._options = options or AccessOptions()
         self._session: aiohttp.ClientSession | None = None
         self._connector: _Connector | None = None
         self._reserved: HttpTransport | None = None
         self._sockets: weakref.WeakSet[socket.socket] = weakref.WeakSet()
-        self._server_name: str | None = None
+        self._server_name = self._options.server_name
         self.reloader: Reloader[ssl.SSLContext] | None = None
         """Keeps the CA and the client certificate current. aiohttp opens new connections for a new context."""
         self.on_failure: Callable[[], None] = lambda: None
@@ -125,8 +139,10 @@ class HttpTransport:
         if self._connector is not None:
             await self._connector.wait_for_turn()
         timeout = aiohttp.ClientTimeout(total=REQUEST_SECONDS, connect=CONNECT_SECONDS)
-        with _translated(self.on_failure):
-            async with self._open(request, timeout) as response:
+        credential = await self._credential()
+        with self._translated():
+            async with self._open(request, timeout, credential) as response:
+                self._note_status(response.status, credential)
                 body = await response.read()
                 return HttpResponse(response.status, _lower(response.headers), body)
 
@@ -134,8 +150,10 @@ class HttpTransport:
     async def stream(self, request: HttpRequest) -> AsyncIterator[HttpStream]:
         """Send a request and stream the response."""
         timeout = aiohttp.ClientTimeout(total=None, connect=CONNECT_SECONDS)
-        with _translated(self.on_failure):
-            response = await self._open(request, timeout)
+        credential = await self._credential()
+        with self._translated():
+            response = await self._open(request, timeout, credential)
+        self._note_status(response.status, credential)
         try:
             yield HttpStream(response.status, _lower(response.headers), _chunks(response))
         finally:
@@ -149,16 +167,13 @@ class HttpTransport:
 
         Raises the same errors as `request`, or the ApiError for the status of a rejected handshake.
         """
-        with _translated(self.on_failure):
+        credential = await self._credential()
+        with self._translated():
             try:
-                opened = await self._current_session().ws_connect(
-                    self._url(request),
-                    protocols=protocols,
-                    headers=dict(request.headers),
-                    ssl=self._ssl if self._ssl is not None else True,
-                    server_hostname=self._server_name,
-                )
+                arguments = self._arguments(request, credential)
+                opened = await self._current_session().ws_connect(self._url(request), protocols=protocols, **arguments)
             except aiohttp.WSServerHandshakeError as error:  # aiohttp discards the response's body
+                self._note_status(error.status, credential)
                 message = f"the API server rejected the WebSocket with status {error.status}"
                 raise from_status({"message": message}, error.status) from error
         async with opened:
@@ -172,14 +187,14 @@ class HttpTransport:
         if self._reserved is not None:
             await self._reserved.close()
 
-    def _open_socket(self, address: tuple[Any, ...]) -> socket.socket:
-        opened = _open_socket(address)
+    def _track(self, opened: socket.socket) -> socket.socket:
+        _keep_alive(opened)
         self._sockets.add(opened)
         return opened
 
     def copy(self) -> "HttpTransport":
         """Return a transport with the same server and credentials, and its own connections."""
-        other = HttpTransport(self.server, self._ssl, self._token)
+        other = HttpTransport(self.server, self._ssl, self._token, options=self._options)
         other.reloader, other._server_name = self.reloader, self._server_name
         return other
 
@@ -198,7 +213,7 @@ class HttpTransport:
 
         Requests and watches that are under way fail at once, instead of waiting for a server that is gone.
         """
-        self.server, self._server_name = server, server_name
+        self.server, self._server_name = server, server_name or self._options.server_name
         if self._connector is not None:
             self._connector.switches += 1
         if self._reserved is not None:
@@ -207,30 +222,61 @@ class HttpTransport:
             with suppress(OSError):
                 opened.shutdown(socket.SHUT_RDWR)
 
+    async def _credential(self) -> Credential | None:
+        if (plugin := self._options.plugin) is None:
+            return None
+        return plugin.cached or await asyncio.to_thread(plugin.credential)
+
+    def _note_status(self, status: int, credential: Credential | None) -> None:
+        if status == HTTPStatus.UNAUTHORIZED and credential and self._options.plugin:
+            self._options.plugin.discard(credential)
+
     def _current_session(self) -> aiohttp.ClientSession:
+        if self._session is None:
+            proxy_url = self._options.proxy_url
+            if proxy_url and proxy_url.lower().startswith("socks5:"):
+                self._connector, proxy_url = _SocksConnector(proxy_url, self._track), None
+            else:
+                self._connector = _Connector(lambda address: self._track(socket.socket(*address[:3])))
+            self._session = aiohttp.ClientSession(connector=self._connector, proxy=proxy_url)
+        return self._session
+
+    def _arguments(self, request: HttpRequest, credential: Credential | None) -> dict[str, Any]:
+        """Return what determines identity and trust, for requests and WebSockets alike."""
         if self.reloader is not None:
             self._ssl = self.reloader.current
-        if self._session is None:
-            self._connector = _Connector(self._open_socket)
-            self._session = aiohttp.ClientSession(connector=self._connector, headers=self._headers)
-        return self._session
+        headers = [*bearer(credential.token if credential else self._token), *self._options.impersonation]
+        if headers and request.headers:  # a request's own header replaces the transport's
+            own = set(map(str.lower, request.headers))
+            headers = [header for header in headers if header[0].lower() not in own]
+        # aiohttp verifies with the default certificates when it gets True; a context has our CAs and client certificate.
+        tls = (credential and credential.tls) or self._ssl or True
+        return {"headers": [*headers, *request.headers.items()], "ssl": tls, "server_hostname": self._server_name}
 
     def _url(self, request: HttpRequest) -> URL:
         url = URL(self.server + request.path, encoded=True)
         return url.with_query(list(request.params)) if request.params else url
 
-    def _open(self, request: HttpRequest, timeout: aiohttp.ClientTimeout) -> Any:
-        # aiohttp verifies with the default certificates when it gets True; a context has our CAs and client certificate.
+    def _open(self, request: HttpRequest, timeout: aiohttp.ClientTimeout, credential: Credential | None) -> Any:
+        arguments = self._arguments(request, credential)
         return self._current_session().request(
-            request.method,
-            self._url(request),
-            data=request.body,
-            headers=dict(request.headers),
-            timeout=timeout,
-            ssl=self._ssl if self._ssl is not None else True,
-            server_hostname=self._server_name,
-            allow_redirects=False,
+            request.method, self._url(request), data=request.body, timeout=timeout, allow_redirects=False, **arguments
         )
+
+    @contextmanager
+    def _translated(self) -> Iterator[None]:
+        """Translate aiohttp's errors into ours, and call `on_failure` for each."""
+        try:
+            yield
+        except aiohttp.ClientHttpProxyError as error:
+            self.on_failure()
+            raise unreachable(self.server, f"it responded with {error.status}", self._options.proxy_url) from error
+        except (aiohttp.ClientConnectorError, aiohttp.ConnectionTimeoutError) as error:
+            self.on_failure()
+            raise unreachable(self.server, error, self._options.proxy_url) from error
+        except CONNECTION_ERRORS as error:
+            self.on_failure()
+            raise lost(error) from error
 
 
 class InProcessTransport:
@@ -282,15 +328,17 @@ def peer_certificate(user: str, groups: Sequence[str]) -> dict[str, Any]:
     return {"subject": (*organizations, (("commonName", user),))}
 
 
-def _open_socket(address: tuple[Any, ...]) -> socket.socket:
-    """Create a socket with TCP keep-alive. A watch sends nothing, so it would not notice a dead server for minutes."""
-    family, kind, protocol, *_ = address
-    opened = socket.socket(family, kind, protocol)
+def _keep_alive(opened: socket.socket) -> None:
+    """Turn on TCP keep-alive. A watch sends nothing, so it would not notice a dead server for minutes."""
     opened.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1)
-    opened.setsockopt(socket.IPPROTO_TCP, socket.TCP_KEEPIDLE, KEEPALIVE_IDLE_SECONDS)
-    opened.setsockopt(socket.IPPROTO_TCP, socket.TCP_KEEPINTVL, KEEPALIVE_INTERVAL_SECONDS)
-    opened.setsockopt(socket.IPPROTO_TCP, socket.TCP_KEEPCNT, KEEPALIVE_PROBES)
-    return opened
+    for name, value in (
+        ("TCP_KEEPIDLE", KEEPALIVE_IDLE_SECONDS),
+        ("TCP_KEEPALIVE", KEEPALIVE_IDLE_SECONDS),  # the same option on macOS
+        ("TCP_KEEPINTVL", KEEPALIVE_INTERVAL_SECONDS),
+        ("TCP_KEEPCNT", KEEPALIVE_PROBES),
+    ):
+        if hasattr(socket, name):
+            opened.setsockopt(socket.IPPROTO_TCP, getattr(socket, name), value)
 
 
 def _lower(headers: Mapping[str, str]) -> dict[str, str]:
@@ -298,20 +346,8 @@ def _lower(headers: Mapping[str, str]) -> dict[str, str]:
 
 
 async def _chunks(response: aiohttp.ClientResponse) -> AsyncIterator[bytes]:
-    with _translated():
+    try:
         async for chunk in response.content.iter_any():
             yield chunk
-
-
-@contextmanager
-def _translated(on_failure: Callable[[], None] = lambda: None) -> Iterator[None]:
-    """Translate aiohttp's errors into ours, and call `on_failure` for each."""
-    try:
-        yield
-    except aiohttp.ClientConnectorError as error:
-        on_failure()
-        detail = str(error).replace(f" ssl:{error.ssl}", "")  # without the repr of the SSLContext
-        raise UnavailableError(f"the API server cannot be reached: {detail}") from error
-    except (aiohttp.ClientError, asyncio.IncompleteReadError, OSError) as error:
-        on_failure()
-        raise RequestTimeoutError(f"the connection to the API server was lost: {error!r}") from error
+    except CONNECTION_ERRORS as error:
+        raise lost(error) from error

@@ -64,15 +64,15 @@ def merge(*options):
 
 def reaches(path, context=""):
     transport = Kubeconfig([path], context).transport()
-    return transport.server, transport._headers["Authorization"]
+    return transport.server, transport._token
 
 
 def removed_lines(before, after):
     return [line for line in difflib.ndiff(before.splitlines(), after.splitlines()) if line.startswith("-")]
 
 
-LOCAL = ("https://127.0.0.1:6443", "Bearer secret-6443")
-WORK = ("https://work.example:6443", "Bearer mine")
+LOCAL = ("https://127.0.0.1:6443", "secret-6443")
+WORK = ("https://work.example:6443", "mine")
 
 
 def test_a_new_file_is_private_and_uses_the_context(config):
@@ -104,7 +104,7 @@ def test_a_recreated_cluster_updates_its_renamed_entries(config, tmp_path):
     config.write_text(config.read_text().replace("windlass-2", "laptop"))
     create_cluster(tmp_path / "data", 7443)
     merge()
-    assert (reaches(config), reaches(config, "laptop")) == (WORK, ("https://127.0.0.1:7443", "Bearer secret-7443"))
+    assert (reaches(config), reaches(config, "laptop")) == (WORK, ("https://127.0.0.1:7443", "secret-7443"))
     assert removed_lines(MINE, config.read_text()) == []
     assert len(yaml.safe_load(config.read_text())["contexts"]) == 2
 
@@ -113,7 +113,7 @@ def test_two_clusters_get_two_contexts(config, tmp_path):
     create_cluster(tmp_path / "second", 7443)
     merge()
     merge("--data-dir", tmp_path / "second")
-    assert (reaches(config), reaches(config, "windlass-2")[1]) == (LOCAL, "Bearer secret-7443")
+    assert (reaches(config), reaches(config, "windlass-2")[1]) == (LOCAL, "secret-7443")
 
 
 @pytest.mark.parametrize(

@@ -6,6 +6,7 @@ import shlex
 import ssl
 from pathlib import Path
 from typing import TYPE_CHECKING
+from urllib.parse import urlsplit
 
 import click
 
@@ -16,6 +17,7 @@ from windlass.files import write_atomically
 
 if TYPE_CHECKING:
     from windlass.client.client import Client
+    from windlass.client.kubeconfig import Kubeconfig
 
 MIN_SECONDS = 600
 """The shortest lifetime that a TokenRequest accepts."""
@@ -58,6 +60,18 @@ def env(*, ttl: float, service_account: str | None, connection: Connection) -> N
     token = connection.run(lambda client: _issue(client, namespace, name, int(ttl), create=not service_account))
     for variable, value in (("URL", kubeconfig.server), ("CA", authority), ("TOKEN", token)):
         click.echo(f"export WINDLASS_{variable}={shlex.quote(value)}")
+    if options := _curl_options(kubeconfig):
+        click.echo(f"note: to reach this cluster, curl also needs {options}", err=True)
+
+
+def _curl_options(kubeconfig: "Kubeconfig") -> str:
+    """Translate the kubeconfig's `proxy-url` and `tls-server-name`, which no variable can pass to curl alone."""
+    needs, url, options = [], urlsplit(kubeconfig.server), kubeconfig.options
+    if options.proxy_url:
+        needs.append("--proxy with the kubeconfig's proxy-url")
+    if options.server_name:
+        needs.append(f"--connect-to ::{url.netloc} with the URL https://{options.server_name}{url.path}")
+    return ", and ".join(needs)
 
 
 async def _issue(client: "Client", namespace: str, name: str, seconds: int, *, create: bool) -> str:

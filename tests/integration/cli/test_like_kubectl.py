@@ -1,0 +1,35 @@
+"""The expected values of the unit tests of kubeconfigs are what kubectl does."""
+
+import asyncio
+import json
+import subprocess
+
+import pytest
+
+from tests.support.kubeconfigs import CASES, EXEC, NAMED, Site
+from windlass.client.kubeconfig import Kubeconfig
+
+pytestmark = pytest.mark.kubectl
+
+
+def kubectl(*arguments):
+    return subprocess.run(["kubectl", *arguments], input="", capture_output=True, text=True, check=False)
+
+
+async def test_kubeconfigs(tmp_path):
+    seen = {}
+    async with Site(tmp_path).running() as site:
+        for name, (cluster, user, _) in CASES.items():
+            done = await asyncio.to_thread(kubectl, "--kubeconfig", site.kubeconfig(cluster, user), "get", "--raw", "/")
+            seen[name] = None if done.returncode else json.loads(done.stdout)
+    assert seen == {name: expected if isinstance(expected, dict) else None for name, (*_, expected) in CASES.items()}
+
+
+async def test_a_credential_plugin_gets_the_same_request(tmp_path):
+    async with Site(tmp_path).running() as site:
+        extensions = {"extensions": [{"name": "client.authentication.k8s.io/exec", "extension": {"audience": "a"}}]}
+        path = site.kubeconfig(NAMED | extensions, {"exec": EXEC | {"provideClusterInfo": True}})
+        Kubeconfig([path]).options.plugin.credential()
+        await asyncio.to_thread(kubectl, "--kubeconfig", path, "get", "--raw", "/")
+    ours, theirs, *_ = map(json.loads, (tmp_path / "runs").read_text().split())
+    assert ours == theirs

@@ -3,34 +3,56 @@
 import functools
 import inspect
 from collections.abc import Callable
+from importlib import import_module
 from pathlib import Path
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
-from windlass.cli.connection import Connection, connect, kubeconfig_options
+from windlass.cli.connection import Connection, Seconds, connect, connection_of, kubeconfig_options
 from windlass.cli.local.datadir import DataDir
 from windlass.cli.local.recall import recall_plugins
+from windlass.cli.manifest_files import read_files
 from windlass.cli.options import config_option, data_dir_option, log_level_option
+from windlass.cli.results import show_results
 from windlass.cli.terminal import echo_styled, unfiltered_output
 from windlass.config import load_config
 from windlass.errors import PluginError
-from windlass.plugin.loading.manager import PluginManager
+
+if TYPE_CHECKING:
+    from windlass.plugin.loading.manager import PluginManager
 
 __all__ = [
     "Connection",
     "DataDir",
     "PluginManager",
+    "Seconds",
     "config_option",
+    "connection_of",
     "data_dir_option",
     "echo_styled",
     "load_plugins",
     "log_level_option",
     "plugin_options",
+    "read_files",
+    "show_results",
     "unfiltered_output",
 ]
 
 
-def load_plugins(data_dir: DataDir, config_path: Path | None = None) -> PluginManager:
+def _import(name: str) -> Any:
+    """Import the plugin loader on first use. It would add a quarter to the start of a command that only calls the API."""
+    if name != "PluginManager":
+        raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
+    return import_module("windlass.plugin.loading.manager").PluginManager
+
+
+if not TYPE_CHECKING:  # mypy would accept any name
+    __getattr__ = _import
+
+
+def load_plugins(data_dir: DataDir, config_path: Path | None = None) -> "PluginManager":
     """Load the plugins of the cluster in `data_dir`, with its configuration file unless `config_path` is given."""
+    from windlass.plugin.loading.manager import PluginManager  # noqa: PLC0415 - see `_import`
+
     plugins = PluginManager(load_config(recall_plugins(data_dir, config_path)).plugins)
     plugins.load()
     return plugins

@@ -12,7 +12,7 @@ import click
 from windlass.cli import overview
 from windlass.cli.commands.version import version
 from windlass.cli.own_commands import OWN_COMMANDS, Command, resolve
-from windlass.cli.terminal import filtered_output, unfiltered_output
+from windlass.cli.terminal import filtered_output, report, unfiltered_output
 from windlass.errors import WindlassError
 from windlass.gc_tuning import seldom_collecting
 from windlass.plugin.loading.reserved import is_reserved
@@ -25,10 +25,20 @@ if TYPE_CHECKING:
 ARGUMENTS, COMMANDS = "windlass.arguments", "windlass.plugin_commands"
 BUILT_IN = "builtin:"
 """A prefix that selects the built-in command if a plugin has taken its name."""
+LEADING_OPTIONS = ("-n", "--namespace", "--context", "--kubeconfig", "--data-dir")
 
 
 class WindlassGroup(click.Group):
     """Imports each command on first use, so that `windlass version` does not import the API server."""
+
+    def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
+        """Accept `windlass -n NAMESPACE get pods`, as kubectl does, by moving such options behind the command."""
+        count = 0
+        while count < len(args) and args[count].partition("=")[0] in LEADING_OPTIONS:
+            count += 1 if "=" in args[count] else 2
+        leading, rest = args[:count], args[count:]
+        end = rest.index("--") if "--" in rest else len(rest)
+        return super().parse_args(ctx, [*rest[:end], *leading, *rest[end:]])
 
     def list_commands(self, ctx: click.Context) -> list[str]:
         """Return the names of all commands, including hidden ones."""
@@ -130,7 +140,8 @@ def main(run: Callable[..., Any] = cli.main) -> None:
         try:
             run(prog_name="windlass")
         except WindlassError as error:
-            click.echo(f"windlass: {error}", err=True)
+            hints = (f"hint: {line}" for line in getattr(error, "hint", "").splitlines())
+            report("\n".join([f"windlass: {error}", *hints]), err=True)
             sys.exit(1)
         except OSError as error:
             if error.errno not in (errno.ENOSPC, errno.EDQUOT):

@@ -6,7 +6,7 @@ from contextlib import suppress
 from dataclasses import replace
 from functools import cached_property
 from importlib import metadata
-from itertools import pairwise
+from itertools import pairwise, takewhile
 from pathlib import Path
 from typing import NamedTuple
 
@@ -145,5 +145,6 @@ def _load(config: PluginsConfig) -> dict[str, Found]:
 
 
 def _values(arguments: Sequence[str], option: str) -> list[str]:
-    words = [part for word in arguments for part in (word.split("=", 1) if word.startswith(f"{option}=") else [word])]
+    own = takewhile(lambda word: word != "--", arguments)  # what follows is another program's command line
+    words = [part for word in own for part in (word.split("=", 1) if word.startswith(f"{option}=") else [word])]
     return [value for name, value in pairwise(words) if name == option]

@@ -15,6 +15,8 @@ import click
 
 CONTROLS = re.compile(r"[\x00-\x08\x0b-\x1f\x7f-\x9f\u202a-\u202e\u2066-\u2069]")
 """C0 and C1 controls except tab and newline, and the characters that reorder bidirectional text."""
+LABEL_STYLES = {"windlass": "red", "error": "red", "warning": "yellow", "hint": "cyan", "fix": "cyan", "note": "cyan"}
+_LABEL = re.compile(rf"^( *(?:{'|'.join(LABEL_STYLES)}):)", re.MULTILINE)
 
 
 def _escaped(text: str) -> str:
@@ -72,6 +74,12 @@ def echo_styled(*parts: str | tuple[str, str], err: bool = False) -> None:
         )
         line = "".join(_escaped(part) if isinstance(part, str) else _styled(*part) for part in parts)
         click.echo(line, err=err, color=has_colour)
+
+
+def report(message: str, *, err: bool = False) -> None:
+    """Print a message, with labels such as `warning:` at the start of its lines in colour."""
+    parts = _LABEL.split(message)  # every second part is a label
+    echo_styled(*((one, LABEL_STYLES[one.strip(" :")]) if at % 2 else one for at, one in enumerate(parts)), err=err)
 
 
 def _styled(text: str, style: str) -> str:

@@ -112,6 +112,7 @@ class Batch:
             if not (self._options.dry_run and await self._is_dry_run_artifact(result, error)):
                 raise
             result.action = "configured" if before else "created"
+            result.applied = _placed_object(result, is_new=True) if self._options.include_object else None
             return
         applied = orjson.loads(response.body)
         self._note_definition(manifest, applied)
@@ -261,6 +262,7 @@ class Batch:
             await self._authorize(verb, kind.resource, result)
         dry_run.validate_custom_resource(kind, _placed_object(result, is_new=True))
         result.action = "created"
+        result.applied = _placed_object(result, is_new=True) if self._options.include_object else None
         result.warnings.append(dry_run.partial_check_warning(source))
 
     async def _authorize(self, verb: str, resource: Resource, result: Result) -> None:

@@ -14,7 +14,7 @@ import yaml
 from click.testing import CliRunner
 
 from windlass.cli.main import cli
-from windlass.client.rollout import waiting
+from windlass.client.rollout import diagnosis, tracking, waiting
 
 ROOT = Path(__file__).parents[3]
 DEPLOYMENT = """\
@@ -37,7 +37,7 @@ def cluster(windlass_module_cluster, tmp_path, monkeypatch):
     monkeypatch.setenv("WINDLASS_DATA_DIR", str(tmp_path / "data"))
     for name in ("XDG_CACHE_HOME", "SUDO_UID"):
         monkeypatch.delenv(name, raising=False)
-    monkeypatch.setattr(waiting, "SETTLE_SECONDS", 0)
+    monkeypatch.setattr(tracking, "SETTLE_SECONDS", 0)
     monkeypatch.setattr(waiting, "POLL_SECONDS", 0.05)
     monkeypatch.chdir(tmp_path)
     return windlass_module_cluster
@@ -67,7 +67,10 @@ def test_a_deployment_is_applied_awaited_and_deleted(cluster):
     Path("web.yaml").write_text(DEPLOYMENT)
     assert run("apply", "-f", "web.yaml", "--dry-run", "--wait") == ["deployment.apps/web created (dry run)"]
     assert names(cluster, "deployments") == set()
-    assert run("apply", "-f", "web.yaml", "--wait")[-1] == "deployment.apps/web: 2 of 2 pods available"
+    assert run("apply", "-f", "web.yaml", "--wait")[-2:] == [
+        "deployment.apps/web: 2 of 2 pods available",
+        diagnosis.SIMULATED,
+    ]
     assert run("apply", "-f", "web.yaml") == ["deployment.apps/web unchanged"]
     assert run("delete", "-f", "web.yaml") == ["deployment.apps/web deleted"]
     assert names(cluster, "deployments") == set()

@@ -96,7 +96,7 @@ def test_a_viewer_gets_a_complete_result_for_a_healthy_namespace(case):
     grant(case, "view")
     case.apply(workload(), service())
     case.cluster.advance(30)
-    assert case.diagnose(user="dev") == {"problems": [], "skipped": [], "simulated": True}
+    assert case.diagnose(user="dev") == {"problems": [], "pending": [], "skipped": [], "simulated": True}
 
 
 def test_secrets_are_neither_revealed_nor_reported_as_missing_without_permission(case):

@@ -8,11 +8,12 @@ from windlass.apimachinery.types import Obj
 
 
 class Progress(NamedTuple):
-    """The state of a rollout. `failed` means that it will never be `done`."""
+    """The state of a rollout. `failed` means that it will never be `done`, and `runs` that it has pods that may yet crash."""
 
     message: str
     done: bool = False
     failed: bool = False
+    runs: bool = False
 
 
 def is_observed(obj: Obj) -> bool:
@@ -45,7 +46,7 @@ def _replicas(wanted: int, *, updated: int, available: int, old: int = 0) -> Pro
         return Progress(f"{updated} of {wanted} pods updated")
     if old > 0:
         return Progress(f"{old} old pods still to be replaced")
-    return Progress(f"{min(available, wanted)} of {wanted} pods available", done=available >= wanted)
+    return Progress(f"{min(available, wanted)} of {wanted} pods available", done=available >= wanted, runs=wanted > 0)
 
 
 def _deployment(obj: Obj, status: Obj) -> Progress:
@@ -99,7 +100,7 @@ def _pod(_obj: Obj, status: Obj) -> Progress:
     if phase in ("Succeeded", "Failed"):
         return Progress(phase.lower(), done=phase == "Succeeded", failed=phase == "Failed")
     if is_condition_true(status.get("conditions"), "Ready"):
-        return Progress("ready", done=True)
+        return Progress("ready", done=True, runs=True)
     return Progress("running, not ready" if phase == "Running" else phase.lower())
 
 

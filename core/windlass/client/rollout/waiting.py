@@ -3,92 +3,29 @@
 Polling needs only the rights to get and list, and it carries on after an API server restart without any recovery code.
 """
 
-from collections.abc import Callable, Sequence
+from collections.abc import Sequence
 
-from windlass.apimachinery.meta import is_ready
-from windlass.apimachinery.types import Obj
 from windlass.client.client import Client
 from windlass.client.manifests import ObjectResult
-from windlass.client.rollout.pods import Pods, latest_warning, pods_of
-from windlass.client.rollout.problems import Problem, describe_failed_pod, problems_of
-from windlass.client.rollout.progress import KINDS, Progress, progress_of
+from windlass.client.rollout.addresses import report_addresses
+from windlass.client.rollout.diagnosis import SIMULATED, Diagnoser, Report
+from windlass.client.rollout.progress import KINDS, Progress
+from windlass.client.rollout.tracking import Rollout, explain_all
 from windlass.clock import Clock, SystemClock
 from windlass.errors import ApiError, ForbiddenError, NotFoundError, WindlassError
 
 TIMEOUT_SECONDS = 600.0
 POLL_SECONDS = 0.5
-SETTLE_SECONDS = 3.0
-"""How long pods must stay ready. Without a readiness probe, a container is ready for a moment before each crash."""
-SETTLE_AFTER_CRASH_SECONDS = 15.0
-MIN_RESTARTS, MAX_RESTARTS = 2, 5
-"""A crash loop fails after the first number of restarts, or the second while other workloads are still starting."""
-MAX_SUSPECTS = 5
-
-Report = Callable[[str], None]
+DIAGNOSIS_SECONDS = 2.0
+"""A diagnosis costs the server much more than reading a status."""
 
 
 class RolloutError(WindlassError):
     """Objects failed or timed out. The message names each one and the reason."""
 
 
-class Rollout:
-    """What has been observed of one object's rollout. Does no I/O."""
-
-    def __init__(self, target: ObjectResult) -> None:
-        self.target = target
-        self.progress = Progress("not checked yet")
-        self.problems: list[Problem] = []
-        self.suspects: list[Obj] = []
-        """The objects whose events may explain a timeout."""
-        self.finished = False
-        self._ready_since: float | None = None
-        self._since: dict[str, float] = {}
-        self._restarts: dict[str, int] = {}
-
-    @property
-    def is_starting(self) -> bool:
-        """Whether the rollout is under way without errors."""
-        return not self.progress.done and not self.problems
-
-    def describe(self) -> str:
-        """Return the line to show."""
-        return "; ".join([f"{self.target.label}: {self.progress.message}", *(one.message for one in self.problems[:1])])
-
-    def observe(self, obj: Obj, pods: Pods, now: float) -> None:
-        """Record the state of the object and its pods."""
-        self.progress = progress_of(obj)
-        self.problems = [] if self.progress.failed else problems_of(obj, pods.current, pods.owned)
-        unready = [pod for pod in pods.current if not is_ready(pod)]
-        self.suspects = [*unready[:MAX_SUSPECTS], obj]
-        self._since = {problem.key: self._since.get(problem.key, now) for problem in self.problems}
-        if self.progress.failed and (cause := describe_failed_pod(pods.current)):
-            self.progress = self.progress._replace(message=f"{self.progress.message}; {cause}")
-        if not self.progress.done:
-            self._ready_since = None
-            return
-        if self._ready_since is None:
-            self._ready_since = now
-        running = any(pod["status"].get("phase") == "Running" for pod in pods.current)
-        settle = SETTLE_AFTER_CRASH_SECONDS if self._restarts else SETTLE_SECONDS
-        self.finished = not running or now - self._ready_since >= settle
-
-    def has_failed(self, now: float, *, others_starting: bool) -> bool:
-        """Return whether further waiting is pointless. If so, `describe` gives the reason."""
-        for problem in self.problems:
-            if not self.progress.done and self._is_final(problem, now, excused=others_starting and problem.may_depend):
-                self.problems = [problem]
-                return True
-        return self.progress.failed
-
-    def _is_final(self, problem: Problem, now: float, *, excused: bool) -> bool:
-        if problem.restarts is None:
-            if excused:
-                self._since[problem.key] = now
-            return now - self._since[problem.key] >= problem.grace_seconds
-        # The container must crash once more: this apply, or a workload that has just started, may have fixed the cause.
-        if problem.key not in self._restarts or (excused and problem.restarts < MAX_RESTARTS):
-            self._restarts[problem.key] = problem.restarts
-        return problem.restarts > self._restarts[problem.key] and problem.restarts >= MIN_RESTARTS
+def _discard(_line: str) -> None:
+    """Report nothing."""
 
 
 async def wait_until_ready(
@@ -96,34 +33,75 @@ async def wait_until_ready(
     results: Sequence[ObjectResult],
     *,
     timeout_seconds: float = TIMEOUT_SECONDS,
-    report: Report = lambda _line: None,
+    report: Report = _discard,
     clock: Clock | None = None,
 ) -> None:
-    """Return when workloads are available, Jobs complete and CRDs established. `report` receives each change.
+    """Return when workloads are available, Jobs complete and CRDs established.
 
+    `report` receives each change, each cause of a failure, and finally the addresses of the Services and Ingresses.
     Raises RolloutError as soon as one rollout has failed, or at the timeout.
     """
     clock = clock or SystemClock()
-    deadline = clock.monotonic() + timeout_seconds
-    pending = [Rollout(one) for one in results if one.error is None and (one.resource.group, one.kind) in KINDS]
-    reported: dict[Rollout, str] = {}
-    while True:
-        for rollout in pending:
-            await _poll(client, rollout, clock)
-        now, starting = clock.monotonic(), any(rollout.is_starting for rollout in pending)
-        if failed := [rollout for rollout in pending if rollout.has_failed(now, others_starting=starting)]:
-            raise RolloutError("\n  ".join(["rollout failed:", *(rollout.describe() for rollout in failed)]))
-        for rollout in pending:
-            if (line := rollout.describe()) != reported.get(rollout):
-                reported[rollout] = line
-                report(line)
-        pending = [rollout for rollout in pending if not rollout.finished]
-        if not pending or (now >= deadline and all(rollout.progress.done for rollout in pending)):
+    deadline, diagnoser = clock.monotonic() + timeout_seconds, Diagnoser(client, report)
+    rollouts = [Rollout(one) for one in results if one.error is None and (one.resource.group, one.kind) in KINDS]
+    try:
+        if late := await _Wait(client, diagnoser, report, clock).until(rollouts, deadline):
+            raise RolloutError(explain_all(f"timed out after {timeout_seconds:g}s:", late))
+        if report is not _discard:
+            await report_addresses(client, results, diagnoser, report, clock, deadline)
+    finally:
+        if diagnoser.is_simulated:
+            report(SIMULATED)
+
+
+class _Wait:
+    """The polling loop of `wait_until_ready`."""
+
+    def __init__(self, client: Client, diagnoser: Diagnoser, report: Report, clock: Clock) -> None:
+        self._client = client
+        self._diagnoser = diagnoser
+        self._report = report
+        self._clock = clock
+        self._reported: dict[Rollout, str] = {}
+        self._diagnosed_at: dict[Rollout, float] = {}
+
+    async def until(self, pending: Sequence[Rollout], deadline: float) -> list[Rollout]:
+        """Return the rollouts that are not done at the deadline. Raises RolloutError if one fails."""
+        while True:
+            is_late = self._clock.monotonic() >= deadline
+            for rollout in pending:
+                await self._poll(rollout, is_last=is_late)
+            now, starting = self._clock.monotonic(), any(rollout.is_starting for rollout in pending)
+            if failed := [rollout for rollout in pending if rollout.has_failed(now, others_starting=starting)]:
+                raise RolloutError(explain_all("rollout failed:", failed))
+            for rollout in pending:
+                self._show(rollout)
+            pending = [rollout for rollout in pending if not rollout.finished]
+            if not pending or is_late:
+                return [rollout for rollout in pending if not rollout.progress.done]
+            await self._clock.sleep(POLL_SECONDS)
+
+    async def _poll(self, rollout: Rollout, *, is_last: bool) -> None:
+        target = rollout.target
+        try:
+            obj = await self._client.get(target.resource, target.name, target.namespace)
+        except ApiError as error:
+            rollout.progress, rollout.problems = Progress(str(error), failed=not _is_transient(error)), []
             return
-        if now >= deadline:
-            lines = [await _explain(client, rollout) for rollout in pending if not rollout.progress.done]
-            raise RolloutError("\n  ".join([f"timed out after {timeout_seconds:g}s:", *lines]))
-        await clock.sleep(POLL_SECONDS)
+        now = self._clock.monotonic()
+        rollout.observe(obj, now)
+        is_due = now - self._diagnosed_at.setdefault(rollout, now) >= DIAGNOSIS_SECONDS
+        is_ending = is_last or rollout.progress.failed or rollout.finished
+        if (is_due or is_ending) and target.namespace:  # a CRD has no pods to examine
+            self._diagnosed_at[rollout] = now
+            rollout.observe_diagnosis(await self._diagnoser.diagnose(target) or {"problems": [], "pending": []}, now)
+
+    def _show(self, rollout: Rollout) -> None:
+        if (line := rollout.describe()) != self._reported.get(rollout):
+            self._reported[rollout] = line
+            self._report(line)
+        for problem in rollout.problems:
+            self._diagnoser.report_problem(problem)
 
 
 async def wait_until_deleted(
@@ -131,7 +109,7 @@ async def wait_until_deleted(
     results: Sequence[ObjectResult],
     *,
     timeout_seconds: float = TIMEOUT_SECONDS,
-    report: Report = lambda _line: None,
+    report: Report = _discard,
     clock: Clock | None = None,
 ) -> None:
     """Return when the deleted objects no longer exist. Raises RolloutError at the timeout."""
@@ -152,24 +130,6 @@ async def wait_until_deleted(
                 reported.add(line)
                 report(line)
         await clock.sleep(POLL_SECONDS)
-
-
-async def _poll(client: Client, rollout: Rollout, clock: Clock) -> None:
-    target = rollout.target
-    try:
-        obj = await client.get(target.resource, target.name, target.namespace)
-        rollout.observe(obj, await pods_of(client, obj), clock.monotonic())
-    except ApiError as error:
-        rollout.progress, rollout.problems = Progress(str(error), failed=not _is_transient(error)), []
-
-
-async def _explain(client: Client, rollout: Rollout) -> str:
-    """Describe an unfinished rollout. Failed mounts, failed probes and rejected pods show only in events."""
-    if not rollout.problems:
-        for obj in rollout.suspects:
-            if warning := await latest_warning(client, obj):
-                return f"{rollout.describe()}; {obj['metadata']['name']}: {warning}"
-    return rollout.describe()
 
 
 async def _deletion_state(client: Client, result: ObjectResult) -> str:

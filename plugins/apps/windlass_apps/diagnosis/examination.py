@@ -10,7 +10,7 @@ from windlass.logs import get_logger
 from windlass_apps.diagnosis.checks.finalizers import stuck_deletion
 from windlass_apps.diagnosis.hooks import Check
 from windlass_apps.diagnosis.owners import owners_of
-from windlass_apps.diagnosis.problem import Problem
+from windlass_apps.diagnosis.problem import Finding, Pending, Problem
 from windlass_apps.diagnosis.reader import NARROW, ClusterReader, UnreadableError, is_simulated
 from windlass_apps.diagnosis.wording import one_line
 
@@ -31,6 +31,7 @@ class Examination:
         self._cluster = cluster
         self._clock = clock
         self._problems: dict[tuple[str, ...], Obj] = {}
+        self._pending: dict[tuple[str, ...], Obj] = {}
         self._seconds: dict[str, float] = defaultdict(float)
         self._failed: set[str] = set()
         self._is_simulated = False
@@ -48,8 +49,10 @@ class Examination:
         problems = sorted(self._problems.items(), key=lambda item: (item[1]["severity"], item[0][:3]))
         if len(problems) > MAX_PROBLEMS:
             self._cluster.skip("further problems", f"only {MAX_PROBLEMS} of {len(problems)} are listed; {NARROW}")
+        explained = {key[:3] for key in self._problems}
         return {
             "problems": [problem for _, problem in problems[:MAX_PROBLEMS]],
+            "pending": [one for key, one in self._pending.items() if key not in explained][:MAX_PROBLEMS],
             "skipped": [{"resource": name, "message": one_line(text)} for name, text in self._cluster.skipped.items()],
             "simulated": self._is_simulated,
         }
@@ -74,27 +77,33 @@ class Examination:
     async def _run(self, check: Check, obj: Obj) -> None:
         found = check.examine(obj, self._cluster)
         if isinstance(found, AsyncIterable):
-            async for problem in found:
-                await self._add(obj, problem)
+            async for finding in found:
+                await self._add(obj, finding)
         else:
-            for problem in found:
-                await self._add(obj, problem)
+            for finding in found:
+                await self._add(obj, finding)
 
-    async def _add(self, obj: Obj, problem: Problem) -> None:
-        """Record a problem for the workload that manages the object. Of two equal ones, an error is kept."""
+    async def _add(self, obj: Obj, finding: Finding) -> None:
+        """Record a finding for the workload that manages the object. Of two equal problems, an error is kept."""
         managed = [obj, *await owners_of(obj, self._cluster)][-1]
-        entry = _entry(managed, problem) | ({"pod": obj["metadata"]["name"]} if obj["kind"] == "Pod" else {})
-        key = (entry["object"]["namespace"], managed["kind"], entry["object"]["name"], entry["reason"], entry["cause"])
-        if key not in self._problems or (entry["severity"], self._problems[key]["severity"]) == ("error", "warning"):
-            self._problems[key] = entry
+        namespace, kind, name = managed["metadata"].get("namespace", ""), managed["kind"], managed["metadata"]["name"]
+        about: Obj = {
+            "object": {"apiVersion": managed["apiVersion"], "kind": kind, "namespace": namespace, "name": name}
+        }
+        if isinstance(finding, Pending):
+            self._pending.setdefault((namespace, kind, name), about | {"message": one_line(finding.message)})
+            return
+        key = (namespace, kind, name, finding.reason, finding.cause)
+        if key not in self._problems or (finding.severity, self._problems[key]["severity"]) == ("error", "warning"):
+            self._problems[key] = (
+                about | _entry(finding) | ({"pod": obj["metadata"]["name"]} if obj["kind"] == "Pod" else {})
+            )
 
 
-def _entry(obj: Obj, problem: Problem) -> Obj:
+def _entry(problem: Problem) -> Obj:
     """Return a problem as JSON. Its text may come from logs and events, so it gets a limit and no control characters."""
-    names = {"namespace": obj["metadata"].get("namespace", ""), "name": obj["metadata"]["name"]}
     is_final = problem.severity == "error" and problem.grace_seconds is not None
     return {
-        "object": {"apiVersion": obj["apiVersion"], "kind": obj["kind"], **names},
         "severity": problem.severity,
         "reason": one_line(problem.reason),
         "cause": one_line(problem.cause),

@@ -5,7 +5,7 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
 from windlass import Obj, Resource, hookspec
-from windlass_apps.diagnosis.problem import Problem
+from windlass_apps.diagnosis.problem import Finding
 
 if TYPE_CHECKING:
     from windlass_apps.diagnosis.reader import ClusterReader
@@ -27,7 +27,7 @@ class Check:
 
     name: str
     resource: Resource
-    examine: Callable[[Obj, "ClusterReader"], Iterable[Problem] | AsyncIterable[Problem]]
+    examine: Callable[[Obj, "ClusterReader"], Iterable[Finding] | AsyncIterable[Finding]]
 
 
 @hookspec

@@ -94,8 +94,10 @@ def is_being_replaced(owners: Sequence[ObjView]) -> bool:
 
 async def is_freeing_capacity(workload: ObjView, cluster: ClusterReader) -> bool:
     """Return whether a pod of the workload is terminating or, in a Job, running. Raises UnreadableError."""
-    return any(
-        pod["metadata"].get("deletionTimestamp")
-        or (workload["kind"] == "Job" and pod["status"].get("phase") == "Running")
-        for pod in await pods_of(workload, cluster)
-    )
+
+    async def read() -> bool:
+        pods = await pods_of(workload, cluster)
+        will_finish = workload["kind"] == "Job" and any(pod["status"].get("phase") == "Running" for pod in pods)
+        return will_finish or any(pod["metadata"].get("deletionTimestamp") for pod in pods)
+
+    return await cluster.once(("is freeing capacity", workload["metadata"]["uid"]), read)

@@ -42,3 +42,13 @@ class Problem:
             raise ValueError(f"severity must be 'error' or 'warning', not {self.severity!r}")
         if isinstance(self.evidence, str):
             raise TypeError("evidence must be a list of lines, not a string")
+
+
+@dataclass(frozen=True, slots=True)
+class Pending:
+    """An object that does not work yet, where it is too early to call that a problem. `message` says what it waits for."""
+
+    message: str
+
+
+Finding = Problem | Pending

@@ -80,7 +80,7 @@ class ClusterReader:
         """Return the objects of a namespace that match the selector. Raises UnreadableError."""
 
         async def read() -> list[Obj]:
-            return [obj async for obj in self.scan(resource, namespace, label_selector=label_selector)]
+            return [_lean(obj) async for obj in self.scan(resource, namespace, label_selector=label_selector)]
 
         return await self.once(("find", resource, namespace, label_selector), read)
 
@@ -100,8 +100,7 @@ class ClusterReader:
         async def read() -> Mapping[str, list[Obj]]:
             by_uid = defaultdict(list)
             async for event in self.scan(EVENTS, namespace, field_selector="type=Warning"):
-                event["metadata"].pop("managedFields", None)
-                by_uid[event["involvedObject"].get("uid", "")].append(event)
+                by_uid[event["involvedObject"].get("uid", "")].append(_lean(event))
             return by_uid
 
         events: list[Obj] = []
@@ -166,6 +165,12 @@ class ClusterReader:
             raise self.skip(resource, f"a node did not respond within {NODE_REQUEST_SECONDS:g} s") from error
         finally:
             self._node_seconds += self._clock.monotonic() - started
+
+
+def _lean(obj: Obj) -> Obj:
+    """Drop the managed fields of an object that is kept. They are about half of its size."""
+    obj["metadata"].pop("managedFields", None)
+    return obj
 
 
 def _is_possible(name: str) -> bool:

@@ -4,6 +4,7 @@ from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 
 from windlass import Clock, NotFoundError, Obj, Resource
+from windlass.aio import each
 from windlass.apis.resources import (
     CONFIGMAPS,
     INGRESSES,
@@ -15,7 +16,7 @@ from windlass.apis.resources import (
     SERVICES,
 )
 from windlass.client import Client, discover
-from windlass.errors import BadRequestError
+from windlass.errors import BadRequestError, ErrorDetails
 from windlass.logs import get_logger
 from windlass_apps.diagnosis.checks import BUILT_IN
 from windlass_apps.diagnosis.examination import Examination
@@ -37,6 +38,7 @@ COMMON_KINDS: Mapping[str, Resource] = {
     "Namespace": NAMESPACES,
 }
 """These are resolved without API discovery, which takes a request for each group."""
+EXAMINATION_MICROSECONDS = 50
 log = get_logger(__name__)
 
 ChecksHook = Callable[[], Sequence[Sequence[Check]]]
@@ -59,7 +61,8 @@ async def diagnose(
         raise BadRequestError(f"{resource.plural} are namespaced: add the parameter namespace")
     else:
         with suppress(UnreadableError):
-            for found in await related(resource, await _require(cluster, resource, name, namespace), cluster):
+            objects = await related(resource, await _require(cluster, resource, name, namespace), cluster)
+            async for found in each(objects, EXAMINATION_MICROSECONDS):
                 await examination.examine(*found)
     return examination.report()
 
@@ -84,7 +87,8 @@ async def _require(cluster: ClusterReader, resource: Resource, name: str, namesp
     obj = await cluster.get(resource, name, namespace)
     if obj is None:
         where = f" in namespace {namespace}" if resource.namespaced else ""
-        raise NotFoundError(f'{resource.plural} "{name}" not found{where}')
+        details = ErrorDetails(name=name, group=resource.group, kind=resource.plural)
+        raise NotFoundError(f'{resource.plural} "{name}" not found{where}', details=details)
     return obj
 
 

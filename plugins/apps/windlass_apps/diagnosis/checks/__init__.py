@@ -24,6 +24,6 @@ BUILT_IN = (
     Check("jobs", JOBS, jobs.examine),
     Check("autoscalers", HORIZONTALPODAUTOSCALERS, workloads.examine_autoscaler),
     Check("claims", PERSISTENTVOLUMECLAIMS, claims.examine),
-    Check("services", SERVICES, services.examine),
     Check("ingresses", INGRESSES, ingresses.examine),
+    Check("services", SERVICES, services.examine),  # last, because many healthy Services can use up the lookups
 )

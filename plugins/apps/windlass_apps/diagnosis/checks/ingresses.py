@@ -5,7 +5,7 @@ from contextlib import suppress
 
 from windlass import Obj, ObjView
 from windlass.apis.resources import INGRESSCLASSES, SECRETS, SERVICES
-from windlass_apps.diagnosis.problem import Problem
+from windlass_apps.diagnosis.problem import Finding, Pending, Problem
 from windlass_apps.diagnosis.reader import ClusterReader, UnreadableError, time_of
 from windlass_apps.diagnosis.related import backends_of
 from windlass_apps.diagnosis.wording import did_you_mean, event_line, listed
@@ -28,21 +28,24 @@ IS_DEFAULT = "ingressclass.kubernetes.io/is-default-class"
 START = "Start the ingress controller with `windlass up --ingress`."
 
 
-async def examine(ingress: Obj, cluster: ClusterReader) -> AsyncIterator[Problem]:
+async def examine(ingress: Obj, cluster: ClusterReader) -> AsyncIterator[Finding]:
     """Yield what keeps an Ingress from serving its hosts."""
-    if cluster.age(ingress) < CREATION_SECONDS:
-        return
+    if not _has_address(ingress):
+        yield Pending("no address")
     for step in (_controller, _backends, _certificates, _rejected_parts):
         with suppress(UnreadableError):  # a viewer may not read Secrets, but should get the other results
             async for problem in step(ingress, cluster):
-                yield problem
+                yield problem if cluster.age(ingress) >= CREATION_SECONDS else Pending(problem.cause)
+
+
+def _has_address(ingress: ObjView) -> bool:
+    return bool(ingress.get("status", {}).get("loadBalancer", {}).get("ingress"))
 
 
 async def _controller(ingress: Obj, cluster: ClusterReader) -> AsyncIterator[Problem]:
-    if ingress.get("status", {}).get("loadBalancer", {}).get("ingress"):
-        return
-    for problem in class_problems(ingress, await cluster.find(INGRESSCLASSES), cluster.age(ingress)):
-        yield problem
+    if not _has_address(ingress):
+        for problem in class_problems(ingress, await cluster.find(INGRESSCLASSES), cluster.age(ingress)):
+            yield problem
 
 
 def class_problems(ingress: ObjView, classes: Sequence[ObjView], age: float) -> Iterator[Problem]:

@@ -9,7 +9,7 @@ from windlass.objects import is_condition_true
 from windlass_apps.diagnosis.checks import exits, images, probes, references, scheduling, setup
 from windlass_apps.diagnosis.checks.containers import Container, containers_of
 from windlass_apps.diagnosis.owners import controller_uid, is_being_replaced, is_observed, owners_of
-from windlass_apps.diagnosis.problem import CERTAIN_SECONDS, Problem
+from windlass_apps.diagnosis.problem import CERTAIN_SECONDS, Finding, Pending, Problem
 from windlass_apps.diagnosis.reader import ClusterReader
 from windlass_apps.diagnosis.wording import command, duration, event_line
 
@@ -20,7 +20,7 @@ EVICTION_SECONDS = 300.0
 REPLACEMENT_SECONDS = 15.0
 
 
-async def examine(pod: Obj, cluster: ClusterReader) -> AsyncIterator[Problem]:
+async def examine(pod: Obj, cluster: ClusterReader) -> AsyncIterator[Finding]:
     """Yield the problems of a pod, unless it is being replaced or a pod of the same controller has shown them."""
     containers = containers_of(pod)
     if _is_healthy(pod, containers, cluster) or _symptoms(pod, containers) in cluster.explained:
@@ -28,7 +28,9 @@ async def examine(pod: Obj, cluster: ClusterReader) -> AsyncIterator[Problem]:
     owners = await owners_of(pod, cluster)
     if is_being_replaced(owners) or await _is_left_to_stateful_set(pod, owners, cluster):
         return
-    async for problem in _problems(pod, containers, owners, cluster):
+    if pod["status"].get("phase") != "Failed" and not is_condition_true(pod["status"].get("conditions"), "Ready"):
+        yield await _pending(pod, containers, cluster)
+    for problem in await _problems(pod, containers, owners, cluster):
         if problem.severity == "error":
             cluster.explained.add(_symptoms(pod, containers))
         yield _for_workload(problem, pod, owners)
@@ -49,18 +51,22 @@ def _symptoms(pod: Obj, containers: Sequence[Container]) -> Hashable:
 
 async def _problems(
     pod: Obj, containers: Sequence[Container], owners: Sequence[Obj], cluster: ClusterReader
-) -> AsyncIterator[Problem]:
+) -> list[Problem]:
     if pod["status"].get("phase") == "Failed":
-        found = await _failed(pod, owners, cluster)
-    elif not pod["spec"].get("nodeName"):
-        found = await scheduling.unscheduled(pod, owners, cluster)
-    else:
-        found = await references.missing(pod, containers, cluster) or await setup.stuck(pod, containers, cluster)
-        for container in containers:
-            found += await _container_problems(container, cluster)
-        found = found or await _unexplained(pod, cluster)
-    for problem in found:
-        yield problem
+        return await _failed(pod, owners, cluster)
+    if not pod["spec"].get("nodeName"):
+        return await scheduling.unscheduled(pod, owners, cluster)
+    found = await references.missing(pod, containers, cluster) or await setup.stuck(pod, containers, cluster)
+    for container in containers:
+        found += await _container_problems(container, cluster)
+    return found or await _unexplained(pod, cluster)
+
+
+async def _pending(pod: Obj, containers: Sequence[Container], cluster: ClusterReader) -> Pending:
+    waiting = next((one.waiting_reason for one in containers if one.waiting_reason), "")
+    state = (waiting or "not ready") if pod["spec"].get("nodeName") else "not scheduled"
+    last_warning = map(event_line, (await cluster.warnings(pod))[:1])
+    return Pending("; ".join([f"pod {pod['metadata']['name']}: {state}", *last_warning]))
 
 
 async def _container_problems(container: Container, cluster: ClusterReader) -> list[Problem]:

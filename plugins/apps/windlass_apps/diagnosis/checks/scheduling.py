@@ -33,7 +33,7 @@ async def unscheduled(pod: Obj, owners: Sequence[Obj], cluster: ClusterReader) -
         return []
     message = condition.get("message", "").partition(" preemption:")[0]
     evidence = [f"pod {pod['metadata']['name']}: {message}"]
-    if pod["status"].get("nominatedNodeName") or (owners and await is_freeing_capacity(owners[-1], cluster)):
+    if pod["status"].get("nominatedNodeName") or (owners and await is_freeing_capacity(_selecting(owners), cluster)):
         return []
     if "persistentvolumeclaim" in message.lower():
         return await _claim_problems(pod, evidence, cluster)
@@ -45,6 +45,11 @@ async def unscheduled(pod: Obj, owners: Sequence[Obj], cluster: ClusterReader) -
     if "node affinity/selector" in message and pod["spec"].get("nodeSelector") and not _is_full(message):
         return [await _no_matching_node(pod, evidence, cluster)]
     return [_rejected(pod, message, evidence)]
+
+
+def _selecting(owners: Sequence[Obj]) -> Obj:
+    """Return the owner whose selector also finds the pods of earlier templates. A CronJob has no selector."""
+    return owners[0] if owners[-1]["kind"] == "CronJob" else owners[-1]
 
 
 def _ignored(pod: Obj, age: float) -> list[Problem]:

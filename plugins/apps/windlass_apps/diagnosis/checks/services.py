@@ -1,6 +1,5 @@
 """Services that lead nowhere. One whose pods are not ready is not reported, because the cause is the pods'."""
 
-from collections import defaultdict
 from collections.abc import AsyncIterator, Mapping, Sequence
 from dataclasses import replace
 from difflib import get_close_matches
@@ -10,7 +9,7 @@ from windlass.apis.resources import ENDPOINTSLICES, PODS
 from windlass_apps.diagnosis.checks.containers import containers_of
 from windlass_apps.diagnosis.checks.ports import BIND_ALL, Listening, listening_on, open_ports, sockets_line
 from windlass_apps.diagnosis.owners import WORKLOADS, pods_of, template_of
-from windlass_apps.diagnosis.problem import Problem
+from windlass_apps.diagnosis.problem import Finding, Pending, Problem
 from windlass_apps.diagnosis.reader import ClusterReader, Socket
 from windlass_apps.diagnosis.related import selects_template
 from windlass_apps.diagnosis.wording import command, event_line, labels_text, listed
@@ -23,60 +22,60 @@ LISTEN_SECONDS, SLOW_LISTEN_SECONDS = 15.0, 120.0
 SERVICE_NAME = "kubernetes.io/service-name"
 
 
-async def examine(service: Obj, cluster: ClusterReader) -> AsyncIterator[Problem]:
+async def examine(service: Obj, cluster: ClusterReader) -> AsyncIterator[Finding]:
     """Yield the problems of a Service's selector, target ports and external address."""
-    if cluster.age(service) < SELECTION_SECONDS:
-        return
-    if _lacks_address(service) and cluster.age(service) > ADDRESS_SECONDS:
-        yield _without_address(await cluster.warnings(service))
-    if not service["spec"].get("selector") or service["spec"].get("type") == "ExternalName":
-        return
+    if _lacks_address(service):
+        is_new = cluster.age(service) < ADDRESS_SECONDS
+        yield Pending("no external address") if is_new else _without_address(await cluster.warnings(service))
+    if service["spec"].get("selector") and service["spec"].get("type") != "ExternalName":
+        pod = await _ready_pod(service, cluster)
+        for finding in await (_check_ports(service, pod, cluster) if pod else _check_selector(service, cluster)):
+            yield finding
+
+
+async def _ready_pod(service: Obj, cluster: ClusterReader) -> Obj | None:
+    """Return one of a Service's ready pods. They are found in the slices, which are much smaller than the pods."""
     namespace = service["metadata"]["namespace"]
-    pod_names = (await cluster.once(("endpoints", namespace), lambda: _ready_pods(namespace, cluster))).get(
-        service["metadata"]["name"]
-    )
-    if pod_names:
-        pod = await cluster.get(PODS, pod_names[0], namespace)
-        for problem in await _port_problems(service, pod, cluster) if pod else ():
-            yield problem
-    elif not (pods := await pods_of(service, cluster)):
-        for problem in await _selects_nothing(service, cluster):
-            yield problem
-    else:
-        for port in service["spec"].get("ports") or ():
-            if all(_target(port, pod) is None for pod in pods):
-                yield _unknown_port_name(port, pods[0])
+
+    async def read() -> Mapping[str, str]:
+        pod_names = {}
+        async for piece in cluster.scan(ENDPOINTSLICES, namespace):
+            for endpoint in piece.get("endpoints") or ():
+                target = endpoint.get("targetRef") or {}
+                if target.get("kind") == "Pod" and endpoint.get("conditions", {}).get("ready"):
+                    pod_names[piece["metadata"].get("labels", {}).get(SERVICE_NAME, "")] = target["name"]
+        return pod_names
+
+    pod_names = await cluster.once(("ready pods", namespace), read)
+    return await cluster.get(PODS, pod_names.get(service["metadata"]["name"], ""), namespace)
 
 
-async def _ready_pods(namespace: str, cluster: ClusterReader) -> Mapping[str, list[str]]:
-    """Return the ready pods of each Service that have all its ports. Slices are much smaller than the pods."""
-    names = defaultdict(list)
-    async for piece in cluster.scan(ENDPOINTSLICES, namespace):
-        for endpoint in piece.get("endpoints") or ():
-            target = endpoint.get("targetRef") or {}
-            if target.get("kind") == "Pod" and endpoint.get("conditions", {}).get("ready"):
-                names[piece["metadata"].get("labels", {}).get(SERVICE_NAME, "")].append(target["name"])
-    return names
+async def _check_selector(service: Obj, cluster: ClusterReader) -> list[Finding]:
+    """Examine a Service without a ready pod."""
+    problems: Sequence[Problem] = []
+    if cluster.age(service) >= SELECTION_SECONDS:
+        pods = await pods_of(service, cluster)
+        problems = _unknown_port_names(service, pods) if pods else await _selects_nothing(service, cluster)
+    return [*problems, Pending("no ready pod")]
 
 
-async def _port_problems(service: Obj, pod: Obj, cluster: ClusterReader) -> list[Problem]:
-    """Check the ports on one ready pod."""
-    problems = []
-    running = min(
-        cluster.seconds_since(one.state("running").get("startedAt")) for one in containers_of(pod) if not one.is_init
-    )
-    for port in service["spec"].get("ports") or ():
-        target = _target(port, pod)
-        if target is None:  # a Service may select pods that each have only some of its named ports
-            if all(_target(port, one) is None for one in await pods_of(service, cluster)):
-                problems.append(_unknown_port_name(port, pod))
-        elif port.get("protocol", "TCP") == "TCP" and running > LISTEN_SECONDS and not _is_probed(target, pod):
-            sockets = await cluster.sockets(pod)
-            if sockets is not None and (problem := closed_port(port, target, pod, sockets, running)):
-                # The ports of a headless Service are often placeholders, since it forwards nothing.
-                is_headless = service["spec"].get("clusterIP") == "None"
-                problems += [] if is_headless and problem.reason != "ListensOnLocalhost" else [problem]
-    return problems
+async def _check_ports(service: Obj, pod: Obj, cluster: ClusterReader) -> list[Finding]:
+    """Examine a Service's target ports on one of its ready pods."""
+    findings: list[Finding] = []
+    ports = [(port, _target(port, pod)) for port in service["spec"].get("ports") or ()]
+    if any(target is None for _, target in ports):
+        findings += _unknown_port_names(service, await pods_of(service, cluster))
+    starts = [one.state("running").get("startedAt") for one in containers_of(pod) if not one.is_init]
+    running = min(map(cluster.seconds_since, starts))
+    for port, target in ports:
+        if target is None or port.get("protocol", "TCP") != "TCP" or _is_probed(target, pod):
+            continue
+        sockets = await cluster.sockets(pod)
+        problem = None if sockets is None else closed_port(port, target, pod, sockets, running)
+        # The ports of a headless Service are often placeholders, since it forwards nothing.
+        if problem and (service["spec"].get("clusterIP") != "None" or problem.reason == "ListensOnLocalhost"):
+            findings.append(problem if running > LISTEN_SECONDS else Pending(f"port {target} of its pods is not open"))
+    return findings
 
 
 def closed_port(port: ObjView, target: int, pod: ObjView, sockets: Sequence[Socket], running: float) -> Problem | None:
@@ -114,13 +113,17 @@ def _is_probed(number: int, pod: ObjView) -> bool:
     return any(_named_ports(pod).get(port, port) == number for port in ports)
 
 
-def _unknown_port_name(port: ObjView, pod: ObjView) -> Problem:
-    name = port["targetPort"]
-    evidence = [f"named ports of pod {pod['metadata']['name']}: {listed(_named_ports(pod)) or 'none'}"]
-    fix = f"Set `targetPort` to a number, or add a port with `name: {name}` to the container's `ports`."
-    return Problem(
-        "UnknownTargetPort", f'The `targetPort` "{name}" is not the name of a port of the pods.', fix, evidence
-    )
+def _unknown_port_names(service: ObjView, pods: Sequence[ObjView]) -> list[Problem]:
+    """Report the named target ports that none of the pods has. A Service may select pods that each have only some."""
+    problems = []
+    for port in service["spec"].get("ports") or ():
+        if pods and all(_target(port, pod) is None for pod in pods):
+            name = port["targetPort"]
+            evidence = [f"named ports of pod {pods[0]['metadata']['name']}: {listed(_named_ports(pods[0])) or 'none'}"]
+            cause = f'The `targetPort` "{name}" is not the name of a port of the pods.'
+            fix = f"Set `targetPort` to a number, or add a port with `name: {name}` to the container's `ports`."
+            problems.append(Problem("UnknownTargetPort", cause, fix, evidence))
+    return problems
 
 
 async def _selects_nothing(service: Obj, cluster: ClusterReader) -> list[Problem]:

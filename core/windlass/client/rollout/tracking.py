@@ -1,0 +1,104 @@
+"""Decides when a rollout has finished or failed. Does no I/O.
+
+Slowness alone is never a failure: a pod that is pulling its image or warming up has the whole timeout. A rollout fails
+when its status says so, or when an error of the diagnosis has lasted for the `graceSeconds` that the server gives it.
+"""
+
+from collections.abc import Iterator, Sequence
+
+from windlass.apimachinery.types import Obj
+from windlass.client.manifests import ObjectResult
+from windlass.client.rollout.diagnosis import describe_problem
+from windlass.client.rollout.progress import Progress, describe_condition, is_observed, progress_of
+
+SETTLE_SECONDS = 3.0
+"""How long pods must stay ready. Without a readiness probe, a container is ready for a moment before each crash."""
+SETTLE_AFTER_CRASH_SECONDS = 15.0
+MIN_RESTARTS, MAX_RESTARTS = 2, 5
+"""A crash loop fails after the first number of restarts, or the second while other workloads are still starting."""
+INDEPENDENT_SECONDS = 10.0
+"""An error with a shorter grace period is one that no other workload can resolve."""
+STALLED_SECONDS = 30.0
+"""For a Deployment past its progress deadline. The condition may still be that of the previous rollout."""
+
+
+class Rollout:
+    """What has been observed of one object's rollout."""
+
+    def __init__(self, target: ObjectResult) -> None:
+        self.target = target
+        self.progress = Progress("not checked yet")
+        self.problems: list[Obj] = []
+        self.finished = False
+        self._waits_for = ""
+        self._ready_since: float | None = None
+        self._stalled_since: float | None = None
+        self._since: dict[str, float] = {}
+        self._restarts: dict[str, int] = {}
+
+    @property
+    def is_starting(self) -> bool:
+        """Whether the rollout is under way without errors."""
+        return not self.progress.done and not any(problem["severity"] == "error" for problem in self.problems)
+
+    def describe(self) -> str:
+        """Return the line that shows its progress."""
+        return f"{self.target.label}: {self.progress.message}"
+
+    def explain(self) -> Iterator[str]:
+        """Yield the progress, and all that is known about why it has stopped."""
+        yield self.describe() + (f"; {self._waits_for}" if self._waits_for and not self.problems else "")
+        for problem in self.problems:
+            yield from (f"  {line}" for line in describe_problem(problem))
+
+    def observe(self, obj: Obj, now: float) -> None:
+        """Record the object's status."""
+        self.progress = progress_of(obj)
+        stalled = describe_condition(obj, "Progressing", status="False") if is_observed(obj) else ""
+        self._stalled_since = _since(self._stalled_since, now, holds=bool(stalled) and not self.progress.done)
+        if self._stalled_since is not None and now - self._stalled_since >= STALLED_SECONDS:
+            self.progress = Progress(f"{self.progress.message}; {stalled}", failed=True)
+        self._ready_since = _since(self._ready_since, now, holds=self.progress.done)
+        settle = SETTLE_AFTER_CRASH_SECONDS if self._restarts else SETTLE_SECONDS
+        self.finished = self._ready_since is not None and (not self.progress.runs or now - self._ready_since >= settle)
+
+    def observe_diagnosis(self, diagnosis: Obj, now: float) -> None:
+        """Record the object's diagnosis. The problems of its Services do not hold up its pods."""
+        self.problems = [one for one in diagnosis["problems"] if one["object"]["kind"] != "Service"]
+        self._waits_for = next(
+            (one["message"] for one in diagnosis["pending"] if one["object"]["kind"] != "Service"), ""
+        )
+        self._since = {_key(problem): self._since.get(_key(problem), now) for problem in self.problems}
+
+    def has_failed(self, now: float, *, others_starting: bool) -> bool:
+        """Return whether further waiting is pointless."""
+        verdicts = [self._is_final(problem, now, others_starting=others_starting) for problem in self.problems]
+        return self.progress.failed or (any(verdicts) and not self.progress.done)
+
+    def _is_final(self, problem: Obj, now: float, *, others_starting: bool) -> bool:
+        key = _key(problem)
+        if (restarts := problem.get("restarts")) is not None:
+            # The container must crash once more: this apply, or a workload that has just started, may have fixed the cause.
+            if key not in self._restarts or (others_starting and restarts < MAX_RESTARTS):
+                self._restarts[key] = restarts
+            return bool(restarts > self._restarts[key] and restarts >= MIN_RESTARTS)
+        if (grace := problem.get("graceSeconds")) is None:
+            return False
+        if others_starting and grace > INDEPENDENT_SECONDS:
+            self._since[key] = now
+        return bool(now - self._since[key] >= grace)
+
+
+def explain_all(heading: str, rollouts: Sequence[Rollout]) -> str:
+    """Return the message of an error about these rollouts."""
+    return "\n  ".join([heading, *(line for rollout in rollouts for line in rollout.explain())])
+
+
+def _key(problem: Obj) -> str:
+    """Identify a problem across polls. Its cause may contain numbers that change."""
+    return f"{problem['object']['kind']}/{problem['object']['name']}/{problem['reason']}"
+
+
+def _since(since: float | None, now: float, *, holds: bool) -> float | None:
+    """Return since when a condition has held without a break."""
+    return (now if since is None else since) if holds else None

@@ -10,6 +10,7 @@ from windlass.errors import UnusableStoreError
 from windlass.logs import get_logger
 from windlass.store.identity import IDENTITY
 from windlass.store.interface import Store
+from windlass.store.managed import MANAGED
 
 MARKER_FILE = "used-stores"
 SQLITE = "sqlite"
@@ -63,8 +64,16 @@ class StoreMarker:
         )
 
 
+def has_used_own_ensemble(data_dir: Path) -> bool:
+    """Return whether a data directory has had its cluster in a ZooKeeper that the user runs."""
+    path = data_dir / MARKER_FILE
+    return path.exists() and "zookeeper /" in path.read_text(errors="replace")
+
+
 def _name(url: str) -> str:
     """Name a tree by its path alone: the servers of an ensemble can be replaced."""
+    if url == MANAGED:
+        return MANAGED
     scheme = url.partition("://")[0]
     if scheme == "zookeeper":
         from windlass.store.zookeeper.url import split_url  # noqa: PLC0415 - imports kazoo

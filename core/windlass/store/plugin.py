@@ -1,6 +1,7 @@
 """Register the built-in stores, through the same hook as third-party stores."""
 
 from collections.abc import Mapping, Sequence
+from dataclasses import replace
 from functools import partial
 from pathlib import Path
 from typing import Any
@@ -11,6 +12,7 @@ from windlass.plugin.interfaces.prerequisites import Prerequisites
 from windlass.plugin.registration import DriverRegistration
 from windlass.store.config import SECTION, StoresSchema
 from windlass.store.interface import Store
+from windlass.store.managed import MANAGED, ManagedFiles, read_servers
 
 
 def _memory(_config: Mapping[str, Any]) -> Store:
@@ -31,8 +33,16 @@ def _zookeeper(config: Mapping[str, Any]) -> Store:
     from windlass.store.zookeeper import ZooKeeperStore  # noqa: PLC0415
     from windlass.store.zookeeper.url import parse_url  # noqa: PLC0415
 
-    hosts, credentials = parse_url(config["url"], Path(config["data_dir"]))
-    return ZooKeeperStore(hosts, credentials, settings=_zookeeper_settings(config))
+    url, data_dir, settings = config["url"], Path(config["data_dir"]), _zookeeper_settings(config)
+    if url == MANAGED:
+        from windlass.store.managed_metrics import ENSEMBLE_METRICS  # noqa: PLC0415
+
+        files = ManagedFiles(data_dir)
+        url = f"zookeeper://{read_servers(files.servers)}"
+        settings = replace(settings, servers_file=str(files.servers), **files.tls)
+        ENSEMBLE_METRICS.path = files.health
+    hosts, credentials = parse_url(url, data_dir)
+    return ZooKeeperStore(hosts, credentials, settings=settings)
 
 
 def _zookeeper_settings(config: Mapping[str, Any]) -> Any:
@@ -47,6 +57,8 @@ def _zookeeper_settings(config: Mapping[str, Any]) -> Any:
 def _zookeeper_prerequisites(config: Mapping[str, Any]) -> Prerequisites:
     from windlass.store.zookeeper.prerequisites import check_ensemble  # noqa: PLC0415
 
+    if config["url"] == MANAGED:  # the cluster manager checks the ensemble that it runs
+        return Prerequisites()
     return Prerequisites(
         partial(check_ensemble, config["url"], _zookeeper_settings(config), thorough=config["thorough"])
     )

@@ -84,11 +84,12 @@ class Api:
         headers: Mapping[str, str] | None = None,
         body: bytes | BinaryIO | None = None,
         *,
+        method: str = "",
         timeout: float = RESPONSE_SECONDS,
     ) -> tuple[int, bytes]:
         """GET a path, or POST `body` to it. Return the status and the body, or (0, reason) if no server responds.
 
-        `timeout` limits each wait for the network, not the whole request.
+        `method` replaces those two. `timeout` limits each wait for the network, not the whole request.
         """
         reason = ""
         for _ in range(len(self._servers)):
@@ -96,7 +97,7 @@ class Api:
                 self._connection.timeout = timeout
                 if self._connection.sock is not None:
                     self._connection.sock.settimeout(timeout)
-                self._connection.request("GET" if body is None else "POST", path, body, headers or {})
+                self._connection.request(method or ("GET" if body is None else "POST"), path, body, headers or {})
                 response = self._connection.getresponse()
                 return response.status, response.read()
             except (OSError, ValueError, http.client.HTTPException) as error:

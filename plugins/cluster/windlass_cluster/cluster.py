@@ -14,6 +14,7 @@ from windlass.cli.local.datadir import DataDir
 from windlass.cli.local.recall import plugins_dirs_now
 from windlass.config import INHERITED_VARIABLE, PLUGINS_VARIABLE, load_config
 from windlass.errors import ConfigError
+from windlass.store.managed import MANAGED
 from windlass_cluster.hosts.addresses import CLUSTER_CIDR, SERVICE_CIDR
 from windlass_cluster.hosts.simulated import Underlay
 
@@ -73,6 +74,11 @@ class Cluster:
     def has_pod_network(self) -> bool:
         """Whether pods are real and have addresses of their own."""
         return self.runtime != "hollow" and self.network != "none"
+
+    @property
+    def has_member(self) -> bool:
+        """Whether Windlass runs the cluster's ZooKeeper, with a member on this machine."""
+        return self.store == MANAGED
 
     @property
     def has_private_address(self) -> bool:

@@ -19,6 +19,7 @@ COMMANDS = [
     _command("doctor", "doctor:doctor", "Check this machine and the pod network."),
     _command("hello", "hello:hello", "Deploy three example web servers and call them."),
     _command("join", "join:join", "Add this machine to a cluster."),
+    _command("remove", "ensemble:remove", "Remove a machine from the cluster."),
     _command("token", "token:token", "Manage tokens for joining and for calling the API."),
     _command("images", "images:images", "Import image archives and list the nodes' images."),
     _command("service", "service:service", "Run the cluster or node as a systemd service."),
@@ -26,6 +27,7 @@ COMMANDS = [
     _command("host", "host:host", "Simulate failures of the hosts of `up --nodes N`."),
     _command("backup", "backup:backup", "Write a snapshot of the cluster to a file."),
     _command("restore", "backup:restore", "Restore a backup."),
+    _command("recover", "ensemble:recover", "Continue after losing most control planes."),
     _command("reset-identity", "backup:reset_identity", "Let the cluster switch to another CA or token key."),
 ]
 """In the order of `windlass --help`."""

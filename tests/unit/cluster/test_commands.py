@@ -27,7 +27,7 @@ def test_version():
 def test_up_rejects_an_unknown_store_before_anything_is_created(store, tmp_path):
     result = CliRunner().invoke(cli, ["up", "--store", store, "--data-dir", str(tmp_path / "d")])
     assert result.exit_code == 2
-    assert "sqlite, memory or zookeeper://" in result.output
+    assert "sqlite, memory, zookeeper, zookeeper://" in result.output
     assert not (tmp_path / "d").exists()
 
 

@@ -109,8 +109,7 @@ async def restore(store: Store, file: IO[bytes], *, force: bool = False, clock: 
     summary = await asyncio.to_thread(verify, file, value_limit(store))
     if not force and (await store.list("", limit=1)).items:
         raise BackupError("the store is not empty; use --force to replace its contents with the backup")
-    by_clock = min(int((clock or SystemClock()).now().timestamp() * REVISIONS_PER_SECOND), MAX_CLOCK_REVISION)
-    await store.advance(max(by_clock, max(summary.revision, await store.barrier()) + HEADROOM))
+    await advance_past_lost_history(store, summary.revision, clock)
     mark = await _mark(store)
     await _clear(store)
     if isinstance(store, SkipsUnreadable):
@@ -121,6 +120,12 @@ async def restore(store: Store, file: IO[bytes], *, force: bool = False, clock: 
         await _apply(store, part)
     await store.delete(UNFINISHED, revision=mark)
     return summary
+
+
+async def advance_past_lost_history(store: Store, known: int = 0, clock: Clock | None = None) -> None:
+    """Raise the revision above `known`, and above any that a lost store or a lost part of this one can have reached."""
+    by_clock = min(int((clock or SystemClock()).now().timestamp() * REVISIONS_PER_SECOND), MAX_CLOCK_REVISION)
+    await store.advance(max(by_clock, max(known, await store.barrier()) + HEADROOM))
 
 
 async def check_restore_finished(store: Store) -> None:

@@ -4,6 +4,7 @@ import asyncio
 import random
 import ssl
 from collections.abc import Sequence
+from pathlib import Path
 from typing import Any
 
 from kazoo.hosts import collect_hosts
@@ -11,6 +12,7 @@ from kazoo.security import ACL, OPEN_ACL_UNSAFE, make_digest_acl
 
 from windlass.errors import StoreUnavailableError, UnusableStoreError
 from windlass.logs import get_logger
+from windlass.store.managed import read_servers
 from windlass.store.zookeeper.encryption import Cipher
 from windlass.store.zookeeper.reply import Reply
 from windlass.store.zookeeper.settings import ZooKeeperSettings
@@ -107,13 +109,28 @@ class Connection:
         """Keep a connection to any server that responds, until cancelled."""
         failures = 0
         while True:
-            for host, port in random.sample(self._servers, len(self._servers)):
+            self._reread_files()
+            preferred = 1 if self._settings.servers_file else 0
+            others = self._servers[preferred:]
+            for host, port in (*self._servers[:preferred], *random.sample(others, len(others))):
                 wire = await self._connect(host, port)
                 if wire is not None:
                     await self._monitor(wire)
                     failures = 0
+                    if preferred:  # the rest of this list may be months old
+                        break
             await asyncio.sleep(RETRY_SECONDS[min(failures, len(RETRY_SECONDS) - 1)])
             failures += 1
+
+    def _reread_files(self) -> None:
+        """Pick up changed members and renewed certificates. If a file is unusable, the previous values stay."""
+        try:
+            if self._settings.servers_file:
+                self._servers = collect_hosts(read_servers(Path(self._settings.servers_file)))[0]
+            if self._settings.ca:  # loading the system's CAs would block the event loop
+                self._tls = _tls(self._settings)
+        except (UnusableStoreError, ValueError) as error:
+            self._log_failure(str(error))
 
     async def _connect(self, host: str, port: int) -> Wire | None:
         """Open a session with a server. Return None if the server rejects it or times out."""

@@ -8,7 +8,8 @@ class ZooKeeperSettings:
     """Deadlines, history and TLS.
 
     `ca`, `cert`, `key`: files for TLS, which `ca` and `cert` turn on as `tls` does. `keep_changes`: history to keep.
-    `segment_entries`: change entries per log segment.
+    `segment_entries`: change entries per log segment. `servers_file`: lists the servers of an ensemble whose members
+    change, in order of preference.
     """
 
     session_timeout_seconds: float = 6.0
@@ -21,3 +22,4 @@ class ZooKeeperSettings:
     segment_entries: int = 4096
     tls: bool = False
     verify_hostname: bool = True
+    servers_file: str = ""

@@ -28,7 +28,7 @@ PASSPHRASE_VARIABLE = "WINDLASS_BACKUP_PASSPHRASE"  # noqa: S105 - the variable'
 store_option = click.option(
     "--store",
     default="",
-    help="Storage backend: sqlite, or zookeeper://host:port,.../chroot  [default: the cluster's store]",
+    help="Storage backend: sqlite, zookeeper, or zookeeper://host:port,.../chroot  [default: the cluster's store]",
 )
 passphrase_option = click.option(
     "--passphrase-file",

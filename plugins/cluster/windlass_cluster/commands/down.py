@@ -1,13 +1,17 @@
 """`windlass down`: stop what `up` started and clean up the host, optionally keeping the pods."""
 
 import errno
+from collections.abc import Collection
+from contextlib import suppress
+from pathlib import Path
 
 import click
 
 from windlass.cli.local.datadir import DataDir
 from windlass.cli.options import data_dir_option
-from windlass.errors import WindlassError
+from windlass.errors import ConfigError, WindlassError
 from windlass.plugin.hostfs import mounts, trees
+from windlass.store.marker import has_used_own_ensemble
 from windlass_cluster.cluster import Cluster
 from windlass_cluster.hosts import host_network
 from windlass_cluster.lifecycle.ingress import PROCESS, remove_ingress
@@ -19,8 +23,10 @@ from windlass_cluster.lifecycle.sequence import (
     stop_keeping_pods,
     was_started,
 )
+from windlass_cluster.lifecycle.zookeeper import stop_member
 from windlass_cluster.planning.drivers import Drivers
 from windlass_cluster.processes import ProcessTable
+from windlass_cluster.zookeeper.home import Home
 
 POD_GRACE_SECONDS = 30.0
 """Kubernetes' default grace period: only pods that request a longer one can be killed early."""
@@ -34,10 +40,16 @@ ADVICE = (
 @click.option(
     "--purge",
     is_flag=True,
-    help="Also remove the data directory: objects, volumes, certificates and logs. A ZooKeeper tree and its credentials are kept.",
+    help="Also remove the data directory: objects, volumes, certificates and logs. "
+    "The tree in a ZooKeeper of your own, and its credentials, are kept.",
 )
 @click.option(
     "--keep-pods", is_flag=True, help="Stop only Windlass's own processes. Pods, DNS and the ingress keep serving."
+)
+@click.option(
+    "--keep-store",
+    is_flag=True,
+    help="With --keep-pods: leave this machine's ZooKeeper member running, so that `windlass restore` has a quorum.",
 )
 @click.option("--force", is_flag=True, help="Continue after cleanup errors and list what could not be removed.")
 @click.option(
@@ -47,7 +59,9 @@ ADVICE = (
     help="Maximum seconds to wait for a pod to terminate before it is killed.",
 )
 @data_dir_option
-def down(*, purge: bool, keep_pods: bool, force: bool, grace: float | None, data_dir: DataDir) -> None:
+def down(
+    *, purge: bool, keep_pods: bool, keep_store: bool, force: bool, grace: float | None, data_dir: DataDir
+) -> None:
     """Stop the cluster and remove its containers, network interfaces and mounts.
 
     API objects and volumes are kept unless you pass --purge. Each pod gets its terminationGracePeriodSeconds, but no
@@ -57,11 +71,13 @@ def down(*, purge: bool, keep_pods: bool, force: bool, grace: float | None, data
         raise click.UsageError(
             f"--keep-pods cannot be combined with {'--purge' if purge else '--grace'}, which terminates the pods"
         )
+    if keep_store and not keep_pods:
+        raise click.UsageError("--keep-store requires --keep-pods")
     cluster = Cluster.load(data_dir)
     processes = ProcessTable(data_dir.run, data_dir.logs)
     recover_records(data_dir, processes)
     if keep_pods:
-        _stop_all_but_pods(cluster, data_dir, processes)
+        _stop_all_but_pods(cluster, data_dir, processes, keep_store=keep_store)
         return
     if grace is None:
         grace = 0.0 if purge else POD_GRACE_SECONDS
@@ -77,7 +93,12 @@ def down(*, purge: bool, keep_pods: bool, force: bool, grace: float | None, data
 def _purge(cluster: Cluster, data_dir: DataDir) -> None:
     """Remove the data directory, and report what remains of the cluster."""
     credentials = data_dir.zookeeper_credentials
-    kept = _remove_own_entries(data_dir)
+    home = Home(data_dir)
+    if cluster.has_member:
+        _warn_if_still_member(cluster, home)
+    # The generated credentials may also open a tree in the user's own ensemble, from an earlier --store.
+    keeps_credentials = not (cluster.has_member or home.exists) or has_used_own_ensemble(data_dir.root)
+    kept = _remove_own_entries(data_dir, keep=[credentials] if keeps_credentials else [])
     if predating := [name for name in kept if name != credentials.name]:
         click.echo(
             f"{data_dir.root} was kept because it contains files that predate the cluster: {', '.join(predating)}"
@@ -97,12 +118,24 @@ def _purge(cluster: Cluster, data_dir: DataDir) -> None:
     )
 
 
-def _stop_all_but_pods(cluster: Cluster | None, data_dir: DataDir, processes: ProcessTable) -> None:
+def _warn_if_still_member(cluster: Cluster, home: Home) -> None:
+    with suppress(ConfigError):  # a damaged member is purged too
+        if home.peers and not home.removed.exists() and home.roster.named(cluster.node_name):
+            click.echo(
+                f"warning: the other control planes still count on this machine; run `windlass remove {cluster.node_name}` "
+                "on one of them",
+                err=True,
+            )
+
+
+def _stop_all_but_pods(
+    cluster: Cluster | None, data_dir: DataDir, processes: ProcessTable, *, keep_store: bool
+) -> None:
     """Stop our own processes; containers, networks, hosts and their daemons stay."""
     if cluster is None or not was_started(data_dir, processes):
         click.echo("Nothing runs here")
         return
-    stop_keeping_pods(cluster, data_dir, processes)
+    stop_keeping_pods(cluster, data_dir, processes, keep_member=keep_store)
     click.echo("Windlass is down and its pods keep running: `windlass up` adopts them, `windlass down` stops them")
 
 
@@ -127,6 +160,7 @@ def _stop_all(
                     stop_agent(member, processes)
     finally:
         stop_apiserver(data_dir, processes)
+        stop_member(processes)
     if problems and not force:
         raise WindlassError("\n".join([*problems, ADVICE]))
     if cluster is not None and started and cluster.has_private_address:
@@ -150,12 +184,12 @@ def _remove_ingresses(cluster: Cluster | None, data_dir: DataDir, processes: Pro
     return problems
 
 
-def _remove_own_entries(data_dir: DataDir) -> list[str]:
-    """Remove a data directory, except older files and the ZooKeeper credentials. Return the names that remain.
+def _remove_own_entries(data_dir: DataDir, keep: Collection[Path]) -> list[str]:
+    """Remove a data directory, except older files and those in `keep`. Return the names that remain.
 
     A mount point stays, empty. What is mounted below keeps its files. Raises WindlassError.
     """
-    entries = [entry for entry in data_dir.own_entries() if entry != data_dir.zookeeper_credentials]
+    entries = [entry for entry in data_dir.own_entries() if entry not in keep]
     try:
         for entry in entries:
             if not entry.is_symlink():

@@ -38,6 +38,7 @@ from windlass_cluster.joining.network_choice import (
 )
 from windlass_cluster.lifecycle.members import GRACE_SECONDS, run_joined
 from windlass_cluster.lifecycle.sequence import sync_ingress
+from windlass_cluster.lifecycle.zookeeper import check_member
 from windlass_cluster.planning.drivers import Drivers
 from windlass_cluster.planning.plugins import check_drivers, load_checked_plugins
 from windlass_cluster.planning.preflight import (
@@ -46,6 +47,7 @@ from windlass_cluster.planning.preflight import (
 )
 from windlass_cluster.planning.ranges import check_node_ip
 from windlass_cluster.processes import ProcessTable
+from windlass_cluster.zookeeper.membership import enroll
 
 CHANGEABLE = frozenset({"joined", "node_ip", "config", "plugins_dirs", "max_pods"})
 """The options that may change when a machine joins again."""
@@ -83,7 +85,11 @@ CHANGEABLE = frozenset({"joined", "node_ip", "config", "plugins_dirs", "max_pods
     default=SERVICE_CIDRS,
     help="The cluster's Service CIDR range, if not the default. Repeat for dual stack.",
 )
-@click.option("--control-plane", is_flag=True, help="Also run an API server and a manager, over the cluster's store.")
+@click.option(
+    "--control-plane",
+    is_flag=True,
+    help="Also run an API server, a manager and, with `--store zookeeper`, a ZooKeeper member.",
+)
 @click.option(
     "--certificate-key",
     default="",
@@ -221,10 +227,14 @@ def _prepare_control_plane(
     shared, files = control_plane_keys.unseal(secret, key)
     cluster = replace(node, **shared, joined="")
     _check_same_node(cluster, data_dir)
+    if cluster.has_member:
+        check_member(cluster, data_dir)
     data_dir.prepare()
     control_plane_keys.install(data_dir, files)
     if known is None:
         joining.become_node(cluster, data_dir)  # reserves the name and the address
+    if cluster.has_member:
+        enroll(cluster, data_dir)
     _keep_inherited(data_dir, sections)
     return known, cluster
 

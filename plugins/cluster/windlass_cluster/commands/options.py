@@ -49,9 +49,9 @@ def check_store_url(plugins: PluginManager, url: str) -> None:
     """Reject a value of --store that no installed store accepts."""
     installed = plugins.drivers(hookspecs.register_stores)
     scheme, _, rest = url.partition("://")
-    if scheme not in installed or (scheme in ("sqlite", "memory") and rest) or (scheme == "zookeeper" and not rest):
+    if scheme not in installed or (scheme in ("sqlite", "memory") and rest) or url == "zookeeper://":
         raise click.BadParameter(
-            "expected sqlite, memory or zookeeper://host:port[,host:port...][/chroot], or a plugin's SCHEME://...; "
+            "expected sqlite, memory, zookeeper, zookeeper://host:port[,host:port...][/chroot], or a plugin's SCHEME://...; "
             f"installed: {', '.join(sorted(installed))}",
             param_hint="'--store'",
         )

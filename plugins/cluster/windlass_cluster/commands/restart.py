@@ -11,13 +11,14 @@ from windlass.errors import ConfigError
 from windlass_cluster.cluster import Cluster, issue_identities
 from windlass_cluster.commands.up import changed_options, plan_cluster, start, up
 from windlass_cluster.doctor.degradations import note_auto_warning, report_degradations
-from windlass_cluster.lifecycle.rolling_restart import restart_processes
+from windlass_cluster.lifecycle.rolling_restart import restart_member, restart_processes
 from windlass_cluster.lifecycle.sequence import process_names
 from windlass_cluster.planning.command_lines import arguments
 from windlass_cluster.planning.drivers import Drivers
 from windlass_cluster.planning.plugins import load_checked_plugins
 from windlass_cluster.processes import ProcessTable
-from windlass_cluster.processes.environment import running_environment, settings_in
+from windlass_cluster.processes.environment import inherit_settings
+from windlass_cluster.processes.records import ZOOKEEPER
 
 CHANGEABLE = frozenset({"config", "plugins_dirs", "max_pods"})
 
@@ -30,14 +31,13 @@ def restart(names: tuple[str, ...], data_dir: DataDir, config_path: Path | None)
     """Restart Windlass's processes on this machine, one at a time. Pods keep running.
 
     This applies a changed configuration file, a new plugin or a new release. The file and the plugins are checked
-    first. Without a PROCESS, all are restarted. The daemon of a runtime keeps running.
+    first. Without a PROCESS, all are restarted. The daemon of a runtime keeps running, and so does a
+    ZooKeeper member that the quorum needs.
     """
     known, processes = Cluster.load(data_dir), ProcessTable(data_dir.run, data_dir.logs)
     if known is None or not (processes.running() or processes.supervisor_pid()) or data_dir.pods_kept.exists():
         raise ConfigError(f"no cluster is running in {data_dir.root}; start it with `windlass up`")
-    environment = running_environment(processes)
-    for name, value in settings_in(environment).items():
-        os.environ.setdefault(name, value)  # this shell may lack the store's credentials
+    environment = inherit_settings(processes)
     own = process_names(known, data_dir)
     if unknown := sorted(set(names) - set(own)):
         raise ConfigError(f"no process named {unknown[0]}; choose from {', '.join(own)}")
@@ -58,6 +58,9 @@ def restart(names: tuple[str, ...], data_dir: DataDir, config_path: Path | None)
             issue_identities(data_dir, cluster)
         cluster.save(data_dir)
         note_auto_warning(cluster, data_dir, drivers)
-        restart_processes(cluster, data_dir, processes, drivers, [name for name in own if name in names or not names])
+        chosen = [name for name in own if name in names or not names]
+        if ZOOKEEPER in chosen:
+            restart_member(cluster, data_dir, processes, is_named=bool(names))
+        restart_processes(cluster, data_dir, processes, drivers, [name for name in chosen if name != ZOOKEEPER])
     processes.keep_running()
     report_degradations(cluster, data_dir)

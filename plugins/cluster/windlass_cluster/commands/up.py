@@ -80,7 +80,8 @@ def _recall_options(context: click.Context, data_dir: DataDir) -> None:
     "--store",
     default="sqlite",
     show_default=True,
-    help="Storage backend: sqlite, memory, zookeeper://host:port,.../chroot, or a plugin's SCHEME://...",
+    help="Storage backend: sqlite, memory, zookeeper (Windlass runs it), zookeeper://host:port,.../chroot (you run it), "
+    "or a plugin's SCHEME://...",
 )
 @click.option(
     "--runtime",

@@ -24,8 +24,11 @@ from windlass.store.backup import encryption
 from windlass.store.zookeeper.url import CREDENTIALS_FILE, ENVIRONMENT
 from windlass_cluster.cluster import Cluster
 from windlass_cluster.hosts.addresses import CLUSTER_CIDR
+from windlass_cluster.zookeeper.home import Home
 
-PATTERNS = ("pki/ca.*", "pki/service-account*", "pki/front-proxy/ca.*", CREDENTIALS_FILE)
+PATTERNS = ("pki/ca.*", "pki/service-account*", "pki/front-proxy/ca.*", "pki/zookeeper/ca.*", CREDENTIALS_FILE)
+ROSTER_FILE = "zookeeper/members.json"
+"""Where a new control plane finds the ensemble. A machine that has a member keeps its own, which is newer."""
 
 
 def check_shareable(cluster: Cluster) -> None:
@@ -48,6 +51,8 @@ def seal(cluster: Cluster, data_dir: DataDir, token_secret: Obj) -> tuple[Obj, s
     """Return the Secret for a stored bootstrap token, and the key that opens it."""
     paths = (path for pattern in PATTERNS for path in data_dir.root.glob(pattern))
     files = {path.relative_to(data_dir.root).as_posix(): path.read_bytes() for path in paths}
+    if cluster.has_member:
+        files[ROSTER_FILE] = Home(data_dir).roster.encode()
     if credentials := os.environ.get(ENVIRONMENT):
         files[CREDENTIALS_FILE] = credentials.encode()
     shared = {
@@ -78,7 +83,8 @@ def unseal(secret: Obj, key: str) -> tuple[dict[str, Any], dict[str, bytes]]:
 
 def install(data_dir: DataDir, files: Mapping[str, bytes]) -> None:
     """Write the files. Raises ConfigError, before it writes any, if the data directory has other keys."""
-    for name, content in files.items():
+    keys = {name: content for name, content in files.items() if name != ROSTER_FILE}
+    for name, content in keys.items():
         path = data_dir.root / name
         if ".." in name or not any(fnmatchcase(name, pattern) for pattern in PATTERNS):
             raise ConfigError(f"the cluster sent the unexpected file {name!r}")
@@ -86,6 +92,6 @@ def install(data_dir: DataDir, files: Mapping[str, bytes]) -> None:
             raise ConfigError(
                 f"{path} belongs to another cluster; choose another --data-dir, or run `windlass down --purge`"
             )
-    for name, content in files.items():
+    for name, content in (keys if Home(data_dir).exists else files).items():
         (data_dir.root / name).parent.mkdir(mode=0o700, exist_ok=True)
         write_private(data_dir.root / name, content)

@@ -13,7 +13,7 @@ from windlass_cluster.cluster import Cluster
 from windlass_cluster.hosts.simulated import Host, runtime_dir
 from windlass_cluster.lifecycle.ready import wait_until
 from windlass_cluster.processes import ProcessTable
-from windlass_cluster.processes.records import SERVERS
+from windlass_cluster.processes.records import SERVERS, ZOOKEEPER
 
 STOP_SECONDS = 30
 CONNECT_SECONDS = 1
@@ -47,7 +47,8 @@ def _listens(endpoint: str) -> bool:
 
 def daemon_names(processes: ProcessTable) -> list[str]:
     """Return the names of the daemons that have a record."""
-    return [record.name for record in processes.all() if record.name.partition("-")[0] not in SERVERS]
+    names = (record.name for record in processes.all())
+    return [name for name in names if name.partition("-")[0] not in SERVERS and name != ZOOKEEPER]
 
 
 def stop_daemons(cluster: Cluster, data_dir: DataDir, node: str, processes: ProcessTable) -> None:

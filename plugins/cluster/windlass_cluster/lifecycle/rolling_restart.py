@@ -10,10 +10,18 @@ from windlass_cluster.cluster import Cluster
 from windlass_cluster.lifecycle.ingress import end_controller, ingress_process, start_ingress, wait_for_ingress
 from windlass_cluster.lifecycle.members import Member, members, start_agent, wait_alive
 from windlass_cluster.lifecycle.ready import LeaseRenewal, wait_for_api, wait_until
-from windlass_cluster.lifecycle.sequence import GRACE_SECONDS, MANAGER_LEASE, start_apiserver, start_manager
+from windlass_cluster.lifecycle.sequence import (
+    GRACE_SECONDS,
+    MANAGER_LEASE,
+    label_control_plane,
+    start_apiserver,
+    start_manager,
+)
+from windlass_cluster.lifecycle.zookeeper import end_member_if_spared, start_member
 from windlass_cluster.output import report
 from windlass_cluster.planning.drivers import Drivers
 from windlass_cluster.processes import ProcessTable
+from windlass_cluster.processes.records import ZOOKEEPER
 from windlass_cluster.processes.sockets import hold_sockets
 
 DNS_PORT = 53
@@ -42,6 +50,20 @@ def restart_processes(
         report(f"restarted {name}")
 
 
+def restart_member(cluster: Cluster, data_dir: DataDir, processes: ProcessTable, *, is_named: bool) -> None:
+    """Restart the ZooKeeper member unless the quorum needs it. That is an error only if the user has named it."""
+    if reason := end_member_if_spared(data_dir, processes, may_pause=is_named):
+        if is_named:
+            raise WindlassError(f"{ZOOKEEPER} was not restarted: {reason}")
+        report(f"skipped {ZOOKEEPER}: {reason}")
+        return
+    try:
+        start_member(cluster, data_dir, processes)
+    finally:
+        processes.keep_running(ZOOKEEPER)
+    report(f"restarted {ZOOKEEPER}")
+
+
 def _hold_sockets(cluster: Cluster, data_dir: DataDir, processes: ProcessTable, name: str) -> None:
     if name == "apiserver":
         hold_sockets(processes.get(name), cluster.port, data_dir.api_keeper)
@@ -68,3 +90,4 @@ def _start(cluster: Cluster, data_dir: DataDir, processes: ProcessTable, drivers
         (member,) = (one for one in members(cluster, data_dir) if one.process == name)
         start_agent(cluster, data_dir, member, processes, drivers)
         wait_alive(cluster, data_dir, member, processes, since)
+        label_control_plane(cluster, api)

@@ -1,5 +1,6 @@
 """Start and stop the processes of a local cluster, in order."""
 
+import json
 from collections.abc import Collection
 from contextlib import suppress
 from dataclasses import replace
@@ -9,7 +10,7 @@ from typing import TYPE_CHECKING
 from windlass.cli.local.datadir import DataDir
 from windlass.errors import ConfigError, WindlassError
 from windlass.serving import handover
-from windlass_cluster.api import Api, read_nodes
+from windlass_cluster.api import Api, error_message, read_nodes
 from windlass_cluster.cluster import LOOPBACK, Cluster
 from windlass_cluster.hosts import host_network, simulated
 from windlass_cluster.lifecycle.daemons import daemon_names
@@ -22,9 +23,12 @@ from windlass_cluster.lifecycle.ingress import (
 )
 from windlass_cluster.lifecycle.members import members, remove_members, start_agent, stop_agent, wait_alive
 from windlass_cluster.lifecycle.ready import wait_for_api, wait_until
+from windlass_cluster.lifecycle.zookeeper import roll_back_member, start_member, stop_member
 from windlass_cluster.output import report, warn
 from windlass_cluster.planning.command_lines import apiserver_options, command_line, manager_options
 from windlass_cluster.processes import ProcessTable
+from windlass_cluster.processes.records import ZOOKEEPER
+from windlass_cluster.zookeeper.membership import admit
 
 if TYPE_CHECKING:  # `windlass status` imports this module, and loads no plugins
     from windlass_cluster.planning.drivers import Drivers
@@ -35,6 +39,7 @@ ROLLBACK_GRACE_SECONDS = 5
 """Short, because these processes never became ready and the user is waiting for the error."""
 WILDCARDS = ("0.0.0.0", "::")  # noqa: S104 - recognized, not bound
 MANAGER_LEASE = "/apis/coordination.k8s.io/v1/namespaces/kube-system/leases/windlass-manager"
+ROLE_LABEL = "node-role.kubernetes.io/control-plane"
 
 
 def was_started(data_dir: DataDir, processes: ProcessTable) -> bool:
@@ -45,7 +50,9 @@ def was_started(data_dir: DataDir, processes: ProcessTable) -> bool:
 def process_names(cluster: Cluster, data_dir: DataDir) -> list[str]:
     """Return the names of Windlass's processes on this machine, in the order in which they start."""
     found = members(cluster, data_dir)
-    control_plane = () if cluster.joined else ("apiserver", "manager")
+    control_plane = [] if cluster.joined else ["apiserver", "manager"]
+    if cluster.has_member:
+        control_plane.insert(0, ZOOKEEPER)
     return [*control_plane, *(one.process for one in found), *map(ingress_process, found if cluster.ingress else ())]
 
 
@@ -69,6 +76,17 @@ def start_cluster(cluster: Cluster, data_dir: DataDir, processes: ProcessTable, 
         _roll_back(cluster, data_dir, processes, drivers, running)
         raise
     data_dir.pods_kept.unlink(missing_ok=True)
+    if cluster.has_member:
+        _admit(data_dir, processes)
+
+
+def _admit(data_dir: DataDir, processes: ProcessTable) -> None:
+    """Let a joining member count. If that fails halfway, it may have a vote already, so it must keep running."""
+    try:
+        admit(data_dir)
+    except WindlassError:
+        processes.keep_running()
+        raise
 
 
 def sync_ingress(cluster: Cluster, before: str, data_dir: DataDir, processes: ProcessTable) -> None:
@@ -101,7 +119,9 @@ def _sync_ingress(cluster: Cluster, data_dir: DataDir, processes: ProcessTable, 
         wait_for_ingress(cluster, data_dir, member, processes)
 
 
-def stop_keeping_pods(cluster: Cluster, data_dir: DataDir, processes: ProcessTable) -> None:
+def stop_keeping_pods(
+    cluster: Cluster, data_dir: DataDir, processes: ProcessTable, *, keep_member: bool = False
+) -> None:
     """Stop Windlass's own processes. Containers, the ingress, DNS, networks, hosts and runtimes' daemons stay."""
     data_dir.pods_kept.touch(0o600)
     processes.stop("manager", GRACE_SECONDS)  # first, so that it does not react to the agents' absence
@@ -109,8 +129,11 @@ def stop_keeping_pods(cluster: Cluster, data_dir: DataDir, processes: ProcessTab
         stop_controller(data_dir, member, processes)
         stop_agent(member, processes)
     stop_apiserver(data_dir, processes)
+    if not keep_member:
+        stop_member(processes)
     for record in processes.all():
-        processes.release(record.name)
+        if record.name != ZOOKEEPER:
+            processes.release(record.name)
 
 
 def release_node_address(cluster: Cluster, data_dir: DataDir, processes: ProcessTable) -> None:
@@ -132,6 +155,10 @@ def _start(
             warn(advice)
     if cluster.has_private_address:
         host_network.add_node_address(cluster.node_ip)
+    if cluster.has_member:
+        start_member(cluster, data_dir, processes)
+    else:
+        stop_member(processes)  # of a previous --store
     if "apiserver" not in running:
         start_apiserver(cluster, data_dir, processes)
     start_manager(cluster, data_dir, processes)
@@ -147,6 +174,19 @@ def _start(
         wait_alive(cluster, data_dir, member, processes, since)
     if underlay is not None:
         _route_pods(cluster, data_dir, underlay)
+    label_control_plane(cluster, api)
+
+
+def label_control_plane(cluster: Cluster, api: Api) -> None:
+    """Give this machine's Node the role label, which a node may not set itself. Simulated hosts are only workers."""
+    path = f"/api/v1/nodes/{cluster.node_name}"
+    if cluster.joined or cluster.nodes or ROLE_LABEL in api.get(path).get("metadata", {}).get("labels", {}):
+        return
+    patch = json.dumps({"metadata": {"labels": {ROLE_LABEL: ""}}}).encode()
+    headers = {"Content-Type": "application/merge-patch+json"}
+    code, body = api.fetch(f"{path}?fieldManager=windlass", headers, patch, method="PATCH")
+    if code != 200:
+        warn(f"cannot label node {cluster.node_name} as a control plane: {error_message(code, body)}")
 
 
 def listen_addresses(cluster: Cluster, held: Collection[tuple[str, int]] = ()) -> list[str]:
@@ -216,6 +256,8 @@ def _roll_back(
             (processes.end if name in agents else processes.stop)(name, ROLLBACK_GRACE_SECONDS)
     if "apiserver" not in running:
         stop_apiserver(data_dir, processes, ROLLBACK_GRACE_SECONDS)
+    if ZOOKEEPER not in running:
+        roll_back_member(data_dir, processes)
     if cluster.nodes and not running and not data_dir.pods_kept.exists():
         remove_members(cluster, data_dir, processes, drivers, force=True)
     for name in set(daemon_names(processes)).difference(running):

@@ -25,6 +25,14 @@ def running_environment(records: Records) -> dict[str, str]:
     return {}
 
 
+def inherit_settings(records: Records) -> dict[str, str]:
+    """Set the running cluster's variables that this shell lacks, such as the store's credentials. Return all that it has."""
+    environment = running_environment(records)
+    for name, value in settings_in(environment).items():
+        os.environ.setdefault(name, value)
+    return environment
+
+
 def settings_in(environment: Mapping[str, str]) -> dict[str, str]:
     """Return the variables that Windlass's processes read. Pure."""
     names = (name for name in environment if SETTINGS.fullmatch(name) and not NOT_SETTINGS.fullmatch(name))

@@ -19,6 +19,7 @@ from windlass_cluster.hosts.host_network import search_path
 SYSTEMD_VARIABLES = ("NOTIFY_SOCKET", "LISTEN_FDS", "WATCHDOG_USEC", "WATCHDOG_PID")
 DROPPED_VARIABLES = ("LANGUAGE", "PYTHONINSPECT", "PYTHONIOENCODING", "PYTHONOPTIMIZE", *SYSTEMD_VARIABLES)
 SERVERS = ("apiserver", "manager", "hostagent", "ingress")
+ZOOKEEPER, KEEPER_MODULE = "zookeeper", "windlass_cluster.zookeeper.keeper"
 OPTIONAL_KEYS = {
     "bootId": "boot_id",
     "command": "command",
@@ -152,6 +153,8 @@ def _is_named_process(name: str, command: Sequence[str], known: ProcessRecord | 
     """Return whether a command is the process of that name, and not a child that has inherited its log."""
     if name.partition("-")[0] in SERVERS:
         return "windlass.cli" in command
+    if name == ZOOKEEPER:
+        return KEEPER_MODULE in command
     if known is not None:  # a daemon. On a simulated host, its recorded command starts with nsenter.
         return list(known.command[-len(command) :]) == list(command)
     return name.startswith(f"{Path(command[0]).name}-")

@@ -2,6 +2,7 @@
 
 import asyncio
 from collections.abc import Awaitable, Callable
+from contextlib import nullcontext
 from dataclasses import dataclass
 from pathlib import Path
 from typing import TypeVar
@@ -13,10 +14,13 @@ from windlass.errors import ConfigError, UnusableStoreError
 from windlass.plugin import hookspecs
 from windlass.plugin.loading.manager import PluginManager
 from windlass.store.interface import Store
+from windlass.store.managed import MANAGED
 from windlass.store.marker import StoreMarker
 from windlass_cluster.cluster import Cluster
 from windlass_cluster.lifecycle.sequence import recover_records
+from windlass_cluster.lifecycle.zookeeper import running_member
 from windlass_cluster.processes import ProcessTable
+from windlass_cluster.zookeeper.home import Home
 
 T = TypeVar("T")
 
@@ -48,8 +52,10 @@ class StoreAccess:
         return StoreMarker(self.data_dir.root, self.url)
 
     def check_exists(self) -> None:
-        """Raise a WindlassError instead of letting `run` create an empty SQLite file."""
+        """Raise a WindlassError instead of letting `run` create an empty SQLite file or ensemble."""
         self.marker.check_file()
+        if self.url == MANAGED and not (home := Home(self.data_dir)).exists:
+            raise UnusableStoreError(f"there is no ZooKeeper member in {home.directory}; check --store and --data-dir")
         if self.url.partition("://")[0] == "sqlite" and not self.data_dir.database.exists():
             if self.data_dir.cluster_file.exists():
                 raise UnusableStoreError(
@@ -76,7 +82,8 @@ class StoreAccess:
             finally:
                 await store.close()
 
-        return asyncio.run(opened())
+        with running_member(self.data_dir) if self.url == MANAGED else nullcontext():
+            return asyncio.run(opened())
 
 
 def check_stopped(data_dir: DataDir) -> None:

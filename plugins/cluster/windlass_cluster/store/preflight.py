@@ -3,12 +3,14 @@
 import time
 
 from windlass.cli.local.datadir import DataDir
-from windlass.errors import StoreUnavailableError
+from windlass.errors import StoreUnavailableError, UnusableStoreError
 from windlass.plugin.interfaces.prerequisites import Level
-from windlass.store.marker import StoreMarker
+from windlass.store.marker import MARKER_FILE, StoreMarker
 from windlass_cluster.cluster import Cluster
+from windlass_cluster.lifecycle.zookeeper import check_member
 from windlass_cluster.output import progress
 from windlass_cluster.planning.drivers import Drivers, report_findings, store_driver
+from windlass_cluster.zookeeper.home import Home
 
 RETRY_SECONDS = 0.25
 NEW_STORE_SECONDS = 10.0
@@ -25,10 +27,22 @@ def store_marker(data_dir: DataDir, url: str) -> StoreMarker:
     return StoreMarker(data_dir.root, url)
 
 
+def _check_member_not_lost(data_dir: DataDir, marker: StoreMarker) -> None:
+    if marker.is_set and not (home := Home(data_dir)).exists:
+        raise UnusableStoreError(
+            f"the ZooKeeper member in {home.directory} is missing, but this data directory has a cluster. If other control "
+            "planes run, remove this machine there and join it again. Otherwise restore a backup with `windlass restore "
+            f"FILE`. To start an empty cluster instead, which removes all containers, delete {data_dir.root / MARKER_FILE}"
+        )
+
+
 def check_store(data_dir: DataDir, cluster: Cluster, drivers: Drivers) -> None:
     """Reject a lost SQLite file and report a store whose checks fail. The API server checks the rest when it starts."""
     marker = store_marker(data_dir, cluster.store)
     marker.check_file()
+    if cluster.has_member:
+        _check_member_not_lost(data_dir, marker)
+        check_member(cluster, data_dir)
     deadline, name = time.monotonic() + NEW_STORE_SECONDS, store_driver(cluster)
     findings = drivers.check(name, cluster)
     if not (problem := report_findings(findings)):

@@ -1,0 +1,91 @@
+"""`windlass remove` and `windlass recover`: take machines out of a cluster."""
+
+from contextlib import closing
+from functools import partial
+
+import click
+
+from windlass.cli.local.datadir import DataDir
+from windlass.cli.options import data_dir_option
+from windlass.errors import ConfigError, WindlassError
+from windlass_cluster.api import Api, error_message
+from windlass_cluster.cluster import Cluster
+from windlass_cluster.commands.options import check_node_name
+from windlass_cluster.commands.up import up
+from windlass_cluster.planning.command_lines import arguments
+from windlass_cluster.processes import ProcessTable
+from windlass_cluster.processes.environment import inherit_settings
+from windlass_cluster.store.recovery import machines_to_drop, recover_store
+from windlass_cluster.zookeeper.home import Home
+from windlass_cluster.zookeeper.membership import remove_member
+from windlass_cluster.zookeeper.observation import observe
+from windlass_cluster.zookeeper.report import summary
+
+DELETE_SECONDS = 30.0
+
+
+@click.command()
+@click.argument("node", callback=check_node_name)
+@data_dir_option
+def remove(node: str, data_dir: DataDir) -> None:
+    """Remove the machine NODE from the cluster, whether it runs or not. Run this on a control plane.
+
+    Its Node is deleted, and its ZooKeeper member if it has one. Nothing is changed if ZooKeeper would lose its quorum.
+    """
+    cluster = _control_plane(data_dir)
+    if not cluster.has_member and node in dict(cluster.identities()):
+        raise ConfigError(
+            f"{node} is on this machine; run the command on another control plane, or run `windlass down`"
+        )
+    delete_node = partial(_delete_node, cluster, data_dir, node)
+    if cluster.has_member and remove_member(data_dir, node, before=delete_node):
+        click.echo(f"ZooKeeper: {summary(observe(Home(data_dir)))}")
+    elif not delete_node():
+        raise ConfigError(f"the cluster has no machine named {node}; `kubectl get nodes` lists them")
+    click.echo(f"{node} is removed. If it still runs, stop its pods with `windlass down --purge` on it")
+
+
+@click.command()
+@click.option("--yes", is_flag=True, help="Do not ask for confirmation.")
+@data_dir_option
+def recover(data_dir: DataDir, *, yes: bool) -> None:
+    """Make this machine the only control plane, after a majority of them is lost for good. Pods keep running.
+
+    The cluster continues with this machine's copy of the data, which may lack the last writes. The other control planes
+    are removed, and can only come back by joining again.
+    """
+    cluster = _control_plane(data_dir)
+    if not cluster.has_member or not Home(data_dir).exists:
+        raise ConfigError(
+            "this machine has no member of a ZooKeeper that Windlass runs; use `windlass restore` instead"
+        )
+    dropped = machines_to_drop(data_dir)
+    if not yes:
+        click.confirm(f"Remove {', '.join(dropped)} and continue with the data on this machine?", abort=True, err=True)
+    processes = ProcessTable(data_dir.run, data_dir.logs)
+    inherit_settings(processes)
+    recover_store(cluster, data_dir, processes, dropped)
+    with up.make_context("up", arguments({"data_dir": data_dir.root})) as context:
+        up.invoke(context)
+    for node in dropped:
+        _delete_node(cluster, data_dir, node)
+    click.echo(f"Removed {', '.join(dropped)}. To add control planes, run `windlass token create --control-plane`")
+
+
+def _control_plane(data_dir: DataDir) -> Cluster:
+    cluster = Cluster.load(data_dir)
+    if cluster is None or cluster.joined:
+        raise ConfigError(f"{data_dir.root} has no control plane; run the command on a machine that has one")
+    return cluster
+
+
+def _delete_node(cluster: Cluster, data_dir: DataDir, node: str) -> bool:
+    """Delete a Node, which revokes its certificate. Return whether it existed."""
+    with closing(Api.of(cluster, data_dir)) as api:
+        code, body = api.fetch(f"/api/v1/nodes/{node}", method="DELETE", timeout=DELETE_SECONDS)
+    if code not in (200, 202, 404):
+        raise WindlassError(
+            f"cannot delete the Node {node} at {cluster.server}: {error_message(code, body)}; "
+            f"check `windlass status`, then run `windlass remove {node}`"
+        )
+    return code != 404

@@ -1,0 +1,40 @@
+"""Continue with this machine's copy of the data after a majority of the ensemble is lost for good."""
+
+from dataclasses import replace
+
+from windlass.certificates import write_private
+from windlass.cli.local.datadir import DataDir
+from windlass.errors import ConfigError
+from windlass.store.backup.transfer import advance_past_lost_history
+from windlass_cluster.cluster import LOOPBACK, Cluster
+from windlass_cluster.lifecycle.sequence import stop_keeping_pods
+from windlass_cluster.lifecycle.zookeeper import check_not_removed
+from windlass_cluster.processes import ProcessTable
+from windlass_cluster.store.access import StoreAccess
+from windlass_cluster.zookeeper.home import Home
+from windlass_cluster.zookeeper.membership import free_port
+from windlass_cluster.zookeeper.observation import observe
+from windlass_cluster.zookeeper.plan import why_not_recoverable
+
+
+def machines_to_drop(data_dir: DataDir) -> list[str]:
+    """Return the control planes that a recovery would remove. Raises ConfigError if none is needed or possible here."""
+    home = Home(data_dir)
+    check_not_removed(home)
+    if home.recovering.exists():
+        return home.recovering.read_text().split()
+    if reason := why_not_recoverable(observe(home), home.member):
+        raise ConfigError(reason)
+    return [one.name for one in home.roster.members if one.id != home.member.id]
+
+
+def recover_store(cluster: Cluster, data_dir: DataDir, processes: ProcessTable, dropped: list[str]) -> None:
+    """Stop this machine's processes and make its member the only one. `windlass up` fails until this has finished."""
+    home = Home(data_dir)
+    write_private(home.recovering, "\n".join(dropped).encode())
+    stop_keeping_pods(cluster, data_dir, processes)
+    home.discard_authority()
+    home.found(replace(home.member, address=LOOPBACK, port=free_port(LOOPBACK)))
+    # This member may have missed the last commits. Their revisions must never be used for other changes.
+    StoreAccess.choose(data_dir, "", None).run(advance_past_lost_history)
+    home.recovering.unlink()

@@ -1,0 +1,125 @@
+"""Find the distribution's ZooKeeper, and configure the JVM of this machine's member.
+
+Only the package's libraries are used: not its scripts, its configuration or its service.
+"""
+
+import re
+import zipfile
+from contextlib import suppress
+from pathlib import Path
+
+from windlass.errors import ConfigError
+from windlass_cluster.hosts.host_network import find_program
+from windlass_cluster.zookeeper.home import COMMON_NAME, KEY_STORE, STATIC_CONFIG, TRUST_STORE, Home, write_if_changed
+from windlass_cluster.zookeeper.roster import Member, Role
+
+JARS = Path("/usr/share/java")
+LIBRARIES = ("slf4j-simple", "zookeeper", "netty-codec", "netty-resolver", "netty-transport-native-unix-common")
+"""The manifest of zookeeper.jar names the others. The first logging backend on the class path is used."""
+MINIMUM_VERSION = (3, 8)
+INSTALL = "install them with `apt install libzookeeper-java default-jre-headless`, or run `make up STORE=zookeeper`"
+MAIN = "org.apache.zookeeper.server.quorum.QuorumPeerMain"
+JVM_OPTIONS = (
+    # The heap starts small, and may grow to a quarter of the memory of the machine or its cgroup.
+    "-Xms48m",
+    "-XX:MaxRAMPercentage=25",
+    # Written data is long-lived and is copied once in a pause, so a small young generation keeps the pauses short.
+    "-Xmn16m",
+    "-XX:+UseSerialGC",
+    "-XX:+ExitOnOutOfMemoryError",
+    "-XX:-UsePerfData",
+    "-XX:+DisableAttachMechanism",
+    # Members are known by address. A reverse lookup could wait for a DNS server that is down.
+    "-Djdk.net.hosts.file=/dev/null",
+    "-Dorg.slf4j.simpleLogger.defaultLogLevel=warn",
+    "-Dorg.slf4j.simpleLogger.showDateTime=true",
+    "-Dorg.slf4j.simpleLogger.dateTimeFormat=yyyy-MM-dd'T'HH:mm:ss.SSSXXX",
+    "-Dorg.slf4j.simpleLogger.showShortLogName=true",
+    "-Dorg.slf4j.simpleLogger.showThreadName=false",
+    # It would log a stack trace for each attempt to reach a member that is down.
+    "-Dorg.slf4j.simpleLogger.log.org.apache.zookeeper.server.quorum.QuorumCnxManager=error",
+)
+SETTINGS = {
+    # A silent leader is replaced after tickTime * syncLimit. A new member has tickTime * initLimit to copy the data.
+    "tickTime": 1000,
+    "syncLimit": 5,
+    "initLimit": 60,
+    # Closing a TLS socket blocks while its peer is powered off, which would delay the election by minutes.
+    "leader.closeSocketAsync": "true",
+    "learner.closeSocketAsync": "true",
+    # A member without a quorum would otherwise back off to one attempt per minute.
+    "fastleader.maxNotificationInterval": 2000,
+    "tcpKeepAlive": "true",
+    "standaloneEnabled": "false",
+    "reconfigEnabled": "true",
+    "dataDir": "./data",
+    "autopurge.purgeInterval": 1,
+    "autopurge.snapRetainCount": 3,
+    "maxClientCnxns": 0,
+    "maxSessionTimeout": 60_000,
+    "admin.enableServer": "false",
+    "jmx.log4j.disable": "true",
+    "4lw.commands.whitelist": "srvr",
+    "serverCnxnFactory": "org.apache.zookeeper.server.NettyServerCnxnFactory",
+    "X509AuthenticationProvider.superUser": f"CN={COMMON_NAME}",
+    "sslQuorum": "true",
+    # Only members have certificates of this CA, and one with several addresses may connect from any of them.
+    "ssl.quorum.hostnameVerification": "false",
+}
+
+
+def check_installed() -> None:
+    """Raise ConfigError unless this machine has Java and a recent ZooKeeper."""
+    version = _installed_version()
+    if not version or not find_program("java"):
+        raise ConfigError(f"--store zookeeper needs ZooKeeper and Java on each control plane; {INSTALL}")
+    if version < MINIMUM_VERSION:
+        raise ConfigError(
+            f"--store zookeeper needs ZooKeeper {_dotted(MINIMUM_VERSION)} or later, but {JARS} has {_dotted(version)}; "
+            "use Debian 12, Ubuntu 24.04 or later, or pass the URL of your own ensemble"
+        )
+
+
+def _installed_version() -> tuple[int, ...]:
+    """Return the version of zookeeper.jar: () if it is missing, and (0,) if it is too old to record one."""
+    with suppress(OSError, zipfile.BadZipFile), zipfile.ZipFile(JARS / "zookeeper.jar") as jar:
+        properties = zipfile.Path(jar, "META-INF/maven/org.apache.zookeeper/zookeeper/pom.properties")
+        found = re.search(r"^version=(\d+)\.(\d+)", properties.read_text() if properties.exists() else "", re.MULTILINE)
+        return (int(found[1]), int(found[2])) if found else (0,)
+    return ()
+
+
+def _dotted(version: tuple[int, ...]) -> str:
+    return ".".join(map(str, version)) if any(version) else "an older one"
+
+
+def command() -> list[str]:
+    """Return the JVM's command, which must run in the member's directory."""
+    class_path = ":".join(str(JARS / f"{name}.jar") for name in LIBRARIES)
+    return [find_program("java") or "java", *JVM_OPTIONS, "-cp", class_path, MAIN, f"./{STATIC_CONFIG}"]
+
+
+def configure(home: Home) -> None:
+    """Write the files that the JVM reads when it starts."""
+    own = home.member
+    if (
+        own.id not in home.roles
+    ):  # ZooKeeper does not start without its own line. The leader's configuration replaces it.
+        home.create(own, home.roster, [*home.dynamic_config.read_text().split(), own.config_line(Role.VOTER)])
+    for path, content in home.key_stores().items():
+        write_if_changed(path, content)
+    write_if_changed(home.directory / "data/myid", f"{own.id}\n".encode())
+    write_if_changed(home.directory / STATIC_CONFIG, static_config(own, home.dynamic_config.name).encode())
+
+
+def static_config(own: Member, dynamic_name: str) -> str:
+    """Return zoo.cfg. Its paths are relative, because ZooKeeper rewrites the file without escaping them. Pure."""
+    settings = {**SETTINGS, "secureClientPortAddress": own.address, "secureClientPort": own.port}
+    for prefix in ("ssl", "ssl.quorum"):
+        settings |= {
+            f"{prefix}.keyStore.location": f"./{KEY_STORE}",
+            f"{prefix}.trustStore.location": f"./{TRUST_STORE}",
+            f"{prefix}.clientAuth": "need",
+        }
+    settings["dynamicConfigFile"] = f"./{dynamic_name}"
+    return "".join(f"{key}={value}\n" for key, value in settings.items())

@@ -1,0 +1,144 @@
+"""The supervised process `zookeeper`: runs the JVM, and checks the ensemble every few seconds.
+
+It exits when the JVM does, so that the supervisor counts and delays the restarts. The JVM never outlives it.
+"""
+
+import json
+import signal
+import subprocess
+import sys
+from contextlib import suppress
+from datetime import UTC, datetime
+from pathlib import Path
+
+from windlass.aio.liveness import HUNG_SECONDS, Silence, beat
+from windlass.certificates import read_validity, write_private
+from windlass.cli.local.datadir import DataDir
+from windlass.errors import WindlassError
+from windlass.files import write_atomically
+from windlass.libc import die_with_parent
+from windlass.logs import configure_logging, get_logger
+from windlass.serving import handover
+from windlass_cluster.cluster import Cluster
+from windlass_cluster.processes import ProcessTable
+from windlass_cluster.processes.records import ZOOKEEPER
+from windlass_cluster.zookeeper import jvm
+from windlass_cluster.zookeeper.home import KEY_STORE, Home
+from windlass_cluster.zookeeper.membership import reconcile
+from windlass_cluster.zookeeper.observation import locked, observe, why_removed
+from windlass_cluster.zookeeper.plan import Mode, View, next_roles, next_roster
+from windlass_cluster.zookeeper.report import describe_health
+
+CHECK_SECONDS = 10.0
+STOP_SECONDS = 10.0
+log = get_logger(__name__)
+
+
+class Keeper:
+    """Keeps one member running with current certificates, until it is removed."""
+
+    def __init__(self, home: Home) -> None:
+        self._home = home
+        self._jvm: subprocess.Popen[bytes] | None = None
+        self._silence = Silence()
+        self._responses = 0
+        self._modes: dict[str, str] = {}
+
+    def run(self) -> None:
+        """Return when the member is removed. Raises WindlassError if the JVM exits or hangs."""
+        try:
+            while not self._home.removed.exists():
+                beat()
+                self._jvm = self._jvm or self._start()
+                with suppress(subprocess.TimeoutExpired):
+                    raise WindlassError(f"the JVM exited with code {self._jvm.wait(CHECK_SECONDS)}")
+                if self._responses and self._silence.measure(self._jvm.pid, self._responses) >= HUNG_SECONDS:
+                    raise WindlassError(f"the JVM has not responded for {HUNG_SECONDS:g} s")
+                try:
+                    self._check()
+                except (WindlassError, OSError) as error:  # the member must serve on, also with a full disk
+                    log.warning("ensemble_not_checked", error=str(error))
+        finally:
+            self._stop()
+
+    def _start(self) -> "subprocess.Popen[bytes]":
+        jvm.configure(self._home)
+        self._responses = 0  # loading a large snapshot is not a hang
+        log.info("member_starting", id=self._home.member.id, server=self._home.member.server)
+        return subprocess.Popen(jvm.command(), cwd=self._home.directory, preexec_fn=die_with_parent)  # noqa: S603, PLW1509
+
+    def _stop(self) -> None:
+        if self._jvm is not None:
+            self._jvm.terminate()
+            with suppress(subprocess.TimeoutExpired):
+                self._jvm.wait(STOP_SECONDS)
+            self._jvm.kill()
+            self._jvm.wait()
+            self._jvm = None
+
+    def _check(self) -> None:
+        home, cluster = self._home, Cluster.load(self._home.data_dir)
+        own, view = home.member, observe(home)
+        self._responses += view.modes.get(own.id) is not Mode.UNREACHABLE
+        if cluster is None or home.founding.exists():
+            return
+        if reason := why_removed(home, view, cluster.port):
+            write_private(home.removed, reason.encode())
+            return
+        if not home.has_current_certificates:
+            self._stop_for_certificates(view)
+        elif view.modes[own.id] is Mode.LEADER and (next_roles(view) or next_roster(view)):
+            with locked(home) as (administrator, current):
+                log.info("ensemble_reconciled", changed=reconcile(administrator, current))
+        self._record(view)
+
+    def _stop_for_certificates(self, view: View) -> None:
+        """Stop the JVM if the quorum allows it, or if waiting cannot help. `run` starts it again."""
+        own = self._home.member
+        if own.id not in view.serving or view.voters == {own.id} or self._is_about_to_expire():
+            self._stop()
+            return
+        with locked(self._home) as (_, current):
+            if current.can_spare(own):
+                self._stop()
+            else:
+                log.warning("certificates_not_loaded", reason="the quorum needs this member")
+
+    def _is_about_to_expire(self) -> bool:
+        loaded = read_validity(self._home.directory / KEY_STORE)
+        return datetime.now(UTC) > loaded.expires - (loaded.expires - loaded.renewal) / 4
+
+    def _record(self, view: View) -> None:
+        modes = {one.name: str(view.modes[one.id]) for one in view.roster.members}
+        if modes != self._modes:
+            log.info("ensemble_changed", members=modes, tolerated_failures=view.tolerated_failures)
+            self._modes = modes
+        if view.serving:
+            self._home.remember(view.roster, self._home.member)
+        write_atomically(self._home.files.health, json.dumps(describe_health(view)))
+
+
+def _stop_control_plane(data_dir: DataDir) -> None:
+    """Stop the processes that a removed machine must not run. Its API server would otherwise use the other members."""
+    processes = ProcessTable(data_dir.run, data_dir.logs)
+    processes.stop("manager", STOP_SECONDS)
+    with handover.dismissing(data_dir.api_keeper):
+        processes.stop("apiserver", STOP_SECONDS)
+    processes.release(ZOOKEEPER)
+
+
+def main(data_dir: DataDir) -> None:
+    """Run until SIGTERM."""
+    configure_logging("info")
+    signal.signal(signal.SIGTERM, lambda *_: sys.exit(0))
+    home = Home(data_dir)
+    try:
+        Keeper(home).run()
+    except (WindlassError, OSError) as error:
+        sys.exit(f"windlass: {error}")
+    log.warning("member_removed", reason=home.removed.read_text())
+    _stop_control_plane(data_dir)
+
+
+if __name__ == "__main__":
+    main(DataDir(Path(sys.argv[1])))

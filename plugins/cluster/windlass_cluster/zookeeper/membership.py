@@ -1,0 +1,160 @@
+"""Add and remove members. Every function can be repeated after an interruption, and raises WindlassError."""
+
+import time
+from collections.abc import Callable, Collection
+from dataclasses import replace
+from typing import TYPE_CHECKING, TypeVar
+
+from windlass.cli.local.datadir import DataDir
+from windlass.errors import ConfigError, StoreUnavailableError
+from windlass_cluster.cluster import LOOPBACK, Cluster, certificate_seconds
+from windlass_cluster.hosts.host_network import is_port_free
+from windlass_cluster.output import progress, warn
+from windlass_cluster.zookeeper.home import Home
+from windlass_cluster.zookeeper.observation import connected, locked
+from windlass_cluster.zookeeper.plan import View, next_roles, next_roster, why_not_removable
+from windlass_cluster.zookeeper.roster import Member, Role, State
+
+if TYPE_CHECKING:
+    from windlass.store.zookeeper.reconfiguration import Administrator
+
+T = TypeVar("T")
+FIRST_PORT, PORTS_PER_MEMBER = 6481, 3
+"""Not ZooKeeper's usual ports, which a server of the user's own may need."""
+ELECTION_SECONDS, SETTLE_SECONDS, POLL_SECONDS = 15.0, 90.0, 0.25
+
+
+def member_address(cluster: Cluster | None) -> str:
+    """Return the address that a machine's member listens on: loopback, unless other machines can join."""
+    return LOOPBACK if cluster is None or cluster.nodes else cluster.address
+
+
+def free_port(address: str) -> int:
+    """Return the first of three free ports. Raises ConfigError."""
+    for port in range(FIRST_PORT, FIRST_PORT + 100, PORTS_PER_MEMBER):
+        if all(is_port_free(address, port + offset) for offset in range(PORTS_PER_MEMBER)):
+            if port != FIRST_PORT and address != LOOPBACK:
+                warn(f"ZooKeeper's usual ports are in use, so it uses {port} to {port + 2}; allow these in firewalls")
+            return port
+    raise ConfigError(f"ZooKeeper cannot listen on {address}: no three ports from {FIRST_PORT} on are free")
+
+
+def enroll(cluster: Cluster, data_dir: DataDir) -> None:
+    """Configure a member on a machine that has the ensemble's CA and roster. It has no effect on the quorum yet."""
+    home, address = Home(data_dir), member_address(cluster)
+    if home.exists:
+        return
+    if address == LOOPBACK:
+        raise ConfigError("a control plane needs an IPv4 address that the others can reach; pass it with --node-ip")
+    home.issue_certificate(address, certificate_seconds(cluster))
+    port = free_port(address)
+
+    def add(administrator: "Administrator", view: View) -> None:
+        own, roster = Member(view.roster.next_id, cluster.node_name, address, port, State.JOINING), view.roster
+        for other in (one for one in view.roster.members if one.name == own.name or one.server == own.server):
+            if other.state is not State.JOINING:
+                raise ConfigError(
+                    f"ZooKeeper already has the member {other.name} at {other.server}; "
+                    f"run `windlass remove {other.name}` on a control plane first"
+                )
+            roster = roster.without(other)
+        roster = roster.with_member(own)
+        administrator.write_roster(roster.encode(), view.roster_version)
+        home.create(own, roster, roster.config_lines({**view.roles, own.id: Role.VOTER}))
+
+    _change(
+        home, add, f"check that the control planes accept TCP ports {FIRST_PORT} to {FIRST_PORT + 2} from {address}"
+    )
+
+
+def publish_roster(home: Home) -> None:
+    """Write the roster of a new or recovered ensemble to its only member."""
+    with connected(home, [home.member]) as (administrator, _):
+        administrator.write_roster(home.roster.encode())
+    home.founding.unlink()
+
+
+def admit(data_dir: DataDir) -> None:
+    """Give this machine's member its role, if it is still joining. Call it when the rest of the machine is ready."""
+    home = Home(data_dir)
+    if home.member.state is not State.JOINING:
+        return
+
+    def mark(administrator: "Administrator", view: View) -> set[int]:
+        if (own := view.roster.get(home.member.id)) is None:
+            raise ConfigError("this machine was removed from the cluster while it joined")
+        roster = view.roster.with_member(replace(own, state=State.ADMITTED))
+        administrator.write_roster(roster.encode(), view.roster_version)
+        home.remember(roster, own)
+        return view.serving
+
+    _settle(home, _change(home, mark, "run `windlass up` to finish joining"))
+
+
+def remove_member(data_dir: DataDir, name: str, before: Callable[[], object] = lambda: None) -> bool:
+    """Remove a Node's member, unless the quorum needs it. Return False if the Node has no member.
+
+    `before` is called once the removal is known to be safe.
+    """
+    home = Home(data_dir)
+
+    def mark(administrator: "Administrator", view: View) -> set[int] | None:
+        if (member := view.roster.named(name)) is None:
+            return None
+        if reason := why_not_removable(view, member):
+            raise ConfigError(f"cannot remove {name}: {reason}")
+        before()
+        roster = view.roster.with_member(replace(member, state=State.LEAVING))
+        administrator.write_roster(roster.encode(), view.roster_version)
+        home.remember(roster, home.member)
+        return view.serving - {member.id}
+
+    serving = _change(home, mark, "start the other control planes, or run `windlass recover` if a majority is lost")
+    if serving is not None:
+        _settle(home, serving)
+    return serving is not None
+
+
+def reconcile(administrator: "Administrator", view: View) -> bool:
+    """Take one step towards the roster, with the lock held. Return whether there was one to take."""
+    if roles := next_roles(view):
+        administrator.reconfigure(view.roster.config_lines(roles), view.config_version)
+    elif roster := next_roster(view):
+        administrator.write_roster(roster.encode(), view.roster_version)
+    else:
+        return False
+    return True
+
+
+def _change(home: Home, change: Callable[["Administrator", View], T], fix: str) -> T:
+    """Call `change` with the lock held, and again if an election interrupts it."""
+    deadline = time.monotonic() + ELECTION_SECONDS
+    while True:
+        try:
+            with locked(home) as (administrator, view):
+                return change(administrator, view)
+        except StoreUnavailableError as error:
+            if time.monotonic() > deadline:
+                raise StoreUnavailableError(f"{error}; {fix}") from error
+        time.sleep(POLL_SECONDS)
+
+
+def _settle(home: Home, expected: Collection[int]) -> None:
+    """Reconcile until the configuration matches the roster, and the `expected` members serve in their new roles."""
+
+    def is_settled(administrator: "Administrator", view: View) -> bool:
+        home.remember(view.roster, home.member)
+        if reconcile(administrator, view):
+            return False
+        is_leaving = any(one.state is State.LEAVING for one in view.roster.members)
+        return not is_leaving and all(one.id in view.serving for one in view.roster.members if one.id in expected)
+
+    progress("reconfiguring ZooKeeper")
+    deadline, fix = (
+        time.monotonic() + SETTLE_SECONDS,
+        "its leader completes the change when it can; see `windlass status`",
+    )
+    while not _change(home, is_settled, fix):
+        if time.monotonic() > deadline:
+            raise StoreUnavailableError(f"ZooKeeper was not reconfigured within {SETTLE_SECONDS:g} s; {fix}")
+        time.sleep(POLL_SECONDS)

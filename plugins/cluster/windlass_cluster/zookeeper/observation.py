@@ -1,0 +1,108 @@
+"""Probe the members, and read the roster and the configuration from those that serve. The functions block."""
+
+import ssl
+from collections.abc import Iterator, Sequence
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import contextmanager
+from typing import TYPE_CHECKING
+
+from windlass.errors import StoreUnavailableError
+from windlass_cluster.api import admin_context, fetch
+from windlass_cluster.zookeeper.home import Home
+from windlass_cluster.zookeeper.plan import SERVING, Mode, View
+from windlass_cluster.zookeeper.roster import Member, Roster, parse_roles, parse_version
+
+if TYPE_CHECKING:
+    from windlass.store.zookeeper.reconfiguration import Administrator
+
+PROBE_SECONDS = 3.0
+
+
+class NoQuorumError(StoreUnavailableError):
+    """No member that this machine reaches is in contact with a quorum. `modes` is what the probes have found."""
+
+    def __init__(self, members: Sequence[Member], modes: dict[int, Mode]) -> None:
+        states = "; ".join(f"{one.name} at {one.server}: {modes[one.id]}" for one in members)
+        super().__init__(f"ZooKeeper has no quorum ({states})")
+        self.modes = modes
+
+
+def probe(home: Home, members: Sequence[Member]) -> dict[int, Mode]:
+    """Return the mode of each member. They are probed at the same time."""
+    from windlass.store.zookeeper.reconfiguration import query_mode  # noqa: PLC0415 - other stores need no kazoo
+
+    tls = home.files.tls
+    context = ssl.create_default_context(cafile=tls["ca"])
+    context.load_cert_chain(tls["cert"], tls["key"])
+
+    def mode_of(member: Member) -> Mode:
+        try:
+            return Mode(query_mode(member.address, member.port, context, PROBE_SECONDS) or Mode.NO_QUORUM)
+        except ssl.SSLCertVerificationError:
+            return Mode.UNTRUSTED
+        except (OSError, ValueError):
+            return Mode.UNREACHABLE
+
+    with ThreadPoolExecutor(len(members) or 1) as pool:
+        return dict(zip((one.id for one in members), pool.map(mode_of, members), strict=True))
+
+
+@contextmanager
+def connected(home: Home, members: Sequence[Member]) -> Iterator[tuple["Administrator", dict[int, Mode]]]:
+    """Yield a session with one of the members that serve, and the modes of all. Raises StoreUnavailableError."""
+    from windlass.store.zookeeper.reconfiguration import administer  # noqa: PLC0415
+    from windlass.store.zookeeper.settings import ZooKeeperSettings  # noqa: PLC0415
+
+    modes, tls = probe(home, members), home.files.tls
+    servers = [one.server for one in members if modes[one.id] in SERVING]
+    if not servers:
+        raise NoQuorumError(members, modes)
+    with administer(servers, ZooKeeperSettings(ca=tls["ca"], cert=tls["cert"], key=tls["key"])) as administrator:
+        yield administrator, modes
+
+
+@contextmanager
+def locked(home: Home) -> Iterator[tuple["Administrator", View]]:
+    """Yield a session and a view, while no other machine changes or restarts a member. Raises StoreUnavailableError."""
+    with connected(home, home.roster.members) as (administrator, _):
+        administrator.lock()
+        yield administrator, _read(home, administrator, {})  # probe again: the previous holder may have stopped one
+
+
+def observe(home: Home) -> View:
+    """Return the ensemble's state. Without a quorum, the roster and the roles are those that this machine remembers."""
+    roster = home.roster
+    try:
+        with connected(home, roster.members) as (administrator, modes):
+            return _read(home, administrator, modes)
+    except NoQuorumError as error:
+        return View(roster, home.roles, error.modes)
+    except StoreUnavailableError:  # an election has begun since the probes
+        return View(roster, home.roles, probe(home, roster.members))
+
+
+def _read(home: Home, administrator: "Administrator", known: dict[int, Mode]) -> View:
+    config = administrator.read_config()
+    data, version = administrator.read_roster()
+    roster = Roster.decode(data) if data and not home.founding.exists() else home.roster
+    modes = known | probe(home, [one for one in roster.members if one.id not in known])
+    return View(
+        roster, parse_roles(config), {one.id: modes[one.id] for one in roster.members}, version, parse_version(config)
+    )
+
+
+def why_removed(home: Home, view: View, api_port: int) -> str:
+    """Return why this machine's member no longer belongs to the cluster, or ''.
+
+    After a recovery, lost members that return could form a quorum of their own. They notice that a former peer has
+    another ZooKeeper CA, although its API server is ready and belongs to this cluster.
+    """
+    own = home.member
+    if view.roster.get(own.id) is None:
+        return "this machine was removed from the cluster"
+    for peer in view.roster.members:
+        if peer.id != own.id and view.modes[peer.id] is Mode.UNTRUSTED:
+            code, _ = fetch(f"https://{peer.address}:{api_port}", "/readyz", admin_context(home.data_dir))
+            if code == 200:
+                return f"the cluster was recovered on {peer.name} without this machine"
+    return ""

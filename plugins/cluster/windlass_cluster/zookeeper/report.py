@@ -1,0 +1,67 @@
+"""Describe the ensemble for `windlass status`, `windlass doctor` and the metrics. Pure."""
+
+from typing import Any
+
+from windlass.plugin.interfaces.prerequisites import Finding, Level
+from windlass_cluster.zookeeper.plan import View, majority
+from windlass_cluster.zookeeper.roster import Member, Role, State
+
+CHECK = "ZooKeeper"
+
+
+def describe_health(view: View) -> dict[str, Any]:
+    """Return the members and the quorum as JSON values."""
+    members = [
+        {
+            "name": one.name,
+            "address": one.server,
+            "role": _role(view, one),
+            "mode": str(view.modes[one.id]),
+            "serving": one.id in view.serving,
+        }
+        for one in view.roster.members
+    ]
+    leader = view.leader.name if view.leader else ""
+    return {"members": members, "leader": leader, "toleratedFailures": max(view.tolerated_failures, -1)}
+
+
+def _role(view: View, member: Member) -> str:
+    if member.state is not State.ADMITTED:
+        return str(member.state)
+    return {Role.VOTER: "voter", Role.OBSERVER: "observer", None: "joining"}[view.roles.get(member.id)]
+
+
+def summary(view: View) -> str:
+    """Return the state of the quorum in one line."""
+    voters = f"{len(view.voters & view.serving)} of {_counted(len(view.voters), 'voter')} serving"
+    if view.tolerated_failures < 0:
+        return f"no quorum: {voters}, {majority(view.voters)} needed"
+    leader = f"leader {view.leader.name}" if view.leader else "the leader is unreachable"
+    return f"{voters}, {leader}, tolerates {_counted(view.tolerated_failures, 'failure')}"
+
+
+def _counted(count: int, noun: str) -> str:
+    return f"{count or 'no'} {noun}{'s' * (count > 1)}"
+
+
+def member_lines(view: View) -> list[str]:
+    """Return a table of the members."""
+    rows = [(one.name, one.server, _role(view, one), view.modes[one.id]) for one in view.roster.members]
+    name_width, server_width = (max(len(row[column]) for row in rows) for column in (0, 1))
+    return [f"{name:<{name_width}}  {server:<{server_width}}  {role:<8}  {mode}" for name, server, role, mode in rows]
+
+
+def findings(view: View) -> list[Finding]:
+    """Return the quorum's state, and a warning for each member that needs attention."""
+    if view.tolerated_failures < 0:
+        fix = "run `windlass up` on the control planes; if a majority of them is lost for good, run `windlass recover`"
+        return [Finding(Level.FAILED, CHECK, summary(view), fix)]
+    found = [Finding(Level.OK, CHECK, summary(view))]
+    for one in view.roster.members:
+        fix = f"run `windlass up` on it, or `windlass remove {one.name}` here"
+        if one.state is State.JOINING:
+            found.append(Finding(Level.WARNING, CHECK, f"{one.name} has not finished joining", fix))
+        elif one.id not in view.serving:
+            detail = f"{one.name} at {one.server} does not serve: {view.modes[one.id]}"
+            found.append(Finding(Level.WARNING, CHECK, detail, fix))
+    return found

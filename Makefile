@@ -1,6 +1,6 @@
-# `make up` and `make test` do all the set-up they need. VENV and PYTHON may be set from outside.
+# `make up` and `make test` do all the set-up they need. VENV, PYTHON and STORE may be set from outside.
 VENV ?= .venv
-export VENV
+export VENV STORE
 BIN := $(VENV)/bin
 # Without bytecode files, every test worker compiles all tests again.
 unexport PYTHONDONTWRITEBYTECODE
@@ -15,7 +15,7 @@ FAST_TESTS := $(PYTEST) --numprocesses=$(JOBS) tests/unit tests/meta
 .PHONY: up down setup check compile-tests test test-fast test-integration test-e2e test-apps test-reference test-reference-node test-vm bench docs
 up:
 	@.ci/setup up
-	@$(BIN)/windlass up
+	@$(BIN)/windlass up $(if $(STORE),--store '$(STORE)')
 	@status=0; $(BIN)/windlass hello || status=$$?; $(BIN)/windlass doctor && exit $$status
 
 down:

@@ -26,6 +26,7 @@ from windlass_cluster.commands.options import output_option
 from windlass_cluster.doctor import clocks, degradations, host, network
 from windlass_cluster.doctor.connectivity import check_connectivity
 from windlass_cluster.doctor.drivers import check_drivers
+from windlass_cluster.doctor.ensemble import check_ensemble
 from windlass_cluster.expiry import describe_expiry
 from windlass_cluster.images.busybox import ensure_busybox, usable_nodes
 from windlass_cluster.planning.drivers import Drivers
@@ -69,6 +70,8 @@ def _findings(data_dir: DataDir) -> Iterator[Finding]:
     else:
         yield from _machine(cluster, data_dir, running, nodes)
     yield from check_drivers(cluster, Drivers.recall(data_dir, thorough=True))
+    if cluster is not None and cluster.has_member:
+        yield from check_ensemble(data_dir, is_running=bool(running))
     if cluster is not None:
         expiry = describe_expiry(cluster, data_dir)
         level = Level.FAILED if expiry.expired else Level.WARNING if expiry.advice else Level.OK

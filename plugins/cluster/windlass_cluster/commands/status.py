@@ -15,6 +15,7 @@ from windlass_cluster.api import REPORTS, Api
 from windlass_cluster.cluster import Cluster
 from windlass_cluster.commands.options import output_option
 from windlass_cluster.doctor import degradations
+from windlass_cluster.doctor.ensemble import add_ensemble
 from windlass_cluster.doctor.node_states import describe_node, node_states
 from windlass_cluster.doctor.problems import describe_diagnosis, read_diagnosis
 from windlass_cluster.doctor.status_report import StatusReport
@@ -50,6 +51,8 @@ def _add_cluster(report: StatusReport, cluster: Cluster, data_dir: DataDir) -> N
     processes = ProcessTable(data_dir.run, data_dir.logs)
     recover_records(data_dir, processes)
     all_run = _add_processes(report, [*process_names(cluster, data_dir), *daemon_names(processes)], processes)
+    if cluster.has_member:
+        add_ensemble(report, data_dir)
     expiry = describe_expiry(cluster, data_dir)
     report.add(
         "certificates", expiry._asdict(), ["; ".join(filter(None, (f"certificates: {expiry.detail}", expiry.advice)))]

@@ -1,12 +1,10 @@
 """Describe the ensemble for `windlass status`, `windlass doctor` and the metrics. Pure."""
 
+from collections.abc import Iterator
 from typing import Any
 
-from windlass.plugin.interfaces.prerequisites import Finding, Level
 from windlass_cluster.zookeeper.plan import View, majority
 from windlass_cluster.zookeeper.roster import Member, Role, State
-
-CHECK = "ZooKeeper"
 
 
 def describe_health(view: View) -> dict[str, Any]:
@@ -51,17 +49,11 @@ def member_lines(view: View) -> list[str]:
     return [f"{name:<{name_width}}  {server:<{server_width}}  {role:<8}  {mode}" for name, server, role, mode in rows]
 
 
-def findings(view: View) -> list[Finding]:
-    """Return the quorum's state, and a warning for each member that needs attention."""
-    if view.tolerated_failures < 0:
-        fix = "run `windlass up` on the control planes; if a majority of them is lost for good, run `windlass recover`"
-        return [Finding(Level.FAILED, CHECK, summary(view), fix)]
-    found = [Finding(Level.OK, CHECK, summary(view))]
+def problems(view: View) -> Iterator[tuple[str, str]]:
+    """Yield what is wrong with each member that needs attention, and what to do about it."""
     for one in view.roster.members:
         fix = f"run `windlass up` on it, or `windlass remove {one.name}` here"
         if one.state is State.JOINING:
-            found.append(Finding(Level.WARNING, CHECK, f"{one.name} has not finished joining", fix))
+            yield f"{one.name} has not finished joining", fix
         elif one.id not in view.serving:
-            detail = f"{one.name} at {one.server} does not serve: {view.modes[one.id]}"
-            found.append(Finding(Level.WARNING, CHECK, detail, fix))
-    return found
+            yield f"the member on {one.name} does not serve ({view.modes[one.id]})", fix

@@ -4,10 +4,14 @@ from collections.abc import Mapping
 from typing import Any
 
 from windlass import Obj
+from windlass.aio import each
 from windlass.client import Informer, own_key
 from windlass.objects import Selection, from_labels
+from windlass_controllers.nodelifecycle.controller import NODE_INDEX, node_index
 
 SELECTING = "selecting"
+NODE_COST = 4
+"""The cost of looking up a pod's Node, for `each`."""
 
 
 def selects_pods(service: Mapping[str, Any]) -> bool:
@@ -23,11 +27,15 @@ def _selections(service: Mapping[str, Any]) -> list[Selection]:
 
 
 class ServiceSelection:
-    """Reads the caches of Services and pods."""
+    """Reads the caches of Services, pods and Nodes."""
 
-    def __init__(self, services: Informer, pods: Informer) -> None:
+    def __init__(self, services: Informer, pods: Informer, nodes: Informer) -> None:
         self._services = services
         self._pods = pods
+        self._nodes = nodes
+        self._missing_nodes: set[str] = set()
+        """Nodes whose pods were left out. The cache may only have been late."""
+        pods.add_index(NODE_INDEX, node_index)
         services.add_selector_index(SELECTING, _selections)
         services.add_index(SELECTING, lambda service: [SELECTING] if selects_pods(service) else [])
         self.selecting_services = services.index_values(SELECTING)
@@ -38,6 +46,25 @@ class ServiceSelection:
         found = self._services.selecting(SELECTING, pod["metadata"]["namespace"], pod["metadata"].get("labels"))
         return [key for service in found for key in own_key(service)]
 
+    def services_on(self, node: Obj) -> list[str]:
+        """Return the keys of the Services with pods on a Node, if that Node was deleted or is no longer missing."""
+        name = node["metadata"]["name"]
+        if self._nodes.get("", name) is not None and name not in self._missing_nodes:
+            return []
+        self._missing_nodes = {one for one in self._missing_nodes - {name} if self._pods.count(NODE_INDEX, one)}
+        return [key for pod in self._pods.by_index(NODE_INDEX, name) for key in self.services_of(pod)]
+
     async def pods_of(self, service: Mapping[str, Any]) -> list[Obj]:
-        """Return the pods of a Service that `selects_pods`."""
-        return await self._pods.select_in_slices(_selections(service)[0])
+        """Return the pods of a Service that `selects_pods`, except those of a deleted Node.
+
+        Those still look ready, because nothing reports their status, until they are collected 40 seconds later.
+        """
+        selected = await self._pods.select_in_slices(_selections(service)[0])
+        return [pod async for pod in each(selected, NODE_COST) if not self._is_orphaned(pod)]
+
+    def _is_orphaned(self, pod: Obj) -> bool:
+        name = pod["spec"].get("nodeName")
+        if not name or self._nodes.get("", name) is not None:
+            return False
+        self._missing_nodes.add(name)
+        return True

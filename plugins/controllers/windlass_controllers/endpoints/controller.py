@@ -1,6 +1,6 @@
 """Maintains the Endpoints of every Service with a selector."""
 
-from windlass.apis.resources import ENDPOINTS, PODS, SERVICES
+from windlass.apis.resources import ENDPOINTS, NODES, PODS, SERVICES
 from windlass.client import own_key, split_key
 from windlass.objects import is_being_deleted
 from windlass.plugin.interfaces.controller import ControllerContext
@@ -18,9 +18,11 @@ class EndpointsController(KeyedController):
         self._services = context.informers.informer(SERVICES)
         self._pods = context.informers.informer(PODS)
         self._endpoints = context.informers.informer(ENDPOINTS)
-        self._selection = ServiceSelection(self._services, self._pods)
+        self._nodes = context.informers.informer(NODES)
+        self._selection = ServiceSelection(self._services, self._pods, self._nodes)
         self.loop.feed(self._services, own_key)
         self.loop.feed(self._pods, self._selection.services_of, among=self._selection.selecting_services)
+        self.loop.feed(self._nodes, self._selection.services_on, among=self._selection.selecting_services)
         self.loop.feed(self._endpoints, own_key)
 
     async def reconcile(self, key: str) -> float | None:

@@ -50,11 +50,11 @@ class EndpointSliceController(KeyedController):
         self._nodes = informers.informer(NODES)
         self._slices = informers.informer(ENDPOINTSLICES)
         self._slices.add_index(SERVICE_INDEX, slices_of(MANAGER))
-        self._selection = ServiceSelection(self._services, self._pods)
+        self._selection = ServiceSelection(self._services, self._pods, self._nodes)
         self._writer = SliceWriter(context.client, self._slices, context.clock)
-        self._lookups.append(self._nodes)
         self.loop.feed(self._services, own_key)
         self.loop.feed(self._pods, self._selection.services_of, among=self._selection.selecting_services)
+        self.loop.feed(self._nodes, self._selection.services_on, among=self._selection.selecting_services)
         self.loop.feed(self._slices, slices_of(MANAGER))
 
     async def reconcile(self, key: str) -> float | None:

@@ -1,7 +1,7 @@
 """EndpointSlices and Endpoints follow Services and pods, over a whole API."""
 
 from tests.support.pods import pod_manifest
-from windlass.apis.resources import ENDPOINTS, ENDPOINTSLICES, PODS, SERVICES
+from windlass.apis.resources import ENDPOINTS, ENDPOINTSLICES, NODES, PODS, SERVICES
 from windlass_controllers.endpoints.controller import EndpointsController
 from windlass_controllers.endpointslice.controller import EndpointSliceController
 from windlass_controllers.endpointslicemirroring.controller import EndpointSliceMirroringController
@@ -54,6 +54,30 @@ async def test_pods_are_added_to_and_removed_from_endpoints(cluster):
         return await ready(cluster) == ["10.0.0.2"] == await subsets(cluster)
 
     await cluster.eventually(one_left)
+
+
+async def test_the_endpoints_of_a_deleted_node_are_removed_while_its_pods_remain(cluster):
+    cluster.run_controllers(EndpointSliceController, EndpointsController)
+    node = {"apiVersion": "v1", "kind": "Node", "metadata": {"name": "n2"}}
+    await cluster.client.create(NODES, node)
+    await cluster.client.create(SERVICES, SERVICE, "default")
+    for name, ip in (("n1", "10.0.0.1"), ("n2", "10.0.0.2")):
+        manifest = pod(name)
+        await cluster.client.create(PODS, {**manifest, "spec": {**manifest["spec"], "nodeName": name}}, "default")
+        await give_address(cluster, name, ip)
+
+    async def wait_for(*addresses):
+        async def are_listed():
+            return await ready(cluster) == list(addresses) == await subsets(cluster)
+
+        await cluster.eventually(are_listed)
+
+    await wait_for("10.0.0.1", "10.0.0.2")
+    await cluster.client.delete(NODES, "n2")
+    await wait_for("10.0.0.1")
+    assert len(await cluster.items(PODS)) == 2
+    await cluster.client.create(NODES, node)
+    await wait_for("10.0.0.1", "10.0.0.2")
 
 
 async def test_each_pod_is_listed_under_its_own_port(cluster):

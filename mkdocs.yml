@@ -81,3 +81,4 @@ nav:
           - decisions/0013-slices-and-threads.md
           - decisions/0014-no-compiled-extensions.md
           - decisions/0015-fair-shares.md
+          - decisions/0016-probing-nodes.md

@@ -9,7 +9,7 @@ KINDS = {"Counter": "counter", "Gauge": "gauge", "Histogram": "histogram"}
 SECTIONS = {
     "API server": ("core/windlass/api", "core/windlass/registry/", "core/windlass/store/", "plugins/audit/"),
     "Manager": ("core/windlass/manager/", "plugins/scheduler/"),
-    "Host agent": ("hostagent/",),
+    "Host agent": ("hostagent/", "core/windlass/reachability/"),
     "API client": ("core/windlass/client/",),
     "Certificates": ("core/windlass/serving/",),
     "Plugins": ("core/windlass/plugin/",),

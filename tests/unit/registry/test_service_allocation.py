@@ -6,6 +6,7 @@ from datetime import timedelta
 import orjson
 import pytest
 
+from tests.support.reachability import SimulatedNetwork
 from windlass.admission.chain import AdmissionChain
 from windlass.apis.scheme import builtin_scheme
 from windlass.apiserver.controllers.dns_service import DnsService
@@ -357,6 +358,60 @@ async def test_every_api_server_is_an_endpoint_while_it_lives(servers):
     assert await look() == {"kubernetes": ["192.0.2.8"]}
     await first.once()
     assert await look() == {"kubernetes": both}
+
+
+@pytest.fixture
+async def probing_servers(servers, monkeypatch):
+    """Two API servers, of which the first runs its loop. Yields the network, the second one, and the endpoints."""
+    network = SimulatedNetwork({"192.0.2.8"})
+    monkeypatch.setattr("windlass.apiserver.controllers.server_probes.Probes", network.probes)
+    first, second = (KubernetesService(one, f"192.0.2.{7 + n}", 6443) for n, one in enumerate(servers.backends))
+
+    async def endpoints():
+        (subset,) = orjson.loads((await servers.store.get("core/endpoints/default/kubernetes")).value)["subsets"]
+        return [one["ip"] for one in subset["addresses"]]
+
+    await second.once()
+    running = asyncio.create_task(first.run())
+    await servers.clock.advance(2)
+    yield network, second, endpoints
+    running.cancel()
+    await asyncio.gather(running, return_exceptions=True)
+
+
+async def test_a_dead_api_server_leaves_the_endpoints_long_before_its_lease_expires(servers, probing_servers):
+    network, _, endpoints = probing_servers
+    assert await endpoints() == ["192.0.2.7", "192.0.2.8"]
+    network.responding.clear()
+    await servers.clock.advance(5)
+    assert await endpoints() == ["192.0.2.7"]
+
+
+async def test_an_api_server_that_only_the_store_reaches_is_not_removed_again(servers, probing_servers):
+    network, second, endpoints = probing_servers
+    network.responding.clear()
+    await servers.clock.advance(5)
+    for _ in range(3):
+        await second.once()
+        await servers.clock.advance(10)
+        assert await endpoints() == ["192.0.2.7", "192.0.2.8"]
+
+
+async def test_an_api_server_that_was_cut_off_removes_no_other(servers, probing_servers, monkeypatch):
+    network, _, endpoints = probing_servers
+    reconnected, get = asyncio.Event(), servers.store.get
+
+    async def get_when_reconnected(key):
+        await reconnected.wait()
+        return await get(key)
+
+    monkeypatch.setattr(servers.store, "get", get_when_reconnected)
+    network.responding.clear()
+    await servers.clock.advance(8)
+    network.responding.add("192.0.2.8")
+    reconnected.set()
+    await servers.clock.advance(2)
+    assert await endpoints() == ["192.0.2.7", "192.0.2.8"]
 
 
 @pytest.mark.parametrize(

@@ -9,8 +9,10 @@ from collections import defaultdict
 from collections.abc import Sequence
 from typing import Any
 
+from windlass.aio import first
 from windlass.apiserver.controllers.bootstrap import ensure_object
 from windlass.apiserver.controllers.server_leases import ServerLeases
+from windlass.apiserver.controllers.server_probes import ServerProbes
 from windlass.errors import RevisionMismatchError, StoreUnavailableError, UnknownOutcomeError
 from windlass.logs import get_logger
 from windlass.registry.backend import Backend
@@ -57,26 +59,30 @@ class KubernetesService:
         self._backend = backend
         self._port = port
         host = f"[{address}]" if ":" in address else address
-        self._servers = ServerLeases(backend, f"{host}:{port}" if address else "")
+        self._own = f"{host}:{port}" if address else ""
+        self._servers = ServerLeases(backend, self._own)
+        self._probes = ServerProbes(backend.clock)
         self._network = ServiceRanges.parse(backend.service_cidrs).networks[0]
         self.cluster_ip = str(type(self._network.network_address)(usable(self._network)[0]))
 
     async def run(self) -> None:
-        """Reconcile every few seconds until cancelled. Deleted objects are created again."""
+        """Reconcile every few seconds, and when a server dies, until cancelled. Deleted objects are created again."""
         while True:
             try:
                 await self.once()
             except (StoreUnavailableError, UnknownOutcomeError) as error:
                 log.warning("kubernetes_service_not_written", error=str(error))
-            await self._backend.clock.sleep(INTERVAL_SECONDS)
+            await first(self._backend.clock.sleep(INTERVAL_SECONDS), self._probes.wait_for_failure())
 
     async def once(self) -> None:
         """Create the missing objects, and update the endpoints."""
         uid = await self._ensure("core/services/default/kubernetes", self._service())
         await Reservations(self._backend, ADDRESSES).take(self.cluster_ip, Owner(NAMESPACE, NAME, uid))
         await self._servers.renew()
-        groups = grouped(await self._servers.alive())
-        if groups:
+        # Only after that write: a server that was cut off itself has missed all the others.
+        alive = await self._servers.alive(dead=await self._probes.confirm_failures())
+        self._probes.watch(server for server in alive if server != self._own)
+        if groups := grouped(alive):
             await self._ensure("core/endpoints/default/kubernetes", _endpoints(groups))
             await self._write_slices(groups)
 

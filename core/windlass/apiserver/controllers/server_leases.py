@@ -1,7 +1,7 @@
 """Tracks the live API servers. Each renews a Lease, and each observer measures its age on its own clock."""
 
 import hashlib
-from collections.abc import Mapping
+from collections.abc import Collection, Mapping
 from typing import Any
 
 import orjson
@@ -61,8 +61,8 @@ class ServerLeases:
         except (KeyExistsError, RevisionMismatchError):
             log.debug("renewed_by_another_worker", lease=name)
 
-    async def alive(self) -> list[str]:
-        """Return `address:port` of every live server, and delete the expired Leases."""
+    async def alive(self, dead: Collection[str] = ()) -> list[str]:
+        """Return `address:port` of every live server. Delete the expired Leases, and those of the `dead` servers."""
         leases = await self._backend.cache.search(PREFIX, self._backend.barrier_timeout_seconds)
         self._seen = {one.name: self._observe(one) for one in leases}
         deadline = self._backend.clock.monotonic() - DURATION_SECONDS
@@ -71,10 +71,13 @@ class ServerLeases:
             holder = server_of(one.bare)
             if not holder:
                 continue
-            if self._seen[one.name][1] > deadline:
+            if holder in dead:
+                log.warning("apiserver_unreachable", server=holder)
+            elif self._seen[one.name][1] <= deadline:
+                log.warning("apiserver_lease_expired", server=holder, silent_seconds=DURATION_SECONDS)
+            else:
                 found.append(holder)
                 continue
-            log.warning("apiserver_lease_expired", server=holder, silent_seconds=DURATION_SECONDS)
             try:
                 await self._backend.store.delete(NAMESPACE_KEY + one.name, revision=one.revision)
             except RevisionMismatchError:

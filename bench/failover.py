@@ -1,27 +1,31 @@
-"""Lose and cut off each control plane in turn, under a steady writer and a Service prober.
+"""Power off, cut off and replace the machines of a three-machine cluster, under steady writes and requests.
 
-Run `examples/high-availability/machines up` and `machines worker` first, with the same NAME, DIR and SUBNET.
-Exits with 1 if an acknowledged write is lost, a healthy node is not Ready, or one of its pods is replaced.
+The script creates the cluster with `examples/high-availability/machines`, and removes it afterwards. It needs root,
+kubectl, busybox, nginx and ZooKeeper's packages. It exits with 1 if a bound is missed, an acknowledged write is lost, two
+nodes have the pool address at once, or a healthy node or one of its pods is affected.
 """
 
+import argparse
 import asyncio
 import itertools
 import os
-import ssl
+import shutil
 import subprocess
 import sys
+import tempfile
 import time
-from contextlib import suppress
 from pathlib import Path
 
-import aiohttp
+from harness.failover_clients import NODE_PORT, PROBES, SPACE, Clients, last_failure, longest_pause
 
-NAME, SUBNET = os.environ.get("NAME", "windlass-ha"), os.environ.get("SUBNET", "198.18.77")
-DIR = Path(os.environ.get("DIR", f"/var/lib/{NAME}"))
 MACHINES = Path(__file__).parents[1] / "examples/high-availability/machines"
-DOWN_SECONDS, TIMEOUT_SECONDS, NODE_PORT = 70, 2, 30080
-"""A machine stays away for longer than it takes to declare its node lost."""
-SPACE = "/api/v1/namespaces/default"
+NAME, SUBNET = os.environ.get("NAME", "wl-failover"), os.environ.get("SUBNET", "198.18.78")
+DIR = Path(os.environ.get("DIR", f"/var/lib/{NAME}"))
+POOL_ADDRESS = f"{SUBNET}.100"
+FAULTS = ["kill:1", "kill:2", "kill:3", "cut:1", "cut:2", "cut:3", "replace:1"]
+REPLACEMENT = 5
+BOUNDS_SECONDS = {"writes": 15, **dict.fromkeys(PROBES, 5), "pool address": 10, "Endpoints kubernetes": 10}
+SETTLE_SECONDS, RECOVERY_SECONDS = 6, 180
 APPLICATION = f"""
 apiVersion: apps/v1
 kind: DaemonSet
@@ -36,7 +40,12 @@ spec:
 apiVersion: v1
 kind: Service
 metadata: {{name: web}}
-spec: {{type: NodePort, selector: {{app: web}}, ports: [{{port: 8080, nodePort: {NODE_PORT}}}]}}
+spec: {{type: LoadBalancer, selector: {{app: web}}, ports: [{{port: 8080, nodePort: {NODE_PORT}}}]}}
+---
+apiVersion: networking.k8s.io/v1
+kind: Ingress
+metadata: {{name: web}}
+spec: {{ingressClassName: nginx, defaultBackend: {{service: {{name: web, port: {{number: 8080}}}}}}}}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRoleBinding
@@ -46,100 +55,172 @@ subjects: [{{kind: ServiceAccount, name: default, namespace: default}}]
 """
 
 
+async def machines(*arguments):
+    command = [MACHINES, *map(str, arguments)]
+    await asyncio.to_thread(subprocess.run, command, check=True, stdout=subprocess.DEVNULL)
+
+
 def kubectl(*arguments, text=None):
     command = ["kubectl", "--kubeconfig", DIR / "1/windlass/admin.kubeconfig", *arguments]
     return subprocess.run(command, input=text, text=True, stdout=subprocess.PIPE, check=True).stdout.strip()
 
 
+def is_ready(obj):
+    return any((one["type"], one["status"]) == ("Ready", "True") for one in obj["status"].get("conditions", ()))
+
+
 class Drill:
-    def __init__(self, session):
-        self.session, self.server = session, 1
-        self.acknowledged, self.written_at, self.probes = [], [], []
+    """Applies the faults one after another, and collects what went wrong."""
 
-    async def call(self, method, path, body=None):
-        """Try the API servers in turn, as a load balancer would. Returns None if this one fails."""
-        server = self.server
-        with suppress(aiohttp.ClientError, TimeoutError):
-            async with self.session.request(method, f"https://{SUBNET}.{server}:6443{path}", json=body) as response:
-                if response.status < 300:
-                    return await response.json()
-        self.server = server % 3 + 1
-        return None
+    def __init__(self, clients, down_seconds):
+        self.clients, self.down_seconds = clients, down_seconds
+        self.members, self.problems = {1, 2, 3}, []
 
-    async def read(self, path):
-        while (result := await self.call("GET", path)) is None:
-            await asyncio.sleep(0.2)
-        return result["items"]
+    async def run(self, faults):
+        await self.wait_until_healthy()
+        print(f"| fault | {' | '.join(BOUNDS_SECONDS)} | failed requests afterwards |")
+        print("|---" * (len(BOUNDS_SECONDS) + 2) + "|", flush=True)
+        for fault, _, number in (one.partition(":") for one in faults):
+            await self.apply(fault, int(number))
+        await self.check_writes()
 
-    async def write(self):
-        for number in itertools.count(time.time_ns()):
-            if await self.call("POST", f"{SPACE}/configmaps", {"metadata": {"name": f"write-{number}"}}):
-                self.acknowledged.append(f"write-{number}")
-                self.written_at.append(time.monotonic())
-            await asyncio.sleep(0.2)
+    async def apply(self, fault, number):
+        healthy, title = self.members - {number}, f"{fault} {number}"
+        before = await self.containers(healthy)
+        self.clients.stop(number)
+        began = time.monotonic()
+        await machines("cut" if fault == "cut" else "kill", number)
+        removed_at = await self.observe_outage(title, number, began + self.down_seconds)
+        repaired = time.monotonic()
+        await self.repair(fault, number)
+        await self.wait_until_healthy()
+        seconds = self.measure(healthy, began, repaired) | {"Endpoints kubernetes": removed_at - began}
+        failed = self.check_recovery(title, healthy, repaired)
+        print(f"| {title} | {' | '.join(f'{seconds[one]:.1f} s' for one in BOUNDS_SECONDS)} | {failed} |", flush=True)
+        self.problems += [
+            f"{title}: {name} took {seconds[name]:.1f} s, and the bound is {bound} s"
+            for name, bound in BOUNDS_SECONDS.items()
+            if seconds[name] > bound
+        ]
+        if await self.containers(healthy) != before:
+            self.problems.append(f"{title}: a pod on a healthy node was replaced")
 
-    async def probe(self):
-        while True:
-            began, ok = time.monotonic(), False
-            with suppress(aiohttp.ClientError, TimeoutError):
-                async with self.session.get(f"http://{SUBNET}.4:{NODE_PORT}/passwd") as response:
-                    ok = response.status == 200
-            self.probes.append((began, ok))
-            await asyncio.sleep(0.2)
+    async def observe_outage(self, title, number, end):
+        """Watch the Nodes until `end`. Return when the lost API server left the Endpoints `kubernetes`."""
+        healthy, not_ready, removed_at = {f"machine{n}" for n in self.members - {number}}, set(), float("inf")
+        while time.monotonic() < end:
+            if f"{SUBNET}.{number}" not in await self.endpoints("kubernetes"):
+                removed_at = min(removed_at, time.monotonic())
+            nodes = await self.clients.read("/api/v1/nodes")
+            not_ready |= healthy - {one["metadata"]["name"] for one in nodes["items"] if is_ready(one)}
+            await asyncio.sleep(0.25)
+        self.problems += [f"{title}: {name} was not Ready" for name in not_ready]
+        return removed_at
 
-    async def ready_nodes(self):
-        nodes = await self.read("/api/v1/nodes")
-        ready = ({"type": "Ready", "status": "True"}).items()
-        return {
-            one["metadata"]["name"] for one in nodes if any(ready <= c.items() for c in one["status"]["conditions"])
-        }
+    async def repair(self, fault, number):
+        if fault == "replace":
+            self.members.remove(number)
+            await machines("run", min(self.members), "remove", f"machine{number}")
+            await machines("join", REPLACEMENT)
+            await machines("run", REPLACEMENT, "up", "--ingress")
+            self.members.add(REPLACEMENT)
+        else:
+            await machines("heal" if fault == "cut" else "start", number)
 
-    async def containers(self):
-        pods = await self.read(f"{SPACE}/pods?labelSelector=app%3Dweb")
-        return {pod["spec"]["nodeName"]: pod["status"]["containerStatuses"][0].get("containerID") for pod in pods}
+    def measure(self, healthy, began, repaired):
+        """Return the worst times of the healthy machines. The pause of writes includes that of the repair."""
+        results, now = self.clients.results, time.monotonic()
+        seconds = {name: max(last_failure(results[name, n], began, repaired) for n in healthy) for name in PROBES}
+        seconds["writes"] = max(longest_pause(results["writes", n], began, now) for n in healthy)
+        seconds["pool address"] = longest_pause(results["pool holder", 0], began, repaired)
+        if seconds["pool address"] > 1:  # it has moved, and the clients must follow it
+            seconds["pool address"] = max(seconds["pool address"], last_failure(results["pool", 0], began, repaired))
+        return seconds
 
-    async def fail(self, fault, repair, number):
-        """Apply one fault and print its row. Returns whether the healthy nodes were unaffected."""
-        healthy = {f"machine{n}" for n in range(1, 5) if n != number}
-        before, not_ready, began = await self.containers(), set(), time.monotonic()
-        await asyncio.to_thread(subprocess.run, [MACHINES, fault, str(number)], check=True)
-        while time.monotonic() < began + DOWN_SECONDS:
-            not_ready |= healthy - await self.ready_nodes()
-            await asyncio.sleep(1)
-        failed = max((at for at, ok in self.probes if at > began and not ok), default=began) - began
-        await asyncio.to_thread(subprocess.run, [MACHINES, repair, str(number)], check=True, stdout=subprocess.DEVNULL)
-        while len(ready := await self.ready_nodes()) < 4:
-            not_ready |= healthy - ready
-            await asyncio.sleep(1)
-        await asyncio.sleep(15)
-        times = [began, *(at for at in self.written_at if at > began), time.monotonic()]
-        pause, after = max(b - a for a, b in itertools.pairwise(times)), await self.containers()
-        replaced = {node for node in healthy if before[node] != after.get(node)}
-        print(f"| {fault} {number} | {pause:.1f} s | {failed:.0f} s | {len(not_ready)} | {len(replaced)} |", flush=True)
-        return not (not_ready or replaced)
+    def check_recovery(self, title, healthy, repaired):
+        """Return how many requests failed after the repair began."""
+        probes = [*itertools.product(PROBES, healthy), ("pool", 0)]
+        failed = sorted(at for one in probes for at, ok in self.clients.results[one] if at > repaired and not ok)
+        if failed and failed[-1] - failed[0] > BOUNDS_SECONDS["Service"]:
+            self.problems.append(f"{title}: requests failed for {failed[-1] - failed[0]:.1f} s during the repair")
+        return len(failed)
+
+    async def wait_until_healthy(self):
+        """Wait until every member serves, and then for a quiet moment."""
+        began = time.monotonic()
+        for number in self.members:
+            self.clients.start(number)
+        async with asyncio.timeout(RECOVERY_SECONDS):
+            while not await self.is_healthy(began):
+                await asyncio.sleep(0.5)
+        await asyncio.sleep(SETTLE_SECONDS)
+
+    async def is_healthy(self, since):
+        clients = [*itertools.product(("writes", *PROBES), self.members), ("pool", 0)]
+        works = all(any(ok and at > since for at, ok in self.clients.results[one][-1:]) for one in clients)
+        counts = {len(await self.endpoints(name)) for name in ("kubernetes", "web")}
+        return works and counts == {len(self.members)}
+
+    async def endpoints(self, service):
+        subsets = (await self.clients.read(f"{SPACE}/endpoints/{service}")).get("subsets", ())
+        return {one["ip"] for subset in subsets for one in subset.get("addresses", ())}
+
+    async def containers(self, numbers):
+        pods = (await self.clients.read(f"{SPACE}/pods?labelSelector=app%3Dweb"))["items"]
+        on_them = (pod for pod in pods if pod["spec"].get("nodeName") in {f"machine{n}" for n in numbers})
+        return {pod["status"]["containerStatuses"][0]["containerID"] for pod in on_them}
+
+    async def check_writes(self):
+        acknowledged = set(self.clients.acknowledged)
+        stored = (await self.clients.read(f"{SPACE}/configmaps", timeout_seconds=30))["items"]
+        lost = acknowledged - {one["metadata"]["name"] for one in stored}
+        print(f"\n{len(lost)} of {len(acknowledged)} acknowledged writes were lost.")
+        print(f"At most {self.clients.most_holders} node had the pool address at any time.")
+        if lost:
+            self.problems.append(f"lost writes: {sorted(lost)}")
+        if self.clients.most_holders > 1:
+            self.problems.append("two nodes had the pool address at once")
 
 
-async def main(token):
-    tls = ssl.create_default_context(cafile=DIR / "1/windlass/pki/ca.crt")
-    async with aiohttp.ClientSession(
-        connector=aiohttp.TCPConnector(ssl=tls, force_close=True),
-        timeout=aiohttp.ClientTimeout(TIMEOUT_SECONDS),
-        headers={"Authorization": f"Bearer {token}"},
-    ) as session:
-        drill = Drill(session)
-        tasks = [asyncio.create_task(work) for work in (drill.write(), drill.probe())]
-        print(
-            "| fault | longest pause of writes | last failed Service request | healthy nodes NotReady | their pods replaced |"
-        )
-        results = [await drill.fail(*pair, n) for pair in (("kill", "start"), ("cut", "heal")) for n in (1, 2, 3)]
-        for task in tasks:
-            task.cancel()
-        lost = set(drill.acknowledged) - {one["metadata"]["name"] for one in await drill.read(f"{SPACE}/configmaps")}
-    print(f"{len(lost)} of {len(drill.acknowledged)} acknowledged writes were lost")
-    return all(results) and not lost
+async def main(options):
+    await machines("up")
+    await asyncio.gather(*(machines("run", number, "up", "--ingress") for number in (1, 2, 3)))
+    kubectl("apply", "-f", "-", text=APPLICATION)
+    token = kubectl("create", "token", "default")
+    async with asyncio.TaskGroup() as group:
+        clients = Clients(group, NAME, SUBNET, POOL_ADDRESS, ca=DIR / "1/windlass/pki/ca.crt", token=token)
+        drill = Drill(clients, options.down_seconds)
+        await drill.run(options.faults or FAULTS)
+        clients.stop_all()
+    return drill.problems
+
+
+def parse_options():
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("faults", nargs="*", metavar="FAULT:MACHINE", help=f"default: {' '.join(FAULTS)}")
+    parser.add_argument("--down-seconds", type=float, default=16, help="length of a fault; a Node is lost after 40")
+    parser.add_argument("--logs", type=Path, help="a new directory for the machines' logs")
+    options = parser.parse_args()
+    valid = {f"{fault}:{number}" for fault in ("kill", "cut", "replace") for number in (1, 2, 3)}
+    if not valid.issuperset(options.faults) or any(one.startswith("replace") for one in options.faults[:-1]):
+        parser.error("a fault is kill, cut or replace, and a machine is 1, 2 or 3; replace must be the last fault")
+    if DIR.exists():
+        parser.error(f"{DIR} exists; run `NAME={NAME} DIR={DIR} {MACHINES} down`")
+    return options
+
+
+def run(options):
+    with tempfile.NamedTemporaryFile("w", suffix=".toml") as config:
+        print(f'[plugins.config.windlass-network-loadbalancer]\npools = ["{POOL_ADDRESS}/32"]', file=config, flush=True)
+        path = f"{Path(sys.executable).parent}:{os.environ['PATH']}"
+        os.environ.update(NAME=NAME, SUBNET=SUBNET, DIR=str(DIR), CONFIG=config.name, PATH=path)
+        try:
+            return asyncio.run(main(options))
+        finally:
+            for logs in DIR.glob("*/windlass/logs") if options.logs else ():
+                shutil.copytree(logs, options.logs / logs.parts[-3], dirs_exist_ok=True)
+            subprocess.run([MACHINES, "down"], check=False)
 
 
 if __name__ == "__main__":
-    kubectl("apply", "-f", "-", text=APPLICATION)
-    kubectl("rollout", "status", "daemonset/web", "--timeout=300s")
-    sys.exit(0 if asyncio.run(main(kubectl("create", "token", "default"))) else 1)
+    sys.exit("\n".join(run(parse_options())) or 0)

@@ -25,6 +25,8 @@ from windlass.plugin.interfaces.policy import PolicyDriver
 from windlass.plugin.interfaces.proxy import NodeProxyConfig, ProxyDriver
 from windlass.plugin.interfaces.runtime import CpuWeighting, HostChecking, RuntimeDriver, RuntimeStatus
 from windlass.plugin.interfaces.volume import NodeVolumeDriver, VolumeProvisioner
+from windlass.reachability.monitor import ReachabilityMonitor
+from windlass.reachability.verdicts import write_verdicts
 from windlass.serving.listener import bind
 from windlass_hostagent.degraded import Degradations
 from windlass_hostagent.devices.manager import DeviceManager
@@ -77,6 +79,7 @@ class NodeSettings:
     `tls` is (certificate, key, client CA); with None the agent runs no HTTPS server, as in a simulation.
     `proxy` forwards Services, and `policies` enforces NetworkPolicies. Each is None without the permissions or tools for it.
     `dns` serves the cluster's DNS, if there is a pod network.
+    `probe_nodes` keeps Service traffic away from unreachable nodes.
     `capacity` is what the Node reports; with None it is measured.
     """
 
@@ -103,6 +106,7 @@ class NodeSettings:
     capacity: NodeCapacity | None = None
     lease_seconds: int = DURATION_SECONDS
     degraded: Sequence[Degradation] = ()
+    probe_nodes: bool = False
 
 
 class HostAgent:
@@ -151,6 +155,7 @@ class HostAgent:
         if settings.volumes:
             self.context.volumes = self._volume_manager(settings.volumes)
         self._protected_ips: Container[str] = ()
+        self._nodes: Informer | None = None
         self.pods = PodManager(self.context)
         usage = self.context.volumes.usage if self.context.volumes else no_volumes
         self.maintenance = NodeMaintenance(
@@ -313,7 +318,7 @@ class HostAgent:
         network = self._network
         if network is None:
             return node
-        informer = Informer(self._client, NODES, clock=self._clock)
+        informer = self._nodes = Informer(self._client, NODES, clock=self._clock)
         if self.context.endpoint_slices is not None:
             self._protected_ips = ProtectedAddresses(informer, self.context.endpoint_slices)
         peers = NodePeers(informer, self.settings.node_name, self._clock)
@@ -360,12 +365,23 @@ class HostAgent:
             foreign_ips=self._protected_ips,
         )
         informers = context.services, context.endpoint_slices, pods
+        reachability = self._start_probing(group, context.endpoint_slices)
         proxier = ServiceProxier(
             driver, informers, lambda: config, recorder=self._recorder, clock=self._clock, degraded=context.degraded,
-            dns_addresses=config.source_addresses if self.settings.dns else (),
+            dns_addresses=config.source_addresses if self.settings.dns else (), reachability=reachability,
         )  # fmt: skip
         group.create_task(proxier.run(), name="proxier")
-        start_balancing(group, context, driver, proxier, lease)
+        start_balancing(group, context, driver, proxier, lease, reachability=reachability)
+
+    def _start_probing(self, group: asyncio.TaskGroup, slices: Informer) -> ReachabilityMonitor | None:
+        """Start probing the other nodes, unless that is turned off or there is no pod network."""
+        directory, name = self.settings.data_dir, self.settings.node_name
+        if self._nodes is None or not self.settings.probe_nodes:
+            write_verdicts(directory, {})
+            return None
+        monitor = ReachabilityMonitor(self._nodes, slices, self._clock, directory=directory, own_name=name)
+        group.create_task(monitor.run(), name="reachability")
+        return monitor
 
     def _start_policies(self, group: asyncio.TaskGroup, pods: Informer) -> None:
         """Enforce NetworkPolicies on this node's pods."""

@@ -277,6 +277,7 @@ def build_agent(config: AgentConfig, client: Any, plugins: PluginManager) -> Hos
         labels=config.labels,
         max_pods=config.max_pods,
         lease_seconds=plugins.section(PLUGIN).get("node_grace_period_seconds", DURATION_SECONDS),
+        probe_nodes=plugins.section(PLUGIN).get("probe_nodes", True),
         maintenance=maintenance_settings(config),
         pod_options=pod_options(config, log_root(plugins) if runtime_name != "hollow" else ""),
         proxy=build_proxy(config, plugins),

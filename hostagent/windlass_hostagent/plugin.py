@@ -83,6 +83,12 @@ class AgentSchema(Schema):
             "default": "`40`",
         },
     )
+    probe_nodes = fields.Boolean(
+        metadata={
+            "description": "Probe the other nodes, and move Service traffic and pool addresses off unreachable ones.",
+            "default": "`true`",
+        },
+    )
 
 
 def _read_options(context: click.Context, _param: click.Parameter, path: Path | None) -> Path | None:

@@ -202,7 +202,8 @@ def register_network_drivers() -> Sequence[DriverRegistration]:
 def register_service_proxies() -> Sequence[DriverRegistration]:
     """Return `ProxyDriver` builders, which forward Service addresses and host ports. Runs in the host agent.
 
-    With `AddressAnnouncing`, a driver also announces load balancer addresses on the node's link.
+    With `AddressAnnouncing`, a driver also announces load balancer addresses on the node's link. With `AddressQuerying`
+    as well, its node takes them over from an unreachable one.
 
     Built-in: `windlass_network.{nftables,userspace}.plugin`.
     """

@@ -1,14 +1,15 @@
 """Announces the load balancer addresses that are assigned to this node, while its heartbeats reach the API server."""
 
 import asyncio
-from collections.abc import Callable
-from typing import TYPE_CHECKING, Any
+from collections.abc import Callable, Iterable
+from typing import TYPE_CHECKING
 
 from windlass import Clock, NetworkDriverError, ObjView
 from windlass.aio import wait_event
 from windlass.logs import get_logger
-from windlass.plugin.interfaces.proxy import ANNOUNCED_BY, AddressAnnouncing
+from windlass.plugin.interfaces.proxy import ANNOUNCED_BY, STANDBY_NODES, AddressAnnouncing
 from windlass_hostagent.node.lease import DURATION_SECONDS
+from windlass_hostagent.services.takeover import Assignment, Takeover
 
 if TYPE_CHECKING:
     from windlass.client import Informer
@@ -16,33 +17,37 @@ if TYPE_CHECKING:
 RENEW_SECONDS = 8.0
 RETRY_SECONDS = 1.0
 HOLD_SECONDS = 20.0
-"""An address expires this long after its last renewal, before it moves to another node (after 40 s without a heartbeat)."""
-MAX_HEARTBEAT_AGE_SECONDS = 15.0
-"""How old the node's last heartbeat may be for a renewal."""
+"""An address expires this long after its last renewal, which is enough for the agent to restart."""
+MAX_HEARTBEAT_AGE_SECONDS = 35.0
+"""It also expires this long after the node's last heartbeat, before the control plane moves it (after 40 s)."""
+MIN_HOLD_SECONDS = 1.0
+"""The kernel counts an address's lifetime in whole seconds."""
 log = get_logger(__name__)
 
 
-def announced_here(services: list[Any], node_name: str) -> list[str]:
-    """Return the load balancer addresses that are assigned to a node. Pure."""
-    return sorted(
-        {
-            one["ip"]
-            for service in services
-            if (service["metadata"].get("annotations") or {}).get(ANNOUNCED_BY) == node_name
-            for one in ((service.get("status") or {}).get("loadBalancer") or {}).get("ingress") or ()
-            if one.get("ip")
-        }
-    )
+def assignments_of(services: Iterable[ObjView], node_name: str) -> dict[str, Assignment]:
+    """Return the load balancer addresses that a node announces or is a standby for. Pure."""
+    found: dict[str, Assignment] = {}
+    for service in services:
+        annotations = service["metadata"].get("annotations") or {}
+        node, standbys = (
+            annotations.get(ANNOUNCED_BY),
+            tuple(filter(None, annotations.get(STANDBY_NODES, "").split(","))),
+        )
+        if node and node_name in (node, *standbys):
+            ingress = ((service.get("status") or {}).get("loadBalancer") or {}).get("ingress") or ()
+            found |= {one["ip"]: Assignment(node, standbys) for one in ingress if one.get("ip")}
+    return found
 
 
 class AddressAnnouncer:
     """Renews the announcements. `last_heartbeat` returns the monotonic time of the last Lease renewal.
 
     The periods above are for a Lease of the default duration. They scale with `lease_seconds`, so that the node always
-    gives an address up before the control plane declares the node lost.
+    gives an address up before the control plane declares the node lost. Without `takeover`, the node is no standby.
     """
 
-    def __init__(
+    def __init__(  # noqa: PLR0913 - the optional ones by keyword
         self,
         driver: AddressAnnouncing,
         services: "Informer",
@@ -51,17 +56,21 @@ class AddressAnnouncer:
         last_heartbeat: Callable[[], float],
         clock: Clock,
         lease_seconds: int = DURATION_SECONDS,
+        takeover: Takeover | None = None,
     ) -> None:
         self._scale = lease_seconds / DURATION_SECONDS
         self._driver, self._services, self._node_name = driver, services, node_name
         self._last_heartbeat = last_heartbeat
         self._clock = clock
+        self._takeover = takeover
         self._changed = asyncio.Event()
         self._held: list[str] = []
         services.on_event(self._on_service)
+        if takeover is not None:
+            takeover.on_change(self._changed.set)
 
     def _on_service(self, _event_type: str, old: ObjView | None, new: ObjView | None) -> None:
-        if announced_here([one for one in (old, new) if one is not None], self._node_name):
+        if assignments_of([one for one in (old, new) if one is not None], self._node_name):
             self._changed.set()
 
     async def run(self) -> None:
@@ -73,22 +82,34 @@ class AddressAnnouncer:
 
     async def once(self) -> float:
         """Announce the current addresses, and return the seconds until the next renewal."""
-        addresses = announced_here(self._services.list(), self._node_name)
-        if not addresses and not self._held:
-            return RENEW_SECONDS * self._scale
-        if self._clock.monotonic() - self._last_heartbeat() > MAX_HEARTBEAT_AGE_SECONDS * self._scale:
-            if self._held:
-                log.warning(
-                    "addresses_given_up", addresses=self._held, reason="node heartbeats are not reaching the API server"
-                )
-                self._held = []
-            return RETRY_SECONDS
+        assigned = assignments_of(self._services.list(), self._node_name)
         try:
-            await self._driver.announce(addresses, HOLD_SECONDS * self._scale)
+            await self._announce(await self._choose(assigned))
         except NetworkDriverError as error:
-            log.warning("addresses_not_announced", addresses=addresses, error=str(error))
+            log.warning("addresses_not_announced", addresses=sorted(assigned), error=str(error))
             return RETRY_SECONDS
+        is_expiring = bool(assigned) and self._hold_seconds() < HOLD_SECONDS * self._scale
+        is_moving = self._takeover is not None and self._takeover.is_busy
+        return RETRY_SECONDS if is_expiring or is_moving else RENEW_SECONDS * self._scale
+
+    async def _choose(self, assigned: dict[str, Assignment]) -> list[str]:
+        if self._takeover is not None:
+            return await self._takeover.choose(assigned, self._held)
+        return sorted(address for address, one in assigned.items() if one.node == self._node_name)
+
+    async def _announce(self, addresses: list[str]) -> None:
+        seconds = self._hold_seconds()
+        if seconds < MIN_HOLD_SECONDS:
+            if self._held:
+                reason = "node heartbeats are not reaching the API server"
+                log.warning("addresses_given_up", addresses=self._held, reason=reason)
+            addresses, seconds = [], MIN_HOLD_SECONDS
+        if addresses or self._held:
+            await self._driver.announce(addresses, seconds)
         if addresses != self._held:
             log.info("addresses_announced", addresses=addresses)
         self._held = addresses
-        return RENEW_SECONDS * self._scale
+
+    def _hold_seconds(self) -> float:
+        heartbeat_age = self._clock.monotonic() - self._last_heartbeat()
+        return min(HOLD_SECONDS * self._scale, MAX_HEARTBEAT_AGE_SECONDS * self._scale - heartbeat_age)

@@ -4,16 +4,24 @@ import asyncio
 from collections.abc import Mapping
 from typing import Any
 
-from windlass.plugin.interfaces.proxy import AddressAnnouncing, ProxyDriver
+from windlass.plugin.interfaces.proxy import AddressAnnouncing, AddressQuerying, ProxyDriver
+from windlass.reachability.monitor import ReachabilityMonitor
 from windlass_hostagent.node.lease import NodeLease
 from windlass_hostagent.pods.context import AgentContext, object_reference
 from windlass_hostagent.services.announcer import AddressAnnouncer
 from windlass_hostagent.services.health_checks import HealthChecks
 from windlass_hostagent.services.proxier import ServiceProxier
+from windlass_hostagent.services.takeover import Takeover
 
 
 def start_balancing(
-    group: asyncio.TaskGroup, context: AgentContext, driver: ProxyDriver, proxier: ServiceProxier, lease: NodeLease
+    group: asyncio.TaskGroup,
+    context: AgentContext,
+    driver: ProxyDriver,
+    proxier: ServiceProxier,
+    lease: NodeLease,
+    *,
+    reachability: ReachabilityMonitor | None,
 ) -> None:
     """Start both. Called before the informers run, after the proxier has added its index to theirs."""
     assert context.services is not None
@@ -39,5 +47,8 @@ def start_balancing(
             last_heartbeat=lambda: lease.renewed_at,
             clock=context.clock,
             lease_seconds=lease.duration_seconds,
+            takeover=Takeover(context.node_name, reachability, driver, context.clock)
+            if reachability is not None and isinstance(driver, AddressQuerying)
+            else None,
         )
         group.create_task(announcer.run(), name="announcer")

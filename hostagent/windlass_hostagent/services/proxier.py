@@ -8,7 +8,7 @@ import asyncio
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from typing import TYPE_CHECKING, Any
 
-from windlass import Clock, NetworkDriverError, Obj
+from windlass import Clock, NetworkDriverError, Obj, ObjView
 from windlass.aio import first, wait_event
 from windlass.apimachinery.meta import namespaced_name
 from windlass.apis.core.v1.services.node_dns import local_slices
@@ -31,6 +31,7 @@ from windlass_hostagent.services.host_ports import has_host_ports, pod_key, serv
 
 if TYPE_CHECKING:
     from windlass.client import EventRecorder, Informer
+    from windlass.reachability.monitor import ReachabilityMonitor
 
 SERVICE_LABEL = "kubernetes.io/service-name"
 PROXY_NAME_LABEL = "service.kubernetes.io/service-proxy-name"
@@ -52,7 +53,7 @@ class ServiceProxier:
     """Applies changes to the proxy driver. The caller runs the informers: Services, EndpointSlices, the node's pods.
 
     `configure` returns the node's configuration after its network is set up. `dns_addresses` are the endpoints of
-    `kube-dns`.
+    `kube-dns`. The driver does not see the endpoints on nodes that `reachability` finds unreachable.
     """
 
     def __init__(  # noqa: PLR0913 - the optional ones by keyword
@@ -65,7 +66,9 @@ class ServiceProxier:
         clock: Clock,
         degraded: Degradations | None = None,
         dns_addresses: Sequence[str] = (),
+        reachability: "ReachabilityMonitor | None" = None,
     ) -> None:
+        self._reachability = reachability
         self._dns_addresses = dns_addresses
         self._degraded = degraded or Degradations()
         self._driver = driver
@@ -83,6 +86,8 @@ class ServiceProxier:
         self._services.on_event(self._on_service)
         self._slices.on_event(self._on_slice)
         self._pods.on_event(self._on_pod)
+        if reachability is not None:
+            reachability.on_change(self._mark_services_of)
 
     @property
     def is_healthy(self) -> bool:
@@ -97,8 +102,11 @@ class ServiceProxier:
         self._mark(namespaced_name(new or old or {}))
 
     def _on_slice(self, _event_type: str, old: Obj | None, new: Obj | None) -> None:
-        for obj in (old, new):
-            for key in service_of(obj) if obj is not None else ():
+        self._mark_services_of(one for one in (old, new) if one is not None)
+
+    def _mark_services_of(self, slices: Iterable[ObjView]) -> None:
+        for endpoint_slice in slices:
+            for key in service_of(endpoint_slice):
                 namespace, _, name = key.partition("/")
                 self._mark((namespace, name))
 
@@ -181,7 +189,9 @@ class ServiceProxier:
             return None
         if key[1].startswith(POD_PREFIX):
             return PodPorts(found) if serves_host_ports(found) else None
-        slices = self._slices.by_index("service", "/".join(key))
+        slices: Sequence[ObjView] = self._slices.by_index("service", "/".join(key))
+        if self._reachability is not None:
+            slices = self._reachability.usable(slices)
         if not slices and self._dns_addresses:
             slices = local_slices(found, self._dns_addresses, self._configure().node_name)
         return ServiceState(found, slices) if _is_ours(found) else None

@@ -237,6 +237,17 @@ class TestNftables(ProxyConformance):
         assert "192.0.2.50" not in network.run(network.node, "ip", "addr")
         await eventually(lambda: "2001:db8::50" not in network.run(network.node, "ip", "addr"), 20, interval=0.1)
 
+    async def test_only_another_machines_addresses_count_as_claimed(self, proxy, network):
+        theirs, own, free = ({f"192.0.2.{number}", f"2001:db8::{number}"} for number in (70, 71, 72))
+        await proxy.announce(sorted(own), 300)
+        network.run(network.client, "ip", "address", "add", "192.0.2.70/32", "dev", "eth0")
+        network.run(network.client, "ip", "address", "add", "2001:db8::70/128", "dev", "eth0", "nodad")
+
+        async def are_claimed():
+            return await proxy.claimed_by_others(sorted(theirs | own | free)) == theirs
+
+        await eventually(are_claimed)
+
     async def test_an_address_of_the_node_itself_gets_no_lifetime(self, proxy, network):
         """Whoever may write a Service's status could cut the node off."""
         for addresses in ([NODE_IP, "192.0.2.50"], []):

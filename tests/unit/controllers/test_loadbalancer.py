@@ -5,7 +5,7 @@ from dataclasses import replace
 import pytest
 
 from windlass.apis.resources import EVENTS, NODES, SERVICES
-from windlass.plugin.interfaces.proxy import ANNOUNCED_BY
+from windlass.plugin.interfaces.proxy import ANNOUNCED_BY, STANDBY_NODES
 from windlass_network.loadbalancer.controller import LoadBalancerController
 
 
@@ -63,6 +63,21 @@ async def test_one_address_for_two_services(balanced):
 async def _is(cluster, name, ips):
     found, node = await where(cluster, name)
     return found == ips and node
+
+
+async def test_the_other_ready_nodes_are_standbys(balanced):
+    async def annotations():
+        return (await balanced.client.get(SERVICES, "web", "default"))["metadata"].get("annotations") or {}
+
+    async def has_no_standby():
+        return STANDBY_NODES not in await annotations()
+
+    await make(balanced, "web")
+    first = await balanced.eventually(lambda: _is(balanced, "web", ["192.0.2.8"]))
+    standby = (await annotations())[STANDBY_NODES]
+    assert {first, standby} == {"n1", "n2"}
+    await ready(balanced, standby, "Unknown")
+    await balanced.eventually(has_no_standby)
 
 
 async def test_the_address_moves_when_its_node_is_lost(balanced):

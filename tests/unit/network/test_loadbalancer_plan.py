@@ -9,12 +9,13 @@ from windlass_network.loadbalancer.plan import (
     candidates,
     choose_addresses,
     elect,
+    elect_standbys,
     elect_together,
     is_ours,
     parse_pool,
 )
 from windlass_network.loadbalancer.sharing import ignored_annotations, sharing_conflict
-from windlass_network.services.link_addresses import gratuitous_arp, unsolicited_advertisement
+from windlass_network.services.neighbours import gratuitous_arp, unsolicited_advertisement
 
 POOLS = [parse_pool("192.0.2.8/30"), parse_pool("192.0.2.20-192.0.2.21"), parse_pool("2001:db8::10/124")]
 
@@ -101,6 +102,14 @@ def test_an_address_stays_on_its_node_while_that_is_eligible():
     assert elect(there, []) == ""
     uids = [{**service(), "metadata": {"uid": str(n)}} for n in range(60)]
     assert {elect(one, ["a", "b", "c"]) for one in uids} == {"a", "b", "c"}, "the work is spread"
+
+
+def test_the_first_standby_is_the_successor_so_that_an_address_moves_once():
+    for uid in range(20):
+        sharer = {**service(), "metadata": {"name": "web", "uid": str(uid)}}
+        first, second = elect_standbys([(sharer, list("abcde"))], "a")
+        assert first == elect(sharer, list("bcde"))
+        assert second not in {"a", first}
 
 
 def test_gratuitous_arp_and_neighbour_advertisements():

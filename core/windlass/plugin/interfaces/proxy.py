@@ -6,7 +6,7 @@ forwarding continues while the agent is not running. A connection to a Service w
 dropped.
 """
 
-from collections.abc import Container, Mapping, Sequence
+from collections.abc import Collection, Container, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any, Protocol, TypeAlias, runtime_checkable
 
@@ -15,6 +15,8 @@ ServiceKey: TypeAlias = tuple[str, str]
 POD_PREFIX = "pod/"
 ANNOUNCED_BY = "windlass.dev/announced-by"
 """A Service annotation: the node that announces its load balancer addresses."""
+STANDBY_NODES = "windlass.dev/standby-nodes"
+"""A Service annotation: the nodes that announce its addresses while that node is unreachable, in order, separated by commas."""
 NODE_ADDRESSES = "windlass.dev/node-addresses"
 """A Service annotation: its load balancer addresses that belong to Nodes, separated by commas. They are not announced."""
 
@@ -105,4 +107,13 @@ class AddressAnnouncing(Protocol):
 
     async def announce(self, addresses: Sequence[str], seconds: float) -> None:
         """Announce exactly these addresses. They must expire after the given time, even if the agent has stopped."""
+        ...
+
+
+@runtime_checkable
+class AddressQuerying(Protocol):
+    """Optional for a driver that announces addresses. With it, a standby node takes over those of an unreachable node."""
+
+    async def claimed_by_others(self, addresses: Sequence[str]) -> Collection[str]:
+        """Return the addresses for which another machine responds on the node's link. Wait less than a second."""
         ...

@@ -11,7 +11,7 @@ from windlass.plugin.interfaces.degradation import DegradationReporting
 from windlass.plugin.interfaces.devices import DeviceDriver
 from windlass.plugin.interfaces.network import DamageWatching, NetworkDriver, NodeAddressing, PeerRouting, PodAttaching
 from windlass.plugin.interfaces.policy import PolicyDriver
-from windlass.plugin.interfaces.proxy import AddressAnnouncing, ProxyDriver
+from windlass.plugin.interfaces.proxy import AddressAnnouncing, AddressQuerying, ProxyDriver
 from windlass.plugin.interfaces.runtime import (
     ConnectionSimulating,
     ContainerStream,
@@ -60,7 +60,9 @@ KINDS: Mapping[str, DriverKind] = {
         ("setup", "set_peers"),
     ),
     "register_service_proxies": DriverKind(
-        (ProxyDriver, AddressAnnouncing, DamageWatching, DegradationReporting), NetworkDriverError, ("setup",)
+        (ProxyDriver, AddressAnnouncing, AddressQuerying, DamageWatching, DegradationReporting),
+        NetworkDriverError,
+        ("setup",),
     ),
     "register_policy_drivers": DriverKind(
         (PolicyDriver, DamageWatching, DegradationReporting), NetworkDriverError, ("setup",)

@@ -27,8 +27,10 @@ from windlass_cluster.doctor import clocks, degradations, host, network
 from windlass_cluster.doctor.connectivity import check_connectivity
 from windlass_cluster.doctor.drivers import check_drivers
 from windlass_cluster.doctor.ensemble import check_ensemble
+from windlass_cluster.doctor.peers import check_peers
 from windlass_cluster.expiry import describe_expiry
 from windlass_cluster.images.busybox import ensure_busybox, usable_nodes
+from windlass_cluster.lifecycle.members import members
 from windlass_cluster.planning.drivers import Drivers
 from windlass_cluster.processes import ProcessTable
 
@@ -79,6 +81,8 @@ def _findings(data_dir: DataDir) -> Iterator[Finding]:
     if cluster is None or not running:
         yield Finding(Level.SKIPPED, "cluster", f"no cluster is running in {data_dir.root}")
         return
+    for member in members(cluster, data_dir):
+        yield from check_peers(data_dir, member.name) if member.process in running else ()
     yield from _cluster(cluster, data_dir, nodes)
 
 

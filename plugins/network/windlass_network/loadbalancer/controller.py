@@ -3,7 +3,8 @@
 Without pools, a Service gets the Nodes' own addresses, which need no announcement.
 
 Allocations are read from the Services' status, so a new leader continues where the previous one stopped. An annotation
-names the node whose agent announces the address (`windlass.plugin.interfaces.proxy.AddressAnnouncing`).
+names the node whose agent announces the address (`windlass.plugin.interfaces.proxy.AddressAnnouncing`). Another names
+its standbys, which take over without this controller: it may have run on the same machine.
 """
 
 from collections.abc import Mapping, Sequence
@@ -15,7 +16,7 @@ from windlass.apimachinery.meta import key_of
 from windlass.apis.resources import ENDPOINTSLICES, NODES, SERVICES
 from windlass.client import WorkQueue, reconcile_loop
 from windlass.plugin.interfaces.controller import ControllerContext
-from windlass.plugin.interfaces.proxy import ANNOUNCED_BY, NODE_ADDRESSES
+from windlass.plugin.interfaces.proxy import ANNOUNCED_BY, NODE_ADDRESSES, STANDBY_NODES
 from windlass_network.loadbalancer.node_addresses import (
     assigned_addresses,
     check_ports,
@@ -28,6 +29,7 @@ from windlass_network.loadbalancer.plan import (
     balancer_ips,
     candidates,
     choose_addresses,
+    elect_standbys,
     elect_together,
     is_ours,
     is_pooled,
@@ -46,6 +48,7 @@ NAME = "loadbalancer"
 DEFAULT_CLASS = "windlass.dev/announced"
 RETRY_SECONDS = 60.0
 API_SERVICE = "default/kubernetes"
+ANNOTATIONS = (ANNOUNCED_BY, STANDBY_NODES, NODE_ADDRESSES)
 
 
 def _service_of(endpoint_slice: Mapping[str, Any]) -> list[str]:
@@ -185,7 +188,8 @@ class LoadBalancerController:
             for name, one in self._sharers(addresses).items()
         }
         node = elect_together(list(eligible.values())) if addresses and eligible[key][1] else ""
-        await self._write(service, addresses, node)
+        standbys = elect_standbys(list(eligible.values()), node) if node else ()
+        await self._write(service, addresses, node, standbys=standbys)
 
     def _holders(self, ip: str) -> dict[str, Obj]:
         """Return the Services that have an address. One that was edited counts as it was, until it is reconciled."""
@@ -284,12 +288,15 @@ class LoadBalancerController:
             self._warn(service, reason)
         return RETRY_SECONDS
 
-    async def _write(self, service: Obj, addresses: list[str], node: str, *, on_nodes: bool = False) -> None:
+    async def _write(
+        self, service: Obj, addresses: list[str], node: str, *, standbys: Sequence[str] = (), on_nodes: bool = False
+    ) -> None:
         """Write the annotations before an address and remove them after it, so that the status never shows a stray one."""
         try:
             if addresses:
                 listed = ",".join(dict.fromkeys([*addresses, *balancer_ips(service)])) if on_nodes else ""
-                await self._annotate(service, {ANNOUNCED_BY: node, NODE_ADDRESSES: listed})
+                wanted = {ANNOUNCED_BY: node, STANDBY_NODES: ",".join(standbys), NODE_ADDRESSES: listed}
+                await self._annotate(service, wanted)
             name, namespace = service["metadata"]["name"], service["metadata"]["namespace"]
             if balancer_ips(service) != addresses:
                 ingress = [{"ip": ip, "ipMode": "VIP"} for ip in addresses]
@@ -298,7 +305,7 @@ class LoadBalancerController:
                 if addresses:
                     self._recorder.event(service, "Normal", "EnsuredLoadBalancer", "Ensured load balancer")
             if not addresses:
-                await self._annotate(service, {ANNOUNCED_BY: "", NODE_ADDRESSES: ""})
+                await self._annotate(service, dict.fromkeys(ANNOTATIONS, ""))
         except NotFoundError:
             return
 
@@ -324,4 +331,4 @@ def _request(service: Obj) -> tuple[Any, ...]:
 
 
 def _is_annotated(service: Mapping[str, Any]) -> bool:
-    return not {ANNOUNCED_BY, NODE_ADDRESSES}.isdisjoint(service["metadata"].get("annotations") or {})
+    return any(name in ANNOTATIONS for name in service["metadata"].get("annotations") or ())

@@ -1,6 +1,7 @@
 """Chooses a Service's addresses from the pools, and the node that announces them. Pure."""
 
 import hashlib
+import heapq
 import ipaddress
 from collections.abc import Callable, Iterable, Sequence
 from typing import NamedTuple
@@ -12,6 +13,8 @@ from windlass.plugin.interfaces.proxy import ANNOUNCED_BY
 from windlass_network.loadbalancer.sharing import requested_addresses
 
 EXCLUDED = "node.kubernetes.io/exclude-from-external-load-balancers"
+STANDBYS = 2
+"""With the announcing node they make three, so each can tell whether it is the one that is cut off."""
 SERVICE_LABEL = "kubernetes.io/service-name"
 
 
@@ -140,8 +143,13 @@ def elect(service: ObjView, eligible: Sequence[str]) -> str:
     present = str((service["metadata"].get("annotations") or {}).get(ANNOUNCED_BY, ""))
     if present in eligible:
         return present
+    return next(iter(_favourites(service, eligible)), "")
+
+
+def _favourites(service: ObjView, nodes: Iterable[str]) -> list[str]:
+    """Return the first nodes by rendezvous hashing, so that a change of other nodes does not change them."""
     uid = str(service["metadata"].get("uid"))
-    return max(eligible, key=lambda node: hashlib.sha256(f"{uid} {node}".encode()).digest(), default="")
+    return heapq.nlargest(STANDBYS, nodes, key=lambda node: hashlib.sha256(f"{uid} {node}".encode()).digest())
 
 
 def elect_together(sharers: Sequence[tuple[ObjView, Sequence[str]]]) -> str:
@@ -149,12 +157,23 @@ def elect_together(sharers: Sequence[tuple[ObjView, Sequence[str]]]) -> str:
 
     The choice follows the oldest Service that is already announced, so a Service that joins does not move the address.
     """
+    return elect(*_leader(sharers))
+
+
+def elect_standbys(sharers: Sequence[tuple[ObjView, Sequence[str]]], announcing: str) -> list[str]:
+    """Return the nodes that take over from `announcing`, in the order in which `elect_together` would choose them."""
+    leader, eligible = _leader(sharers)
+    return _favourites(leader, (node for node in eligible if node != announcing))
+
+
+def _leader(sharers: Sequence[tuple[ObjView, Sequence[str]]]) -> tuple[ObjView, Sequence[str]]:
+    """Return the Service whose choice the others follow, and the nodes to choose from."""
     servable = sorted((pair for pair in sharers if pair[1]), key=lambda pair: _seniority(pair[0]))
     if not servable:
-        return ""
+        return {"metadata": {}}, ()
     leader, eligible = servable[0]
     common = set(eligible).intersection(*(nodes for _, nodes in servable))
-    return elect(leader, sorted(common) or eligible)
+    return leader, sorted(common) or eligible
 
 
 def _seniority(service: ObjView) -> tuple[bool, str, str]:

@@ -7,7 +7,7 @@ rules or the new ones.
 import asyncio
 import gc
 import socket
-from collections.abc import AsyncIterator, Callable, Iterator, Mapping, Sequence
+from collections.abc import AsyncIterator, Callable, Collection, Iterator, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
 from dataclasses import dataclass, field
@@ -29,7 +29,7 @@ from windlass_network.nftables.ruleset import Rendered, pick_chain, picks_for, p
 from windlass_network.nftables.state import TableState
 from windlass_network.services import kernel
 from windlass_network.services.frontends import Frontend, age_of, family_of, plan_frontends
-from windlass_network.services.link_addresses import LinkAddresses
+from windlass_network.services.link_addresses import LinkAddresses, claimed
 from windlass_network.userspace.claims import Place
 from windlass_network.userspace.listeners import Listeners
 
@@ -214,6 +214,12 @@ class NftablesProxy:
         """Make the kernel respond for these addresses on the node's link."""
         node_ip = self._ready().node_ips[0]
         await self._run(lambda netlink: self._announced.announce(netlink, node_ip, addresses, seconds))
+
+    async def claimed_by_others(self, addresses: Sequence[str]) -> Collection[str]:
+        """Return the addresses for which another machine responds on the node's link."""
+        node_ip = self._ready().node_ips[0]
+        # Not in the driver's own thread, where the wait would delay updates of the table.
+        return await with_netlink(lambda netlink: claimed(netlink, node_ip, addresses), None, self._nft.namespace)
 
     def watch_damage(self) -> AsyncIterator[None]:
         """Yield when another program may have changed the table."""

@@ -7,7 +7,7 @@ cluster IP. Client addresses are not preserved, and connections close when the a
 
 import asyncio
 import socket
-from collections.abc import Mapping, Sequence
+from collections.abc import Collection, Mapping, Sequence
 
 from pyroute2 import IPRoute
 from pyroute2.netlink.exceptions import NetlinkError
@@ -20,7 +20,7 @@ from windlass_network.host_routes import SERVICE_ROUTES, HostRoutes, overlap_deg
 from windlass_network.netlink import with_netlink
 from windlass_network.services.frontends import Frontend, age_of, family_of, plan_frontends
 from windlass_network.services.kernel import claim_node, unroute_services
-from windlass_network.services.link_addresses import LinkAddresses
+from windlass_network.services.link_addresses import LinkAddresses, claimed
 from windlass_network.services.martians import is_within
 from windlass_network.userspace.claims import Place, places_of
 from windlass_network.userspace.listeners import Listeners, Wanted
@@ -92,6 +92,11 @@ class UserspaceProxy:
         """Make the kernel respond for these addresses on the node's link. Raises NetworkDriverError without permission."""
         node_ip = self._ready().node_ips[0]
         await with_netlink(lambda netlink: self._announced.announce(netlink, node_ip, addresses, seconds))
+
+    async def claimed_by_others(self, addresses: Sequence[str]) -> Collection[str]:
+        """Return the addresses for which another machine responds on the node's link."""
+        node_ip = self._ready().node_ips[0]
+        return await with_netlink(lambda netlink: claimed(netlink, node_ip, addresses))
 
     async def check(self) -> None:
         """Verify the routes, expire idle flows, and retry the ports that were in use."""

@@ -42,12 +42,12 @@ async def test_a_node_out_of_touch_gives_its_addresses_up():
     await announcer.once()
     await clock.advance(MAX_HEARTBEAT_AGE_SECONDS + 1)
     await announcer.once()
-    assert driver.announced == [["192.0.2.8"]]
+    assert driver.announced == [["192.0.2.8"], []]
     heartbeats.append(clock.monotonic())
     await announcer.once()
     services.put(balanced(node="node-2"))
     await announcer.once()
-    assert driver.announced == [["192.0.2.8"], ["192.0.2.8"], []]
+    assert driver.announced == [["192.0.2.8"], [], ["192.0.2.8"], []]
 
 
 @pytest.mark.parametrize("grace_seconds", [10, 40, 600])
@@ -61,8 +61,8 @@ async def test_an_address_expires_before_its_node_is_declared_lost(grace_seconds
     for _ in range(100):
         driver.announced.clear()
         next_renewal = await announcer.once()
-        if driver.announced:
-            assert next_renewal < driver.seconds
+        if any(driver.announced):
+            assert next_renewal <= driver.seconds
             expires = clock.monotonic() + driver.seconds
         await clock.advance(grace_seconds / 100)
     assert grace_seconds / 2 < expires - heartbeat < grace_seconds

@@ -4,10 +4,13 @@ import asyncio
 
 import pytest
 
+from tests.support import reachability
 from tests.support.informers import Informer
 from tests.support.waiting import eventually
+from windlass.aio import first
 from windlass.errors import NetworkDriverError
 from windlass.plugin.interfaces.proxy import NodeProxyConfig
+from windlass.reachability.monitor import ReachabilityMonitor
 from windlass.testing.clock import FakeClock
 from windlass.testing.conformance.proxy import (
     NODE,
@@ -152,3 +155,27 @@ async def test_the_built_in_dns_service_leads_to_this_node(setup):
     setup.services.put({**dns, "spec": {**dns["spec"], "selector": {"k8s-app": "coredns"}}})
     await setup.until(lambda: len(setup.proxy.calls) == 3)
     assert not setup.proxy.services["kube-system", "kube-dns"].slices
+
+
+async def test_any_driver_is_spared_the_endpoints_of_an_unreachable_node(tmp_path, monkeypatch):
+    clock, proxy, services = FakeClock(), FakeProxy(), Informer()
+    network = reachability.SimulatedNetwork(reachability.addresses_of(1, 2))
+    monkeypatch.setattr("windlass.reachability.monitor.Probes", network.probes)
+    nodes, slices = reachability.cluster_caches(clock, 2)
+    services.put(service("web", "10.96.0.20"))
+    monitor = ReachabilityMonitor(nodes, slices, clock, directory=tmp_path, own_name="n1")
+    informers = services, slices, Informer()
+    proxier = ServiceProxier(proxy, informers, lambda: CONFIG, recorder=Events(), clock=clock, reachability=monitor)
+
+    async def has_endpoints(count):
+        await clock.advance(1)
+        return WEB in proxy.services and len(proxy.services[WEB].slices[0]["endpoints"]) == count
+
+    async def fail_and_recover():
+        await eventually(lambda: has_endpoints(2))
+        network.responding.clear()
+        await eventually(lambda: has_endpoints(1))
+        network.responding = reachability.addresses_of(1, 2)
+        await eventually(lambda: has_endpoints(2))
+
+    assert await first(monitor.run(), proxier.run(), fail_and_recover()) == {2}

@@ -5,7 +5,9 @@ import asyncio
 import pytest
 
 from tests.support import ingresses as objects
-from windlass.apis.resources import ENDPOINTSLICES, EVENTS, INGRESSCLASSES, INGRESSES, SECRETS, SERVICES
+from tests.support import reachability
+from windlass.apis.resources import ENDPOINTSLICES, EVENTS, INGRESSCLASSES, INGRESSES, NODES, SECRETS, SERVICES
+from windlass.reachability.verdicts import read_verdicts
 from windlass_network.ingress.controller import IngressController
 from windlass_network.ingress.listen import Listen
 
@@ -90,6 +92,28 @@ async def test_endpoints_change_while_a_reload_waits_and_cause_none(cluster, ngi
     await create(cluster, "last", "c.example")
     await cluster.eventually(lambda: '"c.example"' in nginx.used)
     assert nginx.tests == tests + 2
+
+
+async def test_an_unreachable_node_gets_no_requests_unless_probing_is_off(cluster, tmp_path, monkeypatch):
+    nginx, network = Nginx(), reachability.SimulatedNetwork(reachability.addresses_of(2, 3))
+    monkeypatch.setattr("windlass.reachability.monitor.Probes", network.probes)
+    monkeypatch.setattr("windlass.reachability.monitor.ROUND_SECONDS", 0.01)
+    for number in (2, 3):
+        await cluster.client.create(NODES, reachability.node(number))
+    pods = reachability.endpoint_slice("web", map(reachability.pod_on, (2, 3)))
+    await cluster.client.create(ENDPOINTSLICES, pods, "default")
+    await cluster.client.create(SERVICES, {"metadata": {"name": "web"}, "spec": {"ports": [{"port": 80}]}}, "default")
+    await create(cluster, "good", "a.example")
+    listen = Listen("192.0.2.1")
+    cluster.start(
+        IngressController(cluster.client, nginx, listen, cluster.clock, class_name="nginx", data_dir=tmp_path).run()
+    )
+    await cluster.eventually(lambda: read_verdicts(tmp_path).get("n2") == ("reachable", "10.0.2.1"))
+    network.responding = reachability.addresses_of(3)
+    await cluster.eventually(lambda: nginx.plan and nginx.plan.upstreams == {"default.web.80": ["10.0.3.2:8080"]})
+    off = {"metadata": {"annotations": {"windlass.dev/probe-nodes": "false"}}}
+    await cluster.client.patch(INGRESSCLASSES, "nginx", off)
+    await cluster.eventually(lambda: nginx.plan.upstreams == {"default.web.80": ["10.0.2.2:8080", "10.0.3.2:8080"]})
 
 
 async def test_an_external_name_is_resolved(cluster, nginx):

@@ -7,13 +7,17 @@ loads the configuration, which takes seconds while connections drain, and so mus
 import asyncio
 from collections.abc import Sequence
 from dataclasses import replace
+from pathlib import Path
 
-from windlass import AlreadyExistsError, Clock
+from windlass import AlreadyExistsError, Clock, ObjView
 from windlass.aio import first
 from windlass.apimachinery.meta import key_of
-from windlass.apis.resources import ENDPOINTSLICES, INGRESSCLASSES, INGRESSES, SECRETS, SERVICES
+from windlass.apis.resources import ENDPOINTSLICES, INGRESSCLASSES, INGRESSES, NODES, SECRETS, SERVICES
 from windlass.client import Client, EventRecorder, Informer
 from windlass.logs import get_logger
+from windlass.reachability.monitor import ReachabilityMonitor
+from windlass.reachability.verdicts import write_verdicts
+from windlass_network.ingress.annotations.options import read_options
 from windlass_network.ingress.certificates import read_certificate
 from windlass_network.ingress.config.main import render
 from windlass_network.ingress.listen import Listen
@@ -40,9 +44,21 @@ log = get_logger(__name__)
 
 
 class IngressController:
-    """The loops. `class_name` is the IngressClass that is created if it is missing, and that has the settings."""
+    """The loops. `class_name` is the IngressClass that is created if it is missing, and that has the settings.
 
-    def __init__(self, client: Client, nginx: Nginx, listen: Listen, clock: Clock, *, class_name: str = "") -> None:
+    With a `data_dir`, the controller probes the nodes, and keeps requests away from those that it cannot reach.
+    """
+
+    def __init__(
+        self,
+        client: Client,
+        nginx: Nginx,
+        listen: Listen,
+        clock: Clock,
+        *,
+        class_name: str = "",
+        data_dir: Path | None = None,
+    ) -> None:
         self._client = client
         self._nginx = nginx
         self._listen = listen
@@ -56,6 +72,8 @@ class IngressController:
         self._slices = Informer(client, ENDPOINTSLICES, clock=clock)
         self._secrets = Informer(client, SECRETS, clock=clock, field_selector=SECRET_SELECTOR)
         self._informers = (self._ingresses, self._classes, self._services, self._slices, self._secrets)
+        self._data_dir = data_dir
+        self._reachability: ReachabilityMonitor | None = None
         self._text = ""
         self._resolver = Resolver(clock, self._changed.set)
         self._rejections = Rejections()
@@ -75,6 +93,8 @@ class IngressController:
                 group.create_task(informer.run(), name=f"informer {informer.resource.plural}")
             for informer in self._informers:
                 await informer.wait_synced()
+            if self._data_dir is not None:
+                group.create_task(self._keep_probing(self._data_dir), name="reachability")
             await self._ensure_class()
             # A running nginx would lose the endpoints of names that are not resolved yet.
             self._resolver.want(plan_ingress(self._observe(), read_certificate).external_names)
@@ -102,11 +122,42 @@ class IngressController:
         except AlreadyExistsError:
             log.debug("ingress_class_exists", name=self._class_name)
 
+    async def _keep_probing(self, directory: Path) -> None:
+        """Probe the nodes while the IngressClass allows it."""
+        while True:
+            if self._is_probing_enabled():
+                await first(self._probe(directory), self._until_probing_toggled())
+            else:
+                write_verdicts(directory, {})
+                await self._until_probing_toggled()
+
+    async def _probe(self, directory: Path) -> None:
+        # Planning does not wait for this informer: an API server of an earlier release does not let it list Nodes.
+        nodes = Informer(self._client, NODES, clock=self._clock)
+        self._reachability = ReachabilityMonitor(nodes, self._slices, self._clock, directory=directory)
+        self._reachability.on_change(lambda _slices: self._changed.set())
+        await first(self._reachability.run(), nodes.run())
+
+    def _is_probing_enabled(self) -> bool:
+        options, _problems = read_options(self._classes.get("", self._class_name))
+        return options.probe_nodes
+
+    async def _until_probing_toggled(self) -> None:
+        before, toggled = self._is_probing_enabled(), asyncio.Event()
+        stop = self._classes.on_event(lambda *_: toggled.set() if self._is_probing_enabled() != before else None)
+        try:
+            await toggled.wait()
+        finally:
+            stop()
+
     def _observe(self) -> Cluster:
+        slices: dict[str, Sequence[ObjView]] = {**group_slices({key_of(one): one for one in self._slices.list()})}
+        if self._reachability is not None:
+            slices = {key: self._reachability.usable(of_service) for key, of_service in slices.items()}
         return Cluster(
             served_by_us(self._ingresses.list(), self._classes.list()),
             {key_of(one): one for one in self._services.list()},
-            group_slices({key_of(one): one for one in self._slices.list()}),
+            slices,
             {key_of(one): one for one in self._secrets.list()},
             addresses=dict(self._resolver.addresses),
             ingress_class=self._classes.get("", self._class_name),

@@ -157,7 +157,9 @@ async def _control(options: IngressOptions, client: Client, nginx: Nginx, clock:
     while True:
         listen = await current()
         log.info("ingress_listening", addresses=listen.on(listen.http_port))
-        controller = IngressController(client, nginx, listen, clock, class_name=options.ingress_class)
+        controller = IngressController(
+            client, nginx, listen, clock, class_name=options.ingress_class, data_dir=options.data_dir
+        )
         await first(controller.run(), until_changed(listen))
 
 

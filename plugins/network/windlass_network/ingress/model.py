@@ -198,6 +198,7 @@ class Options:
     trusted_proxies: tuple[str, ...] = ()
     hsts: bool = True
     access_log: bool = True
+    probe_nodes: bool = True
 
 
 @dataclass(frozen=True, slots=True)

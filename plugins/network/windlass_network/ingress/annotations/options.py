@@ -17,5 +17,10 @@ def read_options(ingress_class: ObjView | None) -> tuple[Options, list[Problem]]
     except ValueError as error:
         reader.warn(f"trusted-proxies: {error}; no proxy is trusted")
         trusted = ()
-    options = Options(trusted, reader.boolean("hsts", default=True), reader.boolean("access-log", default=True))
+    options = Options(
+        trusted_proxies=trusted,
+        hsts=reader.boolean("hsts", default=True),
+        access_log=reader.boolean("access-log", default=True),
+        probe_nodes=reader.boolean("probe-nodes", default=True),
+    )
     return options, reader.problems

@@ -20,7 +20,7 @@ from typing import Any, NamedTuple
 
 import yaml
 
-from windlass.apimachinery.parsing.yamlparse import plain_value
+from windlass.apimachinery.parsing.scalars import dump_yaml
 from windlass.apimachinery.types import Obj
 from windlass.client.kubeconfig import SECTIONS, parse_kubeconfig
 from windlass.config.text import read_text
@@ -107,7 +107,7 @@ def _render(text: str, old: Obj, new: Obj) -> str:
                 edited = _edit(edited, key, old.get(key), value)
         if parse_kubeconfig(edited, Path()) == new:
             return edited
-    return _dump(new)
+    return dump_yaml(new)
 
 
 def _edit(text: str, key: str, old: Any, new: Any) -> str:
@@ -117,17 +117,17 @@ def _edit(text: str, key: str, old: Any, new: Any) -> str:
     found = next(((name, node) for name, node in pairs if name.value == key), None)
     if found is None:
         at = _line_end(text, _end(root)) if pairs else len(text)
-        return text[:at] + _dump({key: new}) + text[at:]
+        return text[:at] + dump_yaml({key: new}) + text[at:]
     name, node = found
     if not isinstance(node, yaml.SequenceNode) or node.flow_style:
-        return text[: name.start_mark.index] + _dump({key: new}).rstrip("\n") + text[_end(node) :]
+        return text[: name.start_mark.index] + dump_yaml({key: new}).rstrip("\n") + text[_end(node) :]
     indent, at = " " * node.start_mark.column, _line_end(text, _end(node))
     if added := new[len(old) :]:
-        text = text[:at] + textwrap.indent(_dump(added), indent) + text[at:]
+        text = text[:at] + textwrap.indent(dump_yaml(added), indent) + text[at:]
     # Edit from the end, so that the offsets of earlier items stay valid.
     for item, before, after in reversed(list(zip(node.value, old, new, strict=False))):
         if before != after:
-            block = textwrap.indent(_dump(after), " " * item.start_mark.column).strip()
+            block = textwrap.indent(dump_yaml(after), " " * item.start_mark.column).strip()
             text = text[: item.start_mark.index] + block + text[_end(item) :]
     return text
 
@@ -141,20 +141,6 @@ def _end(node: Any) -> int:
 
 def _line_end(text: str, offset: int) -> int:
     return text.index("\n", offset - 1) + 1
-
-
-def _dump(value: Any) -> str:
-    return yaml.dump(value, Dumper=_Dumper, sort_keys=False, allow_unicode=True)
-
-
-class _Dumper(yaml.SafeDumper):
-    """Also quotes the strings that kubectl, unlike PyYAML, would read as booleans or numbers: `y`, `n`, `1e3`."""
-
-    def resolve(self, kind: Any, value: Any, implicit: Any) -> Any:
-        """Return the tag that a scalar would get without quotes."""
-        tag = super().resolve(kind, value, implicit)  # type: ignore[no-untyped-call]
-        ambiguous = kind is yaml.ScalarNode and implicit[0] and tag == self.DEFAULT_SCALAR_TAG
-        return "!ambiguous" if ambiguous and not isinstance(plain_value(value), str) else tag
 
 
 @contextmanager

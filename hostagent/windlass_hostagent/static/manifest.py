@@ -28,7 +28,7 @@ def is_mirror(pod: Obj) -> bool:
 def read_manifest(file_name: str, content: bytes, node_name: str) -> Obj:
     """Read one manifest. Raises ConfigError that names the file, the field and what to do."""
     try:
-        manifests = split_manifests(content, Budget(), file_name)
+        manifests = split_manifests(content, Budget(), file_name, ends_line=False)
     except ApiError as error:
         raise ConfigError(f"static pod {error}") from error
     if len(manifests) != 1 or not _is_one_pod(manifests[0]):

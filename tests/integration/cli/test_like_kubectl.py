@@ -1,4 +1,4 @@
-"""The expected values of the unit tests of kubeconfigs are what kubectl does."""
+"""The expected values of the unit tests of kubeconfigs and YAML are what kubectl does."""
 
 import asyncio
 import json
@@ -7,6 +7,7 @@ import subprocess
 import pytest
 
 from tests.support.kubeconfigs import CASES, EXEC, NAMED, Site
+from tests.support.yaml_forms import FILES
 from windlass.client.kubeconfig import Kubeconfig
 
 pytestmark = pytest.mark.kubectl
@@ -33,3 +34,13 @@ async def test_a_credential_plugin_gets_the_same_request(tmp_path):
         await asyncio.to_thread(kubectl, "--kubeconfig", path, "get", "--raw", "/")
     ours, theirs, *_ = map(json.loads, (tmp_path / "runs").read_text().split())
     assert ours == theirs
+
+
+def test_yaml(tmp_path):
+    for number, text in enumerate(FILES):
+        (tmp_path / f"{number:03}.yaml").write_bytes(text.encode())
+    done = kubectl("annotate", "--local", "-f", tmp_path, "unused-", "-o", "json")
+    objects = json.loads("[" + done.stdout.replace("\n}\n{", "\n},\n{") + "]")
+    assert [repr(one["v"]) for one in objects] == [
+        repr(json.loads(json.dumps(one, sort_keys=True))) for one in FILES.values()
+    ]

@@ -132,52 +132,6 @@ def test_any_bytes_are_json_or_rejected(body):
             continue
 
 
-@pytest.mark.parametrize(
-    ("text", "value"),
-    [
-        ("no", False),
-        ("Yes", True),
-        ("on", True),
-        ("y", True),
-        ("012", 10),
-        ("0o17", 15),
-        ("0x1F", 31),
-        ("0b11", 3),
-        ("1e3", 1000),
-        ("1.5", 1.5),
-        (".5", 0.5),
-        ("08", 8),
-        ("1_000", 1000),
-        ("1:30", "1:30"),
-        ("80:80", "80:80"),
-        ("2024-01-01", "2024-01-01"),
-        ("~", None),
-        ("", None),
-        ("null", None),
-        ("'no'", "no"),
-        ('"1"', "1"),
-        ("!!str 1", "1"),
-        ("!!int '1'", 1),
-        ("1.2.3", "1.2.3"),
-        ("-5", -5),
-        ("100m", "100m"),
-        ("1Gi", "1Gi"),
-        ("=", "="),
-        ("0", 0),
-        ("-0", 0),
-        ("+1", 1),
-        ("|\n  x\n  y\n", "x\ny\n"),
-        ("[a, {b: c}]", ["a", {"b": "c"}]),
-        ("12345678901234567890123", 12345678901234567890123.0),
-    ],
-)
-def test_yaml_scalars_mean_what_kubectl_means(text, value):
-    """Scalars as kubectl's YAML library reads them."""
-    parsed = parse_yaml(f"a: {text}".encode()).value
-    assert parsed == {"a": value}
-    assert type(parsed["a"]) is type(value)
-
-
 def test_yaml_keys_merges_and_duplicates():
     """C052: a repeated key is found in YAML too."""
     body = b"1: a\ntrue: b\nx: &x {p: 1, q: 2}\ny2: {<<: *x, q: 3}\nx2: {r: 1, r: 2}\n"
@@ -215,12 +169,11 @@ def test_yaml_bombs(count_steps, body):
         b"a: !!python/object/apply:os.system [x]",
         b"!!python/name:os.system {}",
         b"a: !local x",
-        b"a: !!binary YQ==",
+        b"a: !!binary /w==",
         b"---\na: 1\n---\nb: 2\n",
         b"---\n" * 1_000,
         b"a: .inf",
         b"a: .NaN",
-        b"a: 1e999",
         b"a: &x [*x]",
         b"x: " + b"[" * 5_000,
         b"x: " + b"[" * 300 + b"]" * 300,

@@ -5,7 +5,9 @@ from dataclasses import replace
 
 import pytest
 
+from tests.support.yaml_forms import FILES, SCALARS
 from windlass.apimachinery.parsing.manifests import parse_manifests
+from windlass.apimachinery.parsing.scalars import dump_yaml
 from windlass.apimachinery.parsing.yamlparse import Budget, parse_yaml
 from windlass.errors import BadRequestError, TooLargeError
 
@@ -92,3 +94,17 @@ def test_the_budget_covers_aliases_and_all_documents(budget):
 def test_aliases_cannot_nest_beyond_the_depth_limit():
     with pytest.raises(BadRequestError, match="nested deeper"):
         parse_yaml(f"a: &x {'[' * 150}{']' * 150}\nb: {'[' * 150}*x{']' * 150}".encode())
+
+
+@pytest.mark.parametrize(("text", "value"), FILES.items(), ids=range(len(FILES)))
+def test_files_mean_what_kubectl_means(text, value):
+    (manifest,) = parse(text)
+    assert json.dumps(manifest.obj["v"], sort_keys=True) == json.dumps(value, sort_keys=True)
+
+
+def test_a_key_that_a_later_merge_replaces_counts_as_repeated():
+    assert parse_yaml(b"v: {a: 3, b: 1, <<: {a: 1, b: 1, c: 1}, c: 2}").duplicates == ["v.a"]
+
+
+def test_written_strings_are_read_as_strings():
+    assert parse_yaml(dump_yaml(list(SCALARS)).encode()).value == list(SCALARS)

@@ -5,7 +5,6 @@ from collections.abc import AsyncIterator, Callable, Iterable, Mapping, Sequence
 from typing import Any
 
 import orjson
-import yaml
 
 from windlass.aio import yield_to_loop
 from windlass.aio.fairness import is_large, offload, slices
@@ -15,6 +14,7 @@ from windlass.apimachinery import table
 from windlass.apimachinery.apply import envelope
 from windlass.apimachinery.decoding.decode import struct_of
 from windlass.apimachinery.decoding.nulls import with_nulls
+from windlass.apimachinery.parsing.scalars import dump_yaml
 from windlass.apimachinery.scheme import KindDefinition
 from windlass.clock import Clock
 from windlass.errors import BadRequestError
@@ -228,4 +228,4 @@ def indented(encoded: bytes) -> bytes:
 
 
 def _yaml(value: Any) -> bytes:
-    return yaml.safe_dump(orjson.loads(orjson.dumps(value)), sort_keys=False, allow_unicode=True).encode()
+    return dump_yaml(orjson.loads(orjson.dumps(value))).encode()

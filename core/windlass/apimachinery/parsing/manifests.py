@@ -10,12 +10,14 @@ from dataclasses import dataclass
 from typing import Any
 
 from windlass.apimachinery.parsing.jsonparse import parse_object
+from windlass.apimachinery.parsing.scalars import as_go_writes
 from windlass.apimachinery.parsing.yamlparse import Budget, CharacterError, Document, Position, parse_documents
 from windlass.apimachinery.types import Obj
 from windlass.config.text import EncodingError, decode_text
 from windlass.errors import BadRequestError, TooLargeError
 
 _NOT_SPACE = re.compile(r"\S")
+_MAY_HAVE_FLOATS = re.compile(r"[0-9][.eE][-+0-9eE]+\s*[,\]}]")
 _API_VERSION = re.compile(r"([a-z0-9][-a-z0-9.]*/)?[a-z0-9][-a-z0-9]*")
 _LIST_KEY = re.compile(r"\[(?:([0-9]{1,9})|[^\]]*)\]")
 
@@ -73,11 +75,15 @@ def parse_manifests(data: bytes, budget: Budget, file: str = "") -> list[Manifes
     return [_checked(manifest) for manifest in split_manifests(data, budget, file)]
 
 
-def split_manifests(data: bytes, budget: Budget, file: str = "") -> list[Manifest]:
-    """Like `parse_manifests`, but check only the syntax: `obj` may be any value."""
+def split_manifests(data: bytes, budget: Budget, file: str = "", *, ends_line: bool = True) -> list[Manifest]:
+    """Like `parse_manifests`, but check only the syntax: `obj` may be any value.
+
+    `ends_line` adds a missing final line break, which a `|` block keeps. kubectl does that, and the kubelet does not.
+    """
     documents: list[Document] = []
     try:
-        documents.extend(_documents(decode_text(data), budget))
+        text = decode_text(data)
+        documents.extend(_documents(text.removesuffix("\n") + "\n" if ends_line else text, budget))
     except (EncodingError, CharacterError, TooLargeError) as error:
         kind = TooLargeError if isinstance(error, TooLargeError) else BadRequestError
         raise kind(f"{file}: {error}" if file else str(error)) from None
@@ -138,14 +144,23 @@ def _json_document(text: str, line: int, budget: Budget) -> Document:
         parsed = parse_object(text.encode())
     except BadRequestError as error:
         raise BadRequestError(f"line {line}: {error}") from None
-    return Document(parsed.value, position, parsed.duplicates)
+    value = _with_whole_numbers(parsed.value) if _MAY_HAVE_FLOATS.search(text) else parsed.value
+    return Document(value, position, parsed.duplicates)
+
+
+def _with_whole_numbers(value: Any) -> Any:
+    if isinstance(value, dict):
+        return {key: _with_whole_numbers(member) for key, member in value.items()}
+    if isinstance(value, list):
+        return list(map(_with_whole_numbers, value))
+    return as_go_writes(value) if isinstance(value, float) else value
 
 
 def _shifted(position: Position, lines: int) -> Position:
     if not lines:
         return position
     members = position.members and {key: _shifted(member, lines) for key, member in position.members.items()}
-    return Position(position.line + lines, members)
+    return Position(position.line + lines, members, position.text)
 
 
 def _objects(

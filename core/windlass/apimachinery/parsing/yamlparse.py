@@ -1,14 +1,10 @@
 """Parse YAML into the JSON values that kubectl would send: plain data only, within limits, with line numbers.
 
-Scalars follow kubectl's YAML library, which is neither YAML 1.2 nor PyYAML's 1.1: `no` is false, `012` is ten, `1e3` is
-1000, `1:30` and dates are strings, and keys become strings.
-
 Values are built from the parser's events rather than by PyYAML's composer. The composer rejects a redefined anchor,
 which YAML allows, and it cannot stop at a limit. Here every node is charged to a budget as it is read, and an alias
 costs as much as the node it refers to.
 """
 
-import math
 import re
 from collections.abc import Iterator
 from contextlib import suppress
@@ -19,6 +15,7 @@ import orjson
 import yaml
 
 from windlass.apimachinery.parsing.jsonparse import MAX_DEPTH, MAX_DUPLICATES, Parsed
+from windlass.apimachinery.parsing.scalars import TAG, scalar_value
 from windlass.config.text import EncodingError, decode_text, paste_hint
 from windlass.errors import BadRequestError, TooLargeError
 
@@ -28,21 +25,9 @@ MAX_NODES = 200_000
 
 _LOADER = getattr(yaml, "CSafeLoader", yaml.SafeLoader)
 _MAX_PATH_LENGTH = 512
-_TAG = "tag:yaml.org,2002:"
-_BOOLEANS = {
-    **dict.fromkeys(("y", "Y", "yes", "Yes", "YES", "true", "True", "TRUE", "on", "On", "ON"), True),
-    **dict.fromkeys(("n", "N", "no", "No", "NO", "false", "False", "FALSE", "off", "Off", "OFF"), False),
-}
-_TAGGED_TYPES: dict[str, tuple[type, ...]] = {
-    "int": (int,),
-    "float": (int, float),
-    "bool": (bool,),
-    "null": (type(None),),
-}
-_NULLS = frozenset({"", "~", "null", "Null", "NULL"})
-_FLOAT = re.compile(r"[-+]?(\.[0-9]+|[0-9]+(\.[0-9]*)?)([eE][-+]?[0-9]+)?")
-_INTEGER = re.compile(r"[-+]?(0[xX][0-9a-fA-F]+|0[bB][01]+|0[oO]?[0-7]+|[1-9][0-9]*|0)")
-_NOT_FINITE = re.compile(r"[-+]?\.(inf|Inf|INF)|\.(nan|NaN|NAN)")
+_QUOTE_ESCAPE = re.compile(r"(\\\\)|\\(?=')")
+_BACKSLASH = "\ue000"
+"""Replaces the backslash of `\\'` during parsing. kubectl allows that escape in double quotes, and libyaml does not."""
 
 
 class CharacterError(BadRequestError):
@@ -54,6 +39,8 @@ class Position(NamedTuple):
 
     line: int
     members: "dict[str | int, Position] | None" = None
+    text: str = ""
+    """A scalar as it was written, such as `yes` or `1.10`."""
 
 
 class Document(NamedTuple):
@@ -101,7 +88,7 @@ def parse_documents(text: str, budget: Budget) -> Iterator[Document]:
     """
     if len(text) > budget.nodes:
         _reject_too_many_nodes(text, budget.nodes)
-    events = yaml.parse(text, Loader=_LOADER)
+    events = _events(text)
     document = None
     try:
         for event in events:
@@ -117,11 +104,25 @@ def parse_documents(text: str, budget: Budget) -> Iterator[Document]:
         raise CharacterError(f"line {line}: invalid YAML: character U+{error.character:04X} is not allowed") from None
 
 
+def _events(text: str) -> Iterator[Any]:
+    if "\\'" not in text or _BACKSLASH in text:
+        return iter(yaml.parse(text, Loader=_LOADER))
+    return map(_restored, yaml.parse(_QUOTE_ESCAPE.sub(lambda found: found[1] or _BACKSLASH, text), Loader=_LOADER))
+
+
+def _restored(event: Any) -> Any:
+    if isinstance(event, yaml.ScalarEvent):
+        event.value = (
+            event.value.replace(_BACKSLASH + "'", "'") if event.style == '"' else event.value.replace(_BACKSLASH, "\\")
+        )
+    return event
+
+
 def _reject_too_many_nodes(text: str, limit: int) -> None:
     """Count nodes without building them, which is far cheaper. Other errors are left to the builder."""
     depth = 0
     with suppress(yaml.YAMLError):
-        for event in yaml.parse(text, Loader=_LOADER):
+        for event in _events(text):
             if isinstance(event, yaml.NodeEvent):
                 limit -= 1
             if isinstance(event, yaml.CollectionStartEvent):
@@ -178,10 +179,9 @@ class _Builder:
         if isinstance(event, yaml.AliasEvent):
             return self._alias(event, depth)
         nodes, characters = self._budget.nodes, self._budget.characters
-        position = Position(event.start_mark.line + 1)
         if isinstance(event, yaml.ScalarEvent):
             self._charge(event, 1, len(event.value))
-            node = _Node(_scalar(event), position)
+            node = _Node(_scalar(event), Position(event.start_mark.line + 1, None, event.value))
         else:
             self._charge(event, 1, 0)
             _check_depth(event, depth + 1)
@@ -219,7 +219,6 @@ class _Builder:
     def _mapping(self, start: Any, path: str, depth: int) -> _Node:
         _check_tag(start, "map")
         values: dict[str, Any] = {}
-        merged: dict[str, Any] = {}
         positions: dict[str | int, Position] = {}
         height = 0
         while not isinstance(event := next(self._events), yaml.MappingEndEvent):
@@ -227,15 +226,24 @@ class _Builder:
             inner = f"{path}.{key}" if path else key
             node = self._node(next(self._events), inner, depth)
             height = max(height, node.height)
-            if key == "<<" and isinstance(event, yaml.ScalarEvent) and not event.style:
-                for source in _merge_sources(event, node.value):
-                    merged.update({name: value for name, value in source.items() if name not in merged})
+            if key == "<<" and _is_merge_key(event):
+                # kubectl lets a merge replace the keys before it. YAML does not, so those count as repeated.
+                merged = {
+                    name: one for source in reversed(_merge_sources(event, node.value)) for name, one in source.items()
+                }
+                for name in (name for name in merged if name in positions and merged[name] != values[name]):
+                    self._note_duplicate(f"{path}.{name}" if path else name)
+                values |= merged
                 continue
-            if key in values and len(self._duplicates) < MAX_DUPLICATES:
-                self._duplicates.append(inner)
+            if key in positions:
+                self._note_duplicate(inner)
             values[key] = node.value
-            positions[key] = Position(event.start_mark.line + 1, node.position.members)
-        return _Node(merged | values, Position(start.start_mark.line + 1, positions), height + 1)
+            positions[key] = Position(event.start_mark.line + 1, node.position.members, node.position.text)
+        return _Node(values, Position(start.start_mark.line + 1, positions), height + 1)
+
+    def _note_duplicate(self, path: str) -> None:
+        if len(self._duplicates) < MAX_DUPLICATES:
+            self._duplicates.append(path)
 
 
 def _place(event: Any) -> str:
@@ -252,7 +260,7 @@ def _check_depth(event: Any, depth: int) -> None:
 
 
 def _check_tag(event: Any, expected: str) -> None:
-    if event.tag not in (None, "!", _TAG + expected):
+    if event.tag not in (None, "!", TAG + expected):
         raise _invalid(event, f"the tag {event.tag!r} is not supported")
 
 
@@ -273,41 +281,13 @@ def _key(event: Any, value: Any) -> str:
     return "null" if value is None else str(value)
 
 
+def _is_merge_key(event: Any) -> bool:
+    is_plain = isinstance(event, yaml.ScalarEvent) and not event.style and event.tag is None
+    return is_plain or getattr(event, "tag", None) == TAG + "merge"
+
+
 def _scalar(event: Any) -> Any:
-    text: str = event.value
-    if "\0" in text:
-        raise _invalid(event, "a string contains a NUL character")
-    untagged = event.tag in (None, "!")
-    if event.tag == _TAG + "str" or (untagged and not event.implicit[0]):
-        return text
-    value = plain_value(text)
-    if isinstance(value, float) and not math.isfinite(value):
-        raise _invalid(event, f"the number {text[:40]} is not finite; quote it if it is a string")
-    if not untagged and not isinstance(value, _TAGGED_TYPES.get(event.tag.removeprefix(_TAG), ())):
-        raise _invalid(event, f"the tag {event.tag!r} is not supported for this value")
-    return value
-
-
-def plain_value(text: str) -> Any:
-    """Return the value of a scalar that is written without quotes."""
-    if text in _NULLS:
-        return None
-    if text in _BOOLEANS:
-        return _BOOLEANS[text]
-    if _NOT_FINITE.fullmatch(text):
-        return math.inf
-    bare = text.replace("_", "") if text[:1] in "+-0123456789" else text
-    if _INTEGER.fullmatch(bare) and len(bare) <= 70:
-        return _integer(bare)
-    if not _FLOAT.fullmatch(bare):
-        return text
-    number = float(bare)
-    return int(number) if number.is_integer() and abs(number) < 2**63 else number  # Go writes 1000.0 as 1000
-
-
-def _integer(text: str) -> int | float:
-    digits = text.lstrip("+-").lower()
-    if digits.startswith("0") and len(digits) > 1 and digits[1] not in "xbo":
-        digits = f"0o{digits[1:]}"
-    value = int(digits, 0) * (-1 if text.startswith("-") else 1)
-    return value if -(2**63) <= value < 2**63 else float(value)
+    try:
+        return scalar_value(event.value, event.tag, is_plain=not event.style)
+    except ValueError as error:
+        raise _invalid(event, str(error)) from None

@@ -38,6 +38,6 @@ def _manifests_in(directory: Path, *, recursive: bool) -> list[Path]:
             continue
         if entry.is_dir():
             found += _manifests_in(entry, recursive=True) if recursive and not entry.is_symlink() else []
-        elif entry.suffix.lower() in SUFFIXES:
+        elif entry.suffix.lower() in SUFFIXES or entry.name == "Kustomization":  # the server rejects it with a hint
             found.append(entry)
     return found

@@ -76,6 +76,20 @@ def test_a_deployment_is_applied_awaited_and_deleted(cluster):
     assert names(cluster, "deployments") == set()
 
 
+def test_json_output_has_the_results_and_their_hints(cluster):
+    Path("two.yaml").write_text(f"{config_map('good')}---\n{config_map('bad')}data: {{port: 80}}")
+    hint = 'line 10: quote the value, or YAML reads it as a number: `port: "80"`'
+    assert error_of("apply", "-f", "two.yaml", "--dry-run").endswith(f"\n    hint: {hint}")
+    result = CliRunner().invoke(cli, ["-n", "default", "apply", "-f", "two.yaml", "--dry-run", "-o", "json"])
+    printed = json.loads(result.stdout)
+    assert (result.exit_code, printed["status"]) == (1, "Failure")
+    assert [(one["action"], one.get("hint")) for one in printed["results"]] == [("created", None), ("failed", hint)]
+    Path("compose.yaml").write_text("services: {}")
+    assert (
+        "kompose" in json.loads(CliRunner().invoke(cli, ["apply", "-f", "compose.yaml", "-o", "json"]).stdout)["hint"]
+    )
+
+
 def test_the_guestbook_example_is_accepted(cluster):
     assert "deployment.apps/guestbook-primary created (dry run)" in run(
         "apply", "-f", ROOT / "examples/guestbook", "--dry-run"

@@ -9,7 +9,8 @@ import orjson
 
 from windlass.aio.fairness import offload
 from windlass.api.manifests import dry_run
-from windlass.api.manifests.results import Result
+from windlass.api.manifests.conflicts import takeover_warnings
+from windlass.api.manifests.results import Result, UnknownKindError
 from windlass.api.manifests.subrequests import Subrequests
 from windlass.apimachinery.parsing.manifests import Manifest
 from windlass.apimachinery.scheme import Resource
@@ -19,6 +20,7 @@ from windlass.client.transport import HttpRequest, HttpResponse
 from windlass.errors import (
     ApiError,
     BadRequestError,
+    ConflictError,
     ErrorDetails,
     FieldError,
     ForbiddenError,
@@ -45,10 +47,8 @@ class Options:
     force: bool
     dry_run: bool
     include_object: bool = False
-
-
-class UnknownKindError(BadRequestError):
-    """The server does not serve an object's kind."""
+    overrides_edits: bool = False
+    """Whether conflicts with manual changes are resolved in favour of the file."""
 
 
 class Batch:
@@ -107,7 +107,7 @@ class Batch:
         path = self._place(result, resource)
         before = await self._read(path)
         try:
-            response = await self._subrequests.send(self._apply_request(path, result, is_new=before == {}))
+            response = await self._write(path, result, is_new=before == {})
         except ApiError as error:
             if not (self._options.dry_run and await self._is_dry_run_artifact(result, error)):
                 raise
@@ -126,6 +126,17 @@ class Batch:
             result.action = "unchanged" if same else "configured"
         if applied["metadata"].get("deletionTimestamp"):
             result.warnings.append("the object is being deleted; apply it again once the deletion has finished")
+
+    async def _write(self, path: str, result: Result, *, is_new: bool) -> HttpResponse:
+        body = orjson.dumps(_placed_object(result, is_new=is_new))
+        try:
+            return await self._subrequests.send(self._apply_request(path, body, force=self._options.force))
+        except ConflictError as error:
+            if not (self._options.overrides_edits and (warnings := takeover_warnings(error))):
+                raise
+        response = await self._subrequests.send(self._apply_request(path, body, force=True))
+        result.warnings += warnings
+        return response
 
     async def _read(self, path: str) -> Obj | None:
         """Return the stored object, {} if there is none, or None if that is unknown: the caller may lack `get`."""
@@ -148,12 +159,11 @@ class Batch:
             return True
         return False
 
-    def _apply_request(self, path: str, result: Result, *, is_new: bool) -> HttpRequest:
+    def _apply_request(self, path: str, body: bytes, *, force: bool) -> HttpRequest:
         options = self._options
         params = [*self._params, ("fieldManager", options.field_manager), ("fieldValidation", options.field_validation)]
-        if options.force:
+        if force:
             params.append(("force", "true"))
-        body = orjson.dumps(_placed_object(result, is_new=is_new))
         return HttpRequest("PATCH", path, params, {"Content-Type": APPLY_PATCH}, body)
 
     async def _delete(self, result: Result) -> None:

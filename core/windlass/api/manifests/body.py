@@ -22,15 +22,29 @@ def parse_body(body: bytes, content_type: str, max_bytes: int) -> list[Manifest]
     """
     budget = Budget(MAX_NODES, max_bytes)
     hint = CURL_HINT if b"\n" not in body and content_type.startswith(falcon.MEDIA_URLENCODED) else ""
-    try:
-        manifests = [one for name, data in _files(body, content_type) for one in parse_manifests(data, budget, name)]
-    except BadRequestError as error:
-        raise BadRequestError(f"{error}{hint}") from None
+    files = list(_files(body, content_type))
+    manifests: list[Manifest] = []
+    for name, data in files:
+        try:
+            manifests += map(_not_for_kustomize, parse_manifests(data, budget, name))
+        except BadRequestError as error:
+            from windlass.api.manifests.hints.files import file_hint  # noqa: PLC0415 - only a failure needs it
+
+            rejection = BadRequestError(f"{error}{hint}")
+            rejection.hint = "" if hint else file_hint(name, data, error.message, dict(files))
+            raise rejection from None
     if not manifests:
         raise BadRequestError(f"the manifests contain no objects{hint}")
     if len(manifests) > MAX_OBJECTS:
         raise TooLargeError(f"found {len(manifests)} objects; send at most {MAX_OBJECTS} in one request")
     return manifests
+
+
+def _not_for_kustomize(manifest: Manifest) -> Manifest:
+    """Reject the whole request: the other files would be applied without the Kustomization's changes."""
+    if manifest.api_version.startswith("kustomize.config.k8s.io/"):
+        raise BadRequestError(f"{manifest.locate()}: a {manifest.kind} is not an API object")
+    return manifest
 
 
 def _files(body: bytes, content_type: str) -> Iterator[tuple[str, bytes]]:

@@ -51,6 +51,7 @@ class ManifestsHandler:
             force=bool(request.flag("force")),
             dry_run=context.dry_run,
             include_object=bool(request.flag("includeObject")),
+            overrides_edits=request.value("fieldManager") in ("", FIELD_MANAGER),
         )
         deadline = asyncio.get_running_loop().time() + self._seconds
         request.connection.limit = self._max_bytes
@@ -58,6 +59,11 @@ class ManifestsHandler:
         if request.connection.ticket is not None:
             request.connection.ticket.enter(self._batches)
         manifests = await offload(parse_body, body, request.header(b"content-type"), self._max_bytes)
-        batch = Batch(Subrequests(request), options, deadline)
+        subrequests = Subrequests(request)
+        batch = Batch(subrequests, options, deadline)
         results = await (batch.apply(manifests) if request.method == "POST" else batch.delete(manifests))
+        if any(result.error for result in results):
+            from windlass.api.manifests.hints.advisor import Advisor  # noqa: PLC0415 - only a failure needs it
+
+            await Advisor(subrequests).advise(results, deadline)
         return summarize(results, dry_run=options.dry_run)

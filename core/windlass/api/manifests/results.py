@@ -9,9 +9,13 @@ from windlass.apimachinery.schema import AnyValue, Bool, Int, ListOf, ObjectSche
 from windlass.apimachinery.scheme import KindDefinition, Resource
 from windlass.apimachinery.status import to_status
 from windlass.apimachinery.types import Obj
-from windlass.errors import ApiError
+from windlass.errors import ApiError, BadRequestError
 
 _UNDECLARED_FIELD = re.compile(r"(\S+): field not declared in schema")
+
+
+class UnknownKindError(BadRequestError):
+    """The server does not serve an object's kind."""
 
 
 class ManifestResult(ObjectSchema):
@@ -31,6 +35,7 @@ class ManifestResult(ObjectSchema):
     action = Str("One of created, configured, unchanged, deleted, absent and failed.")
     warnings = ListOf("Warnings about the object.", Str("A warning."))
     error = AnyValue("The Status of a failed object.")
+    hint = Str("How to correct a failed object, one item per line. Absent if there is no advice.")
     object = AnyValue("The object as it was or would be stored. Only with includeObject=true.")
 
 
@@ -70,6 +75,7 @@ class Result:
     action: str = "failed"
     warnings: list[str] = field(default_factory=list)
     error: ApiError | None = None
+    hint: str = ""
     applied: Obj | None = None
 
     @property
@@ -98,6 +104,7 @@ class Result:
             "action": self.action,
             "warnings": self.warnings,
             "error": self.error and to_status(self.error),
+            "hint": self.hint,
             "object": self.applied,
         }
         return {key: value for key, value in fields.items() if value}

@@ -179,9 +179,10 @@ class _Builder:
         if isinstance(event, yaml.AliasEvent):
             return self._alias(event, depth)
         nodes, characters = self._budget.nodes, self._budget.characters
+        line = event.start_mark.line + 1
         if isinstance(event, yaml.ScalarEvent):
             self._charge(event, 1, len(event.value))
-            node = _Node(_scalar(event), Position(event.start_mark.line + 1, None, event.value))
+            node = _Node(_scalar(event), Position(line, None, event.value))
         else:
             self._charge(event, 1, 0)
             _check_depth(event, depth + 1)

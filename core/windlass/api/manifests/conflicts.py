@@ -1,0 +1,73 @@
+"""Conflicts between a file and other field managers.
+
+Server-side apply gives a field to whoever changed it last, so a file would conflict with every `scale` or `edit` made
+since. The user who applies the file expects it to win over such changes, as with `kubectl apply`. It must not win over a
+controller or another applier, which would change the field back.
+"""
+
+import re
+from collections.abc import Iterator
+
+from windlass.errors import ApiError, FieldError
+
+CAUSE = "FieldManagerConflict"
+EDITORS = {
+    "windlass-dashboard": "the dashboard",
+    "windlass-cordon": "`windlass cordon`",
+    "windlass-rollout": "`windlass rollout`",
+    "windlass-scale": "`windlass scale`",
+    "kubectl": "kubectl",  # scale, rollout undo and cordon
+    "kubectl-client-side-apply": "`kubectl apply`",
+    **{
+        f"kubectl-{verb}": f"`kubectl {verb}`"
+        for verb in (
+            "annotate",
+            "create",
+            "edit",
+            "expose",
+            "label",
+            "patch",
+            "replace",
+            "rollout",
+            "run",
+            "set",
+            "taint",
+        )
+    },
+}
+"""The field managers of changes that a person has made by hand."""
+MAX_LISTED = 5
+_OWNER = re.compile(r'conflict with "(?P<name>.*?)"(?P<scale> with subresource "scale")?.*?(?P<update> using \S+)?')
+
+
+def takeover_warnings(error: ApiError) -> list[str]:
+    """Return a warning per editor if an error is a conflict with manual changes only; otherwise nothing."""
+    by_owner = _by_owner(error)
+    if not all(owner["update"] and owner["name"] in EDITORS for owner, _ in by_owner):
+        return []
+    return [f"the file replaces what {EDITORS[owner['name']]} had set: {fields}" for owner, fields in by_owner]
+
+
+def conflict_hints(error: ApiError) -> Iterator[str]:
+    """Yield the hints for a 409."""
+    for owner, fields in _by_owner(error):
+        if owner["scale"] and owner["name"] not in EDITORS:
+            yield f"an autoscaler sets {fields}; remove `replicas` from the file, or delete the autoscaler"
+        else:
+            editor = EDITORS.get(owner["name"]) or f'"{owner["name"]}"'
+            yield f"{editor} has set {fields}; remove that from the file, or overwrite it with --force-conflicts"
+    if "the object has been modified" in error.message:
+        yield "the object has changed since it was exported; remove `metadata.resourceVersion` to apply it anyway"
+
+
+def _by_owner(error: ApiError) -> list[tuple[re.Match[str], str]]:
+    causes: dict[str, list[FieldError]] = {}
+    for cause in error.details.causes:
+        if cause.reason == CAUSE:
+            causes.setdefault(cause.message, []).append(cause)
+    return [(owner, _listed(found)) for message, found in causes.items() if (owner := _OWNER.fullmatch(message))]
+
+
+def _listed(causes: list[FieldError]) -> str:
+    more = f" and {len(causes) - MAX_LISTED} more" if len(causes) > MAX_LISTED else ""
+    return ", ".join(cause.field.removeprefix(".") for cause in causes[:MAX_LISTED]) + more

@@ -3,11 +3,13 @@
 import os
 import re
 import secrets
+from contextlib import suppress
 from pathlib import Path
 
 from kazoo.hosts import collect_hosts
 
 from windlass.errors import ConfigError
+from windlass.files import atomic_file
 
 PATTERN = re.compile(r"zookeeper://(?:([^:@/]+:[^@/]+)@)?([^/@]+)(/[A-Za-z0-9_./-]*)?")
 ENVIRONMENT = "WINDLASS_ZOOKEEPER_CREDENTIALS"
@@ -50,7 +52,7 @@ def parse_url(url: str, data_dir: Path) -> tuple[str, str]:
 def _own_credentials(data_dir: Path) -> str:
     path = data_dir / CREDENTIALS_FILE
     if not path.exists():
-        descriptor = os.open(path, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600)
-        with os.fdopen(descriptor, "w") as file:
-            file.write(f"windlass:{secrets.token_urlsafe(24)}")
+        # The only key to the tree must be complete on the disk before the tree exists. Another worker may be faster.
+        with suppress(FileExistsError), atomic_file(path, sync=True, exclusive=True) as file:
+            file.write(f"windlass:{secrets.token_urlsafe(24)}".encode())
     return path.read_text().strip()

@@ -19,6 +19,8 @@ COMMANDS = [
     _command("doctor", "doctor:doctor", "Check this machine and the pod network."),
     _command("hello", "hello:hello", "Deploy three example web servers and call them."),
     _command("join", "join:join", "Add this machine to a cluster."),
+    _command("convert", "growth:convert", "Move a running cluster from SQLite to ZooKeeper."),
+    _command("demote", "growth:demote", "Turn this control plane into a worker."),
     _command("remove", "ensemble:remove", "Remove a machine from the cluster."),
     _command("token", "token:token", "Manage tokens for joining and for calling the API."),
     _command("images", "images:images", "Import image archives and list the nodes' images."),

@@ -13,6 +13,7 @@ from windlass.errors import ConfigError, WindlassError
 from windlass.plugin.hostfs import mounts, trees
 from windlass.store.marker import has_used_own_ensemble
 from windlass_cluster.cluster import Cluster
+from windlass_cluster.growth.lock import unchanged
 from windlass_cluster.hosts import host_network
 from windlass_cluster.lifecycle.ingress import PROCESS, remove_ingress
 from windlass_cluster.lifecycle.members import members, remove_members, stop_agent
@@ -73,6 +74,7 @@ def down(
         )
     if keep_store and not keep_pods:
         raise click.UsageError("--keep-store requires --keep-pods")
+    click.get_current_context().with_resource(unchanged(data_dir))
     cluster = Cluster.load(data_dir)
     processes = ProcessTable(data_dir.run, data_dir.logs)
     recover_records(data_dir, processes)

@@ -7,10 +7,12 @@ from dataclasses import replace
 from typing import Any
 
 import click
+from click.core import ParameterSource
 
 from windlass.auth.authn.bootstrap_tokens import KEYS_PREFIX, NETWORK_PREFIX
 from windlass.certificates import write_private
 from windlass.cli.local.datadir import DataDir
+from windlass.cli.local.recall import recall_plugins
 from windlass.cli.options import config_option, data_dir_option
 from windlass.config import PluginsConfig, load_config
 from windlass.errors import ConfigError
@@ -26,6 +28,7 @@ from windlass_cluster.commands.starting import (
 from windlass_cluster.commands.up import changed_options, start
 from windlass_cluster.doctor.degradations import note_auto_warning, report_degradations
 from windlass_cluster.expiry import describe_expiry
+from windlass_cluster.growth.preflight import check_api_port
 from windlass_cluster.joining import control_plane_keys
 from windlass_cluster.joining.bootstrap import FIXES, JoinError, Joining, server_url
 from windlass_cluster.joining.network_choice import (
@@ -47,10 +50,13 @@ from windlass_cluster.planning.preflight import (
 )
 from windlass_cluster.planning.ranges import check_node_ip
 from windlass_cluster.processes import ProcessTable
+from windlass_cluster.store.preflight import check_store
 from windlass_cluster.zookeeper.membership import enroll
 
 CHANGEABLE = frozenset({"joined", "node_ip", "config", "plugins_dirs", "max_pods"})
 """The options that may change when a machine joins again."""
+FROM_CLUSTER = frozenset({"store", "port", "cluster_cidrs"})
+"""The options that a worker gets from the cluster when it is promoted."""
 
 
 @click.command()
@@ -105,7 +111,8 @@ def join(context: click.Context, /, data_dir: DataDir, *, foreground: bool, no_r
     """Join this machine as a node to the cluster whose API server is at SERVER.
 
     The processes run in the background. Stop them with `windlass down` and start them again with `windlass up`. Joining
-    again gives a node a new certificate and its current address, and keeps its pods and volumes.
+    again gives a node a new certificate and its current address, and keeps its pods and volumes. On a worker,
+    --control-plane promotes it.
     """
     joining = Joining(server_url(given["server"]), given["token"], given["ca_cert_hash"])
     if given["control_plane"] != bool(given["certificate_key"]):
@@ -118,9 +125,11 @@ def join(context: click.Context, /, data_dir: DataDir, *, foreground: bool, no_r
             raise ConfigError(
                 f"{data_dir.root} belongs to another cluster or node; remove it with `windlass down --purge`"
             )
+        if known is not None and given["control_plane"]:
+            _recall_node(context, known, data_dir)
         options = with_file_choices(context)
         network, sections = _inherit_network(joining, options, known, data_dir)
-        drivers = Drivers(load_checked_plugins(given["config_path"], sections), data_dir)
+        drivers = Drivers(load_checked_plugins(options["config_path"], sections), data_dir)
         inherited = str(data_dir.inherited.absolute()) if sections else ""
         cluster = replace(
             _plan(options, joining, drivers),
@@ -133,13 +142,28 @@ def join(context: click.Context, /, data_dir: DataDir, *, foreground: bool, no_r
         check_node_ip(cluster.node_ip)
         drivers.require(f"runtimes/{cluster.runtime}", cluster)
         if given["control_plane"]:
-            known, cluster = _prepare_control_plane(joining, given["certificate_key"], cluster, data_dir, sections)
+            known, cluster = _prepare_control_plane(joining, given["certificate_key"], cluster, data_dir, drivers)
+            _keep_inherited(data_dir, sections)
             start(known, cluster, data_dir, processes, drivers)
         else:
             _join_as_node(joining, cluster, data_dir, processes, drivers, sections)
         role = " as a control plane" * given["control_plane"]
         click.echo(f"{cluster.node_name} has joined {joining.server}{role} and is Ready, runtime {cluster.runtime}")
         report_degradations(cluster, data_dir)
+
+
+def _recall_node(context: click.Context, known: Cluster, data_dir: DataDir) -> None:
+    """Default the options to the node's own, so that the printed command promotes a worker as it is."""
+    recorded = {
+        "node_name": known.node_name,
+        "node_ip": known.node_ip,
+        "runtime": known.runtime,
+        "max_pods": known.max_pods,
+        "config_path": recall_plugins(data_dir),
+    }
+    for name, value in recorded.items():
+        if context.get_parameter_source(name) is not ParameterSource.COMMANDLINE:
+            context.params[name] = value
 
 
 def _inherit_network(
@@ -184,10 +208,10 @@ def _keep_inherited(data_dir: DataDir, sections: Sections) -> None:
         data_dir.inherited.unlink(missing_ok=True)
 
 
-def _check_same_node(cluster: Cluster, data_dir: DataDir) -> Cluster | None:
+def _check_same_node(cluster: Cluster, data_dir: DataDir, changeable: frozenset[str] = CHANGEABLE) -> Cluster | None:
     """Return the cluster recorded in the data directory. Raises ConfigError if its node or its options differ."""
     known = Cluster.load(data_dir)
-    if known is not None and (changed := changed_options(known, cluster) - CHANGEABLE):
+    if known is not None and (changed := changed_options(known, cluster) - changeable):
         raise ConfigError(
             f"{data_dir.root} belongs to another cluster or node: it has another {', '.join(sorted(changed))}; pass the "
             "options of its first join, or remove it with `windlass down --purge`"
@@ -217,17 +241,19 @@ def _join_as_node(
 
 
 def _prepare_control_plane(
-    joining: Joining, key: str, node: Cluster, data_dir: DataDir, sections: Sections
+    joining: Joining, key: str, node: Cluster, data_dir: DataDir, drivers: Drivers
 ) -> tuple[Cluster | None, Cluster]:
     """Fetch the keys, after which the machine is like the one that ran `windlass up`. Return its old and new options."""
     known = Cluster.load(data_dir)
-    if known is not None and known.joined:
-        raise ConfigError(f"{data_dir.root} is a node without a control plane; remove it from the cluster first")
     secret = joining.read_secret(KEYS_PREFIX, FIXES)
     shared, files = control_plane_keys.unseal(secret, key)
     cluster = replace(node, **shared, joined="")
-    _check_same_node(cluster, data_dir)
-    if cluster.has_member:
+    is_promotion = known is not None and bool(known.joined)
+    _check_same_node(cluster, data_dir, CHANGEABLE | FROM_CLUSTER if is_promotion else CHANGEABLE)
+    if is_promotion:  # a worker that cannot become a control plane must stay a worker
+        check_api_port(cluster)
+        check_store(data_dir, cluster, drivers)
+    elif cluster.has_member:
         check_member(cluster, data_dir)
     data_dir.prepare()
     control_plane_keys.install(data_dir, files)
@@ -235,7 +261,6 @@ def _prepare_control_plane(
         joining.become_node(cluster, data_dir)  # reserves the name and the address
     if cluster.has_member:
         enroll(cluster, data_dir)
-    _keep_inherited(data_dir, sections)
     return known, cluster
 
 

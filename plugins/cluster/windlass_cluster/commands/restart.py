@@ -1,6 +1,5 @@
 """`windlass restart`."""
 
-import os
 from pathlib import Path
 
 import click
@@ -11,9 +10,10 @@ from windlass.errors import ConfigError
 from windlass_cluster.cluster import Cluster, issue_identities
 from windlass_cluster.commands.up import changed_options, plan_cluster, start, up
 from windlass_cluster.doctor.degradations import note_auto_warning, report_degradations
+from windlass_cluster.growth.lock import unchanged
 from windlass_cluster.lifecycle.rolling_restart import restart_member, restart_processes
 from windlass_cluster.lifecycle.sequence import process_names
-from windlass_cluster.planning.command_lines import arguments
+from windlass_cluster.planning.command_lines import Options, arguments
 from windlass_cluster.planning.drivers import Drivers
 from windlass_cluster.planning.plugins import load_checked_plugins
 from windlass_cluster.processes import ProcessTable
@@ -34,18 +34,14 @@ def restart(names: tuple[str, ...], data_dir: DataDir, config_path: Path | None)
     first. Without a PROCESS, all are restarted. The daemon of a runtime keeps running, and so does a
     ZooKeeper member that the quorum needs.
     """
+    click.get_current_context().with_resource(unchanged(data_dir))
     known, processes = Cluster.load(data_dir), ProcessTable(data_dir.run, data_dir.logs)
     if known is None or not (processes.running() or processes.supervisor_pid()) or data_dir.pods_kept.exists():
         raise ConfigError(f"no cluster is running in {data_dir.root}; start it with `windlass up`")
-    environment = inherit_settings(processes)
     own = process_names(known, data_dir)
     if unknown := sorted(set(names) - set(own)):
         raise ConfigError(f"no process named {unknown[0]}; choose from {', '.join(own)}")
-    with up.make_context("up", arguments({"data_dir": data_dir.root, "config": config_path})) as context:
-        drivers = Drivers(load_checked_plugins(context.params["config_path"]), data_dir)
-        if (variable := drivers.of_runtime(known).endpoint_variable) in environment:
-            os.environ.setdefault(variable, environment[variable])
-        cluster = plan_cluster(context, known, processes, drivers)
+    cluster, drivers = plan_again(known, data_dir, processes, {"config": config_path})
     if fixed := sorted(changed_options(known, cluster) - CHANGEABLE):
         raise ConfigError(
             f"the configuration changes {', '.join(fixed)}, which a restart cannot do; run `windlass down` and `windlass up`"
@@ -64,3 +60,12 @@ def restart(names: tuple[str, ...], data_dir: DataDir, config_path: Path | None)
         restart_processes(cluster, data_dir, processes, drivers, [name for name in chosen if name != ZOOKEEPER])
     processes.keep_running()
     report_degradations(cluster, data_dir)
+
+
+def plan_again(known: Cluster, data_dir: DataDir, processes: ProcessTable, options: Options) -> tuple[Cluster, Drivers]:
+    """Return what `windlass up` would start with these options, in the environment of the running processes."""
+    inherit_settings(processes)
+    with up.make_context("up", arguments({"data_dir": data_dir.root, **options})) as context:
+        drivers = Drivers(load_checked_plugins(context.params["config_path"]), data_dir)
+        inherit_settings(processes, drivers.of_runtime(known).endpoint_variable)
+        return plan_cluster(context, known, processes, drivers), drivers

@@ -11,6 +11,7 @@ from windlass.cli.local.datadir import DataDir
 from windlass.config import load_config
 from windlass.errors import ConfigError
 from windlass_cluster.cluster import Cluster
+from windlass_cluster.growth.lock import unchanged
 from windlass_cluster.lifecycle.ingress import ingress_urls, ingress_warnings
 from windlass_cluster.planning.command_lines import CLUSTER_CHOICES, WINDLASS
 from windlass_cluster.planning.preflight import check_data_dir
@@ -40,7 +41,7 @@ def supervised(data_dir: DataDir, *, foreground: bool, no_restart: bool) -> Iter
         check_data_dir(data_dir.root)
     processes = ProcessTable(data_dir.run, data_dir.logs)
     stop = (*WINDLASS, "down", "--keep-pods", "--data-dir", str(data_dir.root))
-    with in_foreground(processes, stop) if foreground else nullcontext():
+    with in_foreground(processes, stop) if foreground else nullcontext(), unchanged(data_dir):
         yield processes
         if no_restart:
             for record in processes.all():

@@ -80,13 +80,13 @@ def create(ttl: timedelta | None, description: str, data_dir: DataDir, *, contro
     cluster = Cluster.load(data_dir)
     if cluster is None or cluster.joined:
         raise ConfigError(f"no cluster was started from {data_dir.root}; start one with `windlass up`")
-    if cluster.address.startswith("127."):
-        raise ConfigError(
-            "this cluster listens on 127.0.0.1 only, so other machines cannot reach it; start it with `windlass up "
-            "--node-ip ADDRESS`"
-        )
     if control_plane:
         control_plane_keys.check_shareable(cluster)
+    if cluster.address.startswith("127."):
+        raise ConfigError(
+            "this cluster listens on 127.0.0.1 only, so other machines cannot reach it; give it a LAN address with "
+            "`windlass up --node-ip ADDRESS`"
+        )
     secret_token, ttl = new_token(), timedelta(hours=2 if control_plane else 24) if ttl is None else ttl
     expires = datetime.now(UTC) + ttl if ttl else None
     network = network_choice.describe_network(cluster, data_dir)

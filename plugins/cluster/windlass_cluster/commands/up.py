@@ -25,6 +25,7 @@ from windlass_cluster.commands.starting import (
     with_file_choices,
 )
 from windlass_cluster.doctor.degradations import lost_address, note_auto_warning, report_degradations
+from windlass_cluster.growth.preflight import check_api_port, check_objects_follow, is_opened_to_lan
 from windlass_cluster.hosts import simulated
 from windlass_cluster.hosts.addresses import SERVICE_CIDR
 from windlass_cluster.joining.network_choice import check_network_host
@@ -260,7 +261,11 @@ def _reject_other_options(known: Cluster | None, cluster: Cluster, data_dir: Dat
     """Raise ConfigError if the options differ from those of the cluster that runs, or whose pods were kept."""
     if known is None or not (changed := changed_options(known, cluster) - {"ingress"}):
         return
+    if changed == {"node_ip"} and is_opened_to_lan(known, cluster):
+        check_api_port(cluster)
+        return
     pods_can_stay, running = changed <= CHANGEABLE_WITH_PODS, processes.running()
+    check_objects_follow(known, cluster, data_dir, is_running="apiserver" in running)
     if data_dir.pods_kept.exists():
         if not pods_can_stay:
             raise ConfigError(

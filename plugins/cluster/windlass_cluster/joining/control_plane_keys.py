@@ -34,10 +34,14 @@ ROSTER_FILE = "zookeeper/members.json"
 def check_shareable(cluster: Cluster) -> None:
     """Raise ConfigError unless another machine can use the cluster's store."""
     scheme, _, rest = cluster.store.partition("://")
-    if scheme in ("sqlite", "memory"):
+    if scheme == "sqlite":
+        address = " --node-ip ADDRESS" * (cluster.auto_node_ip and not cluster.nodes)
         raise ConfigError(
-            f"several control planes need a shared store, but this cluster uses {scheme}; move it to ZooKeeper first"
+            "several control planes need a shared store, but this cluster uses SQLite; move it to ZooKeeper with "
+            f"`windlass convert{address}`. Pods keep running"
         )
+    if scheme == "memory":
+        raise ConfigError("several control planes need a shared store; start the cluster with `--store zookeeper`")
     for server in rest.partition("/")[0].rpartition("@")[2].split(","):
         with suppress(ValueError):
             host = urlsplit(f"//{server}").hostname or ""

@@ -44,7 +44,10 @@ def check_member(cluster: Cluster, data_dir: DataDir) -> None:
 def check_not_removed(home: Home) -> None:
     """Raise ConfigError if the member no longer belongs to the cluster."""
     if home.removed.exists():
-        raise ConfigError(f"{home.removed.read_text()}; run `windlass down --purge`, and join it again if you need it")
+        raise ConfigError(
+            f"{home.removed.read_text()}. If `windlass demote` was interrupted, run it again. Otherwise run `windlass "
+            "down --purge`, and join it again if you need it"
+        )
 
 
 def _has_moved(cluster: Cluster, own: Member) -> bool:

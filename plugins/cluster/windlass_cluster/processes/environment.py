@@ -25,12 +25,11 @@ def running_environment(records: Records) -> dict[str, str]:
     return {}
 
 
-def inherit_settings(records: Records) -> dict[str, str]:
-    """Set the running cluster's variables that this shell lacks, such as the store's credentials. Return all that it has."""
+def inherit_settings(records: Records, *others: str) -> None:
+    """Set the running cluster's settings that this shell lacks, such as the store's credentials, and the `others`."""
     environment = running_environment(records)
-    for name, value in settings_in(environment).items():
-        os.environ.setdefault(name, value)
-    return environment
+    for name in {*settings_in(environment), *others} & environment.keys():
+        os.environ.setdefault(name, environment[name])
 
 
 def settings_in(environment: Mapping[str, str]) -> dict[str, str]:

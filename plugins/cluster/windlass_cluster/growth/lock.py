@@ -1,0 +1,58 @@
+"""Keep other commands from starting or stopping processes while one changes the store or the machine's role.
+
+An API server that `windlass up` started in the middle of a conversion would acknowledge writes that are never copied.
+The lock is a `flock` on the data directory, which the kernel releases however the command ends.
+"""
+
+import fcntl
+import os
+from collections.abc import Iterator
+from contextlib import contextmanager
+
+from windlass.cli.local.datadir import DataDir
+from windlass.errors import ConfigError
+from windlass_cluster.cluster import Cluster
+from windlass_cluster.output import progress
+
+
+@contextmanager
+def changing(cluster: Cluster, data_dir: DataDir) -> Iterator[None]:
+    """Exclude other commands, after waiting for those that run. Raises ConfigError if they have changed `cluster`."""
+    with _opened(data_dir) as directory:
+        if not _try_lock(directory, fcntl.LOCK_EX):
+            progress(f"Waiting for another windlass command that uses {data_dir.root}")
+            fcntl.flock(directory, fcntl.LOCK_EX)
+        if Cluster.load(data_dir) != cluster:
+            raise ConfigError(f"another command has changed {data_dir.cluster_file}; run this one again")
+        yield
+
+
+@contextmanager
+def unchanged(data_dir: DataDir) -> Iterator[None]:
+    """Keep a change from starting. Raises ConfigError if one is in progress."""
+    if not data_dir.cluster_file.exists():
+        yield
+        return
+    with _opened(data_dir) as directory:
+        if not _try_lock(directory, fcntl.LOCK_SH):
+            raise ConfigError(
+                f"`windlass convert` or `windlass demote` is changing {data_dir.root}; try again when it has finished"
+            )
+        yield
+
+
+@contextmanager
+def _opened(data_dir: DataDir) -> Iterator[int]:
+    descriptor = os.open(data_dir.root, os.O_RDONLY)
+    try:
+        yield descriptor
+    finally:
+        os.close(descriptor)
+
+
+def _try_lock(descriptor: int, mode: int) -> bool:
+    try:
+        fcntl.flock(descriptor, mode | fcntl.LOCK_NB)
+    except BlockingIOError:
+        return False
+    return True

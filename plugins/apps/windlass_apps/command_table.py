@@ -2,4 +2,6 @@
 
 from windlass import CommandRegistration
 
-COMMANDS: list[CommandRegistration] = []
+COMMANDS: list[CommandRegistration] = [
+    CommandRegistration("why", "windlass_apps.commands.why:why", "Show why something does not work.", "applications"),
+]

@@ -94,7 +94,7 @@ def test_a_missing_image_fails_at_once(session, kind):
         (workload(resources={"requests": {"cpu": "100"}}), "requests 100 CPUs, but no node has more than 8 CPUs free"),
         (workload(envFrom=[{"secretRef": {"name": "absent"}}]), 'Secret "absent" does not exist'),
         (workload(pod_spec={"serviceAccountName": "absent"}), 'ServiceAccount "absent" does not exist'),
-        (workload("Job", hollow=CRASH), "The Job failed. Container main exited with code 3"),
+        (workload("Job", hollow=CRASH), "The Job failed: container main exited with code 3"),
         (workload("Pod", hollow=CRASH | {"run-seconds": "0"}, pod_spec={"restartPolicy": "Never"}), "with code 3"),
     ],
     ids=["crash", "unschedulable", "config", "rejected", "job", "pod"],

@@ -5,7 +5,7 @@ same result. It keeps no state and has no permissions of its own: each request r
 and passes every object to the checks for its resource (`checks`). Status and Events only show where to look, because
 they outlast the fault. Where it can, a check confirms the cause in the current objects.
 
-Other plugins add checks with the names below; see docs/troubleshooting.md.
+Other plugins add checks with the names below; see docs/extending_the_api.md.
 """
 
 from windlass_apps.diagnosis.hooks import Check

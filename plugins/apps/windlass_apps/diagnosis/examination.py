@@ -64,11 +64,11 @@ class Examination:
                 await self._run(check, obj)
         except UnreadableError:
             pass  # the reader has listed it in `skipped`
-        except (Exception, SystemExit) as error:
+        except (Exception, SystemExit):
             # One odd object must not hide the problems of the others, but a check that hangs is not called again.
             if timeout.expired():
                 self._failed.add(check.name)
-            cause = f"timed out after {CHECK_SECONDS:g} s" if timeout.expired() else f"raised {error!r}"
+            cause = f"timed out after {CHECK_SECONDS:g} s" if timeout.expired() else "failed; see the API server's log"
             if f"check {check.name}" not in self._cluster.skipped:
                 log.exception("diagnosis_check_failed", check=check.name)
             self._cluster.skip(f"check {check.name}", f"on {obj['kind']} {obj['metadata']['name']}, it {cause}")

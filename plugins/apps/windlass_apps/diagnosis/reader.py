@@ -116,7 +116,8 @@ class ClusterReader:
 
     async def sockets(self, pod: ObjView) -> list[Socket] | None:
         """Return the TCP sockets that listen in a pod's network, or None if they are unknown. Nothing is sent to the pod."""
-        if pod["spec"].get("hostNetwork") or is_simulated(pod):
+        # A runtime class may be a sandbox with its own network stack, whose sockets the node's kernel does not see.
+        if pod["spec"].get("hostNetwork") or pod["spec"].get("runtimeClassName") or is_simulated(pod):
             return None
         body = await self._from_node(pod, "sockets", {})
         return (

@@ -110,9 +110,9 @@ def _checks(checks_hook: ChecksHook, cluster: ClusterReader) -> Sequence[Check]:
     """Return the checks of all plugins. If the hook fails, the built-in ones still run."""
     try:
         checks = [check for result in checks_hook() for check in result]
-    except Exception as error:
+    except Exception:
         log.exception("diagnosis_hook_failed")
-        cluster.skip("checks of plugins", f"register_diagnosis_checks raised {type(error).__name__}: {error}")
+        cluster.skip("checks of plugins", "register_diagnosis_checks failed; see the API server's log")
         return BUILT_IN
     valid = [check for check in checks if isinstance(check, Check) and isinstance(check.resource, Resource)]
     if len(valid) < len(checks):

@@ -98,6 +98,8 @@ def classify(container: Container) -> Problem:
         )
     options = f"-c {container.name}" + " --previous" * (not container.state("terminated"))
     fix = f"Fix the error in its log. {command('logs', container.pod, options)} prints all of it."
+    if code == 128 + signal.SIGKILL and (limit := _memory_limit(container)):  # Docker can miss an OOM kill
+        fix = f"It may have exceeded its memory limit of {limit}. Otherwise: {fix}"
     is_restarted = container.pod["spec"].get("restartPolicy") != "Never"
     reason = "InitContainerFailed" if container.is_init else "CrashLoop" if is_restarted else "ContainerFailed"
     return Problem(
@@ -108,9 +110,12 @@ def classify(container: Container) -> Problem:
     )
 
 
+def _memory_limit(container: Container) -> str:
+    return str(container.spec.get("resources", {}).get("limits", {}).get("memory", ""))
+
+
 def _out_of_memory(container: Container, evidence: list[str]) -> Problem:
-    limit = container.spec.get("resources", {}).get("limits", {}).get("memory")
-    if limit is None:
+    if not (limit := _memory_limit(container)):
         cause = f"{container.title} was killed because its node ran out of memory."
         return Problem("OutOfMemory", cause, "Set `resources.requests.memory` to what it needs.", evidence)
     cause = f"{container.title} was killed because it exceeded its memory limit of {limit}."

@@ -33,12 +33,12 @@ async def examine(job: Obj, cluster: ClusterReader) -> AsyncIterator[Problem]:
 def _failed(job: Obj, failure: ObjView, attempt: Problem | None, *, is_scheduled: bool) -> Problem:
     subject = "Its last run" if is_scheduled else "The Job"
     evidence = [f"Job {job['metadata']['name']}: {failure.get('reason', '')}: {failure.get('message', '')}"]
-    again = "" if is_scheduled else " Then delete the Job and apply it again."
+    again = "" if is_scheduled else f" Then run {command('delete', job)}, and apply the Job again."
     if failure.get("reason") == "DeadlineExceeded":
         cause = f"{subject} did not finish within its deadline of {job['spec'].get('activeDeadlineSeconds')} s."
         fix = "Raise `activeDeadlineSeconds`, or make the work faster."
     elif attempt:
-        cause, fix = f"{subject} failed. {attempt.cause}", attempt.fix
+        cause, fix = f"{subject} failed: {attempt.cause[0].lower()}{attempt.cause[1:]}", attempt.fix
         evidence += attempt.evidence
     else:
         cause = f"{subject} failed, and its pods have been deleted."

@@ -40,7 +40,9 @@ def _is_healthy(pod: Obj, containers: Sequence[Container], cluster: ClusterReade
     if pod["status"].get("phase") == "Succeeded":
         return True
     is_ready = is_condition_true(pod["status"].get("conditions"), "Ready")
-    return is_ready and not any(exits.has_exited_recently(container, cluster) for container in containers)
+    return is_ready and not any(
+        exits.has_exited_recently(one, cluster) or probes.may_fail_liveness(one, cluster) for one in containers
+    )
 
 
 def _symptoms(pod: Obj, containers: Sequence[Container]) -> Hashable:
@@ -59,14 +61,24 @@ async def _problems(
     found = await references.missing(pod, containers, cluster) or await setup.stuck(pod, containers, cluster)
     for container in containers:
         found += await _container_problems(container, cluster)
-    return found or await _unexplained(pod, cluster)
+    return found or await _unexplained(pod, containers, cluster)
 
 
 async def _pending(pod: Obj, containers: Sequence[Container], cluster: ClusterReader) -> Pending:
-    waiting = next((one.waiting_reason for one in containers if one.waiting_reason), "")
-    state = (waiting or "not ready") if pod["spec"].get("nodeName") else "not scheduled"
     last_warning = map(event_line, (await cluster.warnings(pod))[:1])
-    return Pending("; ".join([f"pod {pod['metadata']['name']}: {state}", *last_warning]))
+    return Pending("; ".join([f"pod {pod['metadata']['name']}: {_stage(pod, containers)}", *last_warning]))
+
+
+def _stage(pod: Obj, containers: Sequence[Container]) -> str:
+    """Return how far the start of a pod has got."""
+    if not pod["spec"].get("nodeName"):
+        return "not scheduled"
+    for one in containers:
+        if one.is_init and one.state("running") and one.spec.get("restartPolicy") != "Always":
+            return f"init container {one.name} has not finished"
+        if one.waiting_reason:
+            return one.waiting_reason
+    return "not ready"
 
 
 async def _container_problems(container: Container, cluster: ClusterReader) -> list[Problem]:
@@ -76,7 +88,8 @@ async def _container_problems(container: Container, cluster: ClusterReader) -> l
         problem = await probes.killed(container, cluster) or await exits.explain(container, cluster)
         return [replace(problem, grace_seconds=None, restarts=container.restarts)]
     if container.state("running"):
-        return await probes.failing(container, cluster) or await exits.recent_oom(container, cluster)
+        found = await probes.failing_liveness(container, cluster) or await probes.failing(container, cluster)
+        return found or await exits.recent_oom(container, cluster)
     return setup.not_created(container)
 
 
@@ -91,7 +104,7 @@ async def _failed(pod: Obj, owners: Sequence[Obj], cluster: ClusterReader) -> li
     return []
 
 
-async def _unexplained(pod: Obj, cluster: ClusterReader) -> list[Problem]:
+async def _unexplained(pod: Obj, containers: Sequence[Container], cluster: ClusterReader) -> list[Problem]:
     unmet = [one for one in pod["status"].get("conditions") or () if one["status"] != "True"]
     seconds = min((cluster.seconds_since(one.get("lastTransitionTime")) for one in unmet), default=cluster.age(pod))
     if is_condition_true(pod["status"].get("conditions"), "Ready"):
@@ -103,7 +116,7 @@ async def _unexplained(pod: Obj, cluster: ClusterReader) -> list[Problem]:
         return [Problem("NodeNotReady", cause, fix, [f"pod {pod['metadata']['name']}"], severity="warning")]
     if seconds < UNEXPLAINED_SECONDS:
         return []
-    evidence = [f"pod {pod['metadata']['name']} has not been ready for {duration(seconds)}"]
+    evidence = [f"pod {pod['metadata']['name']} has not been ready for {duration(seconds)}: {_stage(pod, containers)}"]
     evidence += [f"{one['type']}: {one['message']}" for one in unmet if one.get("message")]
     fix = f"Read {command('describe', pod)} and {command('logs', pod)}."
     evidence += map(event_line, events[:3])
@@ -134,10 +147,9 @@ def _for_workload(problem: Problem, pod: Obj, owners: Sequence[Obj]) -> Problem:
     if not all(map(is_observed, owners)):  # the pod may be of the previous template
         return replace(problem, grace_seconds=None, restarts=None)
     if _is_outdated(pod, owners):
-        name, namespace = pod["metadata"]["name"], pod["metadata"]["namespace"]
         fix = (
-            f"Pod {name} still has the previous template. If the new one fixes this, delete the pod in the dashboard or "
-            f"with `kubectl delete pod {name} -n {namespace}`. Otherwise: {problem.fix}"
+            f"The pod still has the previous template. If the new one fixes this, run {command('delete', pod)}. "
+            f"Otherwise: {problem.fix}"
         )
         return replace(problem, fix=fix, grace_seconds=None, restarts=None)
     return problem

@@ -24,6 +24,8 @@ SLOW_START_SECONDS = 600.0
 """When the warning becomes an error. It is the default of a Deployment's progress deadline."""
 KILLED_CODES = (0, 137, 143)
 """The exit codes of a container that was stopped."""
+EVENT_BURST = 25
+"""After this many repeats an event is updated only every five minutes, so its time shows little."""
 _CLIENT_ERROR = re.compile(r"statuscode: (40[0-5])")
 
 
@@ -50,13 +52,39 @@ async def failing(container: Container, cluster: ClusterReader) -> list[Problem]
     return [problem if was_ready or running > SLOW_START_SECONDS else replace(problem, severity="warning")]
 
 
+def may_fail_liveness(container: Container, cluster: ClusterReader) -> bool:
+    """Return whether a container is so new that a liveness probe that always fails would not have restarted it yet."""
+    probe, started = container.spec.get("livenessProbe"), container.state("running").get("startedAt")
+    if not probe or not started:
+        return False
+    failing_seconds = probe.get("initialDelaySeconds", 0) + probe["periodSeconds"] * probe["failureThreshold"]
+    stopping_seconds = container.pod["spec"].get("terminationGracePeriodSeconds", 0)
+    return bool(cluster.seconds_since(started) < failing_seconds + stopping_seconds + START_SECONDS)
+
+
+async def failing_liveness(container: Container, cluster: ClusterReader) -> list[Problem]:
+    """Explain a liveness probe that is failing now. With the defaults, a crash loop would show it only after minutes."""
+    event = await _last_failure(container, ["liveness"], cluster) if may_fail_liveness(container, cluster) else None
+    if event is None or event.get("count", 1) < 2 or cluster.age(container.pod) < START_SECONDS:
+        return []
+    probe = container.spec["livenessProbe"]
+    sockets = await cluster.sockets(container.pod) if _port(container, probe) else None
+    has_stopped_failing = cluster.seconds_since(time_of(event)) > probe["periodSeconds"] + probe["timeoutSeconds"] + 2
+    if has_stopped_failing and event["count"] < probe["failureThreshold"]:  # at the threshold, probing ends
+        return []
+    if has_stopped_failing and time_of(event) < container.state("running")["startedAt"]:
+        return []
+    certain = _misconfigured(container, "liveness", event, sockets)
+    return [certain or replace(_unspecific(container, "liveness", event, sockets), severity="warning")]
+
+
 async def killed(container: Container, cluster: ClusterReader) -> Problem | None:
     """Explain a crash loop if a liveness or startup probe causes it."""
     last = container.last_exit
     if last.get("reason") == "OOMKilled" or last.get("exitCode") not in KILLED_CODES:
         return None
     event = await _last_failure(container, ["liveness", "startup"], cluster)
-    if event is None:
+    if event is None or (time_of(event) < last.get("startedAt", "") and event.get("count", 1) < EVENT_BURST):
         return None
     kind = event["message"].split()[0].lower()
     sockets = await cluster.sockets(container.pod) if container.state("running") else None

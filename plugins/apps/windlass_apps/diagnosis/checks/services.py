@@ -136,7 +136,7 @@ async def _selects_nothing(service: Obj, cluster: ClusterReader) -> list[Problem
                 return []
             labels = template_of(workload).get("metadata", {}).get("labels", {})
             candidates[labels_text(labels)] = f"{kind} {workload['metadata']['name']}"
-    nearest = get_close_matches(selector, candidates, n=3, cutoff=0.5)
+    nearest = get_close_matches(selector, candidates, n=1, cutoff=0.5)
     evidence = [f"the pods of {candidates[labels]} have the labels {labels}" for labels in nearest]
     cause = f"Its selector {selector} matches no pod in namespace {namespace}."
     fix = "Set `selector` to the labels of the pods, which are under `template.metadata.labels` in their workload."

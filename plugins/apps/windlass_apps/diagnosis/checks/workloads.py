@@ -7,7 +7,7 @@ from windlass import Obj
 from windlass.apis.resources import SERVICEACCOUNTS
 from windlass.objects import find_condition, get_controller_of, is_condition_true
 from windlass_apps.diagnosis.owners import is_freeing_capacity, is_observed, pods_of, template_of
-from windlass_apps.diagnosis.problem import Problem
+from windlass_apps.diagnosis.problem import Finding, Pending, Problem
 from windlass_apps.diagnosis.reader import ClusterReader, time_of
 from windlass_apps.diagnosis.wording import duration
 
@@ -20,10 +20,15 @@ _SERVICE_ACCOUNT = re.compile(r'serviceaccount "([^"]+)" not found')
 _POD_NAME = re.compile(r'^.*?pods? "[^"]*" is forbidden: ')
 
 
-async def examine(workload: Obj, cluster: ClusterReader) -> AsyncIterator[Problem]:
+async def examine(workload: Obj, cluster: ClusterReader) -> AsyncIterator[Finding]:
     """Yield why the API server rejects a workload's pods."""
-    if cluster.age(workload) < CREATION_SECONDS or (get_controller_of(workload) or {}).get("kind") == "Deployment":
+    if (get_controller_of(workload) or {}).get("kind") == "Deployment":
         return  # a Deployment repeats the condition of its ReplicaSet
+    existing, wanted = workload.get("status", {}).get("replicas", 0), workload["spec"].get("replicas", 0)
+    if existing < wanted:
+        yield Pending(f"{existing} of {wanted} pods exist")
+    if cluster.age(workload) < CREATION_SECONDS:
+        return
     if not is_observed(workload):
         if "observedGeneration" not in workload.get("status", {}) and cluster.age(workload) > CONTROLLER_SECONDS:
             fix = "Check with `windlass status` that the manager runs."

@@ -1,0 +1,85 @@
+"""The pure parts of checks, with messages and conditions that a simulated cluster does not produce."""
+
+from types import SimpleNamespace
+
+import pytest
+
+from windlass_apps.diagnosis.checks import exits, images, nodes
+from windlass_apps.diagnosis.checks.containers import Container
+from windlass_apps.diagnosis.checks.services import closed_port
+from windlass_apps.diagnosis.reader import Socket
+
+AN_HOUR_LATER = SimpleNamespace(age=lambda _obj: 3600, seconds_since=lambda _time: 3600)
+
+
+def container(state, secrets=(), **spec):
+    pod_spec = {"imagePullSecrets": [{"name": name} for name in secrets]}
+    pod = {"kind": "Pod", "metadata": {"name": "web", "namespace": "shop"}, "spec": pod_spec}
+    return Container(pod, {"name": "main", "image": "denied/app:1", **spec}, {"state": state}, is_init=False)
+
+
+def pulling(message, **options):
+    return container({"waiting": {"reason": "ErrImagePull", "message": message}}, **options)
+
+
+@pytest.mark.parametrize(
+    ("message", "reason"),
+    [
+        ("manifest for denied/app:1 not found: manifest unknown", "ImageNotFound"),
+        ("pull access denied for app, repository does not exist or may require 'docker login'", "ImagePullDenied"),
+        ('Head "https://registry.example.org/v2/app/manifests/1": no basic auth credentials', "ImagePullDenied"),
+        ("unauthorized: authentication required", "ImagePullDenied"),
+        ("dial tcp: lookup registry.example.org: no such host", "ImagePullFailed"),
+        ("is not on this node, and the process runtime cannot pull from registries", "ImageNotFound"),
+    ],
+)
+def test_pull_errors_are_classified(message, reason):
+    assert images.explain(pulling(message), []).reason == reason
+
+
+def test_the_fix_for_a_denied_pull_depends_on_the_pull_secrets():
+    assert "name it in `imagePullSecrets`" in images.explain(pulling("unauthorized"), []).fix
+    assert "Secret login has a valid login" in images.explain(pulling("unauthorized", secrets=["login"]), []).fix
+    assert images.explain(pulling("unauthorized", secrets=["login"]), ["login"]).fix.startswith(
+        "Create the Secret login"
+    )
+    assert "IfNotPresent" in images.explain(pulling("unauthorized", imagePullPolicy="Always"), []).fix
+
+
+def test_exit_codes_are_translated():
+    assert exits.classify(container({"terminated": {"exitCode": 127}})).cause.endswith("127 (command not found).")
+    killed = exits.classify(container({"terminated": {"exitCode": 137}}, resources={"limits": {"memory": "64Mi"}}))
+    assert killed.cause.endswith("137 (SIGKILL).")
+    assert "memory limit of 64Mi" in killed.fix
+    assert "its node ran out of memory" in exits.classify(container({"terminated": {"reason": "OOMKilled"}})).cause
+
+
+@pytest.mark.parametrize(
+    ("sockets", "running", "expected"),
+    [
+        ([Socket("::", 8080)], 20, None),
+        ([Socket("127.0.0.1", 8080), Socket("10.244.0.5", 8080)], 20, None),
+        ([Socket("::1", 8080)], 20, ("ListensOnLocalhost", "error")),
+        ([Socket("0.0.0.0", 3000)], 20, ("TargetPortClosed", "error")),
+        ([], 20, ("TargetPortClosed", "warning")),
+        ([], 200, ("TargetPortClosed", "error")),
+    ],
+)
+def test_a_target_port_is_compared_with_the_sockets(sockets, running, expected):
+    problem = closed_port({"port": 80}, 8080, container({}).pod, sockets, running)
+    assert (problem and (problem.reason, problem.severity)) == expected
+
+
+@pytest.mark.parametrize(
+    ("conditions", "expected"),
+    [
+        ({"Ready": "True", "DiskPressure": "False"}, []),
+        ({"Ready": "Unknown", "DiskPressure": "True"}, [("NodeNotReady", "error")]),
+        ({}, [("NodeNotReady", "error")]),
+        ({"Ready": "True", "MemoryPressure": "True"}, [("MemoryPressure", "error")]),
+        ({"Ready": "True", "NetworkDegraded": "True"}, [("NetworkDegraded", "warning")]),
+    ],
+)
+def test_a_node_has_a_problem_for_each_bad_condition(conditions, expected):
+    node = {"status": {"conditions": [{"type": kind, "status": status} for kind, status in conditions.items()]}}
+    assert [(one.reason, one.severity) for one in nodes.examine(node, AN_HOUR_LATER)] == expected

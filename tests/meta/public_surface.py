@@ -41,7 +41,9 @@ INTERNAL = {
     ("windlass.plugin.hostnet.firewall", "nftables_port_advice"),
 }
 """Names in public modules that only built-in code uses. They are neither documented nor frozen."""
-SHOWN_IMPORT = re.compile(r"^\s*from (windlass(?:\.[\w.]+|_dashboard)?) import (\([^)]*\)|.*)", re.MULTILINE)
+SHOWN_IMPORT = re.compile(
+    r"^\s*from (windlass(?:\.[\w.]+|_dashboard|_apps\.diagnosis)?) import (\([^)]*\)|.*)", re.MULTILINE
+)
 
 
 def parameters(function):

@@ -75,7 +75,11 @@ def public_modules():
     contracts = tomllib.loads((ROOT / "pyproject.toml").read_text())["tool"]["importlinter"]["contracts"]
     (allowed,) = (one["allowed_imports"] for one in contracts if "public modules" in one["name"])
     for_all = (one.removeprefix("** -> ") for one in allowed if one.startswith("** -> "))
-    return {one.removesuffix(".*") for one in for_all} | {"windlass.testing", "windlass_dashboard"}
+    return {one.removesuffix(".*") for one in for_all} | {
+        "windlass.testing",
+        "windlass_dashboard",
+        "windlass_apps.diagnosis",
+    }
 
 
 def test_the_documented_public_modules_are_those_that_the_linter_allows():

@@ -22,7 +22,6 @@ from windlass.errors import WindlassError
 from windlass.plugin.interfaces.prerequisites import Finding, Level
 from windlass_cluster.api import Api, admin_context, read_nodes
 from windlass_cluster.cluster import Cluster
-from windlass_cluster.commands.options import output_option
 from windlass_cluster.doctor import clocks, degradations, host, network
 from windlass_cluster.doctor.connectivity import check_connectivity
 from windlass_cluster.doctor.drivers import check_drivers
@@ -39,7 +38,7 @@ MAX_PROBED_NODES = 10
 
 
 @click.command()
-@output_option
+@click.option("-o", "--output", type=click.Choice(["text", "json"]), default="text", help="Output format.")
 @data_dir_option
 def doctor(data_dir: DataDir, output: str) -> None:
     """Check this machine and, if a cluster runs, the network from inside a pod. Exit with 1 if a check fails.

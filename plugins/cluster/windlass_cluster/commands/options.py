@@ -1,4 +1,4 @@
-"""Options that commands share, and the validation of those of `up` and `join`."""
+"""Validation of the options of `up` and `join`."""
 
 import ipaddress
 import re
@@ -55,8 +55,3 @@ def check_store_url(plugins: PluginManager, url: str) -> None:
             f"installed: {', '.join(sorted(installed))}",
             param_hint="'--store'",
         )
-
-
-output_option = click.option(
-    "-o", "--output", type=click.Choice(["text", "json"]), default="text", show_default=True, help="Output format."
-)

@@ -13,7 +13,6 @@ from windlass.cli.options import data_dir_option
 from windlass.plugin.reports.comparing import compare_reports, mark_stale
 from windlass_cluster.api import REPORTS, Api
 from windlass_cluster.cluster import Cluster
-from windlass_cluster.commands.options import output_option
 from windlass_cluster.doctor import degradations
 from windlass_cluster.doctor.ensemble import add_ensemble
 from windlass_cluster.doctor.node_states import describe_node, node_states
@@ -29,7 +28,7 @@ from windlass_cluster.processes.table import SUPERVISOR
 
 
 @click.command()
-@output_option
+@click.option("-o", "--output", type=click.Choice(["text", "json"]), default="text", help="Output format.")
 @data_dir_option
 def status(data_dir: DataDir, output: str) -> None:
     """Show the state of the cluster's processes, API server, nodes and plugins, and what does not work in it.
@@ -109,7 +108,7 @@ def _describe_processes(states: Sequence[Obj]) -> Iterator[str]:
         text = f"running, pid {state['pid']}" if state["running"] else "not running"
         yield f"{state['name']:<{width}}{text:<24}{state['log']}"
         if "lastExit" in state:
-            count = f"{state['restarts']} restart{'s' * (state['restarts'] != 1)}"
+            count = "1 restart" if state["restarts"] == 1 else f"{state['restarts']} restarts"
             yield f"{'':<{width}}{count}; last exit: {state['lastExit']} at {state['lastExitTime']}"
 
 

@@ -25,9 +25,10 @@ def node_states(api: Api, local: Sequence[str]) -> list[Obj]:
 
 def describe_node(state: Obj, cluster: Cluster) -> str:
     """Return the line for one of `node_states`."""
-    readiness = ("Ready" if state["ready"] else f"NotReady ({state['reason']})") + ", cordoned" * state["cordoned"]
+    readiness = "Ready" if state["ready"] else f"NotReady ({state['reason']})"
+    cordoned = ", cordoned" if state["cordoned"] else ""
     where = _drivers(cluster) if state["local"] else f"on another machine, {state['address'] or 'no address'}"
-    return f"node {state['name']}: {readiness}; {where}"
+    return f"node {state['name']}: {readiness}{cordoned}; {where}"
 
 
 def _problem(node: Obj) -> str:

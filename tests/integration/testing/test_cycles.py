@@ -107,6 +107,18 @@ def dropped_exec(cluster):
         process.kill()
 
 
+def diagnoses(cluster):
+    """Diagnose a broken pod, also as a user whose reads are all forbidden."""
+    assert status_of(cluster, "POST", PODS, pod_manifest("broken", nodeSelector={"disk": "none"})) in (201, 409)
+
+    async def diagnose(client):
+        for headers in ({}, {"Impersonate-User": "nobody"}):
+            for params in ({}, {"namespace": "default", "kind": "Pod", "name": "broken"}):
+                await client.raw("GET", "/windlass.dev/diagnosis", params=params, headers=headers)
+
+    cluster.run(diagnose)
+
+
 def life_of_a_pod(cluster):
     start_pod(cluster, "brief")
     cluster.delete("pods", "brief")
@@ -135,7 +147,17 @@ def garbage_of(action, cluster):
 
 @pytest.mark.parametrize(
     "action",
-    [requests, failed_requests, dropped_watch, dropped_log, websocket_exec, spdy_exec, dropped_exec, life_of_a_pod],
+    [
+        requests,
+        failed_requests,
+        dropped_watch,
+        dropped_log,
+        websocket_exec,
+        spdy_exec,
+        dropped_exec,
+        life_of_a_pod,
+        diagnoses,
+    ],
 )
 def test_no_cycle_is_left(cluster, action):
     for _ in range(ATTEMPTS):

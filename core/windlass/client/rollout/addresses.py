@@ -44,11 +44,7 @@ async def report_addresses(
 async def _works(target: ObjectResult, diagnoser: Diagnoser, report: Report, clock: Clock, deadline: float) -> bool:
     """Wait until the diagnosis is clear, and report what is wrong. Without a diagnosis, assume that it works."""
     while diagnosis := await diagnoser.diagnose(target):
-        # An old pod that is unready does not concern a Service that has a ready one.
-        problems, pending = (
-            [one for one in diagnosis[key] if one["object"]["kind"] in ("Service", "Ingress")]
-            for key in ("problems", "pending")
-        )
+        problems, pending = _about_routing(diagnosis["problems"]), _about_routing(diagnosis["pending"])
         for problem in problems:
             diagnoser.report_problem(problem, with_evidence=True)
         if problems or not pending:
@@ -58,6 +54,11 @@ async def _works(target: ObjectResult, diagnoser: Diagnoser, report: Report, clo
             return False
         await clock.sleep(POLL_SECONDS)
     return True
+
+
+def _about_routing(entries: Sequence[Obj]) -> list[Obj]:
+    """Leave out the entries about pods. One that is not ready does not matter while a Service has another."""
+    return [one for one in entries if one["object"]["kind"] in ("Service", "Ingress")]
 
 
 async def _node_address(client: Client) -> str:

@@ -50,6 +50,7 @@ class ClusterReader:
         self._client = client
         self._clock = clock
         self._results: dict[Hashable, Any] = {}
+        self._failures: dict[Hashable, str] = {}
         self._node_requests: Counter[str] = Counter()
         self._node_seconds = 0.0
 
@@ -126,16 +127,17 @@ class ClusterReader:
 
     async def once(self, key: Hashable, read: Callable[[], Awaitable[T]]) -> T:
         """Return the result of `read`, which is called once for each key. Raises UnreadableError."""
+        if key in self._failures:
+            raise UnreadableError(self._failures[key])
         if key not in self._results:
-            if len(self._results) >= MAX_LOOKUPS:
+            if len(self._results) + len(self._failures) >= MAX_LOOKUPS:
                 raise self.skip("related objects", f"only {MAX_LOOKUPS} were read; {NARROW}")
             try:
                 self._results[key] = await read()
             except UnreadableError as error:
-                self._results[key] = error
-        if isinstance(result := self._results[key], UnreadableError):
-            raise UnreadableError(*result.args)
-        return result  # type: ignore[no-any-return]
+                self._failures[key] = str(error)  # the error itself would be a cycle, through its traceback
+                raise
+        return self._results[key]  # type: ignore[no-any-return]
 
     def skip(self, resource: str, message: str) -> UnreadableError:
         """Record that something could not be checked, and return an error to raise."""

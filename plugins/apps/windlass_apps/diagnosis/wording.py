@@ -13,7 +13,7 @@ def one_line(text: str) -> str:
     """Shorten text to one line, and show control characters as escapes."""
     flat = text[:MAX_LINE_LENGTH].rstrip().replace("\n", " ").replace("\t", " ")
     shown = "".join(one if one.isprintable() else ascii(one)[1:-1] for one in flat)
-    return shown + "..." * (len(text) > MAX_LINE_LENGTH)
+    return f"{shown}..." if len(text) > MAX_LINE_LENGTH else shown
 
 
 def listed(names: Iterable[object]) -> str:
@@ -25,7 +25,7 @@ def listed(names: Iterable[object]) -> str:
 
 def counted(number: int, noun: str) -> str:
     """Return `1 pod` or `2 pods`."""
-    return f"{number} {noun}{'s' * (number != 1)}"
+    return f"1 {noun}" if number == 1 else f"{number} {noun}s"
 
 
 def duration(seconds: float) -> str:

@@ -39,7 +39,7 @@ async def insufficient(pod: Obj, resource: str, evidence: Sequence[str], cluster
 def amount(resource: str, number: int) -> str:
     """Format an amount from `resource_amount` with its unit. Pure."""
     if resource == CPU:
-        return f"{number / 1000:g} CPU{'s' * (number != 1000)}"
+        return "1 CPU" if number == 1000 else f"{number / 1000:g} CPUs"
     if resource in ("memory", "ephemeral-storage") or resource.startswith("hugepages-"):
         size = f"{round(number / GIB, 1):g}Gi" if number >= GIB else f"{round(number / MIB, 1):g}Mi"
         return f"{size} of {resource}"

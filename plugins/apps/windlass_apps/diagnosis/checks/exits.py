@@ -96,7 +96,7 @@ def classify(container: Container) -> Problem:
         return Problem(
             "ExitsImmediately", f"{title} finishes with exit code 0, and is restarted each time.", fix, evidence
         )
-    options = f"-c {container.name}" + " --previous" * (not container.state("terminated"))
+    options = f"-c {container.name}" if container.state("terminated") else f"-c {container.name} --previous"
     fix = f"Fix the error in its log. {command('logs', container.pod, options)} prints all of it."
     if code == 128 + signal.SIGKILL and (limit := _memory_limit(container)):  # Docker can miss an OOM kill
         fix = f"It may have exceeded its memory limit of {limit}. Otherwise: {fix}"

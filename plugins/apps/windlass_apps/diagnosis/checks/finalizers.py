@@ -35,8 +35,8 @@ async def stuck_deletion(obj: Obj, cluster: ClusterReader) -> AsyncIterator[Prob
         )
     elif blocking := [one for one in finalizers if seconds > SLOW_SECONDS or not one.startswith(BUILT_IN)]:
         fix = (
-            "Start the controller that owns the finalizer. If it is gone for good, remove the entry from "
-            "`metadata.finalizers`, for example in the dashboard; its cleanup is then skipped."
+            "Start the controller that owns the finalizer. To skip its cleanup, remove it from `metadata.finalizers`: "
+            "in your manifest, followed by `windlass apply`, or in `windlass dashboard` if a controller added it."
         )
         yield Problem(
             "StuckFinalizer", f"The deletion of {subject} waits for the finalizer {listed(blocking)}.", fix, evidence

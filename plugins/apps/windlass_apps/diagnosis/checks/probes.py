@@ -22,6 +22,7 @@ START_SECONDS = 15.0
 """How long after its initial delay a probe may fail without a report."""
 SLOW_START_SECONDS = 600.0
 """When the warning becomes an error. It is the default of a Deployment's progress deadline."""
+OPENING_SECONDS = 3.0
 KILLED_CODES = (0, 137, 143)
 """The exit codes of a container that was stopped."""
 EVENT_BURST = 25
@@ -41,7 +42,7 @@ async def failing(container: Container, cluster: ClusterReader) -> list[Problem]
     event = await _last_failure(container, [kind], cluster)
     if event is None and kind == "readiness" and container.spec.get("startupProbe"):
         return []  # the startup probe has only just passed
-    sockets = await cluster.sockets(container.pod) if _port(container, probe) else None
+    sockets = await _sockets(container, kind, cluster)
     if certain := _misconfigured(container, kind, event, sockets):
         return [certain]
     if kind == "startup":  # its failureThreshold states how long the start may take
@@ -68,7 +69,7 @@ async def failing_liveness(container: Container, cluster: ClusterReader) -> list
     if event is None or event.get("count", 1) < 2 or cluster.age(container.pod) < START_SECONDS:
         return []
     probe = container.spec["livenessProbe"]
-    sockets = await cluster.sockets(container.pod) if _port(container, probe) else None
+    sockets = await _sockets(container, "liveness", cluster)
     has_stopped_failing = cluster.seconds_since(time_of(event)) > probe["periodSeconds"] + probe["timeoutSeconds"] + 2
     if has_stopped_failing and event["count"] < probe["failureThreshold"]:  # at the threshold, probing ends
         return []
@@ -87,7 +88,7 @@ async def killed(container: Container, cluster: ClusterReader) -> Problem | None
     if event is None or (time_of(event) < last.get("startedAt", "") and event.get("count", 1) < EVENT_BURST):
         return None
     kind = event["message"].split()[0].lower()
-    sockets = await cluster.sockets(container.pod) if container.state("running") else None
+    sockets = await _sockets(container, kind, cluster)
     problem = _misconfigured(container, kind, event, sockets) or _unspecific(container, kind, event, sockets)
     return replace(
         problem,
@@ -95,6 +96,13 @@ async def killed(container: Container, cluster: ClusterReader) -> Problem | None
         cause=f"{container.title} keeps being restarted because its {kind} probe fails.",
         evidence=[*problem.evidence, *await log_evidence(container, cluster)],
     )
+
+
+async def _sockets(container: Container, kind: str, cluster: ClusterReader) -> list[Socket] | None:
+    """Return the pod's sockets, unless the probe uses no port or the container has had no time to open one."""
+    running = cluster.seconds_since(container.state("running").get("startedAt"))
+    is_telling = _port(container, container.spec[f"{kind}Probe"]) and running >= OPENING_SECONDS
+    return await cluster.sockets(container.pod) if is_telling else None
 
 
 async def _last_failure(container: Container, kinds: Sequence[str], cluster: ClusterReader) -> Obj | None:

@@ -64,10 +64,8 @@ def references_of(pod: ObjView) -> Iterator[Reference]:
             yield from _required("ConfigMap", source.get("configMapRef"), user)
             yield from _required("Secret", source.get("secretRef"), user)
         for variable in container.get("env") or ():
-            source, user = (
-                variable.get("valueFrom") or {},
-                f"variable {variable['name']} of container {container['name']}",
-            )
+            source = variable.get("valueFrom") or {}
+            user = f"variable {variable['name']} of container {container['name']}"
             yield from _required("ConfigMap", source.get("configMapKeyRef"), user)
             yield from _required("Secret", source.get("secretKeyRef"), user)
     mounted = {mount["name"] for container in containers for mount in container.get("volumeMounts") or ()}

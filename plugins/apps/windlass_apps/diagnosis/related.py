@@ -16,15 +16,7 @@ Found = tuple[Resource, Obj]
 async def related(resource: Resource, obj: Obj, cluster: ClusterReader) -> list[Found]:
     """Return an object, what it depends on, and for a workload the Services that lead to it."""
     found: dict[str, Found] = {}
-
-    async def visit(resource: Resource, obj: Obj) -> None:
-        if obj["metadata"].get("uid", "") not in found:
-            found[obj["metadata"].get("uid", "")] = resource, obj
-            with suppress(UnreadableError):
-                async for dependency in _dependencies(resource, obj, cluster):
-                    await visit(*dependency)
-
-    await visit(resource, obj)
+    await _visit(resource, obj, cluster, found)
     if is_workload(obj):
         with suppress(UnreadableError):
             services = await cluster.find(SERVICES, obj["metadata"]["namespace"])
@@ -45,6 +37,14 @@ def backends_of(ingress: ObjView) -> Iterator[Obj]:
     for backend in (spec.get("defaultBackend") or {}, *(path["backend"] for path in paths)):
         if backend.get("service"):
             yield backend["service"]
+
+
+async def _visit(resource: Resource, obj: Obj, cluster: ClusterReader, found: dict[str, Found]) -> None:
+    if (uid := obj["metadata"].get("uid", "")) not in found:
+        found[uid] = resource, obj
+        with suppress(UnreadableError):
+            async for dependency in _dependencies(resource, obj, cluster):
+                await _visit(*dependency, cluster, found)
 
 
 async def _dependencies(resource: Resource, obj: Obj, cluster: ClusterReader) -> AsyncIterator[Found]:

@@ -270,6 +270,7 @@ def register_prerequisites() -> Sequence[DriverRegistration]:
     the plugin's section plus:
 
     - `node_name`, and `simulated`: whether the node is a host of `up --nodes`, in a network namespace of its own.
+    - `has_pod_network`: false with `--network none`.
     - `state_dir` and `run_dir`: for a daemon's data and its sockets. They exist once the daemon starts.
     - `thorough`: true in `windlass doctor`. Leave slow checks out otherwise, because every `up` waits for them.
     - `url` and `data_dir`, as for `register_stores`.

@@ -129,6 +129,7 @@ def degradations(cluster, data_dir):
 )
 def test_a_degraded_start_names_the_consequence_and_the_fix(monkeypatch, tmp_path, options, uid, consequence):
     monkeypatch.setattr("os.geteuid", lambda: uid)
+    monkeypatch.setenv("DOCKER_HOST", f"unix://{tmp_path}/none")
     (message,) = degradations(replace(DEFAULT, **options), DataDir(tmp_path))
     assert consequence in message
     assert "`windlass up" in message

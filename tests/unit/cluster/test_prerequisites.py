@@ -2,6 +2,7 @@
 
 import socket
 import sys
+from dataclasses import replace
 
 import pytest
 from click.testing import CliRunner
@@ -9,10 +10,12 @@ from click.testing import CliRunner
 from windlass.cli.local.datadir import DataDir
 from windlass.cli.main import cli
 from windlass.config import PLUGINS_VARIABLE
+from windlass.errors import ConfigError
 from windlass.plugin.interfaces.prerequisites import Daemon
 from windlass_cluster.cluster import Cluster
 from windlass_cluster.commands import service
 from windlass_cluster.lifecycle import daemons, sequence
+from windlass_cluster.planning.drivers import Drivers
 from windlass_cluster.processes import ProcessTable
 
 PLUGIN = """
@@ -110,3 +113,41 @@ def test_a_daemon_is_awaited_found_without_its_record_and_stopped(data_dir, tmp_
     finally:
         daemons.stop_daemons(CLUSTER, data_dir, "n1", processes)
     assert (record.running, (tmp_path / "run").exists(), (data_dir.root / "mine/n1").is_dir()) == (False, False, True)
+
+
+@pytest.fixture
+def docker_socket(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)  # the path of a socket has at most 107 bytes
+    monkeypatch.setenv("DOCKER_HOST", "unix://docker.sock")
+    monkeypatch.setattr(sequence, "_start", lambda *_: None)
+    with socket.socket(socket.AF_UNIX) as listener:
+        listener.bind("docker.sock")
+        yield listener
+
+
+def test_docker_without_root_is_rejected_unless_pods_need_no_network(docker_socket, data_dir, monkeypatch):
+    docker_socket.listen()
+    monkeypatch.setattr("os.geteuid", lambda: 1000)
+    drivers, cluster = Drivers.recall(data_dir), replace(CLUSTER, runtime="docker")
+    drivers.require("runtimes/docker", cluster)
+    with pytest.raises(ConfigError, match="pods on Docker would have no network; run the command with sudo"):
+        drivers.require("runtimes/docker", replace(cluster, network="bridge"))
+
+
+def test_a_forbidden_docker_socket_is_not_reported_as_a_stopped_daemon(docker_socket, data_dir, monkeypatch):
+    def deny(*_):
+        raise PermissionError
+
+    monkeypatch.setattr("os.geteuid", lambda: 1000)
+    monkeypatch.setattr(socket.socket, "connect", deny)
+    with pytest.raises(ConfigError, match=r"permission denied on Docker's socket unix://docker\.sock; run the"):
+        Drivers.recall(data_dir).require("runtimes/docker", CLUSTER)
+
+
+def test_a_simulating_cluster_reports_that_docker_has_become_usable(docker_socket, data_dir, monkeypatch):
+    monkeypatch.setattr("os.geteuid", lambda: 1000)
+    drivers, cluster = Drivers.recall(data_dir), replace(CLUSTER, runtime="hollow", auto_runtime=True, network="bridge")
+    docker_socket.listen()
+    assert "`windlass up` as root" in drivers.auto_warning(cluster)
+    monkeypatch.setattr("os.geteuid", lambda: 0)
+    assert drivers.auto_warning(cluster).endswith("simulated. Run `windlass down` and `windlass up --runtime docker`")

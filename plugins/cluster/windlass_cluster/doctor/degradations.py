@@ -37,7 +37,7 @@ def lost_address(cluster: Cluster) -> str:
 
 def note_auto_warning(cluster: Cluster, data_dir: DataDir, drivers: "Drivers") -> None:
     """Record what `of_options` is to report about a runtime that `auto` chose."""
-    if cluster.auto_runtime and (warning := drivers.of_runtime(cluster).auto_warning):
+    if warning := drivers.auto_warning(cluster):
         write_atomically(data_dir.run / AUTO_WARNING, warning)
     else:
         (data_dir.run / AUTO_WARNING).unlink(missing_ok=True)

@@ -115,6 +115,25 @@ class Drivers:
             raise ConfigError("no installed runtime can be chosen automatically on this machine; pass --runtime")
         return best
 
+    def auto_warning(self, cluster: Cluster) -> str:
+        """Return the warning about a runtime that `auto` chose, or ''. A cluster keeps it when a better one appears."""
+        warning = self.of_runtime(cluster).auto_warning if cluster.auto_runtime else ""
+        if not warning or not (better := self._better_runtime(cluster)):
+            return warning
+        effect = ", so its containers are only simulated" if cluster.runtime == "hollow" else ""
+        return (
+            f"the {better} runtime is usable now, but this cluster still uses the {cluster.runtime} runtime{effect}. "
+            f"Run `windlass down` and `windlass up --runtime {better}`"
+        )
+
+    def _better_runtime(self, cluster: Cluster) -> str:
+        try:
+            best = self.choose_runtime(AUTO)
+            findings = self.check(f"runtimes/{best}", replace(cluster, runtime=best))
+        except ConfigError:
+            return ""  # no runtime is usable, so the cluster's own warning applies
+        return "" if best == cluster.runtime or any(one.level is Level.FAILED for one in findings) else best
+
     def _config(self, name: str, cluster: Cluster | None, node: str) -> dict[str, Any]:
         node = node or (cluster.identities()[0][0] if cluster else "node")
         return {
@@ -122,6 +141,7 @@ class Drivers:
             "simulated": bool(cluster and cluster.nodes),
             "state_dir": str(self._data_dir.root / name.partition("/")[2] / node),
             "run_dir": str(runtime_dir(self._data_dir) / node),
+            "has_pod_network": cluster is None or cluster.has_pod_network,
             "thorough": self._thorough,
             "url": cluster.store if cluster else "",
             "data_dir": str(self._data_dir.root),

@@ -19,6 +19,7 @@ DEFAULT_ENDPOINT = "unix:///var/run/docker.sock"
 ANY_API_VERSION = "1.41"
 AUTO_PRIORITY = 30
 CONNECT_SECONDS, INFO_SECONDS = 1, 30
+AS_ROOT = "run the command with sudo (the docker group is not enough), or use --runtime hollow to simulate containers"
 MOUNT_OPTION_SYNTAX = frozenset(',"\\')
 """dockerd puts its data directory into overlayfs' options without escaping these."""
 
@@ -31,27 +32,27 @@ def build(config: Mapping[str, Any]) -> Prerequisites:
         daemon = _private_daemon(state_dir, Path(config["run_dir"]))
         return Prerequisites(partial(_check_dockerd, state_dir), daemon=daemon)
     return Prerequisites(
-        partial(_check_daemon, endpoint, thorough=config["thorough"]),
+        partial(_check_daemon, endpoint, thorough=config["thorough"], has_network=config["has_pod_network"]),
         systemd_units=("docker.service",),
         endpoint_variable=VARIABLE,
-        auto_priority=lambda: AUTO_PRIORITY if _may_respond(endpoint) else 0,
+        auto_priority=lambda: 0 if _connection_error(endpoint) else AUTO_PRIORITY,
     )
 
 
-def _may_respond(endpoint: str) -> bool:
-    """Return whether the socket accepts a connection. A daemon at another kind of address is assumed to.
+def _connection_error(endpoint: str) -> OSError | None:
+    """Return why the socket accepts no connection, or None. A daemon at another kind of address is assumed to accept.
 
     This does not use the SDK, whose import alone would add about 80 ms of CPU time to every `windlass up`.
     """
     if not endpoint.startswith("unix://"):
-        return True
+        return None
     with socket.socket(socket.AF_UNIX) as probe:
         probe.settimeout(CONNECT_SECONDS)
         try:
             probe.connect(endpoint.removeprefix("unix://"))
-        except OSError:
-            return False
-    return True
+        except OSError as error:
+            return error
+    return None
 
 
 def _is_local(endpoint: str) -> bool:
@@ -62,19 +63,25 @@ def _is_local(endpoint: str) -> bool:
         return False
 
 
-def _check_daemon(endpoint: str, *, thorough: bool) -> Iterator[Finding]:
+def _check_daemon(endpoint: str, *, thorough: bool, has_network: bool) -> Iterator[Finding]:
     if not _is_local(endpoint):
         detail = f"the Docker daemon at {endpoint} is on another machine, and a node needs a local one"
         yield Finding(Level.FAILED, CHECK, detail, f"unset {VARIABLE}, or use --runtime process")
-    elif not _may_respond(endpoint):
+    elif isinstance(error := _connection_error(endpoint), PermissionError):
+        fix = AS_ROOT if os.geteuid() else "check the socket's permissions and security policy"
+        yield Finding(Level.FAILED, CHECK, f"permission denied on Docker's socket {endpoint}", fix)
+    elif error:
         fix = "start it (`systemctl start docker`), or use --runtime process"
         yield Finding(Level.FAILED, CHECK, f"no Docker daemon responds at {endpoint}", fix)
+    elif has_network and os.geteuid() != 0:
+        # The agent could not attach pods, and would send their probes to this machine's own ports.
+        yield Finding(Level.FAILED, CHECK, "without root, pods on Docker would have no network", AS_ROOT)
     elif thorough:
         yield _inspect(endpoint)
 
 
 def _inspect(endpoint: str) -> Finding:
-    from docker import APIClient  # noqa: PLC0415 - see `_may_respond`
+    from docker import APIClient  # noqa: PLC0415 - see `_connection_error`
     from docker.errors import DockerException  # noqa: PLC0415
 
     try:

@@ -67,8 +67,8 @@ def register_runtimes() -> Sequence[DriverRegistration]:
 def register_prerequisites() -> Sequence[DriverRegistration]:
     """Make this the runtime that `auto` chooses when no other can run."""
     warning = (
-        "no Docker daemon responded and this user is not root, so the hollow runtime was chosen: containers are "
-        "only simulated. Run `windlass up` as root"
+        "no other runtime is usable for this user, so the hollow runtime was chosen: containers are only simulated. "
+        "To run real ones, run `windlass down`, then `windlass up` as root"
     )
     prerequisites = Prerequisites(auto_priority=lambda: 10, auto_warning=warning)
     return [DriverRegistration("runtimes/hollow", lambda _config: prerequisites)]

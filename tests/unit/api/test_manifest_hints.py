@@ -51,6 +51,8 @@ OBJECT_MISTAKES = [
     ("replicas: 2", "strategy: {rollingUpdate: {maxSurge: '1'}}", "line 8: remove the quotes: `maxSurge: 1`"),
     ("replicas: 2", "replicas: ${N}", "line 8: `${N}` is a placeholder that nothing has replaced; render the file first, as envsubst does"),
     ("TCP", "tcp", "line 26: did you mean `protocol: TCP`?"),
+    ("TCP", "http", "line 26: `protocol` must be one of SCTP, TCP, UDP"),
+    ("1Gi", "1" * 200_000 + "x", "line 22: `memory` must be a quantity such as `128Mi` or `2G`"),
     ("1Gi", "128MB", "line 22: write `memory: 128M` or `memory: 128Mi`"),
     ("1Gi", "512K", "line 22: write `memory: 512k` or `memory: 512Ki`"),
     ("1Gi", "1,5 GiB", "line 22: write `memory: 1.5Gi`"),
@@ -179,7 +181,6 @@ async def change(api, manager, path=f"{WEB}/scale", **spec):
     [
         ("windlass-scale", f"{WEB}/scale", "`windlass scale`"),
         ("windlass-dashboard", WEB, "the dashboard"),
-        ("kubectl", f"{WEB}/scale", "kubectl"),
     ],
 )
 async def test_the_file_replaces_manual_changes(api, manager, path, who):
@@ -191,10 +192,10 @@ async def test_the_file_replaces_manual_changes(api, manager, path, who):
     assert (await api.get(WEB))["spec"]["replicas"] == 2
 
 
-async def test_the_file_does_not_replace_an_autoscaler_or_another_applier(api):
+async def test_the_file_does_not_replace_an_autoscaler_or_kubectl(api):
     await send(api, DEPLOYMENT)
     await change(api, "windlass-manager", replicas=5)
     assert (await hint_for(api, DEPLOYMENT)).startswith("an autoscaler sets spec.replicas; remove `replicas`")
-    await send(api, DEPLOYMENT.replace("replicas: 2", "replicas: 7"), query="fieldManager=kubectl&force=true")
+    await change(api, "kubectl", replicas=7)
     assert (await hint_for(api, DEPLOYMENT)).startswith("kubectl has set spec.replicas; remove that from the file")
     assert (await api.get(WEB))["spec"]["replicas"] == 7

@@ -1,8 +1,8 @@
 """Conflicts between a file and other field managers.
 
-Server-side apply gives a field to whoever changed it last, so a file would conflict with every `scale` or `edit` made
-since. The user who applies the file expects it to win over such changes, as with `kubectl apply`. It must not win over a
-controller or another applier, which would change the field back.
+Server-side apply gives a field to whoever changed it last, so a file would conflict with every `windlass scale` or edit
+in the dashboard made since. The user who applies the file expects it to win over those. Any other manager stays a
+conflict: a controller would change the field back, and scripts rely on the 409 to protect changes made with kubectl.
 """
 
 import re
@@ -16,26 +16,8 @@ EDITORS = {
     "windlass-cordon": "`windlass cordon`",
     "windlass-rollout": "`windlass rollout`",
     "windlass-scale": "`windlass scale`",
-    "kubectl": "kubectl",  # scale, rollout undo and cordon
-    "kubectl-client-side-apply": "`kubectl apply`",
-    **{
-        f"kubectl-{verb}": f"`kubectl {verb}`"
-        for verb in (
-            "annotate",
-            "create",
-            "edit",
-            "expose",
-            "label",
-            "patch",
-            "replace",
-            "rollout",
-            "run",
-            "set",
-            "taint",
-        )
-    },
 }
-"""The field managers of changes that a person has made by hand."""
+"""The field managers of changes that a person has made with Windlass."""
 MAX_LISTED = 5
 _OWNER = re.compile(r'conflict with "(?P<name>.*?)"(?P<scale> with subresource "scale")?.*?(?P<update> using \S+)?')
 
@@ -51,11 +33,12 @@ def takeover_warnings(error: ApiError) -> list[str]:
 def conflict_hints(error: ApiError) -> Iterator[str]:
     """Yield the hints for a 409."""
     for owner, fields in _by_owner(error):
-        if owner["scale"] and owner["name"] not in EDITORS:
+        name = owner["name"]
+        editor = EDITORS.get(name) or ("kubectl" if name.partition("-")[0] == "kubectl" else "")
+        if owner["scale"] and not editor:
             yield f"an autoscaler sets {fields}; remove `replicas` from the file, or delete the autoscaler"
         else:
-            editor = EDITORS.get(owner["name"]) or f'"{owner["name"]}"'
-            yield f"{editor} has set {fields}; remove that from the file, or overwrite it with --force-conflicts"
+            yield f"{editor or name} has set {fields}; remove that from the file, or overwrite it with --force-conflicts"
     if "the object has been modified" in error.message:
         yield "the object has changed since it was exported; remove `metadata.resourceVersion` to apply it anyway"
 

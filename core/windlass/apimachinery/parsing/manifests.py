@@ -17,7 +17,7 @@ from windlass.config.text import EncodingError, decode_text
 from windlass.errors import BadRequestError, TooLargeError
 
 _NOT_SPACE = re.compile(r"\S")
-_MAY_HAVE_FLOATS = re.compile(r"[0-9][.eE][-+0-9eE]+\s*[,\]}]")
+_MAY_HAVE_FLOATS = re.compile(r"[0-9][.eE][-+0-9]")
 _API_VERSION = re.compile(r"([a-z0-9][-a-z0-9.]*/)?[a-z0-9][-a-z0-9]*")
 _LIST_KEY = re.compile(r"\[(?:([0-9]{1,9})|[^\]]*)\]")
 

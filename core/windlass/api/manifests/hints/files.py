@@ -7,7 +7,7 @@ from pathlib import PurePosixPath
 
 from windlass.api.manifests.hints.spelling import nearest
 
-_KUSTOMIZATION = re.compile(r"^(kind: *Kustomization\s*$|(resources|bases):)", re.MULTILINE)
+_KUSTOMIZATION = re.compile(r"^(kind: *Kustomization *$|(resources|bases):)", re.MULTILINE)
 _CHART = re.compile(r"\{\{-? *(\.Values|\.Release|\.Chart|include |define )|^appVersion:", re.MULTILINE)
 _COMPOSE = re.compile(r"^services:", re.MULTILINE)
 _PLACE = re.compile(r"line (\d+) column (\d+): invalid YAML: (.*?(?: that starts on line (\d+)\)|$))")
@@ -32,12 +32,14 @@ _SYNTAX = {
     "a key must be a scalar": "line {line}: render the template first, or put a value that starts with {{ in quotes",
     **dict.fromkeys(("cannot start any token", "alias", "an anchor", "tag", "block scalar"), _QUOTE_IT),
 }
-MAX_SEARCHED = 1_000_000
+MAX_SEARCHED, MAX_MESSAGE, MAX_KEYS = 1_000_000, 2048, 1000
+"""Limits on the bytes, characters and keys that are examined, because any caller can send a file that fails."""
 
 
 def file_hint(name: str, data: bytes, message: str, others: Iterable[str]) -> str:
     """Return the hint for a file that was rejected with a message, or ''. `others` are all file names of the request."""
     text = data[:MAX_SEARCHED].decode(errors="replace").replace("\r\n", "\n")
+    message = message[:MAX_MESSAGE]
     return _of_tool(name, text, others) or _of_syntax(text, message) or _of_header(text, message)
 
 
@@ -90,7 +92,7 @@ def _of_header(text: str, message: str) -> str:
     if not (missing := _MISSING.search(message)):
         return ""
     for field in missing[1].split("."):
-        for indent, key in dict.fromkeys(_KEY.findall(text)):
+        for indent, key in _KEY.findall(text)[:MAX_KEYS]:
             if key != field and len(indent) <= 4 * (field == "name") and nearest(key, [field], cutoff=0.75):
                 return f"`{key}` is spelled `{field}`"
     if missing[1] == "metadata.name":

@@ -62,10 +62,8 @@ def _to_string(written: Written, _schema: Schema) -> str:
     if written.key == "matchLabels":
         return "this selector takes the labels directly, without `matchLabels`"
     if isinstance(written.value, dict):
-        advice = "put text that contains `: ` in quotes" + (
-            f", or start a block with {written.instead('|')}" * bool(written.key)
-        )
-        return f"{written.subject} must be a string, not a mapping; {advice}"
+        block = f", or start a block with {written.instead('|')}" if written.key else ""
+        return f"{written.subject} must be a string, not a mapping; put text that contains `: ` in quotes{block}"
     kind = "a boolean" if isinstance(written.value, bool) else "a number"
     return f"quote the value, or YAML reads it as {kind}: {written.instead(json.dumps(written.text))}"
 
@@ -110,8 +108,13 @@ def _text(written: Written, schema: Schema) -> str:
     value, allowed = written.value, [one for one in schema.body.get("enum", ()) if isinstance(one, str)]
     if schema.type == "int-or-string" and value.isdecimal():
         return f"remove the quotes: {written.instead(written.text)}"
-    if value not in allowed and (close := nearest(value, allowed)):
-        return f"did you mean {written.instead(close)}?"
+    if allowed and value and value not in allowed:
+        close = nearest(value, allowed)
+        return (
+            f"did you mean {written.instead(close)}?"
+            if close
+            else f"{written.subject} must be one of {', '.join(sorted(allowed))}"
+        )
     if schema.body.get("format") == "byte":
         try:
             base64.b64decode("".join(value.split()), validate=True)
@@ -125,7 +128,7 @@ def _quantity(written: Written) -> str:
         parse_quantity(str(written.value).strip())
         return ""
     is_cpu = "cpu" in written.key
-    if amount := _AMOUNT.fullmatch(written.text):
+    if written.text == written.value and (amount := _AMOUNT.fullmatch(written.text)):
         number, unit = amount[1].replace(",", "."), amount[2].lower()
         if not is_cpu and (found := _BYTE_UNIT.fullmatch(unit)):
             letter = (found[1] or found[4]).upper()

@@ -13,9 +13,10 @@ from windlass.cli import overview
 from windlass.cli.commands.version import version
 from windlass.cli.own_commands import OWN_COMMANDS, Command, resolve
 from windlass.cli.terminal import filtered_output, report, unfiltered_output
-from windlass.errors import WindlassError
+from windlass.errors import ConfigError, WindlassError
 from windlass.gc_tuning import seldom_collecting
 from windlass.plugin.loading.reserved import is_reserved
+from windlass.plugin.registration import CommandRegistration
 
 if TYPE_CHECKING:
     from click.shell_completion import CompletionItem
@@ -25,6 +26,7 @@ if TYPE_CHECKING:
 ARGUMENTS, COMMANDS = "windlass.arguments", "windlass.plugin_commands"
 BUILT_IN = "builtin:"
 """A prefix that selects the built-in command if a plugin has taken its name."""
+IS_LINUX = sys.platform == "linux"
 LEADING_OPTIONS = ("-n", "--namespace", "--context", "--kubeconfig", "--data-dir")
 
 
@@ -74,6 +76,8 @@ class WindlassGroup(click.Group):
         if command := self._overriding(ctx, args[0]):
             ctx.with_resource(unfiltered_output())
             return args[0], command, args[1:]
+        if not IS_LINUX and not ctx.resilient_parsing and {*ctx.help_option_names}.isdisjoint(args):
+            _check_portable(self._all(ctx).get(args[0].removeprefix(BUILT_IN)))
         if not (ctx.resilient_parsing or args[0].startswith("-") or self.get_command(ctx, args[0])):
             ctx.fail(overview.unknown_command(args[0], self._visible(ctx)))
         name, command, rest = super().resolve_command(ctx, args)
@@ -113,6 +117,14 @@ class WindlassGroup(click.Group):
             ctx.meta[COMMANDS] = PluginCommands(ctx.meta.get(ARGUMENTS, ()))
         found: PluginCommands = ctx.meta[COMMANDS]
         return found
+
+
+def _check_portable(command: Command | None) -> None:
+    if isinstance(command, CommandRegistration) and (command.needs_linux or command.group == "daemons"):
+        raise ConfigError(
+            f"`windlass {command.name}` needs Linux: run it on the cluster's machine or in a virtual machine. "
+            "The commands for applications work here, with --kubeconfig or KUBECONFIG"
+        )
 
 
 def _print_version(context: click.Context, _option: click.Parameter, is_given: bool) -> None:  # noqa: FBT001

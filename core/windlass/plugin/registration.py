@@ -28,9 +28,11 @@ class CommandRegistration:
         CommandRegistration("prices", "node_prices.cli:prices", "List the nodes' prices.", group="cluster")
 
     `target` is `module:attribute`. `summary` is the command's line in `--help`, under the heading of its `group`.
+    With `needs_linux`, as for all daemons, running it on another system is an error.
     """
 
     name: str
     target: str
     summary: str
     group: CommandGroup = "plugins"
+    needs_linux: bool = False

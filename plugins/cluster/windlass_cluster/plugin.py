@@ -5,10 +5,12 @@ from collections.abc import Sequence
 from windlass import CommandRegistration, hookimpl
 
 windlass_hookspec_versions = (1,)
+PORTABLE = frozenset({"token", "config"})
+"""The commands that do not need a cluster on this machine."""
 
 
 def _command(name: str, target: str, summary: str) -> CommandRegistration:
-    return CommandRegistration(name, f"windlass_cluster.commands.{target}", summary, "cluster")
+    return CommandRegistration(name, f"windlass_cluster.commands.{target}", summary, "cluster", name not in PORTABLE)
 
 
 COMMANDS = [

@@ -67,7 +67,8 @@ def call_with_deadline(function: Callable[[], T], seconds: float | None) -> T:
 
 
 def _limit_memory() -> None:
-    resource.setrlimit(resource.RLIMIT_AS, (PROBE_MEMORY_BYTES, PROBE_MEMORY_BYTES))
+    with suppress(ValueError):  # macOS rejects this limit, and so does Linux if the hard limit is lower already
+        resource.setrlimit(resource.RLIMIT_AS, (PROBE_MEMORY_BYTES, PROBE_MEMORY_BYTES))
 
 
 PROBE = """

@@ -1,0 +1,51 @@
+"""The command line where Python lacks what is specific to Linux, as on macOS."""
+
+import json
+import os
+import subprocess
+import sys
+from pathlib import Path
+
+ROOT = Path(__file__).parents[3]
+PROGRAM = """
+from tests.support.without_linux import simulate
+simulate()
+
+import json, sys, click
+from click.testing import CliRunner
+from windlass.cli.main import cli
+from windlass.plugin.loading.manager import PluginManager
+
+plugins = PluginManager()
+plugins.load()
+assert plugins.problems() == []
+for name in cli.list_commands(click.Context(cli)):
+    assert CliRunner().invoke(cli, [name, "--help"], catch_exceptions=False).exit_code == 0
+results = {line: CliRunner().invoke(cli, line) for line in sys.argv[1:]}
+print(json.dumps({line: f"{one.output}{one.exception or ''}" for line, one in results.items()}))
+"""
+PLUGIN = "import click, windlass\nregister_commands = windlass.hookimpl(lambda: [click.Command('mine', help='Mine.')])"
+POD = "{apiVersion: v1, kind: Pod, metadata: {name: mac}, spec: {containers: [{name: a, image: a}]}}"
+
+
+def test_client_commands_work_and_node_commands_need_linux(windlass_module_cluster, tmp_path):
+    (tmp_path / "mine.py").write_text(PLUGIN)
+    (pod := tmp_path / "pod.yaml").write_text(POD)
+    expected = {
+        f"apply -f {pod}": "pod/mac created",
+        f"delete -f {pod} --dry-run": "pod/mac deleted",
+        "token env": "export WINDLASS_TOKEN=",
+        "mine --help": "Mine.",
+        "version": "windlass ",
+        **{
+            name: f"`windlass {name}` needs Linux"
+            for name in ("up", "join", "status", "doctor", "hostagent", "manager")
+        },
+    }
+    variables = dict.fromkeys(("HOME", "XDG_CACHE_HOME", "WINDLASS_DATA_DIR", "WINDLASS_PLUGINS_DIR"), str(tmp_path))
+    env = os.environ | variables | {"KUBECONFIG": str(windlass_module_cluster.kubeconfig)}
+    done = subprocess.run(
+        [sys.executable, "-c", PROGRAM, *expected], cwd=ROOT, env=env, capture_output=True, text=True, check=False
+    )
+    assert done.returncode == 0, done.stderr
+    assert {line: output for line, output in json.loads(done.stdout).items() if expected[line] not in output} == {}

@@ -51,4 +51,9 @@ def start_balancing(
             if reachability is not None and isinstance(driver, AddressQuerying)
             else None,
         )
-        group.create_task(announcer.run(), name="announcer")
+        group.create_task(_announce(announcer, proxier), name="announcer")
+
+
+async def _announce(announcer: AddressAnnouncer, proxier: ServiceProxier) -> None:
+    await proxier.set_up.wait()
+    await announcer.run()

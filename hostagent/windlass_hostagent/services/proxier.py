@@ -77,6 +77,8 @@ class ServiceProxier:
         self._recorder = recorder
         self._clock = clock
         self._dirty: set[ServiceKey] = set()
+        self.set_up = asyncio.Event()
+        """Set once the driver has been set up."""
         self._wake = asyncio.Event()
         self._check_at = 0.0
         self._reported: dict[ServiceKey, set[ProxyProblem]] = {}
@@ -135,6 +137,7 @@ class ServiceProxier:
             self._check_at = self._clock.monotonic() + CHECK_SECONDS
             try:
                 await self._driver.setup(self._configure())
+                self.set_up.set()
                 await self._sync()
                 await self._follow()
             except NetworkDriverError as error:

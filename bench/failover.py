@@ -57,7 +57,9 @@ subjects: [{{kind: ServiceAccount, name: default, namespace: default}}]
 
 async def machines(*arguments):
     command = [MACHINES, *map(str, arguments)]
-    await asyncio.to_thread(subprocess.run, command, check=True, stdout=subprocess.DEVNULL)
+    done = await asyncio.to_thread(subprocess.run, command, capture_output=True, text=True, check=False)
+    if done.returncode:
+        raise RuntimeError(f"machines {' '.join(command[1:])} failed:\n{done.stdout}{done.stderr}")
 
 
 def kubectl(*arguments, text=None):
@@ -78,7 +80,7 @@ class Drill:
 
     async def run(self, faults):
         await self.wait_until_healthy()
-        print(f"| fault | {' | '.join(BOUNDS_SECONDS)} | failed requests afterwards |")
+        print(f"| fault | {' | '.join(BOUNDS_SECONDS)} | failed requests during the repair |")
         print("|---" * (len(BOUNDS_SECONDS) + 2) + "|", flush=True)
         for fault, _, number in (one.partition(":") for one in faults):
             await self.apply(fault, int(number))
@@ -86,7 +88,7 @@ class Drill:
 
     async def apply(self, fault, number):
         healthy, title = self.members - {number}, f"{fault} {number}"
-        before = await self.containers(healthy)
+        before, had_address = await self.containers(healthy), self.clients.has_pool_address(number)
         self.clients.stop(number)
         began = time.monotonic()
         await machines("cut" if fault == "cut" else "kill", number)
@@ -95,15 +97,21 @@ class Drill:
         await self.repair(fault, number)
         await self.wait_until_healthy()
         seconds = self.measure(healthy, began, repaired) | {"Endpoints kubernetes": removed_at - began}
-        failed = self.check_recovery(title, healthy, repaired)
-        print(f"| {title} | {' | '.join(f'{seconds[one]:.1f} s' for one in BOUNDS_SECONDS)} | {failed} |", flush=True)
-        self.problems += [
-            f"{title}: {name} took {seconds[name]:.1f} s, and the bound is {bound} s"
-            for name, bound in BOUNDS_SECONDS.items()
-            if seconds[name] > bound
-        ]
+        if had_address:
+            pool = self.clients.results["pool", 0], self.clients.results["pool holder", 0]
+            seconds["pool address"] = max(last_failure(one, began, repaired) for one in pool)
+        self.report(title, seconds, self.check_recovery(title, healthy, repaired))
         if await self.containers(healthy) != before:
             self.problems.append(f"{title}: a pod on a healthy node was replaced")
+
+    def report(self, title, seconds, failed_afterwards):
+        cells = (f"{seconds[name]:.1f} s" if name in seconds else "not there" for name in BOUNDS_SECONDS)
+        print(f"| {title} | {' | '.join(cells)} | {failed_afterwards} |", flush=True)
+        self.problems += [
+            f"{title}: {name} took {taken:.1f} s, and the bound is {BOUNDS_SECONDS[name]} s"
+            for name, taken in seconds.items()
+            if taken > BOUNDS_SECONDS[name]
+        ]
 
     async def observe_outage(self, title, number, end):
         """Watch the Nodes until `end`. Return when the lost API server left the Endpoints `kubernetes`."""
@@ -132,9 +140,6 @@ class Drill:
         results, now = self.clients.results, time.monotonic()
         seconds = {name: max(last_failure(results[name, n], began, repaired) for n in healthy) for name in PROBES}
         seconds["writes"] = max(longest_pause(results["writes", n], began, now) for n in healthy)
-        seconds["pool address"] = longest_pause(results["pool holder", 0], began, repaired)
-        if seconds["pool address"] > 1:  # it has moved, and the clients must follow it
-            seconds["pool address"] = max(seconds["pool address"], last_failure(results["pool", 0], began, repaired))
         return seconds
 
     def check_recovery(self, title, healthy, repaired):

@@ -109,12 +109,12 @@ class Clients:
     async def _count_holders(self):
         """Record which machines have the pool address, including one that is cut off."""
         while True:
-            holders = {number for number in range(1, 10) if self._has_pool_address(number)}
+            holders = {number for number in range(1, 10) if self.has_pool_address(number)}
             self.most_holders = max(self.most_holders, len(holders))
             self.results["pool holder", 0].append((time.monotonic(), not holders.isdisjoint(self._tasks)))
             await asyncio.sleep(INTERVAL_SECONDS / 2)
 
-    def _has_pool_address(self, number):
+    def has_pool_address(self, number):
         if not Path(self._namespace(number)).exists():
             return False
         with suppress(OSError), entered(self._namespace(number)):  # the machine may be powering on or off

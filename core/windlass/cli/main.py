@@ -35,12 +35,14 @@ class WindlassGroup(click.Group):
 
     def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
         """Accept `windlass -n NAMESPACE get pods`, as kubectl does, by moving such options behind the command."""
+        ctx.meta[ARGUMENTS] = list(args)
         count = 0
         while count < len(args) and args[count].partition("=")[0] in LEADING_OPTIONS:
             count += 1 if "=" in args[count] else 2
         leading, rest = args[:count], args[count:]
-        end = rest.index("--") if "--" in rest else len(rest)
-        return super().parse_args(ctx, [*rest[:end], *leading, *rest[end:]])
+        # They go before the command's own arguments, which may end with another program's.
+        words = 2 if leading and rest and isinstance(self.get_command(ctx, rest[0]), click.Group) else 1
+        return super().parse_args(ctx, [*rest[:words], *leading, *rest[words:]] if rest else [])
 
     def list_commands(self, ctx: click.Context) -> list[str]:
         """Return the names of all commands, including hidden ones."""
@@ -72,7 +74,6 @@ class WindlassGroup(click.Group):
         self, ctx: click.Context, args: list[str]
     ) -> tuple[str | None, click.Command | None, list[str]]:
         """Find the command to run. Its arguments may name its plugin's directory, or name a configuration that disables it."""
-        ctx.meta[ARGUMENTS] = args
         if command := self._overriding(ctx, args[0]):
             ctx.with_resource(unfiltered_output())
             return args[0], command, args[1:]

@@ -19,12 +19,24 @@ def register_commands():
     lazy = windlass.CommandRegistration("lazy", "windlass.cli.commands.version:version", "Lazy.", "cluster")
     return [click.Command("plain", help="{LONG}"), click.Command("secret", hidden=True), lazy]
 """
+SHOW = """
+import click, windlass
+
+@click.command(context_settings={"allow_interspersed_args": False})
+@click.option("-n", "--namespace", default="default")
+@click.argument("words", nargs=-1)
+def show(namespace, words):
+    print(namespace, *words)
+
+register_commands = windlass.hookimpl(lambda: [show, click.Group("nested", [show])])
+"""
 
 
 @pytest.fixture(autouse=True)
 def _no_cluster(tmp_path, monkeypatch):
     monkeypatch.setenv("WINDLASS_DATA_DIR", str(tmp_path))
     monkeypatch.setenv(PLUGINS_VARIABLE, str(tmp_path))
+    monkeypatch.setattr("windlass.plugin.loading.discovery.probe_import", lambda *_, **__: None)
 
 
 def groups():
@@ -86,3 +98,19 @@ def test_the_shell_completes_commands_and_options(line, word):
         "COMP_CWORD": str(len(line.split())),
     }
     assert CliRunner().invoke(cli, env=env, prog_name="windlass").output == f"plain,{word}\n"
+
+
+@pytest.mark.parametrize(
+    ("line", "output"),
+    [
+        ("-n a show ls -n b", "a ls -n b"),
+        ("--namespace=a show -n b", "b"),
+        ("-n a nested show x", "a x"),
+        ("show -- app --config windlass.toml", "default app --config windlass.toml"),
+    ],
+)
+def test_options_may_come_before_the_command(tmp_path, monkeypatch, line, output):
+    monkeypatch.chdir(tmp_path)
+    (tmp_path / "windlass.toml").write_text("[plugins]\ndisabled = ['commands/show']")
+    (tmp_path / "mine.py").write_text(SHOW)
+    assert CliRunner().invoke(cli, line).output == f"{output}\n"

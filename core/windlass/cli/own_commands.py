@@ -15,7 +15,6 @@ def _own(group: CommandGroup, name: str, module: str, summary: str) -> dict[str,
 
 OWN_COMMANDS = {
     **_own("applications", "apply", "apply", "Create or update the objects in manifest files."),
-    **_own("applications", "delete", "apply", "Delete the objects in manifest files."),
     **_own("cluster", "kubeconfig", "kubeconfig", "Find the administrator's kubeconfig, or merge it into yours."),
     **_own("cluster", "version", "version", "Print the version."),
     **_own("plugins", "plugins", "plugins", "List, check, create, install and uninstall plugins."),

@@ -13,8 +13,10 @@ if TYPE_CHECKING:
     from windlass.client.informer import Informer, InformerFactory
     from windlass.client.keyed import KeyedLoop, own_key, split_key
     from windlass.client.kubeconfig import load_kubeconfig
+    from windlass.client.manifests import ObjectResult, apply_manifests, delete_manifests
     from windlass.client.reconcile import reconcile_loop
     from windlass.client.recorder import EventRecorder
+    from windlass.client.rollout import wait_until_deleted, wait_until_ready
     from windlass.client.transport import (
         HttpRequest,
         HttpResponse,
@@ -26,6 +28,11 @@ if TYPE_CHECKING:
     from windlass.client.workqueue import WorkQueue
 
 __all__ = [
+    "ObjectResult",
+    "apply_manifests",
+    "delete_manifests",
+    "wait_until_deleted",
+    "wait_until_ready",
     "Client",
     "DiscoveredResource",
     "EventRecorder",
@@ -58,9 +65,11 @@ _MODULES = {
     "informer": "Informer InformerFactory",
     "keyed": "KeyedLoop own_key split_key",
     "kubeconfig": "load_kubeconfig",
+    "manifests": "ObjectResult apply_manifests delete_manifests",
     "messages": "HttpRequest HttpResponse error_of",
     "reconcile": "reconcile_loop",
     "recorder": "EventRecorder",
+    "rollout": "wait_until_deleted wait_until_ready",
     "transport": "HttpStream HttpTransport InProcessTransport Transport",
     "workqueue": "WorkQueue",
 }

@@ -1,9 +1,8 @@
-"""`windlass apply` and `windlass delete`: thin clients of the manifests endpoint."""
+"""`windlass apply`: a thin client of the manifests endpoint."""
 
-from collections.abc import Callable, Sequence
+from collections.abc import Sequence
 from contextlib import nullcontext
 from functools import partial
-from typing import Any
 
 import click
 
@@ -12,34 +11,24 @@ from windlass.cli.manifest_files import read_files
 from windlass.cli.results import json_output, show_results
 from windlass.cli.terminal import report
 from windlass.client.client import Client
-from windlass.client.manifests import Files, ObjectResult, apply_manifests, delete_manifests
-from windlass.client.rollout import wait_until_deleted, wait_until_ready
-
-
-def _manifest_options(command: Callable[..., None]) -> Callable[..., None]:
-    options: list[Callable[[Any], Any]] = [
-        click.option(
-            "-f",
-            "--filename",
-            "paths",
-            multiple=True,
-            required=True,
-            metavar="FILE|DIR|-",
-            help="A manifest file, a directory of .yaml, .yml and .json files, or - for standard input. Repeatable.",
-        ),
-        click.option("-R", "--recursive", is_flag=True, help="Also read subdirectories."),
-        click.option("-n", "--namespace", default="", help="Namespace of the objects.  [default: the context's]"),
-        click.option("--dry-run", is_flag=True, help="Validate on the server without changing anything."),
-        click.option("--timeout", type=Seconds(), default="10m", show_default=True, help="How long to wait."),
-    ]
-    # Decorators apply from the bottom up, so this keeps the order in --help.
-    for option in reversed(options):
-        command = option(command)
-    return command
+from windlass.client.manifests import Files, ObjectResult, apply_manifests
+from windlass.client.rollout import wait_until_ready
 
 
 @click.command()
-@_manifest_options
+@click.option(
+    "-f",
+    "--filename",
+    "paths",
+    multiple=True,
+    required=True,
+    metavar="FILE|DIR|-",
+    help="A manifest file, a directory of .yaml, .yml and .json files, or - for standard input. Repeatable.",
+)
+@click.option("-R", "--recursive", is_flag=True, help="Also read subdirectories.")
+@click.option("-n", "--namespace", default="", help="Namespace of the objects.  [default: the context's]")
+@click.option("--dry-run", is_flag=True, help="Validate on the server without changing anything.")
+@click.option("--timeout", type=Seconds(), default="10m", show_default=True, help="How long to wait.")
 @click.option("--wait", is_flag=True, help="Wait until workloads are available and Jobs are complete.")
 @click.option("--force-conflicts", is_flag=True, help="Take over fields that another field manager owns.")
 @click.option("--field-manager", default="", help="Owner of the applied fields.  [default: windlass-apply]")
@@ -82,31 +71,3 @@ def apply(  # noqa: PLR0913 - one per option
 
     with json_output(results, dry_run=dry_run) if output else nullcontext():
         connection.run(partial(work, files=read_files(paths, recursive=recursive)))
-
-
-@click.command()
-@_manifest_options
-@click.option("--wait/--no-wait", default=True, show_default=True, help="Wait until the objects no longer exist.")
-@connection_options
-def delete(  # noqa: PLR0913 - one per option
-    *,
-    paths: Sequence[str],
-    recursive: bool,
-    namespace: str,
-    dry_run: bool,
-    timeout: float,
-    wait: bool,
-    connection: Connection,
-) -> None:
-    """Delete the objects in manifest files. An object that does not exist is not an error."""
-    files = read_files(paths, recursive=recursive)
-
-    async def work(client: Client) -> None:
-        results = await delete_manifests(
-            client, files, namespace=namespace, default_namespace=connection.kubeconfig.namespace, dry_run=dry_run
-        )
-        show_results(results, dry_run=dry_run)
-        if wait and not dry_run:
-            await wait_until_deleted(client, results, timeout_seconds=timeout, report=report)
-
-    connection.run(work)

@@ -3,6 +3,7 @@
 import http.client
 import socket
 import ssl
+import weakref
 from urllib.parse import urlencode, urlsplit
 
 from windlass.client.access.failures import lost, unreachable
@@ -19,6 +20,7 @@ class BlockingReader:
         self._server, self._url = server, urlsplit(server)
         self._tls, self._token, self._options = tls, token, options
         self._connection = http.client.HTTPConnection(self._url.netloc.rpartition("@")[2])
+        weakref.finalize(self, self._connection.close)  # `Connection.get` has no matching close
 
     def get(self, request: HttpRequest, timeout_seconds: float) -> HttpResponse:
         """Send a request and read the whole response. Raises the errors of `Transport.request`."""

@@ -1,5 +1,6 @@
 """Makes a click command behave like one of kubectl's: its spellings of options, and a quiet end when it is interrupted."""
 
+import math
 import os
 import signal
 import sys
@@ -9,8 +10,8 @@ from typing import Any
 import click
 
 from windlass import WindlassError
-from windlass.commands import Connection, plugin_options
-from windlass_apps.cli.completion import complete_namespaces
+from windlass.commands import Connection, Seconds, plugin_options
+from windlass_apps.cli.completion import complete_containers, complete_namespaces
 from windlass_apps.cli.scope import Scope
 
 KUBECTL = (
@@ -19,10 +20,24 @@ KUBECTL = (
 )
 KILLED_BY = 128
 """A shell reports this plus the number of the signal that terminated a process."""
+FLAG_VALUES = {"true": True, "false": False}
+DRY_RUN_VALUES = {**FLAG_VALUES, "client": True, "server": True, "none": False}
 
 selector_option = click.option("-l", "--selector", default="", help="Label selector, such as app=web.")
 all_namespaces_option = click.option("-A", "--all-namespaces", is_flag=True, help="Look in every namespace.")
+container_option = click.option(
+    "-c", "--container", default="", shell_complete=complete_containers, help="Container.  [default: the first]"
+)
 no_headers_option = click.option("--no-headers", is_flag=True, help="Do not print the names of the columns.")
+dry_run_option = click.option("--dry-run", is_flag=True, help="Only print what would be done.")
+
+
+class Timeout(Seconds):
+    """A duration. As in kubectl, 0 means no limit."""
+
+    def convert(self, value: Any, param: click.Parameter | None, ctx: click.Context | None) -> float:
+        """Return the number of seconds."""
+        return math.inf if value in ("0", "0s") else super().convert(value, param, ctx)
 
 
 class AppCommand(click.Command):
@@ -31,7 +46,7 @@ class AppCommand(click.Command):
     error_exit_code = 1
 
     def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
-        """Also accept `-o=wide` and `--flag=false`."""
+        """Also accept `-o=wide`, `--flag=false` and `--dry-run=server`."""
         end = args.index("--") if "--" in args else len(args)
         options = [word for argument in args[:end] for word in self._respell(argument)]
         try:
@@ -42,10 +57,11 @@ class AppCommand(click.Command):
     def _respell(self, argument: str) -> Iterator[str]:
         name, equals, value = argument.partition("=")
         option = next((one for one in self.params if isinstance(one, click.Option) and name in one.opts), None)
+        values = DRY_RUN_VALUES if name == "--dry-run" else FLAG_VALUES
         if option is None or not equals:
             yield argument
-        elif option.is_flag and value in ("true", "false"):
-            yield from [name] if value == "true" else option.secondary_opts[:1]
+        elif option.is_flag and value in values:
+            yield from [name] if values[value] else option.secondary_opts[:1]
         elif option.is_flag or name.startswith("--"):
             yield argument
         else:
@@ -88,6 +104,27 @@ def app_command(name: str | None = None, cls: type[AppCommand] = AppCommand) -> 
         return command
 
     return decorate
+
+
+def file_options(*, required: bool) -> Callable[[Callable[..., None]], Callable[..., None]]:
+    """Add `-f`, which is passed as `paths`, and `-R`."""
+    files = click.option(
+        "-f",
+        "--filename",
+        "paths",
+        multiple=True,
+        required=required,
+        type=click.Path(),
+        metavar="FILE|DIR|-",
+        help="A manifest file, a directory of .yaml, .yml and .json files, or - for standard input. Repeatable.",
+    )
+    recursive = click.option("-R", "--recursive", is_flag=True, help="Also read subdirectories.")
+    return lambda command: files(recursive(command))
+
+
+def given_namespace() -> str:
+    """Return the value of `-n`, or ''. Unlike the context's namespace, it rejects manifests that name another."""
+    return str(click.get_current_context().params["namespace"])
 
 
 def report(error: object) -> None:

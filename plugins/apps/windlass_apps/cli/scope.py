@@ -4,6 +4,8 @@ from collections.abc import Awaitable, Callable, Iterator, Mapping
 from functools import cached_property
 from typing import TYPE_CHECKING, TypeVar
 
+import orjson
+
 from windlass import Obj, Resource
 from windlass.commands import Connection
 from windlass_apps.cli.kinds import Kinds, path_of
@@ -30,11 +32,7 @@ class Scope:
 
     def read(self, path: str, params: Mapping[str, str] | None = None, headers: Mapping[str, str] | None = None) -> Obj:
         """Return the document at a path. Empty parameters are left out. Raises ApiError."""
-        query = {name: value for name, value in (params or {}).items() if value}
-        import orjson  # noqa: PLC0415
-
-        response = self.run(lambda client: client.raw("GET", path, params=query, headers=headers))
-        return dict(orjson.loads(response.body))
+        return self.connection.get(path, params, headers, timeout_seconds=self._timeout_seconds)
 
     def pages(self, path: str, params: Mapping[str, str], headers: Mapping[str, str] | None = None) -> Iterator[Obj]:
         """Yield the pages of a list."""
@@ -57,6 +55,15 @@ class Scope:
             for page in self.pages(path_of(resource, self.namespace), params)
             for item in page.get("items") or ()
         ]
+
+    def patch(self, path: str, patch: object, field_manager: str, patch_type: str = "merge-patch") -> None:
+        """Patch an object. Raises ApiError."""
+        params, headers = {"fieldManager": field_manager}, {"Content-Type": f"application/{patch_type}+json"}
+        self.write("PATCH", path, patch, params=params, headers=headers)
+
+    def write(self, method: str, path: str, body: object, **options: Mapping[str, str]) -> Obj:
+        """Send a request with the `params` and `headers` in `options`, and return the response. Raises ApiError."""
+        return dict(orjson.loads(self.run(lambda client: client.raw(method, path, body=body, **options)).body))
 
     def within(self, namespace: str) -> "Scope":
         """Return the scope of another namespace."""

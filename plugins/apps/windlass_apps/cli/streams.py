@@ -1,0 +1,112 @@
+"""Responses that keep arriving: logs, watches and WebSockets. Importing this module imports aiohttp."""
+
+from collections.abc import AsyncIterator, Mapping, Sequence
+from contextlib import AsyncExitStack, asynccontextmanager
+from io import BytesIO
+
+import aiohttp
+import orjson
+
+from windlass import ApiError, Obj, UnavailableError
+from windlass.client import Client, HttpRequest, HttpResponse, HttpTransport, error_of
+
+V5, V4 = "v5.channel.k8s.io", "v4.channel.k8s.io"
+"""Subprotocols in which the first byte of a message is a channel. Exec uses version 5, and port-forward version 4."""
+CLOSE = 255
+
+
+@asynccontextmanager
+async def read_stream(
+    client: Client, path: str, params: Mapping[str, str], headers: Mapping[str, str] | None = None
+) -> AsyncIterator[AsyncIterator[bytes]]:
+    """Open a response and return its chunks. Empty parameters are left out. Raises ApiError."""
+    query = [(name, value) for name, value in params.items() if value]
+    request = HttpRequest("GET", path, query, {"User-Agent": client.user_agent, **(headers or {})})
+    async with client.transport.stream(request) as stream:
+        if stream.status >= 300:
+            body = b"".join([chunk async for chunk in stream.chunks])
+            raise error_of(HttpResponse(stream.status, stream.headers, body))
+        yield stream.chunks
+
+
+async def whole_lines(chunks: AsyncIterator[bytes]) -> AsyncIterator[list[bytes]]:
+    """Yield the lines that each chunk completes. Only the last line of the stream can lack its newline."""
+    pending = bytearray()
+    async for chunk in chunks:
+        complete, newline, rest = chunk.rpartition(b"\n")
+        if newline:
+            yield BytesIO(pending + complete + newline).readlines()
+            pending.clear()
+        pending += rest
+    if pending:
+        yield [bytes(pending)]
+
+
+async def watch(client: Client, path: str, params: Mapping[str, str], headers: Mapping[str, str]) -> AsyncIterator[Obj]:
+    """Yield the objects or Tables of a watch, and resume it whenever the server ends it. Raises ApiError."""
+    params = {**params, "watch": "true"}
+    while True:
+        async with read_stream(client, path, params, headers) as chunks:
+            async for lines in whole_lines(chunks):
+                for obj in map(_watched, filter(bytes.strip, lines)):
+                    params["resourceVersion"] = obj["metadata"]["resourceVersion"]
+                    yield obj
+
+
+def _watched(line: bytes) -> Obj:
+    try:
+        event = orjson.loads(line)
+    except orjson.JSONDecodeError as error:
+        raise UnavailableError("the watch ended in the middle of an event") from error
+    obj: Obj = event["object"]
+    if event["type"] == "ERROR":
+        raise error_of(HttpResponse(obj.get("code", 500), {}, orjson.dumps(obj)))
+    return obj
+
+
+class Channels:
+    """The numbered byte streams of an exec or port-forward session."""
+
+    def __init__(self, socket: aiohttp.ClientWebSocketResponse) -> None:
+        self._socket = socket
+
+    async def __aiter__(self) -> AsyncIterator[tuple[int, bytes]]:
+        """Yield each message's channel and data, until the connection closes."""
+        async for message in self._socket:
+            if message.type is aiohttp.WSMsgType.BINARY and message.data:
+                yield message.data[0], message.data[1:]
+
+    async def send(self, channel: int, data: bytes) -> bool:
+        """Send data, and return whether the connection is still open."""
+        try:
+            await self._socket.send_bytes(bytes([channel]) + data)
+        except ConnectionError:
+            return False
+        return True
+
+    async def end(self, channel: int) -> None:
+        """Signal the end of a channel's data."""
+        await self.send(CLOSE, bytes([channel]))
+
+    async def close(self) -> None:
+        """Close the connection."""
+        await self._socket.close()
+
+
+@asynccontextmanager
+async def open_channels(client: Client, path: str, params: Sequence[tuple[str, str]]) -> AsyncIterator[Channels]:
+    """Open a WebSocket to a subresource of a pod. Raises ApiError."""
+    assert isinstance(client.transport, HttpTransport)
+    request = HttpRequest("GET", path, params, {"User-Agent": client.user_agent})
+    async with AsyncExitStack() as stack:
+        try:
+            socket = await stack.enter_async_context(client.transport.websocket(request, (V5, V4)))
+        except ApiError as error:
+            # aiohttp discards the body of a rejected handshake. Without the upgrade, nothing runs and the error repeats.
+            if (
+                error.code in (401, 403, 404)
+                and (plain := await client.transport.request(request)).status == error.code
+            ):
+                raise error_of(plain) from error
+            raise
+        yield Channels(socket)

@@ -1,0 +1,120 @@
+"""`windlass delete`."""
+
+import sys
+from collections.abc import Sequence
+
+import click
+
+from windlass import NotFoundError, Obj
+from windlass.client import ObjectResult, delete_manifests
+from windlass.client import wait_until_deleted
+from windlass.commands import Seconds, read_files, show_results
+from windlass_apps.cli.command import (
+    app_command,
+    dry_run_option,
+    file_options,
+    given_namespace,
+    selector_option,
+)
+from windlass_apps.cli.completion import complete_targets
+from windlass_apps.cli.results import result_of
+from windlass_apps.cli.scope import Scope
+from windlass_apps.cli.selection import select_named, try_each
+from windlass_apps.cli.targets import Target
+
+
+@app_command()
+@click.argument("arguments", nargs=-1, metavar="[KIND NAME... | KIND/NAME...]", shell_complete=complete_targets)
+@file_options(required=False)
+@selector_option
+@click.option("--all", "everything", is_flag=True, help="Delete every object of the kind in the namespace.")
+@click.option("--ignore-not-found", is_flag=True, help="Succeed if a named object does not exist.")
+@click.option("--grace-period", type=click.IntRange(-1), default=-1, help="Seconds to exit.  [default: the pod's]")
+@click.option("--force", is_flag=True, help="Delete pods at once, although their containers may still be running.")
+@click.option(
+    "--cascade",
+    type=click.Choice(["background", "foreground", "orphan"]),
+    default="background",
+    show_default=True,
+    help="When to delete the objects that these own. With orphan, they are kept.",
+)
+@dry_run_option
+@click.option("--wait/--no-wait", default=True, show_default=True, help="Wait until the objects no longer exist.")
+@click.option("--timeout", type=Seconds(), default="10m", show_default=True, help="How long to wait.")
+def delete(  # noqa: PLR0913 - one per option
+    *,
+    scope: Scope,
+    arguments: Sequence[str],
+    paths: Sequence[str],
+    recursive: bool,
+    selector: str,
+    everything: bool,
+    ignore_not_found: bool,
+    grace_period: int,
+    force: bool,
+    cascade: str,
+    dry_run: bool,
+    wait: bool,
+    timeout: float,
+) -> None:
+    """Delete objects by name, by label, or as manifest files list them.
+
+    With -f, an object that does not exist is not an error.
+    """
+    if paths and (arguments or selector or everything or force or grace_period >= 0 or cascade != "background"):
+        raise click.UsageError("-f cannot be combined with names, -l, --all, --force, --grace-period or --cascade")
+    if paths:
+        results, succeeded = _delete_files(scope, paths, recursive=recursive, dry_run=dry_run), True
+    else:
+        options = {"propagationPolicy": cascade.capitalize(), "dryRun": ["All"] if dry_run else []}
+        targets = select_named(scope, arguments, selector, everything=everything)
+        may_be_absent = ignore_not_found or everything or bool(selector)
+        results, succeeded = _delete_named(scope, targets, options | _grace(grace_period, force), may_be_absent)
+    if wait and not dry_run:
+        scope.run(lambda client: wait_until_deleted(client, results, timeout_seconds=timeout, report=click.echo))
+    sys.exit(0 if succeeded else 1)
+
+
+def _grace(seconds: int, force: bool) -> Obj:  # noqa: FBT001
+    """Return the grace period as kubectl sends it. 0 does not wait for the node, so it takes --force."""
+    if force and seconds > 0:
+        raise click.UsageError("--force cannot be combined with a --grace-period above 0")
+    if force:
+        click.echo("warning: --force does not wait for containers to exit; they may keep running", err=True)
+        return {"gracePeriodSeconds": 0}
+    return {} if seconds < 0 else {"gracePeriodSeconds": max(seconds, 1)}
+
+
+def _delete_files(scope: Scope, paths: Sequence[str], *, recursive: bool, dry_run: bool) -> list[ObjectResult]:
+    files, namespace = read_files(paths, recursive=recursive), given_namespace()
+    results = scope.run(
+        lambda client: delete_manifests(
+            client, files, namespace=namespace, default_namespace=scope.namespace, dry_run=dry_run
+        )
+    )
+    show_results(results, dry_run=dry_run)
+    return results
+
+
+def _delete_named(
+    scope: Scope,
+    targets: Sequence[Target],
+    options: Obj,
+    may_be_absent: bool,  # noqa: FBT001
+) -> tuple[list[ObjectResult], bool]:
+    """Return the results for the deleted objects, and whether there was no error."""
+    results = []
+
+    def delete_one(target: Target) -> None:
+        try:
+            deleted = scope.write("DELETE", target.kind.path(scope.namespace, target.name), options)
+        except NotFoundError:
+            if may_be_absent:
+                return
+            raise
+        # The response is the object, or a Status. With the UID, a StatefulSet's next pod is not waited for.
+        uid = deleted.get("metadata", {}).get("uid") or deleted.get("details", {}).get("uid", "")
+        results.append(result_of(scope, target, uid, "deleted"))
+        click.echo(f"{target.label} deleted{' (dry run)' if options['dryRun'] else ''}")
+
+    return results, try_each(targets, delete_one)

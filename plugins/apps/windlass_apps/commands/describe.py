@@ -1,0 +1,67 @@
+"""`windlass describe`."""
+
+import sys
+from collections.abc import Sequence
+
+import click
+
+from windlass import NotFoundError, Obj
+from windlass_apps.cli.command import all_namespaces_option, app_command, selector_option
+from windlass_apps.cli.completion import complete_targets
+from windlass_apps.cli.scope import Scope
+from windlass_apps.cli.selection import report_empty, select, try_each
+from windlass_apps.cli.tables import AS_TABLE, NONE
+from windlass_apps.cli.targets import Target
+from windlass_apps.describe.outline import outline
+from windlass_apps.describe.related import cells_by_column, related
+from windlass_apps.describe.sections import sections
+
+SHOWN_ELSEWHERE = ("Name", "Containers", "Selector")
+
+
+@app_command()
+@click.argument("arguments", nargs=-1, metavar="KIND [NAME]... | KIND/NAME...", shell_complete=complete_targets)
+@selector_option
+@all_namespaces_option
+def describe(scope: Scope, arguments: Sequence[str], selector: str) -> None:
+    """Show objects in detail, with their pods and recent events.
+
+    If no object has the NAME, those whose names begin with it are shown. The values of Secrets are never shown.
+    """
+    separator = ""
+
+    def show(target: Target) -> None:
+        nonlocal separator
+        for obj, summary in _read(scope, target, selector):
+            click.echo(separator + "\n".join(outline({**sections(obj, summary), **related(scope, obj)})))
+            separator = "\n\n"
+
+    targets = select(scope, arguments, selector)
+    if not try_each(targets, show):
+        sys.exit(1)
+    if not separator:
+        report_empty(scope, namespaced=any(target.kind.resource.namespaced for target in targets))
+
+
+def _read(scope: Scope, target: Target, selector: str) -> list[tuple[Obj, Obj]]:
+    """Return the objects, each with its cells in the server's Table."""
+    params = {"labelSelector": selector, "includeObject": "Object"}
+    if not target.name:
+        return _objects(target, list(scope.pages(target.kind.path(scope.namespace), params, AS_TABLE)))
+    try:
+        return _objects(target, [scope.read(target.kind.path(scope.namespace, target.name), params, AS_TABLE)])
+    except NotFoundError:
+        every = _read(scope, Target(target.kind), "")
+        if similar := [pair for pair in every if pair[0]["metadata"]["name"].startswith(target.name)]:
+            return similar
+        raise
+
+
+def _objects(target: Target, tables: Sequence[Obj]) -> list[tuple[Obj, Obj]]:
+    types = {"apiVersion": target.kind.resource.api_version, "kind": target.kind.kind}
+    return [(row["object"] | types, _summary(table, row)) for table in tables for row in table.get("rows") or ()]
+
+
+def _summary(table: Obj, row: Obj) -> Obj:
+    cells = cells_by_column(table, row)
+    return {name: cell for name, cell in cells.items() if name not in SHOWN_ELSEWHERE and cell not in (NONE, None, "")}

@@ -1,0 +1,158 @@
+"""`windlass rollout`."""
+
+import functools
+from collections.abc import Callable, Mapping, Sequence
+from typing import Any
+
+import click
+
+from windlass import Obj, WindlassError
+from windlass.client import wait_until_ready
+from windlass.clock import SystemClock, rfc3339_micro
+from windlass_apps.cli.command import Timeout, app_command, selector_option
+from windlass_apps.cli.completion import completer
+from windlass_apps.cli.kinds import Kind
+from windlass_apps.cli.results import result_of
+from windlass_apps.cli.scope import Scope
+from windlass_apps.cli.selection import for_each, select_named
+from windlass_apps.cli.tables import Columns
+from windlass_apps.cli.targets import Target
+from windlass_apps.describe.outline import outline
+from windlass_apps.describe.pods import pod_template
+from windlass_apps.revisions import Revision, revisions_of
+
+FIELD_MANAGER = "windlass-rollout"
+"""`windlass apply` takes fields back from this manager without a conflict."""
+RESTARTED_AT = "kubectl.kubernetes.io/restartedAt"
+
+
+def _has_rollouts(kind: Kind) -> bool:
+    return kind.key in ("deployment.apps", "statefulset.apps", "daemonset.apps")
+
+
+def _for_workloads(action: Callable[..., None]) -> Callable[..., None]:
+    """Add the arguments that select workloads, and call `action(scope, target, workload)` for each."""
+
+    @click.argument(
+        "arguments", nargs=-1, metavar="KIND [NAME]... | KIND/NAME...", shell_complete=completer(_has_rollouts)
+    )
+    @selector_option
+    @functools.wraps(action)
+    def command(scope: Scope, arguments: Sequence[str], selector: str, **options: Any) -> None:
+        def act(target: Target) -> None:
+            if not _has_rollouts(target.kind):
+                raise WindlassError(f"{target.label} has no rollouts; Deployments, StatefulSets and DaemonSets do")
+            action(scope, target, scope.get(target.kind.resource, target.name), **options)
+
+        for_each(select_named(scope, arguments, selector, everything=True), act)
+
+    return command
+
+
+@app_command()
+@_for_workloads
+@click.option("--timeout", type=Timeout(), default="0", help="How long to wait.  [default: no limit]")
+def status(scope: Scope, target: Target, workload: Obj, timeout: float) -> None:
+    """Wait until a rollout is complete.
+
+    Prints the cause if pods do not become ready, and exits with 1 if the rollout fails or times out.
+    """
+    _reject_paused(target, workload)
+    result = result_of(scope, target, workload["metadata"]["uid"], "configured")
+    scope.run(lambda client: wait_until_ready(client, [result], timeout_seconds=timeout, report=click.echo))
+    click.echo(f'{target.kind.kind.lower()} "{target.name}" successfully rolled out')
+
+
+@app_command()
+@_for_workloads
+@click.option("--revision", type=click.IntRange(0), default=0, help="Show the pod template of this revision.")
+def history(scope: Scope, target: Target, workload: Obj, revision: int) -> None:
+    """List the revisions of a workload."""
+    revisions = revisions_of(scope, workload)
+    if revision:
+        lines = outline({"podTemplate": pod_template(_numbered(target, revisions, revision).template)})
+        click.echo("\n".join([f"{target.label} with revision #{revision}", *lines]))
+        return
+    rows = [(one.number, one.change_cause, _images(one.template)) for one in revisions.values()]
+    click.echo("\n".join([target.label, *Columns().align([("REVISION", "CHANGE-CAUSE", "IMAGES"), *rows])]))
+
+
+@app_command()
+@_for_workloads
+@click.option("--to-revision", type=click.IntRange(0), default=0, help="Revision.  [default: the previous one]")
+def undo(scope: Scope, target: Target, workload: Obj, to_revision: int) -> None:
+    """Roll back to an earlier revision.
+
+    The manifest is not changed, so the next `windlass apply` rolls forward again.
+    """
+    _reject_paused(target, workload)
+    revisions = revisions_of(scope, workload)
+    # Right after a change, the controller may not have recorded the current template yet.
+    earlier = [number for number, one in revisions.items() if not one.is_current(workload)]
+    if not to_revision and not earlier:
+        raise WindlassError(f"{target.label} has no earlier revision")
+    revision = _numbered(target, revisions, to_revision or earlier[-1])
+    if revision.is_current(workload):
+        click.echo(f"{target.label} skipped rollback (current template already matches revision {revision.number})")
+        return
+    scope.patch(_path(scope, target), revision.restoring_patch(workload), FIELD_MANAGER, "json-patch")
+    click.echo(f"{target.label} rolled back")
+
+
+@app_command()
+@_for_workloads
+def restart(scope: Scope, target: Target, workload: Obj) -> None:
+    """Replace all pods, as in a rolling update."""
+    _reject_paused(target, workload)
+    annotations = {RESTARTED_AT: rfc3339_micro(SystemClock().now())}
+    scope.patch(_path(scope, target), {"spec": {"template": {"metadata": {"annotations": annotations}}}}, FIELD_MANAGER)
+    click.echo(f"{target.label} restarted")
+
+
+@app_command()
+@_for_workloads
+def pause(scope: Scope, target: Target, workload: Obj) -> None:
+    """Stop a Deployment from rolling out changes."""
+    _set_paused(scope, target, workload, paused=True)
+
+
+@app_command()
+@_for_workloads
+def resume(scope: Scope, target: Target, workload: Obj) -> None:
+    """Continue a paused Deployment's rollout."""
+    _set_paused(scope, target, workload, paused=False)
+
+
+rollout = click.Group(
+    "rollout",
+    [status, history, undo, restart, pause, resume],
+    help="Manage the rollouts of Deployments, StatefulSets and DaemonSets.",
+)
+
+
+def _set_paused(scope: Scope, target: Target, workload: Obj, *, paused: bool) -> None:
+    if workload["kind"] != "Deployment":
+        raise WindlassError(f"{target.label} cannot be paused or resumed; only Deployments can")
+    if bool(workload["spec"].get("paused")) == paused:
+        raise WindlassError(f"{target.label} is {'already' if paused else 'not'} paused")
+    scope.patch(_path(scope, target), {"spec": {"paused": paused or None}}, FIELD_MANAGER)
+    click.echo(f"{target.label} {'paused' if paused else 'resumed'}")
+
+
+def _reject_paused(target: Target, workload: Obj) -> None:
+    if workload["spec"].get("paused"):
+        raise WindlassError(f"{target.label} is paused; run `windlass rollout resume {target.label}` first")
+
+
+def _numbered(target: Target, revisions: Mapping[int, Revision], number: int) -> Revision:
+    if number not in revisions:
+        raise WindlassError(f"{target.label} has no revision {number}, only {', '.join(map(str, revisions)) or 'none'}")
+    return revisions[number]
+
+
+def _path(scope: Scope, target: Target) -> str:
+    return target.kind.path(scope.namespace, target.name)
+
+
+def _images(template: Obj) -> str:
+    return ",".join(container.get("image", "") for container in template["spec"]["containers"])

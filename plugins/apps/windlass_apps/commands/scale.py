@@ -1,0 +1,56 @@
+"""`windlass scale`."""
+
+from collections.abc import Sequence
+
+import click
+
+from windlass import Obj, WindlassError
+from windlass_apps.cli.command import app_command, selector_option
+from windlass_apps.cli.completion import completer
+from windlass_apps.cli.scope import Scope
+from windlass_apps.cli.selection import for_each, select_named
+from windlass_apps.cli.targets import Target
+
+FIELD_MANAGER = "windlass-scale"
+"""`windlass apply` takes fields back from this manager without a conflict."""
+
+
+@app_command()
+@click.argument(
+    "arguments",
+    nargs=-1,
+    metavar="KIND NAME... | KIND/NAME...",
+    shell_complete=completer(lambda kind: "scale" in kind.subresources),
+)
+@click.option("--replicas", type=click.IntRange(0), required=True, help="Number of pods.")
+@click.option("--current-replicas", type=click.IntRange(0), help="Scale only if this is the number now.")
+@selector_option
+@click.option("--all", "everything", is_flag=True, help="Scale every object of the kind in the namespace.")
+def scale(
+    *,
+    scope: Scope,
+    arguments: Sequence[str],
+    replicas: int,
+    current_replicas: int | None,
+    selector: str,
+    everything: bool,
+) -> None:
+    """Set the number of pods of a workload.
+
+    The next `windlass apply` restores the number in the manifest, if it has one.
+    """
+
+    def scale_one(target: Target) -> None:
+        if "scale" not in target.kind.subresources:
+            raise WindlassError(f"{target.label} cannot be scaled: a {target.kind.kind} has no replicas")
+        path = target.kind.path(scope.namespace, target.name, "scale")
+        patch: Obj = {"spec": {"replicas": replicas}}
+        if current_replicas is not None:
+            current = scope.read(path)
+            if (found := current.get("spec", {}).get("replicas", 0)) != current_replicas:
+                raise WindlassError(f"{target.label} has {found} replicas, not {current_replicas}")
+            patch["metadata"] = {"resourceVersion": current["metadata"]["resourceVersion"]}
+        scope.patch(path, patch, FIELD_MANAGER)
+        click.echo(f"{target.label} scaled")
+
+    for_each(select_named(scope, arguments, selector, everything=everything), scale_one)

@@ -1,0 +1,70 @@
+"""Reads the other objects that belong in a description: events, and the pods of a workload, Service or node."""
+
+from collections.abc import Callable, Mapping, Sequence
+from typing import Any
+
+from windlass import ApiError, Obj, Resource
+from windlass.apis.resources import EVENTS, PODS
+from windlass.objects import format_label_selector
+from windlass_apps.cli.kinds import path_of
+from windlass_apps.cli.scope import Scope
+from windlass_apps.cli.tables import AS_TABLE, NONE
+from windlass_apps.describe.outline import Table
+
+POD_COLUMNS = ("Name", "Ready", "Status", "Restarts", "Age", "IP", "Node")
+EVENT_COLUMNS = ("Type", "Reason", "Last Seen", "Count", "Source", "Message")
+SELECT_PODS = ("Service", "ReplicationController", "Deployment", "ReplicaSet", "StatefulSet", "DaemonSet", "Job")
+
+
+def cells_by_column(table: Obj, row: Obj) -> dict[str, Any]:
+    """Return the cells of a Table's row."""
+    return {column["name"]: cell for column, cell in zip(table["columnDefinitions"], row["cells"], strict=False)}
+
+
+def related(scope: Scope, obj: Obj) -> Obj:
+    """Return the fields to show below an object. What the user may not read shows the reason instead."""
+    scope = scope.within(obj["metadata"].get("namespace", ""))
+    return {"pods": _or_error(lambda: _pods(scope, obj)), "events": _or_error(lambda: _events(scope, obj))}
+
+
+def _or_error(read: Callable[[], object]) -> object:
+    try:
+        return read()
+    except ApiError as error:
+        return f"<{error}>"
+
+
+def _pods(scope: Scope, obj: Obj) -> Table | None:
+    if obj["kind"] == "Node":
+        rows = _rows(scope, PODS, {"fieldSelector": f"spec.nodeName={obj['metadata']['name']}"})
+        cells = [{**row, "Namespace": pod["metadata"]["namespace"]} for pod, row in rows]
+        return _table(("Namespace", *POD_COLUMNS[:-1]), cells)
+    if obj["kind"] in SELECT_PODS and isinstance(selector := obj.get("spec", {}).get("selector"), dict):
+        rows = _rows(scope, PODS, {"labelSelector": format_label_selector(selector)})
+        return _table(POD_COLUMNS, [row for _, row in rows])
+    return None
+
+
+def _events(scope: Scope, obj: Obj) -> Table:
+    name = obj["metadata"]["name"]
+    escaped = name.replace("\\", "\\\\").replace(",", "\\,").replace("=", "\\=")
+    selector = f"involvedObject.kind={obj['kind']},involvedObject.name={escaped}"
+    rows = _rows(scope, EVENTS, {"fieldSelector": selector, "includeObject": "Object"})
+    # An earlier object of the same name had another UID. A node's own events have its name as the UID.
+    own = [pair for pair in rows if pair[0]["involvedObject"].get("uid") in (obj["metadata"].get("uid"), name, None)]
+    return _table(EVENT_COLUMNS, [row for _, row in sorted(own, key=lambda pair: _order(pair[0]))])
+
+
+def _order(event: Obj) -> tuple[str, int]:
+    """Sort events by time. Timestamps have whole seconds, and within one the order of the writes decides."""
+    time = event.get("lastTimestamp") or (event.get("series") or {}).get("lastObservedTime") or event.get("eventTime")
+    return (time or "")[: len("2000-01-01T00:00:00")], int(event["metadata"]["resourceVersion"])
+
+
+def _rows(scope: Scope, resource: Resource, params: Mapping[str, str]) -> list[tuple[Obj, Obj]]:
+    pages = scope.pages(path_of(resource, scope.namespace), params, AS_TABLE)
+    return [(row["object"], cells_by_column(page, row)) for page in pages for row in page.get("rows") or ()]
+
+
+def _table(columns: Sequence[str], rows: Sequence[Obj]) -> Table:
+    return Table(columns, [[str(row.get(column, NONE)).replace("\n", " ") for column in columns] for row in rows])

@@ -1,0 +1,47 @@
+"""Prints log lines: unchanged into a pipe or a file, and as filtered text on a terminal."""
+
+import re
+import sys
+from itertools import cycle
+
+from windlass.commands import echo_styled, unfiltered_output
+from windlass_apps.logs.sources import Source
+
+COLOURS = ("cyan", "green", "yellow", "magenta", "blue")
+DECORATION = re.compile(r"\x1b\[[0-9;]*m|\r?\n\Z")
+"""A program's own colours, which the filter would show as escapes, and the end of the line."""
+
+
+class Printer:
+    """Prints lines. `timestamps` is whether the user wants to see them."""
+
+    def __init__(self, *, prefixes: bool, timestamps: bool) -> None:
+        self.timestamps = timestamps
+        self._prefixes = prefixes
+        self._colours: dict[Source, str] = {}
+        self._next_colour = cycle(COLOURS)
+        with unfiltered_output():
+            self._is_terminal = sys.stdout.isatty()
+
+    def print_stamped(self, source: Source, line: bytes) -> None:
+        """Print a line that begins with a timestamp."""
+        self.print(source, line if self.timestamps else line.partition(b" ")[2])
+
+    def print(self, source: Source, line: bytes) -> None:
+        """Print a line. It may stay in a buffer until `flush`."""
+        prefix = f"[{source.label}] " if self._prefixes else ""
+        if self._is_terminal:
+            echo_styled((prefix, self._colour(source)), DECORATION.sub("", line.decode(errors="backslashreplace")))
+        elif prefix:
+            sys.stdout.buffer.write(prefix.encode() + line.removesuffix(b"\n") + b"\n")
+        else:
+            sys.stdout.buffer.write(line)
+
+    def flush(self) -> None:
+        """Write buffered lines."""
+        sys.stdout.buffer.flush()
+
+    def _colour(self, source: Source) -> str:
+        if source not in self._colours:
+            self._colours[source] = next(self._next_colour)
+        return self._colours[source]

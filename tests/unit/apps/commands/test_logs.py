@@ -1,0 +1,123 @@
+"""Following and merging logs, against a scripted server."""
+
+import asyncio
+from contextlib import asynccontextmanager
+from types import SimpleNamespace
+
+import pytest
+
+from tests.support.pods import pod_manifest
+from windlass import ForbiddenError, UnavailableError
+from windlass.client import HttpStream
+from windlass_apps.logs import following
+from windlass_apps.logs.ending import has_finished
+from windlass_apps.logs.merging import print_merged
+from windlass_apps.logs.printer import Printer
+from windlass_apps.logs.sources import Query, Source
+
+QUERY = Query("default", "app=web", "", "", all_containers=False, params={"tailLines": "1"})
+
+
+def line(second, text):
+    return f"2026-01-01T00:00:{second:012.9f}Z {text}\n".encode()
+
+
+def pod(state, restarts=0, **fields):
+    status = {"containerStatuses": [{"name": "main", "restartCount": restarts, "state": {state: {"exitCode": 1}}}]}
+    return pod_manifest("web", uid="1", status=status, **fields)
+
+
+class Server:
+    """Responds to each log request with the next list of chunks. An exception cuts the stream; a pod replaces the pod."""
+
+    user_agent = "test"
+
+    def __init__(self, current, *responses):
+        self.pod, self.responses, self.requests, self.transport = current, list(responses), [], self
+        self.events, self.exhausted = asyncio.Queue(), asyncio.Event()
+
+    async def list(self, *_, **__):
+        return {"metadata": {"resourceVersion": "1"}, "items": [self.pod]}
+
+    async def watch(self, *_, **__):
+        while True:
+            yield SimpleNamespace(type="MODIFIED", object=await self.events.get())
+            self.events.task_done()
+
+    @asynccontextmanager
+    async def stream(self, request):
+        self.requests.append({name: value for name, value in request.params if name not in ("container", "timestamps")})
+        yield HttpStream(200, {}, self._chunks(self.responses.pop(0)))
+
+    async def _chunks(self, response):
+        for item in response:
+            if isinstance(item, Exception):
+                raise item
+            if isinstance(item, dict):
+                self.pod = item
+                self.events.put_nowait(item)
+                await self.events.join()
+            else:
+                yield item
+        if not self.responses:
+            self.exhausted.set()
+
+
+@pytest.fixture
+def follow(monkeypatch, capsysbinary):
+    async def run(server, known):
+        follower = following.Follower(server, QUERY, Printer(prefixes=False, timestamps=False))
+        await follower.run([server.pod] if known else [], server.exhausted.wait)
+        return capsysbinary.readouterr()
+
+    monkeypatch.setattr(following, "RETRY_SECONDS", 0)
+    return run
+
+
+async def test_cut_stream_resumes_without_repeating_a_line(follow):
+    lost = UnavailableError("lost")
+    server = Server(
+        pod("running"),
+        [line(1.5, "a"), line(1.7, "b")[:-3], lost],
+        [lost],
+        [line(1.2, "older than --tail"), line(1.5, "a"), line(1.7, "b"), pod("terminated")],
+        [line(1.7, "b"), line(2, "c")],
+    )
+    assert await follow(server, known=True) == (b"a\nb\nc\n", b"warning: pod/web/main: lost; retrying\n")
+    assert server.requests[0] == {"follow": "true", "tailLines": "1"}
+    assert server.requests[1] == {"follow": "true", "sinceTime": "2026-01-01T00:00:01Z"}
+
+
+async def test_new_pod_is_read_whole_including_a_run_that_was_not_seen(follow):
+    server = Server(pod("terminated", restarts=1), [line(1, "first run")], [line(2, "second run")])
+    assert (await follow(server, known=False)).out == b"first run\nsecond run\n"
+    assert server.requests[0] == {"previous": "true"}
+
+
+async def test_denial_is_not_retried(follow):
+    with pytest.RaisesGroup(ForbiddenError):
+        await follow(Server(pod("running"), [ForbiddenError("no")]), known=True)
+
+
+def test_logs_are_merged_by_time_and_a_failed_one_is_reported(capsysbinary):
+    server = Server(None, [line(1, "a"), line(3, "c")[:-1]], [UnavailableError("down")], [line(2, "\x1b\rb")])
+    scope = SimpleNamespace(run=lambda work: asyncio.run(work(server)))
+    sources = [Source("default", name, name, "main") for name in "xyz"]
+    assert not print_merged(scope, sources, {}, Printer(prefixes=True, timestamps=False))
+    assert capsysbinary.readouterr() == (
+        b"[pod/x/main] a\n[pod/z/main] \x1b\rb\n[pod/x/main] c\n",
+        b"windlass: pod/y/main: down\n",
+    )
+
+
+@pytest.mark.parametrize(
+    ("state", "policy", "expected"),
+    [
+        ("running", "Never", False),
+        ("terminated", "Never", True),
+        ("terminated", "OnFailure", False),
+        ("terminated", "Always", False),
+    ],
+)
+def test_following_a_pod_ends_only_if_its_container_is_not_restarted(state, policy, expected):
+    assert has_finished(pod(state, restartPolicy=policy), QUERY) is expected

@@ -28,11 +28,6 @@ if TYPE_CHECKING:
     from windlass.client.workqueue import WorkQueue
 
 __all__ = [
-    "ObjectResult",
-    "apply_manifests",
-    "delete_manifests",
-    "wait_until_deleted",
-    "wait_until_ready",
     "Client",
     "DiscoveredResource",
     "EventRecorder",
@@ -46,10 +41,13 @@ __all__ = [
     "Informer",
     "InformerFactory",
     "KeyedLoop",
+    "ObjectResult",
     "ServedResources",
     "Transport",
     "WatchEvent",
     "WorkQueue",
+    "apply_manifests",
+    "delete_manifests",
     "discover",
     "error_of",
     "list_pages",
@@ -57,6 +55,8 @@ __all__ = [
     "own_key",
     "reconcile_loop",
     "split_key",
+    "wait_until_deleted",
+    "wait_until_ready",
 ]
 _MODULES = {
     "client": "Client Fence WatchEvent list_pages",

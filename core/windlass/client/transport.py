@@ -184,6 +184,8 @@ class HttpTransport:
         if self._session is not None:
             await self._session.close()
             self._session = self._connector = None
+        # An abandoned stream still waits for the end of its TLS shutdown, which would outlast a command's event loop.
+        self._shut_down_sockets()
         if self._reserved is not None:
             await self._reserved.close()
 
@@ -218,6 +220,9 @@ class HttpTransport:
             self._connector.switches += 1
         if self._reserved is not None:
             self._reserved.switch(server, server_name)
+        self._shut_down_sockets()
+
+    def _shut_down_sockets(self) -> None:
         for opened in list(self._sockets):
             with suppress(OSError):
                 opened.shutdown(socket.SHUT_RDWR)

@@ -21,6 +21,7 @@ nav:
   - Guides:
       - web_application.md
       - manifests.md
+      - everyday_commands.md
       - dashboard.md
       - clusters.md
       - multi_node.md

@@ -26,8 +26,8 @@ CASES = {
         "import click; from windlass.cli.main import cli; cli.get_help(click.Context(cli))",
         f"{HEAVY} yaml structlog prometheus_client marshmallow windlass.cli.commands.apply",
     ),
-    "reading": (
-        "import windlass.commands, windlass.client.kubeconfig",
+    "get": (
+        "import windlass_apps.commands.get, windlass.client.kubeconfig",
         f"{HEAVY} structlog prometheus_client marshmallow windlass.plugin.loading.manager",
     ),
     "command": ("import windlass.cli.main", HEAVY),

@@ -13,10 +13,8 @@ if TYPE_CHECKING:
     from windlass.client.informer import Informer, InformerFactory
     from windlass.client.keyed import KeyedLoop, own_key, split_key
     from windlass.client.kubeconfig import load_kubeconfig
-    from windlass.client.manifests import ObjectResult, apply_manifests, delete_manifests
     from windlass.client.reconcile import reconcile_loop
     from windlass.client.recorder import EventRecorder
-    from windlass.client.rollout import wait_until_deleted, wait_until_ready
     from windlass.client.transport import (
         HttpRequest,
         HttpResponse,
@@ -41,13 +39,10 @@ __all__ = [
     "Informer",
     "InformerFactory",
     "KeyedLoop",
-    "ObjectResult",
     "ServedResources",
     "Transport",
     "WatchEvent",
     "WorkQueue",
-    "apply_manifests",
-    "delete_manifests",
     "discover",
     "error_of",
     "list_pages",
@@ -55,8 +50,6 @@ __all__ = [
     "own_key",
     "reconcile_loop",
     "split_key",
-    "wait_until_deleted",
-    "wait_until_ready",
 ]
 _MODULES = {
     "client": "Client Fence WatchEvent list_pages",
@@ -65,11 +58,9 @@ _MODULES = {
     "informer": "Informer InformerFactory",
     "keyed": "KeyedLoop own_key split_key",
     "kubeconfig": "load_kubeconfig",
-    "manifests": "ObjectResult apply_manifests delete_manifests",
     "messages": "HttpRequest HttpResponse error_of",
     "reconcile": "reconcile_loop",
     "recorder": "EventRecorder",
-    "rollout": "wait_until_deleted wait_until_ready",
     "transport": "HttpStream HttpTransport InProcessTransport Transport",
     "workqueue": "WorkQueue",
 }

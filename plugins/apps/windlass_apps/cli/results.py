@@ -1,6 +1,6 @@
 """Lets a command wait for an object with the functions that wait for applied manifests."""
 
-from windlass.client import ObjectResult
+from windlass.client.manifests import ObjectResult
 from windlass_apps.cli.scope import Scope
 from windlass_apps.cli.targets import Target
 

@@ -6,7 +6,8 @@ from collections.abc import Sequence
 import click
 
 from windlass import NotFoundError, Obj
-from windlass.client import ObjectResult, delete_manifests, wait_until_deleted
+from windlass.client.manifests import ObjectResult, delete_manifests
+from windlass.client.rollout import wait_until_deleted
 from windlass.commands import Seconds, read_files, show_results
 from windlass_apps.cli.command import (
     app_command,

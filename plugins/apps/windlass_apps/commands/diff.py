@@ -7,7 +7,7 @@ from collections.abc import Sequence
 import click
 
 from windlass import NotFoundError, Obj
-from windlass.client import ObjectResult, apply_manifests
+from windlass.client.manifests import ObjectResult, apply_manifests
 from windlass.commands import echo_styled, read_files, show_results
 from windlass_apps.cli.command import AppCommand, app_command, file_options, given_namespace
 from windlass_apps.cli.documents import LAST_APPLIED, to_yaml, without_managed_fields

@@ -7,7 +7,7 @@ from typing import Any
 import click
 
 from windlass import Obj, WindlassError
-from windlass.client import wait_until_ready
+from windlass.client.rollout import wait_until_ready
 from windlass.clock import SystemClock, rfc3339_micro
 from windlass_apps.cli.command import Timeout, app_command, selector_option
 from windlass_apps.cli.completion import completer

@@ -39,6 +39,7 @@ INTERNAL = {
     ("windlass.plugin.hostfs.log_rotation", "BACKUPS"),
     ("windlass.plugin.hostfs.log_rotation", "MAX_BYTES"),
     ("windlass.plugin.hostnet.firewall", "nftables_port_advice"),
+    ("windlass.plugin.interfaces.proxy", "STANDBY_NODES"),
 }
 """Names in public modules that only built-in code uses. They are neither documented nor frozen."""
 SHOWN_IMPORT = re.compile(

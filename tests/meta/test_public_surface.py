@@ -31,7 +31,9 @@ def is_compatible(old, new):
         for text in (old, new)
     )
     before, after = set(old.split()) - {"*"}, set(new.split()) - {"*"}
-    kept = all(one in after or f"{one}=" in after or "**kwargs=" in after for one in before)
+    # A command lists only its required options. That each option still exists is recorded separately.
+    parameters = (one for one in before if not one.startswith("--"))
+    kept = all(one in after or f"{one}=" in after or "**kwargs=" in after for one in parameters)
     no_new_required = all(one.endswith("=") or one in before for one in after)
     return kept and no_new_required and new_positional[: len(old_positional)] == old_positional
 

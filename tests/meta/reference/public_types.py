@@ -58,7 +58,9 @@ def definitions(parent):
 
 
 def imports(module):
-    nodes = (one for one in parse(module)[0].body if isinstance(one, ast.ImportFrom) and "windlass" in one.module)
+    """Return the source of each imported name. One that is imported on first use stands under `if TYPE_CHECKING`."""
+    body = [inner for one in parse(module)[0].body for inner in (one.body if isinstance(one, ast.If) else [one])]
+    nodes = (one for one in body if isinstance(one, ast.ImportFrom) and "windlass" in one.module)
     return {alias.asname or alias.name: (node.module, alias.name) for node in nodes for alias in node.names}
 
 

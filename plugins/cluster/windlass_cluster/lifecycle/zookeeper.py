@@ -67,10 +67,21 @@ def start_member(cluster: Cluster, data_dir: DataDir, processes: ProcessTable) -
         stop_member(processes)
         home.found(replace(home.member, name=cluster.node_name, address=address, port=free_port(address)))
     home.issue_certificate(address, certificate_seconds(cluster))
-    if home.peers and (reason := why_removed(home, observe(home), cluster.port)):
-        write_private(home.removed, reason.encode())
-        check_not_removed(home)
+    is_confirmed = _confirm_membership(home, cluster)
     _launch(home, processes)
+    if not is_confirmed:  # a removed member follows the leader too
+        _confirm_membership(home, cluster)
+
+
+def _confirm_membership(home: Home, cluster: Cluster) -> bool:
+    """Raise ConfigError if the machine was removed while it was down. Return False if no quorum can tell yet."""
+    if not home.peers:
+        return True
+    view = observe(home)
+    if reason := why_removed(home, view, cluster.port):
+        write_private(home.removed, reason.encode())
+    check_not_removed(home)
+    return bool(view.serving)
 
 
 def _found(home: Home, name: str, address: str) -> None:
@@ -115,7 +126,8 @@ def stop_member(processes: ProcessTable) -> None:
 def roll_back_member(data_dir: DataDir, processes: ProcessTable) -> None:
     """Stop a member after a failed start, unless other machines count on it: they may be the next to boot."""
     home = Home(data_dir)
-    if ZOOKEEPER in processes.running() and home.peers and home.member.state is State.ADMITTED:
+    is_running = ZOOKEEPER in processes.running() and not home.removed.exists()
+    if is_running and home.peers and home.member.state is State.ADMITTED:
         processes.keep_running(ZOOKEEPER)
     else:
         stop_member(processes)

@@ -95,7 +95,7 @@ class Keeper:
     def _stop_for_certificates(self, view: View) -> None:
         """Stop the JVM if the quorum allows it, or if waiting cannot help. `run` starts it again."""
         own = self._home.member
-        if own.id not in view.serving or view.voters == {own.id} or self._is_about_to_expire():
+        if not view.serving or view.voters == {own.id} or self._is_about_to_expire():
             self._stop()
             return
         with locked(self._home) as (_, current):

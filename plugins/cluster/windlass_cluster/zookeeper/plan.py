@@ -1,7 +1,7 @@
 """Decide which members vote, and which changes the quorum allows. Pure."""
 
 from collections.abc import Collection, Mapping
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 from enum import StrEnum
 
 from windlass_cluster.zookeeper.roster import Member, Role, Roles, Roster, State
@@ -132,11 +132,11 @@ def why_not_recoverable(view: View, own: Member) -> str:
 
 def why_not_removable(view: View, member: Member) -> str:
     """Return why removing a member would lose the quorum, or ''."""
-    roster = view.roster.with_member(replace(member, state=State.LEAVING))
-    others = [one for one in roster.members if one.state is State.ADMITTED]
+    others = [one for one in view.roster.without(member).members if one.state is State.ADMITTED]
     if not others:
         return "it is the only control plane; join another first, or delete the cluster with `windlass down --purge`"
-    if desired_roles(replace(view, roster=roster)) is None:
+    # Shrinking to the few that serve would be possible, but the user has more likely named the wrong machine.
+    if len(view.serving & {one.id for one in others}) < majority(view.voters):
         down = ", ".join(one.name for one in others if one.id not in view.serving)
-        return f"ZooKeeper would lose its quorum, because these members do not serve: {down}. Start them first"
+        return f"ZooKeeper would lose its quorum. First start or remove the members that do not serve: {down}"
     return ""

@@ -7,6 +7,7 @@ import pytest
 from kazoo.exceptions import ConnectionLoss, NoAuthError, SessionExpiredError, SessionMovedError
 from kazoo.protocol.serialization import GetData
 
+from tests.support.waiting import eventually
 from windlass.errors import StoreUnavailableError
 from windlass.store.zookeeper.connection import Connection
 from windlass.store.zookeeper.reply import Reply, ReplyLostError
@@ -219,3 +220,18 @@ def test_an_ambiguous_error_leaves_the_outcome_unknown(error):
     """It is settled by looking for it."""
     with pytest.raises(ReplyLostError):
         Reply(None, 0, error()).get()
+
+
+async def test_a_reconnection_uses_the_first_server_that_the_file_lists_now(tmp_path):
+    async with Server() as first, Server() as second, asyncio.timeout(GUARD_SECONDS):
+        (servers := tmp_path / "servers").write_text(f"{first.host}\n")
+        settings = ZooKeeperSettings(session_timeout_seconds=SESSION_SECONDS, servers_file=str(servers))
+        connection = Connection(first.host, "", settings)
+        await connection.open()
+        try:
+            servers.write_text(f"{second.host}\n{first.host}\n")
+            await connection.send(GetData("/cut", None))
+            await eventually(lambda: second.sessions and connection.connected)
+            assert first.sessions == 1
+        finally:
+            await connection.close()

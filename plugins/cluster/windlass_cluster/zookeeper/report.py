@@ -31,9 +31,11 @@ def _role(view: View, member: Member) -> str:
 
 def summary(view: View) -> str:
     """Return the state of the quorum in one line."""
-    voters = f"{len(view.voters & view.serving)} of {_counted(len(view.voters), 'voter')} serving"
+    if view.tolerated_failures < 0 and len(view.voters) == 1:
+        return "no quorum: the only voter does not serve"
     if view.tolerated_failures < 0:
-        return f"no quorum: {voters}, {majority(view.voters)} needed"
+        return f"no quorum: {majority(view.voters)} of the {len(view.voters)} voters must run and reach each other"
+    voters = f"{len(view.voters & view.serving)} of {_counted(len(view.voters), 'voter')} serving"
     leader = f"leader {view.leader.name}" if view.leader else "the leader is unreachable"
     return f"{voters}, {leader}, tolerates {_counted(view.tolerated_failures, 'failure')}"
 

@@ -1,0 +1,57 @@
+"""The machines of examples/high-availability, with the hollow runtime."""
+
+import json
+import os
+import sys
+from contextlib import contextmanager
+from pathlib import Path
+
+from tests.support.cluster import Cluster
+
+SCRIPT = str(Path(__file__).parents[2] / "examples/high-availability/machines")
+QUICK_JVM = {"JAVA_TOOL_OPTIONS": "-XX:TieredStopAtLevel=1"}
+"""The optimizing compiler takes half of a JVM's CPU time in its first minute."""
+
+
+class Machines:
+    """Call it with the arguments of the script."""
+
+    def __init__(self, root):
+        self.root = root / "ha"
+        self.environment = {
+            **os.environ,
+            **QUICK_JVM,
+            "PATH": f"{Path(sys.executable).parent}:{os.environ['PATH']}",
+            "HOME": str(root),
+            "NAME": f"wlha{os.getpid()}",
+            "DIR": str(self.root),
+            "RUNTIME": "hollow",
+        }
+
+    def __call__(self, *arguments, check=True):
+        return self.cluster(1).run(SCRIPT, *map(str, arguments), check=check, timeout=800)
+
+    def cluster(self, number):
+        """Return the cluster as the administrator on one machine sees it."""
+        data_dir = self.root / f"{number}/windlass"
+        return Cluster(data_dir, 6443, {**self.environment, "KUBECONFIG": str(data_dir / "admin.kubeconfig")})
+
+    def ensemble(self, number):
+        """Return the part `zookeeper` of a machine's status."""
+        return json.loads(self("run", number, "status", "-o", "json", check=False).stdout)["zookeeper"]
+
+    def roles(self, number):
+        """Return the role of each member, by machine number."""
+        return {int(one["name"][-1]): one["role"] for one in self.ensemble(number)["members"]}
+
+
+@contextmanager
+def simulated_machines(root):
+    machines = Machines(root)
+    try:
+        yield machines
+    finally:
+        for path in sorted(machines.root.glob("*/windlass/logs/zookeeper.log")):
+            lines = [line for line in path.read_text(errors="replace").splitlines() if not line.startswith("\t")]
+            print(f"--- {path}", *lines[-30:], sep="\n")
+        machines("down")

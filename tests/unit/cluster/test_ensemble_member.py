@@ -1,0 +1,149 @@
+"""The files and the checks of this machine's ZooKeeper member, without a JVM."""
+
+import json
+import os
+import zipfile
+from dataclasses import replace
+
+import pytest
+from click.testing import CliRunner
+
+from windlass import ConfigError
+from windlass.cli.local.datadir import DataDir
+from windlass.cli.main import cli
+from windlass.store.backup import encryption
+from windlass.store.managed_metrics import EnsembleMetrics
+from windlass.store.marker import StoreMarker
+from windlass_cluster.cluster import Cluster, issue_identities
+from windlass_cluster.joining import control_plane_keys
+from windlass_cluster.lifecycle.zookeeper import check_member
+from windlass_cluster.zookeeper import jvm, membership
+from windlass_cluster.zookeeper.home import Home
+from windlass_cluster.zookeeper.roster import Member, Role, Roster
+
+CLUSTER = Cluster("zookeeper", "hollow", 6443, "m2", "127.0.0.1", "")
+OWN, PEER = Member(2, "m2", "127.0.0.1", 6481), Member(1, "m1", "127.0.0.2", 6481)
+PAIR = Roster((PEER, OWN), 3)
+
+
+def install_jar(directory, version):
+    with zipfile.ZipFile(directory / "zookeeper.jar", "w") as jar:
+        jar.writestr("META-INF/maven/org.apache.zookeeper/zookeeper/pom.properties", f"version={version}\n")
+
+
+@pytest.fixture
+def home(tmp_path, monkeypatch):
+    install_jar(tmp_path, "3.10.1")
+    monkeypatch.setattr(jvm, "JARS", tmp_path)
+    monkeypatch.setattr(jvm, "find_program", lambda name: f"/usr/bin/{name}")
+    (data_dir := DataDir(tmp_path / "data")).prepare()
+    CLUSTER.save(data_dir)
+    home = Home(data_dir)
+    home.found(OWN)
+    home.issue_certificate(OWN.address, 3600)
+    return home
+
+
+def run(home, *arguments):
+    result = CliRunner().invoke(cli, [*arguments, "--data-dir", str(home.data_dir.root)])
+    return result.output + str(result.exception or "")
+
+
+def test_missing_or_old_packages_are_named(home, tmp_path):
+    jvm.check_installed()
+    install_jar(tmp_path, "3.4.13")
+    with pytest.raises(ConfigError, match=r"needs ZooKeeper 3\.8 or later, but .* has 3\.4;"):
+        jvm.check_installed()
+    (tmp_path / "zookeeper.jar").unlink()
+    assert "apt install libzookeeper-java default-jre-headless" in run(home, "up")
+    assert not list(home.data_dir.run.iterdir())
+
+
+def test_the_configuration_that_zookeeper_has_rewritten_is_kept(home):
+    jvm.configure(home)
+    (home.directory / "zoo.cfg.dynamic.1a").write_text("\n".join(PAIR.config_lines({1: Role.VOTER, 2: Role.OBSERVER})))
+    (home.directory / "zoo.cfg").write_text("dynamicConfigFile=/moved/elsewhere/zoo.cfg.dynamic.1a\n")
+    jvm.configure(home)
+    assert home.roles == {1: Role.VOTER, 2: Role.OBSERVER}
+    assert "dynamicConfigFile=./zoo.cfg.dynamic.1a\n" in (home.directory / "zoo.cfg").read_text()
+
+
+def test_a_member_outside_the_configuration_starts_without_a_quorum_of_its_own(home):
+    home.create(OWN, PAIR, PAIR.config_lines({1: Role.VOTER}))
+    jvm.configure(home)
+    assert home.roles == {1: Role.VOTER, 2: Role.VOTER}
+    assert home.files.servers.read_text().split() == [OWN.server, PEER.server]
+
+
+def test_a_renewed_certificate_is_noticed(home):
+    jvm.configure(home)
+    assert home.has_current_certificates
+    home.issue_certificate(OWN.address, 60)
+    assert not home.has_current_certificates
+
+
+def test_only_the_sole_member_may_move(home):
+    moved = replace(CLUSTER, node_ip="127.0.0.3")
+    check_member(moved, home.data_dir)
+    home.remember(PAIR, OWN)
+    check_member(CLUSTER, home.data_dir)
+    with pytest.raises(ConfigError, match="windlass remove m2"):
+        check_member(moved, home.data_dir)
+
+
+def test_up_rejects_a_member_that_is_removed_half_recovered_or_lost(home):
+    home.recovering.touch()
+    assert "run `windlass recover` again" in run(home, "up")
+    home.removed.write_text("this machine was removed from the cluster")
+    assert "was removed from the cluster; run `windlass down --purge`" in run(home, "up")
+    StoreMarker(home.data_dir.root, "zookeeper").set()
+    home.delete()
+    assert "is missing, but this data directory has a cluster" in run(home, "up")
+    assert "there is no ZooKeeper member" in run(home, "backup", str(home.data_dir.root / "backup"))
+    assert not home.directory.exists()
+
+
+def test_ports_in_use_are_skipped(monkeypatch):
+    monkeypatch.setattr(membership, "is_port_free", lambda _address, port: port != 6483)
+    assert membership.free_port("127.0.0.1") == 6484
+
+
+@pytest.mark.parametrize(("earlier_store", "kept"), [("sqlite", False), ("zookeeper://127.0.0.1:2181/w", True)])
+def test_purge_keeps_the_credentials_only_for_an_ensemble_of_the_users_own(home, earlier_store, kept):
+    home.remember(PAIR, OWN)
+    home.data_dir.zookeeper_credentials.write_text("user:password")
+    StoreMarker(home.data_dir.root, earlier_store).set()
+    assert "run `windlass remove m2`" in run(home, "down", "--purge")
+    assert [path.name for path in home.data_dir.root.glob("*")] == ["zookeeper.credentials"] * kept
+
+
+def test_a_joining_machine_gets_the_ca_and_the_roster_but_keeps_a_newer_roster(home, tmp_path, monkeypatch):
+    monkeypatch.setattr(encryption, "SCRYPT_COST", 2)
+    issue_identities(home.data_dir, CLUSTER)
+    sealed = control_plane_keys.seal(CLUSTER, home.data_dir, {"metadata": {"name": "bootstrap-token-a", "uid": "u"}})
+    _, files = control_plane_keys.unseal(*sealed)
+    (other := DataDir(tmp_path / "other")).prepare()
+    control_plane_keys.install(other, files)
+    assert {path.name for path in Home(other).files.pki.iterdir()} == {"ca.crt", "ca.key"}
+    assert (Home(other).exists, Home(other).roster) == (False, home.roster)
+    home.remember(PAIR, OWN)
+    control_plane_keys.install(home.data_dir, files)
+    assert home.roster == PAIR
+
+
+def test_metrics_come_from_a_recent_check_only(tmp_path):
+    metrics = EnsembleMetrics()
+    metrics.path = tmp_path / "health.json"
+    assert list(metrics.collect()) == []
+    members = [{"name": "m1", "role": "voter", "serving": True}, {"name": "m2", "role": "observer", "serving": False}]
+    metrics.path.write_text(json.dumps({"members": members, "leader": "m1", "toleratedFailures": 0}))
+    samples = [(one.name, *one.labels.values(), one.value) for family in metrics.collect() for one in family.samples]
+    assert samples == [
+        ("windlass_zookeeper_member_serving", "m1", "voter", 1),
+        ("windlass_zookeeper_member_serving", "m2", "observer", 0),
+        ("windlass_zookeeper_member_leader", "m1", 1),
+        ("windlass_zookeeper_member_leader", "m2", 0),
+        ("windlass_zookeeper_tolerated_failures", 0),
+    ]
+    os.utime(metrics.path, (0, 0))
+    assert list(metrics.collect()) == []

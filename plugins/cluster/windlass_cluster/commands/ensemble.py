@@ -5,6 +5,7 @@ from functools import partial
 
 import click
 
+from windlass.apimachinery.types import Obj
 from windlass.cli.local.datadir import DataDir
 from windlass.cli.options import data_dir_option
 from windlass.errors import ConfigError, WindlassError
@@ -12,6 +13,7 @@ from windlass_cluster.api import Api, error_message
 from windlass_cluster.cluster import Cluster
 from windlass_cluster.commands.options import check_node_name
 from windlass_cluster.commands.up import up
+from windlass_cluster.output import warn
 from windlass_cluster.planning.command_lines import arguments
 from windlass_cluster.processes import ProcessTable
 from windlass_cluster.processes.environment import inherit_settings
@@ -37,12 +39,15 @@ def remove(node: str, data_dir: DataDir) -> None:
         raise ConfigError(
             f"{node} is on this machine; run the command on another control plane, or run `windlass down`"
         )
+    claims = _local_claims(cluster, data_dir, node)
     delete_node = partial(_delete_node, cluster, data_dir, node)
     if cluster.has_member and remove_member(data_dir, node, before=delete_node):
         click.echo(f"ZooKeeper: {summary(observe(Home(data_dir)))}")
     elif not delete_node():
-        raise ConfigError(f"the cluster has no machine named {node}; `kubectl get nodes` lists them")
+        raise ConfigError(f"the cluster has no machine named {node}; `windlass get nodes` lists them")
     click.echo(f"{node} is removed. If it still runs, stop its pods with `windlass down --purge` on it")
+    if claims:
+        warn(f"these claims have their data on {node}; delete them to get new, empty volumes: {', '.join(claims)}")
 
 
 @click.command()
@@ -77,6 +82,20 @@ def _control_plane(data_dir: DataDir) -> Cluster:
     if cluster is None or cluster.joined:
         raise ConfigError(f"{data_dir.root} has no control plane; run the command on a machine that has one")
     return cluster
+
+
+def _local_claims(cluster: Cluster, data_dir: DataDir, node: str) -> list[str]:
+    """Return the claims, as NAMESPACE/NAME, whose volumes only this Node can mount."""
+    with closing(Api.of(cluster, data_dir)) as api:
+        specs = [volume["spec"] for volume in api.visible("/api/v1/persistentvolumes", cluster)]
+    claims = (spec["claimRef"] for spec in specs if "claimRef" in spec and _is_pinned_to(spec, node))
+    return sorted(f"{claim.get('namespace', '')}/{claim.get('name', '')}" for claim in claims)
+
+
+def _is_pinned_to(volume_spec: Obj, node: str) -> bool:
+    terms = volume_spec.get("nodeAffinity", {}).get("required", {}).get("nodeSelectorTerms") or ()
+    rules = (rule for term in terms for kind in ("matchExpressions", "matchFields") for rule in term.get(kind) or ())
+    return len(terms) == 1 and any(rule["operator"] == "In" and rule.get("values") == [node] for rule in rules)
 
 
 def _delete_node(cluster: Cluster, data_dir: DataDir, node: str) -> bool:

@@ -10,5 +10,5 @@
 - **A keeper is the JVM's parent.** ZooKeeper 3.8 cannot reload the certificate of its client port, so the keeper restarts
   it when the quorum allows. It also copies the roster to the files that the API server reads.
 
-See decision 0016.
+See decision 0017.
 """

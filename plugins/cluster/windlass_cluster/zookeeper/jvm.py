@@ -102,9 +102,8 @@ def command() -> list[str]:
 def configure(home: Home) -> None:
     """Write the files that the JVM reads when it starts."""
     own = home.member
-    if (
-        own.id not in home.roles
-    ):  # ZooKeeper does not start without its own line. The leader's configuration replaces it.
+    if own.id not in home.roles:
+        # ZooKeeper does not start without its own line. The leader's configuration replaces this one.
         home.create(own, home.roster, [*home.dynamic_config.read_text().split(), own.config_line(Role.VOTER)])
     for path, content in home.key_stores().items():
         write_if_changed(path, content)

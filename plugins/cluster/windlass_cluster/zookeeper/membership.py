@@ -150,10 +150,8 @@ def _settle(home: Home, expected: Collection[int]) -> None:
         return not is_leaving and all(one.id in view.serving for one in view.roster.members if one.id in expected)
 
     progress("reconfiguring ZooKeeper")
-    deadline, fix = (
-        time.monotonic() + SETTLE_SECONDS,
-        "its leader completes the change when it can; see `windlass status`",
-    )
+    deadline = time.monotonic() + SETTLE_SECONDS
+    fix = "its leader completes the change when it can; see `windlass status`"
     while not _change(home, is_settled, fix):
         if time.monotonic() > deadline:
             raise StoreUnavailableError(f"ZooKeeper was not reconfigured within {SETTLE_SECONDS:g} s; {fix}")

@@ -9,7 +9,7 @@ from pathlib import Path
 from tests.support.cluster import Cluster
 
 SCRIPT = str(Path(__file__).parents[2] / "examples/high-availability/machines")
-QUICK_JVM = {"JAVA_TOOL_OPTIONS": "-XX:TieredStopAtLevel=1"}
+QUICK_JVM = {"WINDLASS_ZOOKEEPER_JVM_OPTIONS": "-XX:TieredStopAtLevel=1"}
 """The optimizing compiler takes half of a JVM's CPU time in its first minute."""
 
 

@@ -75,6 +75,11 @@ def test_a_member_outside_the_configuration_starts_without_a_quorum_of_its_own(h
     assert home.files.servers.read_text().split() == [OWN.server, PEER.server]
 
 
+def test_a_member_that_joined_just_before_a_power_failure_is_known(home):
+    home.dynamic_config.write_text("\n".join(PAIR.config_lines({1: Role.VOTER, 2: Role.OBSERVER})))
+    assert [(one.id, one.server) for one in home.peers] == [(1, PEER.server)]
+
+
 def test_a_renewed_certificate_is_noticed(home):
     jvm.configure(home)
     assert home.has_current_certificates

@@ -34,7 +34,7 @@ def check_member(cluster: Cluster, data_dir: DataDir) -> None:
     if home.recovering.exists():
         raise ConfigError("a recovery of ZooKeeper did not finish; run `windlass recover` again")
     own = home.member
-    if _has_moved(cluster, own) and (home.peers or home.roles.keys() != {own.id}):
+    if _has_moved(cluster, own) and home.peers:
         raise ConfigError(
             f"the other control planes know this machine as {own.name} at {own.address}. To change that, run `windlass "
             f"remove {own.name}` on one of them, then `windlass down --purge` here, and join again"

@@ -46,12 +46,15 @@ class Home:
     def member(self) -> Member:
         """The member, with its state in the local roster. Raises ConfigError."""
         (own,) = _read_roster(self._member_file).members
-        return self.roster.get(own.id) or own
+        return _read_roster(self.roster_file).get(own.id) or own
 
     @property
     def roster(self) -> Roster:
-        """The roster as this machine last read it. Raises ConfigError."""
-        return _read_roster(self.roster_file)
+        """The roster as this machine last read it, and any member that its JVM has learned of since. Raises ConfigError."""
+        roster = _read_roster(self.roster_file)
+        with suppress(FileNotFoundError):  # a joining machine has no configuration yet
+            return roster.with_servers(self.dynamic_config.read_text())
+        return roster
 
     @property
     def peers(self) -> list[Member]:

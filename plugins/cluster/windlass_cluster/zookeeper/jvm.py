@@ -3,6 +3,7 @@
 Only the package's libraries are used: not its scripts, its configuration or its service.
 """
 
+import os
 import re
 import zipfile
 from contextlib import suppress
@@ -19,6 +20,7 @@ LIBRARIES = ("slf4j-simple", "zookeeper", "netty-codec", "netty-resolver", "nett
 MINIMUM_VERSION = (3, 8)
 INSTALL = "install them with `apt install libzookeeper-java default-jre-headless`, or run `make up STORE=zookeeper`"
 MAIN = "org.apache.zookeeper.server.quorum.QuorumPeerMain"
+OPTIONS_VARIABLE = "WINDLASS_ZOOKEEPER_JVM_OPTIONS"
 JVM_OPTIONS = (
     # The heap starts small, and may grow to a quarter of the memory of the machine or its cgroup.
     "-Xms48m",
@@ -96,7 +98,8 @@ def _dotted(version: tuple[int, ...]) -> str:
 def command() -> list[str]:
     """Return the JVM's command, which must run in the member's directory."""
     class_path = ":".join(str(JARS / f"{name}.jar") for name in LIBRARIES)
-    return [find_program("java") or "java", *JVM_OPTIONS, "-cp", class_path, MAIN, f"./{STATIC_CONFIG}"]
+    options = [*JVM_OPTIONS, *os.environ.get(OPTIONS_VARIABLE, "").split()]
+    return [find_program("java") or "java", *options, "-cp", class_path, MAIN, f"./{STATIC_CONFIG}"]
 
 
 def configure(home: Home) -> None:

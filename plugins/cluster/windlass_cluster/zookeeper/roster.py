@@ -81,6 +81,14 @@ class Roster:
         """Return the roster without a member."""
         return replace(self, members=tuple(one for one in self.members if one.id != member.id))
 
+    def with_servers(self, config: str) -> "Roster":
+        """Return the roster with the servers that only a dynamic configuration has. They are named by their address."""
+        roster = self
+        for member_id, address, peer_port in re.findall(r"^server\.(\d+)=([^:]+):(\d+):", config, re.MULTILINE):
+            if roster.get(int(member_id)) is None:
+                roster = roster.with_member(Member(int(member_id), address, address, int(peer_port) - 1))
+        return roster
+
     def config_lines(self, roles: Roles) -> list[str]:
         """Return the dynamic configuration for these roles."""
         return [one.config_line(roles[one.id]) for one in self.members if one.id in roles]

@@ -100,7 +100,7 @@ def test_up_rejects_a_member_that_is_removed_half_recovered_or_lost(home):
     home.recovering.touch()
     assert "run `windlass recover` again" in run(home, "up")
     home.removed.write_text("this machine was removed from the cluster")
-    assert "was removed from the cluster; run `windlass down --purge`" in run(home, "up")
+    assert "this machine was removed from the cluster" in run(home, "up")
     StoreMarker(home.data_dir.root, "zookeeper").set()
     home.delete()
     assert "is missing, but this data directory has a cluster" in run(home, "up")

@@ -60,3 +60,12 @@ async def test_an_address_is_listed_until_it_is_withdrawn_or_its_controller_stay
     finally:
         for index in range(len(tasks)):
             await stop(index)
+
+
+async def test_ports_are_listed_if_they_are_not_the_standard_ones(cluster, shows):
+    task = asyncio.ensure_future(StatusPublisher(cluster.client, "10.0.0.9", FakeClock(), (8080, 8443)).run())
+    try:
+        await shows({"ip": "10.0.0.9", "ports": [{"port": port, "protocol": "TCP"} for port in (8080, 8443)]})
+    finally:
+        task.cancel()
+        await asyncio.gather(task, return_exceptions=True)

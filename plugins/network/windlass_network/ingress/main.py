@@ -65,6 +65,11 @@ class IngressOptions:
         return self.publish_address or self.address
 
     @property
+    def published_ports(self) -> tuple[int, int]:
+        """The HTTP and HTTPS ports for the status of Ingresses."""
+        return self.http_port, self.https_port
+
+    @property
     def ports(self) -> HostPorts:
         """The ports for the firewall, under a name that no other controller of the host has."""
         name = f"ingress{hashlib.sha256(bytes(self.prefix)).hexdigest()[:6]}"
@@ -107,7 +112,11 @@ async def serve(options: IngressOptions) -> None:
             _control(options, client, nginx, clock),
             _keep_reachable(options, nginx, clock),
             Failover(transport, clock, options.data_dir / "api-servers.json").run(),
-            *([StatusPublisher(client, options.published, clock).run()] if options.published else ()),
+            *(
+                [StatusPublisher(client, options.published, clock, options.published_ports).run()]
+                if options.published
+                else ()
+            ),
             heartbeat(),
             stop.wait(),
         )

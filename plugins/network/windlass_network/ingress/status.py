@@ -8,6 +8,7 @@ and an outage of the API removes no address.
 import asyncio
 import hashlib
 import ipaddress
+import re
 from collections.abc import Iterable, Sequence
 from contextlib import suppress
 
@@ -22,6 +23,8 @@ from windlass_network.ingress.model import served_by_us
 NAMESPACE = "kube-public"
 """Not kube-system, where the right to write Leases would include the manager's."""
 LABEL = "windlass.dev/ingress-controller"
+PORTS = "windlass.dev/ingress-ports"
+STANDARD_PORTS = (80, 443)
 RENEW_SECONDS = 20
 MISSED_RENEWALS = 3
 RETRY_SECONDS = 5.0
@@ -30,8 +33,16 @@ log = get_logger(__name__)
 
 def load_balancer_status(leases: Iterable[ObjView]) -> list[Obj]:
     """Return `status.loadBalancer.ingress` for the controllers' Leases. Pure."""
-    addresses = {(one.get("spec") or {}).get("holderIdentity") or "" for one in leases} - {""}
-    return [{_field_of(address): address} for address in sorted(addresses, key=lambda one: (len(one), one))]
+    by_address = {(one.get("spec") or {}).get("holderIdentity") or "": one for one in leases}
+    addresses = sorted(by_address.keys() - {""}, key=lambda one: (len(one), one))
+    return [{_field_of(address): address} | _ports_of(by_address[address]) for address in addresses]
+
+
+def _ports_of(lease: ObjView) -> Obj:
+    """Return the field `ports`, HTTP first, if they are not the standard ones. Clients need them to build URLs."""
+    found = re.fullmatch(r"([0-9]{1,5}):([0-9]{1,5})", (lease["metadata"].get("annotations") or {}).get(PORTS, ""))
+    ports = tuple(map(int, found.groups())) if found else STANDARD_PORTS
+    return {} if ports == STANDARD_PORTS else {"ports": [{"port": port, "protocol": "TCP"} for port in ports]}
 
 
 def _field_of(address: str) -> str:
@@ -45,9 +56,10 @@ def _field_of(address: str) -> str:
 class StatusPublisher:
     """Publishes one controller's address, together with those of the others."""
 
-    def __init__(self, client: Client, address: str, clock: Clock) -> None:
+    def __init__(self, client: Client, address: str, clock: Clock, ports: tuple[int, int] = STANDARD_PORTS) -> None:
         self._client = client
         self._address = address
+        self._annotations = {PORTS: f"{ports[0]}:{ports[1]}"}
         self._clock = clock
         self._name = f"windlass-ingress-{hashlib.sha256(address.encode()).hexdigest()[:10]}"
         self._leases = Informer(client, LEASES, clock=clock, namespace=NAMESPACE, label_selector=LABEL)
@@ -85,7 +97,12 @@ class StatusPublisher:
         lease = {
             "apiVersion": "coordination.k8s.io/v1",
             "kind": "Lease",
-            "metadata": {"name": self._name, "namespace": NAMESPACE, "labels": {LABEL: "true"}},
+            "metadata": {
+                "name": self._name,
+                "namespace": NAMESPACE,
+                "labels": {LABEL: "true"},
+                "annotations": self._annotations,
+            },
             "spec": {
                 "holderIdentity": self._address,
                 "leaseDurationSeconds": RENEW_SECONDS * MISSED_RENEWALS,

@@ -3,11 +3,13 @@
 import asyncio
 import gc
 import json
+import re
 import socket
 from contextlib import AsyncExitStack
 
 import aiohttp
 import pytest
+import yaml
 from aiohttp import web
 
 from tests.support.dashboard import gateway_thread, user_kubeconfig
@@ -242,3 +244,86 @@ async def test_start_up_errors_say_what_to_do(admin, fake_server):
     for transport, port, error, message in cases:
         with pytest.raises(error, match=message):
             await AsyncExitStack().enter_async_context(serve(transport, port))
+
+
+async def test_the_editors_text_is_parsed_as_a_manifest(admin):
+    async def parse(text):
+        async with admin[1].post("/yaml", data=text) as response:
+            return response.status, await response.json()
+
+    assert await parse("a: 012\nb: 1:30\nc: no") == (200, {"a": 10, "b": "1:30", "c": False})
+    for text, message in (("a: b\nc: d: e", "line 2"), ("- a", "not a list"), ("a: 1\na: 2", "twice"), ("", "mapping")):
+        code, error = await parse(text)
+        assert (code, message in error["message"]) == (400, True), error
+
+
+async def messages_of(session):
+    """Return the errors of a request, of a stream and of a terminal."""
+    async with session.get("/cluster/version") as response:
+        errors = [await response.json()]
+    async with session.ws_connect("/streams") as streams:
+        await streams.send_json({"id": 1, "target": "/version"})
+        errors.append((await streams.receive_json())["error"])
+    async with session.ws_connect("/exec", params={"target": "/version"}) as shell:
+        errors.append(json.loads((await shell.receive_bytes())[1:]))
+    return [error["message"] for error in errors]
+
+
+async def test_connection_failures_are_reported_without_python_text(connect, fake_server, windlass_module_cluster):
+    async def hang_up(request):
+        request.transport.abort()
+        return web.Response()
+
+    plain = await fake_server(web.get("/version", hang_up))
+    transport = HttpTransport(plain)
+    _, session = await connect(transport)
+    with socket.socket() as closed:
+        closed.bind(("127.0.0.1", 0))
+        refusing = f"http://127.0.0.1:{closed.getsockname()[1]}"
+        without_tls, untrusted = plain.replace("http", "https"), windlass_module_cluster.server
+        for server in (plain, refusing, without_tls, untrusted):
+            transport.switch(server)
+            for message in await messages_of(session):
+                assert "API server" in message
+                assert not re.search(r"[a-z]Error|Errno|_ssl\.c|\('|<\w+|ssl:", message), message
+
+
+async def test_a_frozen_api_server_is_reported(connect, fake_server, monkeypatch):
+    async def freeze(_request):
+        await asyncio.Event().wait()
+
+    _, session = await connect(HttpTransport(await fake_server(web.get("/version", freeze))))
+    monkeypatch.setattr("windlass_dashboard.gateway.upstream.RESPONSE_SECONDS", 0.01)
+    assert all(message.startswith("the API server did not respond") for message in await messages_of(session))
+
+
+@pytest.mark.parametrize(
+    ("error", "message"),
+    [
+        (ConfigError("the credential plugin failed"), "the credential plugin failed"),
+        (KeyError("private"), "internal error in `windlass dashboard`; its terminal shows the details"),
+    ],
+)
+async def test_only_the_text_of_an_expected_error_reaches_the_page(connect, fake_server, error, message):
+    def fail(*_arguments):
+        raise error
+
+    transport = HttpTransport(await fake_server())
+    _, session = await connect(transport)
+    transport.stream = transport.websocket = fail
+    assert await messages_of(session) == [message] * 3
+
+
+async def test_the_kubeconfigs_impersonation_applies_to_every_route(connect, windlass_module_cluster, tmp_path):
+    config = yaml.safe_load(windlass_module_cluster.kubeconfig.read_text())
+    config["users"][0]["user"]["as"] = "viewer"
+    config["clusters"][0]["cluster"]["tls-server-name"] = "localhost"
+    (tmp_path / "kubeconfig").write_text(yaml.safe_dump(config))
+    gateway, session = await connect(tmp_path / "kubeconfig")
+    assert gateway.user == "viewer"
+    assert await status(session, NAMESPACES, **{"Impersonate-User": "admin"}) == 403
+    async with session.ws_connect("/streams") as streams:
+        await streams.send_json({"id": 1, "target": "/api/v1/pods?watch=true"})
+        assert '"viewer" cannot watch' in (await streams.receive_json())["error"]["message"]
+    async with session.ws_connect("/exec", params={"target": "/api/v1/namespaces/default/pods/web/exec"}) as shell:
+        assert json.loads((await shell.receive_bytes())[1:])["code"] == 403

@@ -14,8 +14,11 @@ from tempfile import NamedTemporaryFile
 from aiohttp import web
 
 from windlass.errors import InternalServerError
+from windlass.logs import get_logger
 from windlass_dashboard.gateway.logins import Logins
 from windlass_dashboard.gateway.upstream import PREFIX
+
+log = get_logger(__name__)
 
 
 class Explainer:
@@ -64,6 +67,14 @@ async def _windlass(*arguments: str) -> bytes:
         await process.communicate()
         raise
     if process.returncode != 0:
-        last_line = errors.decode(errors="replace").strip().rpartition("\n")[2]
-        raise InternalServerError(f"`windlass explain` failed: {last_line or f'exit code {process.returncode}'}")
+        reason = _reason(errors.decode(errors="replace")) or f"exit code {process.returncode}"
+        raise InternalServerError(f"`windlass explain` failed: {reason}")
     return output
+
+
+def _reason(errors: str) -> str:
+    """Return the message at the end of the command's standard error."""
+    if "Traceback (most recent call last)" in errors:
+        log.error("explain_crashed", stderr=errors)
+        return "it crashed; the terminal of `windlass dashboard` shows the details"
+    return errors.strip().rpartition("\n")[2]

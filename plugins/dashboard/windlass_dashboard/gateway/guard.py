@@ -6,12 +6,11 @@ token that the page sends explicitly. A cookie would also be sent to the other p
 
 import re
 from collections.abc import Callable
-from typing import Any
 
 from aiohttp import web
 from aiohttp.typedefs import Handler, Middleware
 
-from windlass import ApiError, ForbiddenError, UnauthorizedError
+from windlass import ForbiddenError, UnauthorizedError
 
 LOOPBACK_HOST = re.compile(r"(127\.0\.0\.1|localhost|\[::1\])(:\d{1,5})?", re.IGNORECASE)
 """Any port is accepted, because an SSH tunnel may listen on another one."""
@@ -63,20 +62,6 @@ def token_of(request: web.Request) -> str:
         if offer.startswith(TOKEN_PROTOCOL):
             return offer.removeprefix(TOKEN_PROTOCOL)
     return request.headers.get("Authorization", "").removeprefix("Bearer ")
-
-
-@web.middleware
-async def report_errors(request: web.Request, handler: Handler) -> web.StreamResponse:
-    """Respond to an ApiError as the API server does."""
-    try:
-        return await handler(request)
-    except ApiError as error:
-        return web.json_response(status_of(error), status=error.code)
-
-
-def status_of(error: ApiError) -> dict[str, Any]:
-    """Return an error as a Kubernetes Status."""
-    return {"kind": "Status", "status": "Failure", "code": error.code, "reason": error.reason, "message": error.message}
 
 
 async def add_headers(_request: web.Request, response: web.StreamResponse) -> None:

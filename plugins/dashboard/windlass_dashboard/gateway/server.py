@@ -14,9 +14,11 @@ from windlass.client import Client, HttpTransport
 from windlass.clock import SystemClock
 from windlass_dashboard.gateway import guard
 from windlass_dashboard.gateway.explain import Explainer
+from windlass_dashboard.gateway.failures import report_errors
 from windlass_dashboard.gateway.files import Site
 from windlass_dashboard.gateway.findings import plugin_findings
 from windlass_dashboard.gateway.logins import Logins
+from windlass_dashboard.gateway.parsing import yaml_to_json
 from windlass_dashboard.gateway.sockets import Sockets
 from windlass_dashboard.gateway.upstream import PREFIX, Upstream
 
@@ -97,7 +99,7 @@ async def _stop_accepting(listener: socket.socket) -> None:
 def _application(gateway: Gateway, upstream: Upstream, explain_options: Sequence[str]) -> web.Application:
     session_check = guard.require_session(gateway.logins.is_session, public={"index", "file", "login"})
     app = web.Application(
-        middlewares=[guard.report_errors, guard.check_origin, session_check], client_max_size=MAX_BODY_BYTES
+        middlewares=[report_errors, guard.check_origin, session_check], client_max_size=MAX_BODY_BYTES
     )
     app.on_response_prepare.append(guard.add_headers)
     sockets = Sockets(upstream)
@@ -110,6 +112,7 @@ def _application(gateway: Gateway, upstream: Upstream, explain_options: Sequence
             web.route("*", PREFIX + "/{path:.*}", upstream.forward),
             web.get("/streams", sockets.streams),
             web.get("/exec", sockets.exec),
+            web.post("/yaml", yaml_to_json),
             web.get("/plugin-findings", partial(plugin_findings, upstream.client)),
             web.get("/explain/{namespace}/{name}", Explainer(gateway.logins, gateway.origin, explain_options).handle),
         ]

@@ -16,9 +16,8 @@ from typing import Any
 
 from aiohttp import ClientWebSocketResponse, WSCloseCode, WSMsgType, web
 
-from windlass import ApiError
 from windlass.client import HttpResponse, error_of
-from windlass_dashboard.gateway.guard import status_of
+from windlass_dashboard.gateway.failures import status_of
 from windlass_dashboard.gateway.upstream import Upstream
 
 AnySocket = web.WebSocketResponse | ClientWebSocketResponse
@@ -57,16 +56,21 @@ class Sockets:
         with suppress(ConnectionError):  # the browser has disconnected
             status = None
             try:
-                async with self._upstream.stream("GET", target, {"Accept": accept}) as stream:
-                    if stream.status != 200:
-                        body = b"".join([chunk async for chunk in stream.chunks])
-                        raise error_of(HttpResponse(stream.status, stream.headers, body))
-                    await socket.send_json({"id": number, "open": True})
-                    async for chunk in stream.chunks:
-                        await socket.send_bytes(number.to_bytes(4) + chunk)
-            except ApiError as error:
+                await self._send_response(socket, number, target, accept)
+            except ConnectionError:
+                raise
+            except Exception as error:  # noqa: BLE001 - it must not end the tab's other streams
                 status = status_of(error)
             await socket.send_json({"id": number, "error": status})
+
+    async def _send_response(self, socket: web.WebSocketResponse, number: int, target: str, accept: str) -> None:
+        async with self._upstream.stream("GET", target, {"Accept": accept}) as stream:
+            if stream.status != 200:
+                body = b"".join([chunk async for chunk in stream.chunks])
+                raise error_of(HttpResponse(stream.status, stream.headers, body))
+            await socket.send_json({"id": number, "open": True})
+            async for chunk in stream.chunks:
+                await socket.send_bytes(number.to_bytes(4) + chunk)
 
     async def exec(self, request: web.Request) -> web.WebSocketResponse:
         """Connect the browser to the `exec` subresource in the parameter `target`. Errors go to the error channel."""
@@ -75,7 +79,9 @@ class Sockets:
             try:
                 async with self._upstream.websocket(request.query.get("target", ""), [EXEC_PROTOCOL]) as remote:
                     await _join(socket, remote)
-            except ApiError as error:
+            except ConnectionError:
+                raise
+            except Exception as error:  # noqa: BLE001 - `status_of` logs it
                 await socket.send_bytes(ERROR_CHANNEL + json.dumps(status_of(error)).encode())
         return socket
 

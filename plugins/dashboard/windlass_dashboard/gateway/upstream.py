@@ -2,17 +2,18 @@
 
 import asyncio
 import re
-from collections.abc import AsyncIterator, Callable, Mapping, Sequence
+from collections.abc import AsyncIterator, Callable, Coroutine, Mapping, Sequence
 from contextlib import AbstractAsyncContextManager, AsyncExitStack, asynccontextmanager
-from typing import TypeVar
+from typing import Any, TypeVar
 from urllib.parse import parse_qsl
 
 import aiohttp
 from aiohttp import web
 
 from windlass import ApiError, Clock, UnavailableError
+from windlass.aio import within
 from windlass.client import Client, Failover, HttpRequest, HttpStream, HttpTransport
-from windlass.errors import BadRequestError
+from windlass.errors import BadRequestError, RequestTimeoutError
 
 T = TypeVar("T")
 USER_AGENT = "windlass-dashboard"
@@ -21,6 +22,8 @@ REQUEST_HEADERS = ("Accept", "Content-Type")
 """The only headers that are forwarded. The session token is not among them."""
 RESPONSE_HEADERS = ("content-type", "retry-after", "warning")
 """The only headers that are returned. A proxied pod cannot set a cookie, redirect, or replace the security policy."""
+RESPONSE_SECONDS = 75.0
+"""The time until a response must begin. It exceeds the API server's own limit of 60 s, whose error says more."""
 _PATH = re.compile(r"/[!-~]*")
 
 
@@ -31,6 +34,7 @@ class Upstream:
         self.transport = transport
         self.client = Client(transport, user_agent=USER_AGENT)
         self.failover = Failover(transport, clock)
+        self._clock = clock
         self._failing_over = asyncio.Lock()
 
     def stream(
@@ -67,12 +71,19 @@ class Upstream:
     async def _connect(self, connect: Callable[[], AbstractAsyncContextManager[T]]) -> AsyncIterator[T]:
         async with AsyncExitStack() as stack:
             try:
-                opened = await stack.enter_async_context(connect())
+                opened = await self._in_time(stack.enter_async_context(connect()))
             except UnavailableError:  # the request was not sent, so it can be repeated
                 async with self._failing_over:
                     await self.failover.check()
-                opened = await stack.enter_async_context(connect())
+                opened = await self._in_time(stack.enter_async_context(connect()))
             yield opened
+
+    async def _in_time(self, opening: Coroutine[Any, Any, T]) -> T:
+        try:
+            return await within(self._clock, RESPONSE_SECONDS, opening)
+        except TimeoutError:
+            message = f"the API server did not respond within {RESPONSE_SECONDS:g} s; a change may still take effect"
+            raise RequestTimeoutError(message) from None
 
 
 def _request(method: str, target: str, headers: Mapping[str, str], body: bytes | None) -> HttpRequest:

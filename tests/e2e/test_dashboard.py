@@ -54,5 +54,8 @@ def test_a_command_in_the_terminal_appears_in_the_followed_log(cluster, namespac
         expect(screen).to_contain_text("/dev/pts/")
         expect(logs.locator(".lines div")).to_have_text(["started", "42"])
         assert screen.evaluate("() => origin") == "null"
+        expect(page.get_by_text("Shift+Tab leaves the terminal")).to_be_visible()
+        terminal.locator("textarea").press("Shift+Tab")
+        expect(page.get_by_role("button", name="Disconnect")).to_be_focused()
         enter("exit 3")
         expect(page.get_by_text("exit status 3")).to_be_visible()

@@ -1,112 +1,35 @@
-"""The dashboard in headless Chromium. All tests share one browser and one cluster, and each has its own namespace."""
+"""The dashboard in headless Chromium."""
 
 import json
 import re
-import sys
 from collections import Counter
-from contextlib import contextmanager
-from importlib import import_module
-from pathlib import Path
 
 import pytest
 import yaml
 from playwright.sync_api import Error, expect
 
-from tests.support.browser import chromium, tab
+from tests.support.browser import tab
 from tests.support.dashboard import gateway_thread, user_kubeconfig
+from tests.support.dashboard_pages import (
+    MARKUP,
+    SECONDS,
+    button,
+    call,
+    confirm,
+    deployment,
+    link,
+    log_in,
+    logged_in,
+    status,
+    visit,
+)
 from tests.support.pods import pod_manifest
 from tests.support.waiting import wait_until
-from windlass.testing.cluster import ClusterOptions, InProcessCluster
 from windlass.testing.ports import free_port
 
 pytestmark = pytest.mark.chromium
 
-MARKUP = "<img src=x onerror=\"document.title='script ran'\">"
-SECONDS = 120
 OVERVIEW_WATCHES = 9  # namespaces, nodes, pods, warnings and five kinds of workload
-EXAMPLES = Path(__file__).parents[3] / "examples/plugins/one-file"
-
-
-@pytest.fixture(scope="module")
-def cluster(tmp_path_factory):
-    with pytest.MonkeyPatch.context() as patch:
-        patch.syspath_prepend(EXAMPLES)
-        config = {"windlass-runtime-hollow": {"output": f"listening\n{MARKUP}"}}
-        options = ClusterOptions(nodes=2, plugins=[import_module("images_page")], config=config)
-        with InProcessCluster(tmp_path_factory.mktemp("cluster"), options) as cluster:
-            yield cluster
-    del sys.modules["images_page"]
-
-
-@pytest.fixture(scope="module")
-def gateway(cluster, tmp_path_factory):
-    with gateway_thread(
-        cluster.kubeconfig, explain_options=[f"--data-dir={tmp_path_factory.mktemp('none')}"]
-    ) as gateway:
-        yield gateway
-
-
-@pytest.fixture(scope="module")
-def browser():
-    with chromium() as browser:
-        yield browser
-
-
-@contextmanager
-def logged_in(browser, gateway):
-    with tab(browser) as page:
-        log_in(page, gateway)
-        yield page
-
-
-def log_in(page, gateway):
-    page.goto(gateway.login_link())
-    expect(page.get_by_role("heading", name="Overview")).to_be_visible()
-
-
-@pytest.fixture(scope="module")
-def page(browser, gateway):
-    """An administrator's tab."""
-    with logged_in(browser, gateway) as page:
-        yield page
-
-
-@pytest.fixture
-def namespace(cluster, request):
-    name = request.node.name.removeprefix("test_").replace("_", "-")[:24].strip("-")
-    cluster.apply({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": name}})
-    cluster.wait_for("serviceaccounts", "default", bool, namespace=name, seconds=SECONDS)
-    return name
-
-
-def visit(page, route):
-    """Go to a page, and wait until the previous one is gone."""
-    previous = page.wait_for_selector(".page")
-    page.evaluate("route => location.hash = route", f"#/{route}")
-    previous.wait_for_element_state("hidden")
-
-
-def button(parent, name):
-    return parent.get_by_role("button", name=name, exact=True)
-
-
-def link(parent, name):
-    return parent.get_by_role("link", name=name, exact=True)
-
-
-def confirm(page, action):
-    button(page.get_by_role("dialog"), action).click()
-    expect(page.locator("dialog")).to_have_count(0)
-
-
-def status(page):
-    return page.locator(".heading .badge")
-
-
-def deployment(namespace, replicas=2, **pod):
-    template = {"metadata": {"labels": {"app": "web"}}, "spec": pod_manifest(**pod)["spec"]}
-    spec = {"replicas": replicas, "selector": {"matchLabels": {"app": "web"}}, "template": template}
-    return {"apiVersion": "apps/v1", "kind": "Deployment", "metadata": {"name": "web", "namespace": namespace}, "spec": spec}  # fmt: skip
 
 
 def test_a_link_logs_in_one_browser_and_leaves_no_credential_in_the_url(browser, gateway):
@@ -149,7 +72,6 @@ def test_submit_shows_a_diff_and_the_workload_becomes_ready(page, cluster, names
     button(page, "Apply").click()
     expect(page.get_by_text("Applied 1 object.")).to_be_visible()
     link(page, f"{namespace}/web").click()
-    expect(page.get_by_label("Revisions").locator("tbody tr")).to_have_text([re.compile("web:2"), re.compile("web:1")])
     expect(status(page)).to_have_text("Ready")
     expect(page.locator(".topology a", has_text="Pod · Running")).to_have_count(2)
     expect(page.locator(".topology a", has_text="Service")).to_contain_text("front")
@@ -160,7 +82,7 @@ def test_a_pending_pod_is_explained(page, cluster, namespace):
     expect(page.get_by_text("No problems found.")).to_be_visible()
     cluster.apply(pod_manifest("huge", namespace=namespace, container={"resources": {"requests": {"cpu": "100"}}}))
     problems = page.get_by_label("Needs attention")
-    expect(problems).to_contain_text("2 Insufficient cpu")
+    expect(problems).to_contain_text("Did you mean 100m?")
     link(problems, "Why?").click()
     filters = page.get_by_label("Filters")
     expect(filters.locator("th")).to_have_text(["Node", "Result", "NodeResourcesFit"])
@@ -332,6 +254,8 @@ def test_a_read_only_user_cannot_act(browser, cluster, namespace):
         for view, reason in (("terminal", "jane may not create pods/exec"), ("why", "jane may not list nodes")):
             visit(page, f"r/pods/{namespace}/web?tab={view}")
             expect(page.get_by_text(reason)).to_be_visible()
+        visit(page, f"r/deployments.apps/{namespace}/web?tab=edit")
+        expect(page.get_by_text("jane may not patch deployments.apps")).to_be_visible()
         visit(page, "submit")
         page.get_by_label("Manifests").fill(json.dumps(deployment(namespace, replicas=5)))
         button(page, "Preview").click()
@@ -413,19 +337,18 @@ def test_5000_pods_need_only_a_screen_of_rows(page, cluster):
     page.unroute_all(behavior="wait")
 
 
-def test_an_open_page_polls_only_usage(browser, gateway):
+def test_an_open_page_polls_only_usage_and_the_diagnosis(browser, gateway):
     requests, frames = Counter(), []
+    paths = ("apis/metrics.k8s.io/v1beta1/nodes", "windlass.dev/diagnosis")
+    polled = {f"{gateway.origin}/cluster/{path}" for path in paths}
     with tab(browser) as page:
         page.clock.install()
         page.on("request", lambda request: requests.update([request.url.partition("?")[0]]))
         page.on("websocket", lambda socket: socket.on("framesent", lambda frame: frames.append(json.loads(frame))))
         log_in(page, gateway)
         wait_until(lambda: page.title() and len(frames) >= OVERVIEW_WATCHES)  # a call into the page delivers events
-        for _ in range(3):
-            with page.expect_request_finished(lambda request: "/metrics.k8s.io/" in request.url):
-                page.clock.fast_forward("01:00")
-    repeated = [url for url, count in requests.items() if count > 1 and "/static/" not in url]
-    assert repeated == [f"{gateway.origin}/cluster/apis/metrics.k8s.io/v1beta1/nodes"]
+        wait_until(lambda: page.clock.fast_forward("00:10") or min(requests[url] for url in polled) >= 3)
+    assert {url for url, count in requests.items() if count > 1 and "/static/" not in url} == polled
     assert ["watch=true" in frame["target"] for frame in frames] == [True] * OVERVIEW_WATCHES
 
 
@@ -439,11 +362,6 @@ def test_a_stopped_gateway_is_reported_and_a_new_one_needs_a_new_login(browser, 
         with gateway_thread(cluster.kubeconfig, port) as gateway:
             expect(page.get_by_role("heading", name="Log in to Windlass")).to_be_visible()
             log_in(page, gateway)
-
-
-def call(page, module, function, *arguments):
-    script = "async ([module, name, args]) => (await import(`/static/${module}.js`))[name](...JSON.parse(args))"
-    return page.evaluate(script, [module, function, json.dumps(arguments)])
 
 
 def test_yaml_reads_back_as_the_same_value(page):

@@ -1,6 +1,6 @@
 // Starts the dashboard: logs in, discovers the API, and shows the page that the URL names.
 //
-//   lib/      pure functions and DOM building      cluster/  the API: requests, watches, health
+//   lib/      pure functions and DOM building      cluster/  the API: requests, watches, diagnosis
 //   widgets/  tables, dialogs, plots               pages/    one module per page
 //   app/      routing and the frame around pages   sdk.js    what other plugins' pages may import
 

@@ -15,6 +15,8 @@ export function showShortcuts() {
       [keys("/"), "Search"],
       [keys("n"), "Choose the namespace"],
       [keys("↓", "↑"), "Move from the search through the rows"],
+      [keys("Ctrl+Enter"), "Preview the text of an editor"],
+      [keys("Shift+Tab"), "Leave the terminal"],
       ...sections().filter(({ key }) => key).map(({ key, title }) => [keys("g", key), title]),
     ]),
     h("footer", h("button", { onclick: close }, "Close")),

@@ -3,7 +3,7 @@
 import { sleep } from "../lib/timing.js";
 import { count } from "../lib/units.js";
 import { MERGE_PATCH, request } from "./api.js";
-import { isFinished } from "./health.js";
+import { isFinished } from "./status.js";
 import { controllerOf } from "./relations.js";
 import { pathOf, resource } from "./resources.js";
 

@@ -3,6 +3,7 @@
 // The token is kept in localStorage, so that links open in new tabs. Unlike a cookie, it is private to this port.
 
 const TOKEN = "windlass.session";
+const MAX_MESSAGE_CHARACTERS = 300;
 let onLogout = () => {};
 
 /** The user, the kubeconfig's namespace, and other plugins' pages with their errors. */
@@ -11,7 +12,7 @@ export const session = { user: "", namespace: "", pages: [], errors: [] };
 /** A failed request, built from a Kubernetes Status. `code` is 0 if the gateway did not respond. */
 export class ApiError extends Error {
   constructor(status) {
-    super(status.message);
+    super(status.message || `the request failed with status ${status.code}`);
     this.code = status.code;
     this.reason = status.reason;
     this.status = status;
@@ -26,6 +27,8 @@ export class ApiError extends Error {
 export const disconnected = () =>
   new ApiError({ code: 0, message: "no response; check that windlass dashboard and any SSH tunnel are running" });
 
+const timedOut = () => new ApiError({ code: 504, message: "the API server did not respond in time" });
+
 /** Send a request, and return the parsed JSON of its response. Throws ApiError. */
 export async function call(path, { token = localStorage.getItem(TOKEN), headers, ...options } = {}) {
   let response, text;
@@ -33,14 +36,20 @@ export async function call(path, { token = localStorage.getItem(TOKEN), headers,
     response = await fetch(path, { ...options, headers: { ...headers, Authorization: `Bearer ${token}` } });
     text = await response.text();
   } catch {
-    throw disconnected();
+    throw options.signal?.reason?.name === "TimeoutError" ? timedOut() : disconnected();
   }
   const body = response.headers.get("Content-Type")?.includes("json") && text ? JSON.parse(text) : text;
   if (response.ok) return body;
-  const status = typeof body === "object" ? body : { message: body.slice(0, 300) || response.statusText };
+  const status = typeof body === "object" ? body : { message: plainMessage(response, body) };
   const error = new ApiError({ ...status, code: response.status });
   if (error.reason === "LoginRequired") onLogout(error);
   throw error;
+}
+
+/** Return the message of an error that is not a Status. A proxy's page of HTML is of no use in a banner. */
+function plainMessage({ headers, status, statusText }, body) {
+  const isText = headers.get("Content-Type")?.startsWith("text/plain");
+  return (isText && body.slice(0, MAX_MESSAGE_CHARACTERS)) || `the server responded with ${status} ${statusText}`;
 }
 
 export async function loadSession() {

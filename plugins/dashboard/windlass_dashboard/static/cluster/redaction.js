@@ -1,12 +1,18 @@
 // Prepares objects for display: without managed fields, and with the values of Secrets hidden.
 
 const LAST_APPLIED = "kubectl.kubernetes.io/last-applied-configuration";
-const HIDDEN = "(hidden)";
+export const HIDDEN = "(hidden)";
 
 export const isSecret = (object) => object.kind === "Secret" && object.apiVersion === "v1";
 
 export function withoutManagedFields({ apiVersion, kind, metadata: { managedFields, ...metadata }, ...rest }) {
   return { apiVersion, kind, metadata, ...rest };
+}
+
+/** Return an object without the fields that the server maintains. */
+export function desiredState({ apiVersion, kind, metadata, status, ...content }) {
+  const { managedFields, uid, resourceVersion, generation, creationTimestamp, ...written } = metadata;
+  return { apiVersion, kind, metadata: written, ...content };
 }
 
 /** Hide a Secret's values, and the annotations that can contain them. Values that differ from `previous` are marked. */

@@ -1,7 +1,5 @@
 // How objects refer to each other.
 
-import { podHealth, workloadHealth } from "./health.js";
-
 export const WORKLOADS = ["deployments.apps", "statefulsets.apps", "daemonsets.apps", "jobs.batch", "cronjobs.batch"];
 
 export const controllerOf = (object) => object.metadata.ownerReferences?.find((owner) => owner.controller);
@@ -11,23 +9,12 @@ export const isOwnedBy = (object, owner) => controllerOf(object)?.uid === owner.
 export const workloadKey = ({ kind, metadata }) => `${kind}/${metadata.namespace}/${metadata.name}`;
 
 /** Return the key of a pod's workload. A Deployment's name is its ReplicaSet's without the hash, which saves a watch. */
-export function workloadKeyOfPod(pod) {
+function workloadKeyOfPod(pod) {
   const { namespace, labels } = pod.metadata;
   const { kind, name } = controllerOf(pod) ?? { kind: "Pod", name: pod.metadata.name };
   const suffix = `-${labels?.["pod-template-hash"]}`;
   const isDeployment = kind === "ReplicaSet" && name.endsWith(suffix);
   return isDeployment ? `Deployment/${namespace}/${name.slice(0, -suffix.length)}` : `${kind}/${namespace}/${name}`;
-}
-
-/** Return a function that gives a workload's health, including the failures of its pods. */
-export function healthWithPods(pods) {
-  const failing = new Map();
-  for (const pod of pods) {
-    const health = podHealth(pod);
-    const isReplaced = pod.status?.phase === "Failed"; // an evicted pod remains, but no longer affects its workload
-    if (health.level === "bad" && !isReplaced) failing.set(workloadKeyOfPod(pod), health);
-  }
-  return (workload) => workloadHealth(workload, failing.get(workloadKey(workload)));
 }
 
 /** Return a LabelSelector in the syntax of a query parameter. */
@@ -37,6 +24,29 @@ export function selectorText({ matchLabels = {}, matchExpressions = [] } = {}) {
     return operator === "DoesNotExist" ? `!${key}` : `${key} ${operator.toLowerCase()} (${values})`;
   });
   return [...Object.entries(matchLabels).map(([key, value]) => `${key}=${value}`), ...expressions].join(",");
+}
+
+/** Return the collection of the objects of a resource that match a workload's selector. */
+export const watchSelected = (scope, id, { metadata, spec }) =>
+  scope.watch(id, { namespace: metadata.namespace, labelSelector: selectorText(spec.selector) });
+
+/** Return `pods()`, the current pods of the workload `current()`, and the `collections` that they come from. */
+export function podsOfWorkload(scope, current) {
+  if (current().kind === "CronJob") return podsOfCronJob(scope, current());
+  const selected = watchSelected(scope, "pods", current());
+  const isOwn = (pod) => isOwnedBy(pod, current()) || workloadKeyOfPod(pod) === workloadKey(current());
+  return { collections: [selected], pods: () => selected.items.filter(isOwn) };
+}
+
+function podsOfCronJob(scope, cronJob) {
+  const { namespace } = cronJob.metadata;
+  const jobs = scope.watch("jobs.batch", { namespace });
+  const ofAnyJob = scope.watch("pods", { namespace, labelSelector: "batch.kubernetes.io/job-name" });
+  const pods = () => {
+    const own = new Set(jobs.items.filter((job) => isOwnedBy(job, cronJob)).map(({ metadata }) => metadata.uid));
+    return ofAnyJob.items.filter((pod) => own.has(controllerOf(pod)?.uid));
+  };
+  return { collections: [jobs, ofAnyJob], pods };
 }
 
 export function selects(service, pod) {
@@ -53,5 +63,7 @@ export function claimsOf({ metadata, spec }) {
   const nameOf = (volume) => (volume.ephemeral ? `${metadata.name}-${volume.name}` : volume.persistentVolumeClaim?.claimName);
   return (spec.volumes ?? []).map(nameOf).filter(Boolean);
 }
+
+export const templateOf = ({ spec }) => (spec.jobTemplate?.spec ?? spec).template;
 
 export const imagesOf = (template) => template?.spec?.containers?.map(({ image }) => image).join(", ") ?? "";

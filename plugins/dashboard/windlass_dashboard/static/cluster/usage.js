@@ -1,47 +1,29 @@
-// Requested and used CPU and memory. Usage has no watch, so it is the only thing that the dashboard polls.
+// Requested and used CPU and memory.
 
-import { sleep } from "../lib/timing.js";
 import { quantity, sum } from "../lib/units.js";
-import { request } from "./api.js";
-import { isFinished } from "./health.js";
+import { poll } from "./polling.js";
+import { isFinished } from "./status.js";
 
 const METRICS = "/apis/metrics.k8s.io/v1beta1";
 const INTERVAL_MILLISECONDS = 10_000;
-const RETRY_MILLISECONDS = 3000;
 const KEPT_SAMPLES = 360;
 
-/** Poll a path of the metrics API while the page is open and visible. Returns {latest, error}, which it updates. */
-function poll(scope, path, onResponse = () => {}) {
-  const state = { latest: null, error: null };
-  (async () => {
-    for (let attempt = 0; !scope.signal.aborted; attempt++) {
-      await new Promise(requestAnimationFrame); // waits while the tab is hidden
-      try {
-        state.latest = await request(`${METRICS}/${path}`, { signal: scope.signal });
-        state.error = null;
-        onResponse(state.latest);
-      } catch (error) {
-        Object.assign(state, { latest: null, error });
-      }
-      scope.refresh();
-      if (state.error?.code === 403) return;
-      await sleep(state.error && attempt < 5 ? RETRY_MILLISECONDS : INTERVAL_MILLISECONDS, scope.signal);
-    }
-  })();
-  return state;
-}
+const pollMetrics = (scope, path, onResponse) =>
+  poll(scope, `${METRICS}/${path}`, { intervalMilliseconds: INTERVAL_MILLISECONDS, onResponse });
 
 /** Return a function from a node's name and a measure to its usage, or to undefined if that is unknown. */
 export function nodeUsage(scope) {
   let byNode = new Map();
-  const state = poll(scope, "nodes", ({ items }) => (byNode = new Map(items.map((one) => [one.metadata.name, one.usage]))));
+  const state = pollMetrics(scope, "nodes", ({ items }) => {
+    byNode = new Map(items.map((one) => [one.metadata.name, one.usage]));
+  });
   return (name, measure) => (state.latest && byNode.has(name) ? quantity(byNode.get(name)[measure]) : undefined);
 }
 
 /** Return {samples, error} of a pod, from now on. A sample has `time`, `cpu` and `memory`. */
 export function podUsage(scope, { namespace, name }) {
   const samples = [];
-  const state = poll(scope, `namespaces/${namespace}/pods/${name}`, ({ timestamp, containers }) => {
+  const state = pollMetrics(scope, `namespaces/${namespace}/pods/${name}`, ({ timestamp, containers }) => {
     const total = (measure) => sum(containers, ({ usage }) => quantity(usage[measure]));
     const time = Date.parse(timestamp);
     if (time !== samples.at(-1)?.time) samples.push({ time, cpu: total("cpu"), memory: total("memory") });

@@ -49,6 +49,7 @@ function patch(old, node) {
     if (old.data !== node.data) old.data = node.data;
     return old;
   }
+  if (old instanceof HTMLDetailsElement) node.open = old.open; // the user opens and closes it
   for (const name of old.getAttributeNames()) if (!node.hasAttribute(name)) old.removeAttribute(name);
   for (const { name, value } of node.attributes) if (old.getAttribute(name) !== value) setAttribute(old, name, value);
   for (const name of HANDLERS) old[name] = node[name];

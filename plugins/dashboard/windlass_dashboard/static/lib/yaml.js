@@ -1,4 +1,4 @@
-// Writes JSON values as YAML. Only the API server parses YAML.
+// Writes JSON values as YAML. The browser parses none: that is left to the gateway and the API server.
 
 const PLAIN = /^[A-Za-z_/][\w./@=+-]*(?:[: ][\w./@=+-]+)*$|^\d+(?:m|[KMGT]i)$/;
 const KEYWORD = /^(y|n|yes|no|on|off|true|false|null)$/i;

@@ -2,14 +2,18 @@
 
 import { href } from "../app/router.js";
 import { resource, titleOf } from "../cluster/resources.js";
-import { eventColumns, nodeColumns, podColumns, serverColumns } from "../widgets/columns.js";
+import { ingressColumns, serviceColumns } from "../widgets/addresses.js";
+import { nodeColumns, podColumns, serverColumns } from "../widgets/columns.js";
+import { eventColumns } from "../widgets/events.js";
 import { heading, muted, tabs } from "../widgets/parts.js";
 import { table } from "../widgets/table.js";
 
 const VIEWS = new Map([
   ["pods", (_scope, options) => ({ columns: podColumns(options) })],
   ["nodes", (scope) => ({ columns: nodeColumns(scope) })],
-  ["events", (_scope, options) => ({ columns: eventColumns(options), sort: "Last seen" })],
+  ["events", (_scope, options) => ({ columns: eventColumns(options), sort: "Last seen", wraps: true })],
+  ["services", (scope, options) => ({ columns: serviceColumns(scope, options) })],
+  ["ingresses.networking.k8s.io", (_scope, options) => ({ columns: ingressColumns(options) })],
 ]);
 
 /** `section` is the navigation's entry. The other resources that it covers become tabs. */

@@ -2,55 +2,68 @@
 
 import { href, objectHref } from "../app/router.js";
 import { request } from "../cluster/api.js";
+import { Diagnosis, problemStatus } from "../cluster/diagnosis.js";
 import { pathOf, titleOf } from "../cluster/resources.js";
 import { h } from "../lib/dom.js";
 import { actionButtons } from "../widgets/actions.js";
 import { badge, callout, heading, link, tabs } from "../widgets/parts.js";
+import { diagnosisFindings } from "../widgets/problems.js";
 import { emptyState, gapsNote, pendingState } from "../widgets/states.js";
 import { CONFIG_VIEW } from "./object/config.js";
+import { editTab } from "./object/edit.js";
 import { GENERIC_VIEW } from "./object/generic.js";
+import { INGRESS_VIEW } from "./object/ingress.js";
 import { NODE_VIEW } from "./object/node.js";
 import { SERVICE_VIEW } from "./object/service.js";
 import { CLAIM_VIEW, VOLUME_VIEW } from "./object/volume.js";
-import { WORKLOAD_VIEW } from "./object/workload.js";
+import { CRON_JOB_VIEW, REVISED_WORKLOAD_VIEW, WORKLOAD_VIEW } from "./object/workload.js";
 import { yamlTab } from "./object/yaml.js";
 import { POD_VIEW } from "./pod/overview.js";
 
 // A view has `overview(scope, current)`, where `current()` returns the latest object.
-// Optional: `health(object, scope)`, and further `tabs`, each with `id`, `title` and `build(scope, current)`.
+// Optional: `status(object)`, and further `tabs`, each with `id`, `title` and `build(scope, current)`.
 const VIEWS = new Map(Object.entries({
   pods: POD_VIEW,
   nodes: NODE_VIEW,
   services: SERVICE_VIEW,
+  "ingresses.networking.k8s.io": INGRESS_VIEW,
   configmaps: CONFIG_VIEW,
   secrets: CONFIG_VIEW,
   persistentvolumeclaims: CLAIM_VIEW,
   persistentvolumes: VOLUME_VIEW,
-  "deployments.apps": WORKLOAD_VIEW,
-  "statefulsets.apps": WORKLOAD_VIEW,
-  "daemonsets.apps": WORKLOAD_VIEW,
+  "deployments.apps": REVISED_WORKLOAD_VIEW,
+  "statefulsets.apps": REVISED_WORKLOAD_VIEW,
+  "daemonsets.apps": REVISED_WORKLOAD_VIEW,
   "replicasets.apps": WORKLOAD_VIEW,
   "jobs.batch": WORKLOAD_VIEW,
-  "cronjobs.batch": WORKLOAD_VIEW,
+  "cronjobs.batch": CRON_JOB_VIEW,
 }));
 
 export function objectPage(scope, served, { namespace, name }) {
   const view = VIEWS.get(served.id) ?? GENERIC_VIEW;
-  const all = [{ title: "Overview", build: view.overview }, ...(view.tabs ?? []), { id: "yaml", title: "YAML", build: yamlTab }];
+  const all = [
+    { title: "Overview", build: view.overview },
+    ...(view.tabs ?? []),
+    { id: "yaml", title: "YAML", build: yamlTab },
+    ...(served.verbs.includes("patch") ? [{ id: "edit", title: "Edit", build: editTab }] : []),
+  ];
   const tab = all.find(({ id }) => id === scope.query.tab) ?? all[0];
   const source = served.verbs.includes("watch")
     ? scope.watch(served.id, { namespace, fieldSelector: `metadata.name=${name.replace(/[\\,=]/g, "\\$&")}` })
     : fetchOnce(scope, pathOf(served, { namespace, name }));
+  const kind = served.group ? `${served.kind}.${served.group}` : served.kind;
+  let started;
+  const diagnosis = () => (started ??= new Diagnosis(scope, { namespace, kind, name })); // once the object exists
   let last;
   const current = () => (last = source.items[0] ?? last); // a deleted object stays on the page
   const missing = () => !current() && emptyState(`${served.kind} ${name} does not exist${namespace ? ` in the namespace ${namespace}` : ""}.`);
   const header = () => {
     const [object] = source.items;
-    const health = object && view.health?.(object, scope);
+    const problem = object && diagnosis().problems[0];
+    const status = object && (problem ? problemStatus(problem) : view.status?.(object));
     return [
-      heading(name, health && badge(health), h("div", { class: "actions" }, object && actionButtons(scope, served, object))),
+      heading(name, status && badge(status), h("div", { class: "actions" }, object && actionButtons(scope, served, object))),
       !object && current() && callout("busy", `This ${served.kind} was deleted. The page shows its last state.`),
-      health?.reason && callout(health.level, health.reason),
       source.isLoaded && gapsNote([source]),
     ];
   };
@@ -61,6 +74,7 @@ export function objectPage(scope, served, { namespace, name }) {
     scope.live(header),
     scope.once(() => pendingState(source) ?? missing(), () => [
       tabs(all.map((one) => ({ ...one, href: objectHref(served.id, { namespace, name }, { tab: one.id }), isCurrent: one === tab }))),
+      tab === all[0] && scope.live(() => source.items.length > 0 && diagnosisFindings(diagnosis())),
       tab.build(scope, current),
     ]),
   ];

@@ -3,7 +3,7 @@
 import { objectHref } from "../app/router.js";
 import { request } from "../cluster/api.js";
 import { call, session } from "../cluster/gateway.js";
-import { condition } from "../cluster/health.js";
+import { condition } from "../cluster/status.js";
 import { h } from "../lib/dom.js";
 import { sleep, throttled } from "../lib/timing.js";
 import { count } from "../lib/units.js";

@@ -3,18 +3,19 @@
 import { referenceHref } from "../app/router.js";
 import { request } from "../cluster/api.js";
 import { session } from "../cluster/gateway.js";
-import { redacted } from "../cluster/redaction.js";
+import { submitManifests } from "../cluster/manifests.js";
 import { discover, pathOf } from "../cluster/resources.js";
 import { h } from "../lib/dom.js";
 import { count } from "../lib/units.js";
-import { yamlLines } from "../lib/yaml.js";
-import { diffBlock } from "../widgets/code.js";
-import { badge, callout, card, checkbox, heading, link, muted } from "../widgets/parts.js";
+import { objectDiff } from "../widgets/code.js";
+import { Editor } from "../widgets/editor.js";
+import { badge, callout, card, checkbox, heading, link, muted, rejectionCallout } from "../widgets/parts.js";
 import { loadingState } from "../widgets/states.js";
 
 const LEVELS = { created: "ok", configured: "busy", unchanged: "idle", failed: "bad" };
 const PLANNED = { created: "Create", configured: "Change", unchanged: "Unchanged", failed: "Rejected" };
 const DONE = { created: "Created", configured: "Changed", unchanged: "Unchanged", failed: "Failed" };
+const PLACEHOLDER = "Paste YAML or JSON, or drop files here. Ctrl+Enter previews the changes.";
 let draft = ""; // survives a visit to another page, and is never stored, because it may contain Secrets
 
 export function submitPage(scope) {
@@ -27,27 +28,30 @@ export function submitPage(scope) {
   const run = async (isDryRun) => {
     const pending = { isPending: true };
     show(pending);
-    const result = await submit(editor.value, options, isDryRun);
+    const result = await submit(editor.text, options, isDryRun);
+    if (outcome === pending) editor.mark(result.results?.find(({ error }) => error)?.line ?? 0);
     if (outcome === pending || !isDryRun) show(result); // an edit outdates a preview, but not what was applied
   };
   const onEdit = () => {
-    draft = editor.value;
+    draft = editor.text;
     show(null);
   };
   const load = async (files) => {
     try {
-      editor.value = (await Promise.all([...files].map(readText))).join("\n---\n");
+      editor.text = (await Promise.all([...files].map(readText))).join("\n---\n");
       onEdit();
     } catch (error) {
       show({ error: new Error(`Cannot read the files: ${error.message}`) });
     }
   };
-  const editor = manifestEditor({ onEdit, onFiles: load, onSubmit: () => run(true) });
+  const onSubmit = () => run(true);
+  const editor = new Editor({ label: "Manifests", text: draft, placeholder: PLACEHOLDER, onEdit, onSubmit });
+  acceptFiles(editor.element, load);
   const picker = h("input", { type: "file", multiple: true, hidden: true, onchange: () => load(picker.files).then(() => (picker.value = "")) });
   const canApply = () => outcome?.isDryRun && outcome.results?.every(({ error }) => !error);
   return [
     heading("Submit"),
-    editor,
+    editor.element,
     h("div", { class: "toolbar" },
       scope.live(() => [
         h("button", { class: !canApply() && "primary", disabled: !draft.trim() || outcome?.isPending, onclick: () => run(true) }, "Preview"),
@@ -64,24 +68,13 @@ export function submitPage(scope) {
   ];
 }
 
-function manifestEditor({ onEdit, onFiles, onSubmit }) {
-  return h("textarea", {
-    class: "editor",
-    "aria-label": "Manifests",
-    placeholder: "Paste YAML or JSON, or drop files here. Ctrl+Enter previews the changes.",
-    spellcheck: "false",
-    autocomplete: "off",
-    oninput: onEdit,
-    onkeydown(event) {
-      if (event.key === "Enter" && (event.ctrlKey || event.metaKey)) onSubmit();
-    },
-    ondragover: (event) => event.preventDefault(),
-    ondrop(event) {
-      if (event.dataTransfer.files.length === 0) return;
-      event.preventDefault();
-      onFiles(event.dataTransfer.files);
-    },
-  }, draft);
+function acceptFiles(element, onFiles) {
+  element.ondragover = (event) => event.preventDefault();
+  element.ondrop = (event) => {
+    if (event.dataTransfer.files.length === 0) return;
+    event.preventDefault();
+    onFiles(event.dataTransfer.files);
+  };
 }
 
 async function readText(file) {
@@ -93,13 +86,8 @@ async function readText(file) {
 /** Return {isDryRun, results}, or {error} if the request was rejected as a whole. */
 async function submit(text, options, isDryRun) {
   const query = { ...options, dryRun: isDryRun && "All", includeObject: isDryRun };
-  let results;
-  try {
-    ({ results } = await request("/apis/windlass.dev/v1/manifests", { method: "POST", type: "application/yaml", body: text, query }));
-  } catch (error) {
-    results = error.status?.results;
-    if (!results) return { error };
-  }
+  const { results, error } = await submitManifests(text, query);
+  if (error) return { error };
   if (isDryRun) await Promise.all(results.filter(({ action }) => action === "configured").map(addStoredObject));
   else if (results.some(({ kind }) => kind === "CustomResourceDefinition")) await discover().catch(() => {});
   return { isDryRun, results };
@@ -113,7 +101,7 @@ async function addStoredObject(result) {
 
 function report({ isPending, error, isDryRun, results }) {
   if (isPending) return loadingState("Sending…");
-  if (error) return callout("bad", error.message);
+  if (error) return rejectionCallout({ message: error.message, hint: error.status?.hint });
   const failed = results.filter((result) => result.error);
   const [all, some] = [count(results.length, "object"), `${failed.length} of ${count(results.length, "object")}`];
   const summary = failed.length > 0
@@ -123,13 +111,13 @@ function report({ isPending, error, isDryRun, results }) {
 }
 
 function resultCard(result, isDryRun) {
-  const { kind, namespace, name, action, line, error, warnings = [] } = result;
+  const { kind, namespace, name, action, line, error, hint, warnings = [] } = result;
   const exists = !error && !(isDryRun && action === "created");
   return card(null,
     h("div", { class: "toolbar" },
       badge({ level: LEVELS[action], label: (isDryRun ? PLANNED : DONE)[action] }),
       h("span", muted(`${kind} `), link(exists && referenceHref(result), namespace ? `${namespace}/${name}` : name))),
-    error && callout("bad", `Line ${line}: ${error.message}`),
+    error && rejectionCallout({ message: error.message, line, hint }),
     warnings.map((warning) => callout("busy", warning)),
     isDryRun && !error && action !== "unchanged" && diff(result));
 }
@@ -137,17 +125,5 @@ function resultCard(result, isDryRun) {
 function diff({ action, object, stored }) {
   if (!object) return h("p", { class: "note" }, "There is no diff, because the object depends on another one that does not exist yet.");
   if (action === "configured" && !stored) return h("p", { class: "note" }, "There is no diff, because the current object cannot be read.");
-  return diffBlock(stored ? desiredLines(redacted(stored)) : [], desiredLines(redacted(object, stored)));
-}
-
-/** Return an object's YAML without the fields that the server maintains. A different order of keys is no change. */
-function desiredLines({ status, metadata, ...rest }) {
-  const { managedFields, uid, resourceVersion, generation, creationTimestamp, ...written } = metadata;
-  return yamlLines(sortedKeys({ ...rest, metadata: written }));
-}
-
-function sortedKeys(value) {
-  if (Array.isArray(value)) return value.map(sortedKeys);
-  if (value === null || typeof value !== "object") return value;
-  return Object.fromEntries(Object.keys(value).sort().map((key) => [key, sortedKeys(value[key])]));
+  return objectDiff(stored, object);
 }

@@ -1,4 +1,4 @@
-// The terminal emulator, in a sandboxed frame. It receives output as bytes, and sends {input} and {size} to the page.
+// The terminal emulator, in a sandboxed frame. It receives output as bytes, and sends {input}, {size} and {leave}.
 // This is a classic script, because a frame without an origin cannot load modules.
 
 const terminal = new Terminal({
@@ -13,6 +13,13 @@ const send = (message) => parent.postMessage(message, new URL(location.href).ori
 terminal.loadAddon(fitter);
 terminal.open(document.getElementById("screen"));
 terminal.onData((input) => send({ input }));
+// The shell needs Tab and Escape, so without another key a keyboard user could not leave the terminal.
+terminal.attachCustomKeyEventHandler((event) => {
+  if (event.key !== "Tab" || !event.shiftKey) return true;
+  event.preventDefault();
+  if (event.type === "keydown") send({ leave: true });
+  return false;
+});
 addEventListener("message", ({ source, data }) => source === parent && terminal.write(data));
 addEventListener("focus", () => terminal.focus());
 new ResizeObserver(() => {

@@ -1,12 +1,14 @@
 // The buttons that change an object. Each asks for confirmation, and is disabled without the permission.
 
+import { objectHref } from "../app/router.js";
 import { MERGE_PATCH, request } from "../cluster/api.js";
+import { runNow } from "../cluster/cronjobs.js";
 import { drain, evictionPlan, setUnschedulable } from "../cluster/drain.js";
-import { controllerOf } from "../cluster/relations.js";
 import { pathOf } from "../cluster/resources.js";
 import { h } from "../lib/dom.js";
 import { count } from "../lib/units.js";
 import { confirmAction } from "./dialog.js";
+import { lossesOf, podLosses } from "./losses.js";
 import { callout } from "./parts.js";
 import { lacks } from "./states.js";
 
@@ -18,7 +20,7 @@ export function actionButtons(scope, served, object) {
   const { name, namespace } = object.metadata;
   const target = { scope, served, object, name: `${served.kind} ${namespace ? `${namespace}/` : ""}${name}` };
   const button = (label, verb, resource, describe, isReady = true) => {
-    const isAllowed = scope.can(verb, resource, object.metadata);
+    const isAllowed = scope.can(verb, resource, verb === "create" ? { namespace } : object.metadata);
     const title = isAllowed === false && lacks(verb, resource);
     const onclick = () => confirmAction({ title: `${label} ${target.name}?`, verb: label, ...describe(target) });
     return h("button", { key: label, disabled: !isAllowed || !isReady, title, onclick }, label);
@@ -27,6 +29,7 @@ export function actionButtons(scope, served, object) {
   return [
     SCALABLE.includes(id) && button("Scale", "patch", `${id}/scale`, scale),
     RESTARTABLE.includes(id) && button("Restart", "patch", id, restart),
+    id === "cronjobs.batch" && button("Run now", "create", "jobs.batch", runCronJob),
     id === "nodes" && button(object.spec?.unschedulable ? "Uncordon" : "Cordon", "patch", id, cordon),
     id === "nodes" && button("Drain", "patch", id, drainNode, Boolean(pods.isLoaded || pods.error)),
     verbs.includes("delete") && button("Delete", "delete", id, remove),
@@ -51,6 +54,18 @@ function restart({ served, object }) {
   };
 }
 
+function runCronJob({ object, name }) {
+  const active = object.status?.active?.length ?? 0;
+  return {
+    title: `Run ${name} now?`,
+    body: [
+      h("p", "This creates a Job from its template. The schedule and the concurrency policy do not apply."),
+      active > 0 && callout("busy", `It already has ${count(active, "running Job")}.`),
+    ],
+    run: async () => (location.hash = objectHref("jobs.batch", (await runNow(object)).metadata)),
+  };
+}
+
 function cordon({ object }) {
   const isCordoned = Boolean(object.spec?.unschedulable);
   return {
@@ -66,28 +81,24 @@ function drainNode({ scope, object }) {
   if (error) {
     return { body: callout("bad", `The node's pods cannot be listed: ${error.message}`), run: () => Promise.reject(error) };
   }
-  const { evicted, unmanaged, withLocalData } = evictionPlan(items);
-  const names = (some) => some.map(({ metadata }) => `${metadata.namespace}/${metadata.name}`).join(", ");
+  const plan = evictionPlan(items);
   return {
     isDestructive: true,
     body: [
-      h("p", `This cordons the node and evicts ${count(evicted.length, "pod")}, respecting disruption budgets. `,
+      h("p", `This cordons the node and evicts ${count(plan.evicted.length, "pod")}, respecting disruption budgets. `,
         "DaemonSet pods and static pods stay."),
-      unmanaged.length > 0 && callout("busy", `No controller will recreate ${names(unmanaged)}.`),
-      withLocalData.length > 0 && callout("busy", `The emptyDir data of ${names(withLocalData)} will be lost.`),
+      podLosses(plan),
     ],
-    run: ({ signal, report }) => drain(object.metadata.name, evicted, signal, (text) => report(callout("busy", text))),
+    run: ({ signal, report }) => drain(object.metadata.name, plan.evicted, signal, (text) => report(callout("busy", text))),
   };
 }
 
 function remove({ served, object }) {
-  const owner = controllerOf(object);
   // The UID protects a newer object of the same name.
   const body = { propagationPolicy: "Background", preconditions: { uid: object.metadata.uid } };
-  const dependents = served.id === "namespaces" ? "Everything in the namespace is" : "Objects that it owns are";
   return {
     isDestructive: true,
-    body: h("p", owner ? `${owner.kind} ${owner.name} may create a replacement.` : `${dependents} deleted too. This cannot be undone.`),
+    body: lossesOf(served, object),
     run: () => request(pathOf(served, object.metadata), { method: "DELETE", body }),
   };
 }

@@ -1,16 +1,11 @@
 // The table columns of the kinds that the dashboard knows, and of all others.
 
-import { objectHref, referenceHref } from "../app/router.js";
-import { LEVELS, containerStatuses, nodeHealth, podHealth } from "../cluster/health.js";
+import { objectHref } from "../app/router.js";
+import { LEVELS, containerStatuses, nodeStatus, phaseStatus, podStatus } from "../cluster/status.js";
 import { nodeUsage, podRequest, podsByNode } from "../cluster/usage.js";
 import { MEASURES, quantity, sum } from "../lib/units.js";
 import { meter } from "./meter.js";
-import { age, badge, link, muted } from "./parts.js";
-
-const PHASE_LEVELS = new Map([["Bound", "ok"], ["Active", "ok"], ["Available", "ok"], ["Pending", "busy"],
-  ["Terminating", "busy"], ["Released", "idle"], ["Lost", "bad"], ["Failed", "bad"]]);
-
-export const phaseHealth = (label) => ({ level: PHASE_LEVELS.get(label) ?? "idle", label });
+import { age, badge, link } from "./parts.js";
 
 /** `idOf(row)` returns the row's resource. */
 export const nameColumn = (idOf) => ({
@@ -21,7 +16,7 @@ export const nameColumn = (idOf) => ({
 
 export const NAMESPACE = { title: "Namespace", width: 124, isMinor: true, value: ({ metadata }) => metadata.namespace };
 
-const ageColumn = (title, timeOf) => ({
+export const ageColumn = (title, timeOf) => ({
   title,
   width: title.length > 3 ? 100 : 72,
   isMinor: true,
@@ -33,12 +28,12 @@ const ageColumn = (title, timeOf) => ({
 
 export const AGE = ageColumn("Age", ({ metadata }) => metadata.creationTimestamp);
 
-export const statusColumn = (healthOf, width = 170) => ({
+export const statusColumn = (statusOf, width = 170) => ({
   title: "Status",
   width,
-  value: (row) => healthOf(row).label,
-  order: (row) => LEVELS.indexOf(healthOf(row).level),
-  cell: (row) => badge(healthOf(row)),
+  value: (row) => statusOf(row).label,
+  order: (row) => LEVELS.indexOf(statusOf(row).level),
+  cell: (row) => badge(statusOf(row)),
 });
 
 export function podColumns({ hasNamespace = false, hasNode = true } = {}) {
@@ -47,7 +42,7 @@ export function podColumns({ hasNamespace = false, hasNode = true } = {}) {
   return [
     nameColumn(() => "pods"),
     hasNamespace && NAMESPACE,
-    statusColumn(podHealth),
+    statusColumn(podStatus),
     { title: "Ready", width: 74, isMinor: true, value: ready },
     { title: "Restarts", width: 88, isMinor: true, value: (pod) => sum(containerStatuses(pod), (one) => one.restartCount) },
     hasNode && { title: "Node", width: 116, isMinor: true, value: ({ spec }) => spec.nodeName, cell: node },
@@ -84,38 +79,10 @@ export function nodeColumns(scope) {
   });
   return [
     nameColumn(() => "nodes"),
-    statusColumn(nodeHealth, 130),
+    statusColumn(nodeStatus, 160),
     ...MEASURES.map(measured),
     { title: "Pods", width: 72, value: (node) => load(node).pods },
     AGE,
-  ];
-}
-
-export const lastSeen = (event) =>
-  event.series?.lastObservedTime ?? event.lastTimestamp ?? event.eventTime ?? event.metadata.creationTimestamp;
-
-export const eventBadge = ({ type, reason }) => badge({ level: type === "Warning" ? "busy" : "idle", label: reason });
-
-export const timesSeen = (event) => event.series?.count ?? event.count ?? 1;
-
-export function eventColumns({ hasNamespace }) {
-  const subject = ({ involvedObject: { kind, name } }) => `${kind} ${name}`;
-  return [
-    ageColumn("Last seen", lastSeen),
-    hasNamespace && NAMESPACE,
-    { title: "Reason", width: 175, isMinor: true, value: ({ type, reason }) => `${type} ${reason}`, cell: eventBadge },
-    {
-      title: "Object",
-      width: 240,
-      isMinor: true,
-      value: subject,
-      cell: (event) => link(referenceHref(event.involvedObject), subject(event)),
-    },
-    {
-      title: "Message",
-      value: ({ message }) => message,
-      cell: (event) => [timesSeen(event) > 1 && muted(`${timesSeen(event)}× `), event.message],
-    },
   ];
 }
 
@@ -126,7 +93,7 @@ export function serverColumns(collection, { hasNamespace }) {
     const value = ({ cells }) => (["<none>", "<unset>"].includes(cells?.[index]) ? "" : (cells?.[index] ?? ""));
     const longest = collection.items.reduce((most, row) => Math.max(most, String(value(row)).length), 0);
     if (priority || longest === 0 || ["Name", "Age", "Created At"].includes(name)) continue;
-    const cell = name === "Status" && ((row) => value(row) && badge(phaseHealth(value(row))));
+    const cell = name === "Status" && ((row) => value(row) && badge(phaseStatus(value(row))));
     const width = Math.min((cell ? 66 : 40) + 8 * Math.max(longest, name.length), 240);
     columns.push({ title: name, width, isMinor: columns.length > 0, value, cell });
   }

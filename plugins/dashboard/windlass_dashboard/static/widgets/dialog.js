@@ -2,6 +2,7 @@
 
 import { h, update } from "../lib/dom.js";
 import { callout } from "./parts.js";
+import { loadingState } from "./states.js";
 
 /** Show the content that `build(close, signal)` returns. The signal aborts when the dialog closes. */
 export function showDialog(title, build) {
@@ -19,7 +20,8 @@ export function showDialog(title, build) {
 
 /**
  * Ask for confirmation, then call `run({signal, report})`. `report(content)` shows progress, and Cancel aborts the signal.
- * The dialog closes when `run` resolves, and shows its error otherwise.
+ * The dialog closes when `run` resolves, and shows its error otherwise. If `body` is a promise, the user cannot
+ * confirm before it is shown.
  */
 export function confirmAction({ title, body, verb, isDestructive = false, run }) {
   showDialog(title, (close, signal) => {
@@ -38,6 +40,19 @@ export function confirmAction({ title, body, verb, isDestructive = false, run })
         confirm.disabled = false;
       }
     };
-    return h("form", { onsubmit }, body, status, h("footer", h("button", { type: "button", onclick: close }, "Cancel"), confirm));
+    return h("form", { onsubmit },
+      body instanceof Promise ? awaited(body, confirm) : body,
+      status,
+      h("footer", h("button", { type: "button", onclick: close }, "Cancel"), confirm));
   });
+}
+
+function awaited(body, confirm) {
+  const region = h("div", { class: "live" }, loadingState("Checking…"));
+  confirm.disabled = true;
+  body.then((content) => {
+    update(region, content);
+    confirm.disabled = false;
+  });
+  return region;
 }

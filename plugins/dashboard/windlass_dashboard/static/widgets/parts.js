@@ -3,6 +3,8 @@
 import { h } from "../lib/dom.js";
 import { duration } from "../lib/units.js";
 
+const MAX_NAMES = 8;
+
 export const heading = (title, ...rest) => h("div", { class: "heading" }, h("h1", title), rest);
 
 export const card = (title, ...content) =>
@@ -14,6 +16,26 @@ export const badge = ({ level, label, reason }) => h("span", { class: `badge ${l
 export const callout = (level, ...content) => h("p", { class: `callout ${level}` }, content);
 
 export const link = (href, text) => (href ? h("a", { href }, text) : text);
+
+/** Return a message of the server as text, with its `quoted commands` as code. */
+export const prose = (text) => text.split(/`([^`\n]+)`/).map((part, index) => (index % 2 ? h("code", part) : part));
+
+/** Return why the server rejected an object: its `message`, and optionally the `line` and a `hint`. */
+export function rejectionCallout({ message, line, hint }) {
+  const original = [line && `Line ${line}: `, prose(message)];
+  if (!hint) return callout("bad", original);
+  // The hint comes first, because it is in the user's terms.
+  return callout("bad", h("span", { class: "hint" }, h("strong", "Hint: "), prose(hint)), muted(original));
+}
+
+/** Return the names of the first few objects, with their namespaces. */
+export function namesOf(objects) {
+  const nameOf = ({ metadata: { namespace, name } }) => (namespace ? `${namespace}/${name}` : name);
+  const names = objects.slice(0, MAX_NAMES).map(nameOf);
+  return names.join(", ") + (objects.length > MAX_NAMES ? ` and ${objects.length - MAX_NAMES} more` : "");
+}
+
+export const note = (...content) => h("p", { class: "note" }, content);
 
 export const muted = (...content) => h("span", { class: "muted" }, content);
 

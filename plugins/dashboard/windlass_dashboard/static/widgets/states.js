@@ -2,6 +2,7 @@
 
 import { session } from "../cluster/gateway.js";
 import { h } from "../lib/dom.js";
+import { prose } from "./parts.js";
 
 export const loadingState = (text = "Loading…") => h("div", { class: "state loading" }, text);
 
@@ -11,10 +12,17 @@ export const forbiddenState = (detail) => h("div", { class: "state" }, h("strong
 
 export const lacks = (verb, id) => `${session.user} may not ${verb} ${id}`;
 
+/** Return the state to show until a permission is known to be granted, or null. */
+export function permissionState(scope, verb, id, metadata) {
+  const isAllowed = scope.can(verb, id, metadata);
+  if (isAllowed === undefined) return loadingState();
+  return isAllowed ? null : forbiddenState(lacks(verb, id));
+}
+
 export function errorState(error) {
   if (error.code === 403) return forbiddenState(error.message);
   const title = error.isTransient ? "Unavailable" : "Cannot be shown";
-  return h("div", { class: "state failed" }, h("strong", title), h("p", error.message));
+  return h("div", { class: "state failed" }, h("strong", title), h("p", prose(error.message)));
 }
 
 /** Return the state to show while any of the collections is not loaded, or null. */

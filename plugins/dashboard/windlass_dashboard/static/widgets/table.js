@@ -8,6 +8,7 @@ import { emptyState, gapsNote, partialState } from "./states.js";
 
 const ROW_HEIGHT = 37; // as in widgets.css
 const OVERSCAN_ROWS = 8;
+const WRAPPED_ROWS_PER_STEP = 100;
 const compareText = new Intl.Collator("en", { numeric: true }).compare;
 
 /**
@@ -16,7 +17,8 @@ const compareText = new Intl.Collator("en", { numeric: true }).compare;
  * `columns` is a list, or a function that returns one. A column has a `title` and a `value(row)` to show, sort and search
  * by. Optional: `cell(row)` to show instead, `order(row)` to sort by instead, `width` in pixels, and `isMinor` to hide it
  * on a phone. `rows()` replaces the sources' objects. `sort` is a column's title, after "-" for descending order.
- * `isPage` adds a search field, fills the page, and keeps the search and the order in the URL.
+ * `isPage` adds a search field, fills the page, and keeps the search and the order in the URL. `wraps` shows long
+ * values whole, and on a phone stacks the cells of a row.
  */
 export const table = (scope, options) => new Table(scope, options).element;
 
@@ -25,6 +27,7 @@ class Table {
   #columns = [];
   #rows = [];
   #total = 0;
+  #wrappedRows = WRAPPED_ROWS_PER_STEP;
   #search;
   #sort;
   #head = h("thead");
@@ -35,9 +38,10 @@ class Table {
   #count = h("span", { class: "muted" });
 
   constructor(scope, options) {
-    const { isPage, sort, toolbar } = (this.#options = { sources: [], key: keyOf, empty: "Nothing here.", ...options });
+    const { isPage, sort, toolbar, wraps } = (this.#options = { sources: [], key: keyOf, empty: "Nothing here.", ...options });
     this.#search = (isPage && scope.query.q) || "";
     this.#sort = (isPage && scope.query.sort) || sort || "Name";
+    this.#table.classList.toggle("wraps", Boolean(wraps));
     this.element = h("div", { class: isPage ? "table fill" : "table", onkeydown: (event) => this.#moveFocus(event) },
       isPage && h("div", { class: "toolbar" }, this.#searchField(), toolbar, this.#count),
       h("div", { class: "frame" }, this.#viewport, this.#status));
@@ -104,16 +108,30 @@ class Table {
   }
 
   #drawRows() {
-    const visible = Math.ceil(innerHeight / ROW_HEIGHT);
-    const top = Math.min(Math.floor(this.#viewport.scrollTop / ROW_HEIGHT), this.#rows.length - visible);
-    const first = Math.max(0, top - OVERSCAN_ROWS);
-    const rows = this.#rows.slice(first, first + visible + 2 * OVERSCAN_ROWS);
-    const spacer = (count) => h("tr", { "aria-hidden": "true", style: `height: ${count * ROW_HEIGHT}px` });
+    const [first, end] = this.#options.wraps ? this.#wrappedRange() : this.#visibleRange();
+    const rows = this.#rows.slice(first, end);
+    const spacer = (count) =>
+      !this.#options.wraps && h("tr", { "aria-hidden": "true", style: `height: ${count * ROW_HEIGHT}px` });
     update(this.#body,
       spacer(first),
       rows.map(({ row, key }, index) =>
         h("tr", { key, "aria-rowindex": first + index + 2 }, this.#columns.map((column) => cell(column, row)))),
       spacer(this.#rows.length - first - rows.length));
+  }
+
+  #visibleRange() {
+    const visible = Math.ceil(innerHeight / ROW_HEIGHT);
+    const top = Math.min(Math.floor(this.#viewport.scrollTop / ROW_HEIGHT), this.#rows.length - visible);
+    const first = Math.max(0, top - OVERSCAN_ROWS);
+    return [first, first + visible + 2 * OVERSCAN_ROWS];
+  }
+
+  /** The heights of wrapped rows are unknown, so they are drawn from the top, and more are added near the end. */
+  #wrappedRange() {
+    const { scrollTop, scrollHeight, clientHeight } = this.#viewport;
+    const isNearEnd = scrollTop > 0 && scrollHeight - scrollTop < 2 * clientHeight;
+    if (isNearEnd && this.#wrappedRows < this.#rows.length) this.#wrappedRows += WRAPPED_ROWS_PER_STEP;
+    return [0, this.#wrappedRows];
   }
 
   #moveFocus(event) {

@@ -1,11 +1,10 @@
 // A picture of how traffic reaches some pods, and where they run: Ingresses, Services, pods, nodes and volumes.
 
 import { objectHref } from "../app/router.js";
-import { LEVELS, nodeHealth, podHealth } from "../cluster/health.js";
+import { LEVELS, nodeStatus, phaseStatus, podStatus } from "../cluster/status.js";
 import { claimsOf, selects, servicesOf } from "../cluster/relations.js";
 import { h, svg } from "../lib/dom.js";
 import { count } from "../lib/units.js";
-import { phaseHealth } from "./columns.js";
 import { gapsNote } from "./states.js";
 
 const INGRESSES = "ingresses.networking.k8s.io";
@@ -18,7 +17,7 @@ export function topology(scope, namespace, pods, service) {
   const sources = [INGRESSES, "services", CLAIMS].map((id) => scope.watch(id, { namespace }));
   const [ingresses, services, claims] = sources.map(({ items }) => items);
   const nodes = scope.watch("nodes").items;
-  const urgency = (pod) => LEVELS.indexOf(podHealth(pod).level);
+  const urgency = (pod) => LEVELS.indexOf(podStatus(pod).level);
   const byNode = (a, b) => (a.spec.nodeName ?? "").localeCompare(b.spec.nodeName ?? ""); // so that edges do not cross
   const shown = pods.toSorted((a, b) => urgency(a) - urgency(b)).slice(0, MAX_PODS).sort(byNode);
   const named = (objects, name) => objects.find(({ metadata }) => metadata.name === name);
@@ -26,7 +25,7 @@ export function topology(scope, namespace, pods, service) {
     ({ key: `${id}/${name}`, href: objectHref(id, { namespace, name }), name, detail, level, targets });
 
   const podBoxes = shown.map((pod) => {
-    const { label, level } = podHealth(pod);
+    const { label, level } = podStatus(pod);
     const targets = [`nodes/${pod.spec.nodeName}`, ...claimsOf(pod).map((name) => `${CLAIMS}/${name}`)];
     return box("pods", pod.metadata.name, `Pod · ${label}`, level, targets);
   });
@@ -39,13 +38,13 @@ export function topology(scope, namespace, pods, service) {
     .filter((one) => servicesOf(one).some((name) => named(serving, name)))
     .map((one) => box(INGRESSES, one.metadata.name, `Ingress · ${one.spec.rules?.[0]?.host ?? "any host"}`, "idle",
       servicesOf(one).map((name) => `services/${name}`)));
-  const place = (id, kind, objects, healthOf) => (name) => {
-    const health = named(objects, name) && healthOf(named(objects, name));
-    return box(id, name, health ? `${kind} · ${health.label}` : kind, health?.level ?? "idle");
+  const place = (id, kind, objects, statusOf) => (name) => {
+    const status = named(objects, name) && statusOf(named(objects, name));
+    return box(id, name, status ? `${kind} · ${status.label}` : kind, status?.level ?? "idle");
   };
   const placeBoxes = [
-    ...distinct(shown.map(({ spec }) => spec.nodeName)).map(place("nodes", "Node", nodes, nodeHealth)),
-    ...distinct(shown.flatMap(claimsOf)).map(place(CLAIMS, "Volume", claims, ({ status }) => phaseHealth(status?.phase))),
+    ...distinct(shown.map(({ spec }) => spec.nodeName)).map(place("nodes", "Node", nodes, nodeStatus)),
+    ...distinct(shown.flatMap(claimsOf)).map(place(CLAIMS, "Volume", claims, ({ status }) => phaseStatus(status?.phase))),
   ];
   return [
     draw([ingressBoxes, serviceBoxes, podBoxes, placeBoxes].filter((column) => column.length > 0)),

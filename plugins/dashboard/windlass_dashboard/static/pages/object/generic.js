@@ -5,7 +5,7 @@ import { redacted } from "../../cluster/redaction.js";
 import { h } from "../../lib/dom.js";
 import { yamlLines } from "../../lib/yaml.js";
 import { yamlBlock } from "../../widgets/code.js";
-import { eventBadge, lastSeen, timesSeen } from "../../widgets/columns.js";
+import { eventList } from "../../widgets/events.js";
 import { age, card, chips, facts, grid, link, muted, pairs } from "../../widgets/parts.js";
 import { emptyState, pendingState } from "../../widgets/states.js";
 
@@ -49,9 +49,6 @@ function eventsCard(scope, { kind, metadata: { namespace, name, uid } }) {
   // An event may identify a Node by its name alone.
   const fieldSelector = kind === "Node" ? `involvedObject.kind=Node,involvedObject.name=${name}` : `involvedObject.uid=${uid}`;
   const events = scope.watch("events", { namespace, fieldSelector });
-  const newest = events.items.toReversed().sort((a, b) => Date.parse(lastSeen(b)) - Date.parse(lastSeen(a)));
-  const row = (event) => [age(lastSeen(event)), eventBadge(event), [timesSeen(event) > 1 && muted(`${timesSeen(event)}× `), event.message]];
-  return card("Events", pendingState(events) ?? (newest.length > 0
-    ? grid(["Last seen", "Reason", "Message"], newest.slice(0, MAX_EVENTS).map(row))
-    : emptyState("No recent events.")));
+  if (events.items.length === 0) return card("Events", pendingState(events) ?? emptyState("No recent events."));
+  return card("Events", eventList(events.items, { limit: MAX_EVENTS }));
 }

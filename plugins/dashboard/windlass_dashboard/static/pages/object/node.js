@@ -1,6 +1,6 @@
 // A node: its capacity, its pods, and what it runs on.
 
-import { nodeHealth } from "../../cluster/health.js";
+import { nodeStatus } from "../../cluster/status.js";
 import { h } from "../../lib/dom.js";
 import { MEASURES, quantity } from "../../lib/units.js";
 import { nodeLoad, podColumns } from "../../widgets/columns.js";
@@ -10,7 +10,7 @@ import { table } from "../../widgets/table.js";
 import { detailsCard, historyCards } from "./generic.js";
 
 export const NODE_VIEW = {
-  health: nodeHealth,
+  status: nodeStatus,
   overview(scope, current) {
     const pods = scope.watch("pods", { fieldSelector: `spec.nodeName=${current().metadata.name}` });
     const load = nodeLoad(scope, pods);

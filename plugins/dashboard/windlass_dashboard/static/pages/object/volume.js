@@ -2,13 +2,14 @@
 
 import { objectHref } from "../../app/router.js";
 import { claimsOf } from "../../cluster/relations.js";
-import { phaseHealth, podColumns } from "../../widgets/columns.js";
+import { phaseStatus } from "../../cluster/status.js";
+import { podColumns } from "../../widgets/columns.js";
 import { card, link } from "../../widgets/parts.js";
 import { table } from "../../widgets/table.js";
 import { detailsCard, historyCards } from "./generic.js";
 
-const health = ({ metadata, status }) =>
-  ({ ...phaseHealth(metadata.deletionTimestamp ? "Terminating" : (status?.phase ?? "Pending")), reason: status?.message });
+const volumeStatus = ({ metadata, status }) =>
+  phaseStatus(metadata.deletionTimestamp ? "Terminating" : (status?.phase ?? "Pending"));
 
 const linkTo = (id, name, namespace) => name && link(objectHref(id, { namespace, name }), name);
 
@@ -18,7 +19,7 @@ const sharedFacts = ({ spec }) => [
 ];
 
 export const CLAIM_VIEW = {
-  health,
+  status: volumeStatus,
   overview(scope, current) {
     const { namespace, name } = current().metadata;
     const pods = scope.watch("pods", { namespace });
@@ -38,7 +39,7 @@ export const CLAIM_VIEW = {
 };
 
 export const VOLUME_VIEW = {
-  health,
+  status: volumeStatus,
   overview: (scope, current) => scope.live(() => {
     const { spec } = current();
     const own = [

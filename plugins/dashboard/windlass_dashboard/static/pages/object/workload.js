@@ -1,42 +1,38 @@
-// A workload: its rollout, topology, pods and revisions.
+// A workload: its rollout, topology and pods.
 
-import { objectHref } from "../../app/router.js";
-import { replicasOf, workloadHealth } from "../../cluster/health.js";
-import { healthWithPods, imagesOf, isOwnedBy, selectorText, workloadKey, workloadKeyOfPod } from "../../cluster/relations.js";
+import { imagesOf, isOwnedBy, podsOfWorkload, selectorText } from "../../cluster/relations.js";
+import { replicasOf, workloadStatus } from "../../cluster/status.js";
 import { h } from "../../lib/dom.js";
 import { AGE, nameColumn, podColumns, statusColumn } from "../../widgets/columns.js";
 import { shareBar } from "../../widgets/meter.js";
-import { age, badge, card, facts, grid, link } from "../../widgets/parts.js";
-import { emptyState, pendingState } from "../../widgets/states.js";
+import { age, card, facts } from "../../widgets/parts.js";
+import { pendingState } from "../../widgets/states.js";
 import { table } from "../../widgets/table.js";
 import { topology } from "../../widgets/topology.js";
 import { detailsCard, historyCards } from "./generic.js";
+import { workloadLogsTab } from "./logs.js";
+import { revisionsTab } from "./revisions.js";
 
-const REVISIONS = {
-  Deployment: "replicasets.apps",
-  StatefulSet: "controllerrevisions.apps",
-  DaemonSet: "controllerrevisions.apps",
-};
+const LOGS = { id: "logs", title: "Logs", build: workloadLogsTab };
+const REVISIONS = { id: "revisions", title: "Revisions", build: revisionsTab };
 
-export const WORKLOAD_VIEW = {
-  health: (workload, scope) => healthWithPods(workload.spec.selector ? selected(scope, "pods", workload).items : [])(workload),
-  overview(scope, current) {
-    if (current().kind === "CronJob") return cronJobOverview(scope, current);
-    const pods = selected(scope, "pods", current());
-    const rows = () => pods.items.filter((pod) => isOwnedBy(pod, current()) || workloadKeyOfPod(pod) === workloadKey(current()));
-    return [
-      scope.live(() => [
-        h("div", { class: "columns" }, rolloutCard(current()), detailsCard(current(), workloadFacts(current()))),
-        card("Topology", pendingState(pods) ?? topology(scope, current().metadata.namespace, rows())),
-      ]),
-      card("Pods", table(scope, { sources: [pods], rows, columns: podColumns(), sort: "Status", empty: "There are no pods." })),
-      scope.live(() => [current().kind in REVISIONS && revisionsCard(scope, current()), historyCards(scope, current())]),
-    ];
-  },
-};
+export const WORKLOAD_VIEW = { status: workloadStatus, overview: workloadOverview, tabs: [LOGS] };
+export const REVISED_WORKLOAD_VIEW = { ...WORKLOAD_VIEW, tabs: [LOGS, REVISIONS] };
+export const CRON_JOB_VIEW = { ...WORKLOAD_VIEW, overview: cronJobOverview };
 
-const selected = (scope, id, { metadata, spec }) =>
-  scope.watch(id, { namespace: metadata.namespace, labelSelector: selectorText(spec.selector) });
+function workloadOverview(scope, current) {
+  const { collections, pods } = podsOfWorkload(scope, current);
+  const empty = "There are no pods.";
+  const podTable = table(scope, { sources: collections, rows: pods, columns: podColumns(), sort: "Status", empty });
+  return [
+    scope.live(() => [
+      h("div", { class: "columns" }, rolloutCard(current()), detailsCard(current(), workloadFacts(current()))),
+      card("Topology", pendingState(...collections) ?? topology(scope, current().metadata.namespace, pods())),
+    ]),
+    card("Pods", podTable),
+    scope.live(() => historyCards(scope, current())),
+  ];
+}
 
 function workloadFacts({ spec }) {
   return [["Images", imagesOf(spec.template)], ["Selector", selectorText(spec.selector)]];
@@ -66,27 +62,10 @@ function rolloutCard(workload) {
   ]));
 }
 
-function revisionsCard(scope, workload) {
-  const id = REVISIONS[workload.kind];
-  const source = selected(scope, id, workload);
-  const numberOf = (one) => Number(one.revision ?? one.metadata.annotations?.["deployment.kubernetes.io/revision"] ?? 0);
-  const revisions = source.items.filter((one) => isOwnedBy(one, workload)).sort((a, b) => numberOf(b) - numberOf(a));
-  const row = (one, index) => [
-    [`${numberOf(one)} `, index === 0 && badge({ level: "ok", label: "Current" })],
-    link(objectHref(id, one.metadata), one.metadata.name),
-    imagesOf((one.data ?? one).spec?.template),
-    one.metadata.annotations?.["kubernetes.io/change-cause"],
-    age(one.metadata.creationTimestamp),
-  ];
-  return card("Revisions", pendingState(source) ?? (revisions.length > 0
-    ? grid(["Revision", "Name", "Images", "Change cause", "Age"], revisions.map(row))
-    : emptyState("No revisions yet.")));
-}
-
 function cronJobOverview(scope, current) {
   const jobs = scope.watch("jobs.batch", { namespace: current().metadata.namespace });
   const rows = () => jobs.items.filter((job) => isOwnedBy(job, current()));
-  const columns = [nameColumn(() => jobs.id), statusColumn(workloadHealth), AGE];
+  const columns = [nameColumn(() => jobs.id), statusColumn(workloadStatus), AGE];
   const own = ({ spec, status = {} }) => [
     ["Schedule", [spec.schedule, spec.timeZone].filter(Boolean).join(" ")],
     ["Last run", status.lastScheduleTime && [age(status.lastScheduleTime), " ago"]],

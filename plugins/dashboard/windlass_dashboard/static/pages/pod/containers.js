@@ -1,7 +1,7 @@
 // Choosing one of a pod's containers.
 
 import { hrefWith } from "../../app/router.js";
-import { containerStatuses } from "../../cluster/health.js";
+import { containerStatuses } from "../../cluster/status.js";
 import { h } from "../../lib/dom.js";
 
 /** Return the container that the URL names, or else the pod's default, with its live status and a field to choose another. */

@@ -2,7 +2,7 @@
 
 import { objectHref } from "../../app/router.js";
 import { call } from "../../cluster/gateway.js";
-import { condition } from "../../cluster/health.js";
+import { condition } from "../../cluster/status.js";
 import { h } from "../../lib/dom.js";
 import { badge, card, grid, link, muted } from "../../widgets/parts.js";
 import { errorState, forbiddenState, lacks, loadingState } from "../../widgets/states.js";

@@ -1,7 +1,7 @@
 // A pod: its containers, usage and placement.
 
 import { objectHref } from "../../app/router.js";
-import { containerHealth, containerStatuses, isFinished, podHealth } from "../../cluster/health.js";
+import { containerStatus, containerStatuses, isFinished, podStatus } from "../../cluster/status.js";
 import { claimsOf } from "../../cluster/relations.js";
 import { podRequest, podUsage } from "../../cluster/usage.js";
 import { h } from "../../lib/dom.js";
@@ -15,7 +15,7 @@ import { logsTab } from "./logs.js";
 import { terminalTab } from "./terminal.js";
 
 export const POD_VIEW = {
-  health: podHealth,
+  status: podStatus,
   tabs: [
     { id: "logs", title: "Logs", build: logsTab },
     { id: "terminal", title: "Terminal", build: terminalTab },
@@ -53,7 +53,7 @@ function containersCard(pod) {
     const amount = (measure) => `${resources.requests?.[measure] ?? "–"} / ${resources.limits?.[measure] ?? "–"}`;
     return [
       [link(objectHref("pods", pod.metadata, { tab: "logs", container: name }), name), isInit && muted(" init")],
-      badge(containerHealth(status)),
+      badge(containerStatus(status)),
       image,
       [status?.restartCount ?? 0, last && muted(` (${last.reason ?? "exit"} ${last.exitCode}, `, age(last.finishedAt), " ago)")],
       amount("cpu"),

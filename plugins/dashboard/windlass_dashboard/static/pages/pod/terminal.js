@@ -8,7 +8,7 @@ import { openSocket } from "../../cluster/gateway.js";
 import { pathOf, resource } from "../../cluster/resources.js";
 import { h } from "../../lib/dom.js";
 import { muted } from "../../widgets/parts.js";
-import { emptyState, forbiddenState, lacks, loadingState } from "../../widgets/states.js";
+import { emptyState, permissionState } from "../../widgets/states.js";
 import { chosenContainer } from "./containers.js";
 
 const [STDIN, ERROR, RESIZE] = [0, 3, 4];
@@ -18,51 +18,51 @@ export function terminalTab(scope, current) {
   const container = chosenContainer(scope, current);
   const screen = h("div", { class: "console" }, emptyState("Connect to start bash or sh in the container."));
   let shell = null;
+  const leave = () => (toolbar.querySelector("button:enabled") ?? container.field).focus();
   const connect = () => {
     const query = new URLSearchParams({ container: container.name, stdin: true, stdout: true, tty: true });
     for (const word of SHELL) query.append("command", word);
-    shell = new Shell(`${pathOf(resource("pods"), current().metadata, "exec")}?${query}`, scope);
+    shell = new Shell(`${pathOf(resource("pods"), current().metadata, "exec")}?${query}`, scope, leave);
     screen.replaceChildren(shell.frame);
     scope.refresh();
   };
   const controls = () => {
     const isRunning = container.status()?.state?.running;
     return shell?.isOpen
-      ? [h("button", { onclick: () => shell.close() }, "Disconnect"), muted(shell.status)]
+      ? [h("button", { onclick: () => shell.close() }, "Disconnect"), muted(shell.status), keyHint()]
       : [h("button", { class: "primary", disabled: !isRunning, onclick: connect }, "Connect"),
         muted(isRunning ? shell?.status : "The container is not running.")];
   };
-  const unavailable = () => {
-    const isAllowed = scope.can("create", "pods/exec", current().metadata);
-    return isAllowed === undefined ? loadingState() : !isAllowed && forbiddenState(lacks("create", "pods/exec"));
-  };
-  return scope.once(unavailable, () => [h("div", { class: "toolbar" }, container.field, scope.live(controls)), screen]);
+  const toolbar = h("div", { class: "toolbar" }, container.field, scope.live(controls));
+  return scope.once(() => permissionState(scope, "create", "pods/exec", current().metadata), () => [toolbar, screen]);
 }
+
+const keyHint = () => h("span", { class: "actions muted" }, h("span", h("kbd", "Shift+Tab"), " leaves the terminal"));
 
 class Shell {
   frame = h("iframe", { src: "/static/terminal/frame.html", sandbox: "allow-scripts", title: "Terminal" });
   isOpen = true;
   status = "Connecting…";
-  #stop = new AbortController();
   #socket = null;
   #queued = [];
   #scope;
 
-  constructor(target, scope) {
+  constructor(target, scope, onLeave) {
     this.#scope = scope;
     scope.signal.addEventListener("abort", () => this.close());
     addEventListener("message", ({ source, data }) => {
       if (source !== this.frame.contentWindow) return;
+      if (data.leave) return onLeave(); // also after the shell has exited
+      if (!this.isOpen) return;
       this.#socket ??= this.#open(target); // the frame's first message shows that it is ready for output
       if (data.size) this.#send(RESIZE, JSON.stringify({ Width: data.size.cols, Height: data.size.rows }));
       else this.#send(STDIN, data.input);
-    }, { signal: this.#stop.signal });
+    }, { signal: scope.signal });
   }
 
   close(status = "Disconnected.") {
     if (!this.isOpen) return;
     this.isOpen = false;
-    this.#stop.abort();
     this.#socket?.close();
     this.#report(status);
   }

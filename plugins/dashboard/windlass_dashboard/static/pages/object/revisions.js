@@ -1,0 +1,75 @@
+// The tab with a workload's revisions: their list, the diff of any two, and rolling back.
+
+import { objectHref, remember } from "../../app/router.js";
+import { imagesOf, watchSelected } from "../../cluster/relations.js";
+import { resourceOf } from "../../cluster/resources.js";
+import { REVISION_RESOURCES, revisionsOf, rollBack } from "../../cluster/revisions.js";
+import { h } from "../../lib/dom.js";
+import { valueDiff } from "../../widgets/code.js";
+import { confirmAction } from "../../widgets/dialog.js";
+import { age, badge, card, link, muted } from "../../widgets/parts.js";
+import { emptyState, lacks, pendingState } from "../../widgets/states.js";
+
+export function revisionsTab(scope, current) {
+  const source = watchSelected(scope, REVISION_RESOURCES[current().kind], current());
+  const chosen = { from: scope.query.from, to: scope.query.to };
+  const choose = (side, number) => {
+    chosen[side] = number;
+    remember(chosen);
+    scope.refresh();
+  };
+  return scope.live(() => {
+    const revisions = revisionsOf(current(), source.items);
+    if (revisions.length === 0) return card("Revisions", pendingState(source) ?? emptyState("No revisions yet."));
+    const [latest] = revisions;
+    const item = (revision) => h("li", { key: revision.metadata.uid },
+      revisionSummary(source.id, revision),
+      revision === latest ? badge({ level: "ok", label: "Current" }) : rollBackButton(scope, current(), latest, revision));
+    return [
+      card("Revisions", h("ul", { class: "items revisions" }, revisions.map(item))),
+      revisions.length > 1 && comparison(revisions, chosen, choose),
+    ];
+  });
+}
+
+function revisionSummary(id, { number, template, cause, metadata }) {
+  return [
+    h("span", link(objectHref(id, metadata), `Revision ${number}`), muted(" · ", age(metadata.creationTimestamp))),
+    h("div", h("p", imagesOf(template)), cause && h("p", muted(cause))),
+  ];
+}
+
+/** By default, the previous revision is compared with the current one. */
+function comparison(revisions, chosen, choose) {
+  const named = (side) => revisions.find(({ number }) => String(number) === chosen[side]);
+  const [from, to] = [named("from") ?? revisions[1], named("to") ?? revisions[0]];
+  const field = (label, side, selected) => h("label", { class: "check" }, label,
+    h("select", { "aria-label": label, onchange: ({ target }) => choose(side, target.value) },
+      revisions.map((one) => h("option", { value: one.number, selected: one === selected }, `Revision ${one.number}`))));
+  return card("Compare",
+    h("div", { class: "toolbar" }, field("From", "from", from), field("To", "to", to)),
+    valueDiff(from.template, to.template));
+}
+
+function rollBackButton(scope, workload, latest, revision) {
+  const { id } = resourceOf(workload);
+  const isAllowed = scope.can("patch", id, workload.metadata);
+  const onclick = () => confirmAction({
+    title: `Roll ${workload.kind} ${workload.metadata.name} back to revision ${revision.number}?`,
+    verb: "Roll back",
+    body: [
+      h("p", rolloutNote(workload), " ConfigMaps, Secrets and volumes stay as they are."),
+      valueDiff(latest.template, revision.template),
+    ],
+    run: () => rollBack(workload, revision),
+  });
+  const label = `Roll back to revision ${revision.number}`;
+  const title = isAllowed === false && lacks("patch", id);
+  return h("button", { "aria-label": label, disabled: !isAllowed, title, onclick }, "Roll back");
+}
+
+function rolloutNote({ spec }) {
+  if (spec.paused) return "The rollout is paused, so its pods are replaced only after you resume it.";
+  if (spec.updateStrategy?.type === "OnDelete") return "With OnDelete, a pod is replaced only when you delete it.";
+  return "Its pods are replaced, according to its update strategy.";
+}

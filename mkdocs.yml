@@ -45,6 +45,7 @@ nav:
       - upgrading.md
       - troubleshooting.md
       - security.md
+      - key_rotation.md
   - Reference:
       - cli.md
       - configuration.md
@@ -83,3 +84,4 @@ nav:
           - decisions/0014-no-compiled-extensions.md
           - decisions/0015-fair-shares.md
           - decisions/0016-probing-nodes.md
+          - decisions/0018-rotation-outside-the-api.md

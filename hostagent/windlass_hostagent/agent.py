@@ -59,6 +59,7 @@ from windlass_hostagent.provisioning.provisioner import Provisioner, node_labels
 from windlass_hostagent.server.access import Access
 from windlass_hostagent.server.app import build_app
 from windlass_hostagent.server.https import make_config, serve
+from windlass_hostagent.server.rotation import Rotation
 from windlass_hostagent.services.balancing import start_balancing
 from windlass_hostagent.services.protected_addresses import ProtectedAddresses
 from windlass_hostagent.services.proxier import ServiceProxier
@@ -107,6 +108,7 @@ class NodeSettings:
     lease_seconds: int = DURATION_SECONDS
     degraded: Sequence[Degradation] = ()
     probe_nodes: bool = False
+    rotation_helper: str = ""
 
 
 class HostAgent:
@@ -181,6 +183,15 @@ class HostAgent:
         uses.on_use = provisioner.note_use
         return provisioner
 
+    def _build_app(self) -> Any:
+        access = Access(self.settings.node_name, DelegatedAccess(self._client, self._clock))
+        helper, volumes = self.settings.rotation_helper, self.context.volumes
+        rotation = Rotation(helper, volumes.renew_tokens if volumes else lambda: None) if helper else None
+        stats, data_dir = self.maintenance.stats, self.context.data_dir
+        return build_app(
+            self._runtime, self.pods, self._clock, self._registry, stats, data_dir, access=access, rotation=rotation
+        )
+
     def _volume_manager(self, drivers: Mapping[str, NodeVolumeDriver]) -> VolumeManager:
         context = self.context
         node = VolumeNode(
@@ -251,10 +262,7 @@ class HostAgent:
             group.create_task(lease.run(), name="lease")
             group.create_task(reporter.run(started), name="node-status")
             if listener is not None and self.settings.tls is not None:
-                access = Access(self.settings.node_name, DelegatedAccess(self._client, self._clock))
-                stats, data_dir = self.maintenance.stats, self.context.data_dir
-                app = build_app(self._runtime, self.pods, self._clock, self._registry, stats, data_dir, access=access)
-                group.create_task(serve(make_config(app, self.settings.tls), listener), name="server")
+                group.create_task(serve(make_config(self._build_app(), self.settings.tls), listener), name="server")
             node = self.registered = await self._join_network(group, node)
             self._start_proxy(group, node, informer, lease)
             self._start_policies(group, informer)

@@ -98,6 +98,7 @@ class AgentConfig:
     seccomp_default: bool = False
     shutdown_grace_period: float = 0.0
     shutdown_grace_period_critical_pods: float = 0.0
+    rotation_helper: str = ""
 
 
 def choose_runtime(name: str) -> str:
@@ -287,6 +288,7 @@ def build_agent(config: AgentConfig, client: Any, plugins: PluginManager) -> Hos
         devices=build_extensions(plugins, hookspecs.register_device_drivers, node_name, config.data_dir),
         listeners=build_extensions(plugins, hookspecs.register_container_listeners, node_name, config.data_dir),
         volumes=build_volume_drivers(config, node_name, plugins),
+        rotation_helper=config.rotation_helper,
         tls=(config.tls_cert, config.tls_key, config.client_ca)
         if config.tls_cert and config.tls_key and config.client_ca
         else None,

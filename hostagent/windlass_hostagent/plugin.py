@@ -147,6 +147,9 @@ def _check_cgroup_root(_context: click.Context, _param: click.Parameter, path: s
 @click.option("--tls-cert", type=_FILE, help="TLS certificate of the agent's HTTPS server.")
 @click.option("--tls-key", type=_FILE, help="Private key for --tls-cert.")
 @click.option("--client-ca", type=_FILE, help="CA certificate that verifies the API server's client certificate.")
+@click.option(
+    "--rotation-helper", default="", help="Command that carries out `windlass rotate-ca` here. Set by `up` and `join`."
+)
 @click.option("--config", "config_file", type=_FILE, is_eager=True, callback=_read_options, help="Configuration file.")
 @click.option("--node-labels", default="", help="Labels to set on the Node, as key=value,key=value.")
 @click.option("--cleanup", is_flag=True, help="Remove this node's pods, network interfaces and routes, then exit.")

@@ -7,7 +7,7 @@ from pathlib import Path
 
 from windlass.aio import first
 from windlass.aio.timeouts import clock_jump
-from windlass.certificates import Validity, read_validity, replace_certificate
+from windlass.certificates import ROTATION, Validity, read_validity, replace_certificate
 from windlass.clock import Clock, rfc3339
 from windlass.errors import ConfigError
 from windlass.logs import get_logger
@@ -37,6 +37,8 @@ class CertificateRenewal:
     def renew_due(self) -> None:
         """Renew what is due, and update the metric. Blocks."""
         for path in sorted(self._pki.rglob("*.crt")):
+            if path.is_relative_to(self._pki / ROTATION):  # copies, whose metrics would outlive them
+                continue
             with suppress(OSError, ValueError):  # not a certificate, or deleted meanwhile
                 if path.name != "ca.crt" and (validity := read_validity(path)).is_due(
                     self._clock.now(), self._lifetime

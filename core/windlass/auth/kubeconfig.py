@@ -13,7 +13,7 @@ from windlass.config.text import EncodingError, decode_text
 def write_kubeconfig(path: Path, *, server: str, ca: Path, certificate: Path, key: Path) -> None:
     """Write PATH (owner-only) with one cluster `windlass`, one user (named after the file) and one context.
 
-    A file that already has this cluster and user is not changed, so the user's own contexts and settings are kept.
+    In a file that already has this cluster and user, only they are updated, so the user's own contexts and settings are kept.
     """
     user = path.stem
 
@@ -28,17 +28,26 @@ def write_kubeconfig(path: Path, *, server: str, ca: Path, certificate: Path, ke
         "contexts": [{"name": "windlass", "context": {"cluster": "windlass", "user": user}}],
         "current-context": "windlass",
     }
-    if _contains(path, document):
-        return
-    write_private(path, yaml.safe_dump(document, sort_keys=False).encode())
+    found = _read(path)
+    if (updated := _updated(found, document) or document) != found:
+        write_private(path, yaml.safe_dump(updated, sort_keys=False).encode())
 
 
-def _contains(path: Path, document: dict[str, Any]) -> bool:
-    """Return whether a kubeconfig has the document's cluster and user."""
+def _read(path: Path) -> Any:
     try:
-        found = yaml.safe_load(decode_text(path.read_bytes()))
+        return yaml.safe_load(decode_text(path.read_bytes()))
     except (FileNotFoundError, EncodingError, yaml.YAMLError):
-        return False
+        return None
+
+
+def _updated(found: Any, document: dict[str, Any]) -> dict[str, Any] | None:
+    """Return a kubeconfig with the document's cluster and user, or None unless it has entries of those names."""
     if not isinstance(found, dict) or not found.get("current-context"):
-        return False
-    return all(entry in (found.get(part) or ()) for part in ("clusters", "users") for entry in document[part])
+        return None
+    updated = dict(found)
+    for part in ("clusters", "users"):
+        (entry,), known = document[part], found.get(part) or ()
+        updated[part] = [entry if isinstance(one, dict) and one.get("name") == entry["name"] else one for one in known]
+        if entry not in updated[part]:
+            return None
+    return updated

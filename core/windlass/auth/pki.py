@@ -305,6 +305,12 @@ def certificate_key_hash(pem: bytes) -> str:
     return key_hash(key)
 
 
+def authority_hashes(bundle: bytes) -> set[str]:
+    """Return the hash of each CA's key in a bundle. Raises ValueError."""
+    keys = (one.public_key() for one in x509.load_pem_x509_certificates(bundle))
+    return {key_hash(key) for key in keys if isinstance(key, ec.EllipticCurvePublicKey)}
+
+
 def signing_request(directory: Path, name: str) -> bytes:
     """Return a signing request in PEM for the key in NAME.key, which is created if it is missing."""
     key = _private_key(directory / f"{name}.key")

@@ -19,6 +19,7 @@ from windlass_hostagent.server.disconnect import until_disconnect
 from windlass_hostagent.server.images import ImageImport, Images
 from windlass_hostagent.server.logs import parse_options, stream
 from windlass_hostagent.server.lookup import Lookup, newest
+from windlass_hostagent.server.rotation import Rotation
 from windlass_hostagent.server.sockets import Sockets
 from windlass_hostagent.server.stats import PROMETHEUS_TEXT, Stats
 from windlass_hostagent.server.streams import StreamRoutes
@@ -134,7 +135,7 @@ async def _on_error(
 
 def build_app(  # noqa: PLR0913 - the parts of the agent that the routes use
     runtime: RuntimeDriver, pods: PodManager, clock: Clock, registry: CollectorRegistry, stats: StatsCollector,
-    data_dir: Path, *, access: Access | None = None,
+    data_dir: Path, *, access: Access | None = None, rotation: Rotation | None = None,
 ) -> Callable[..., Awaitable[None]]:  # fmt: skip
     """Build the ASGI application. Uploads are stored below `data_dir` until they are imported."""
     app: Any = falcon.asgi.App(middleware=[access or Access()])
@@ -150,6 +151,8 @@ def build_app(  # noqa: PLR0913 - the parts of the agent that the routes use
     lookup = Lookup(runtime, pods.sandbox_ids)
     app.add_route("/sockets/{namespace}/{pod}", Sockets(lookup))
     streams = StreamRoutes(runtime, lookup)
+    if rotation is not None:
+        app.add_route("/rotation", rotation)
 
     async def serve(scope: Any, receive: Any, send: Any) -> None:
         if scope["type"] == "websocket":

@@ -22,6 +22,9 @@ from windlass_cluster.cluster import Cluster
 
 RESPONSE_SECONDS = 5.0
 MAX_ERROR_CHARACTERS = 500
+UNKNOWN_ISSUER_CODES = (19, 20)
+"""OpenSSL's results for a chain that ends in an untrusted CA, with and without that CA's certificate."""
+OTHER_CA = "its certificate is from a CA that this machine does not trust"
 REPORTS = f"/apis/{PLUGINREPORTS.api_version}/{PLUGINREPORTS.plural}"
 
 
@@ -44,6 +47,10 @@ def error_message(code: int, body: bytes) -> str:
         return str(orjson.loads(body)["message"])
     except (ValueError, KeyError, TypeError):
         return body.decode(errors="replace").strip()[:MAX_ERROR_CHARACTERS] or f"status {code}"
+
+
+def _describe(error: Exception) -> str:
+    return OTHER_CA if getattr(error, "verify_code", 0) in UNKNOWN_ISSUER_CODES else str(error)
 
 
 def read_nodes(cluster: Cluster, data_dir: DataDir) -> list[Obj]:
@@ -101,7 +108,7 @@ class Api:
                 response = self._connection.getresponse()
                 return response.status, response.read()
             except (OSError, ValueError, http.client.HTTPException) as error:
-                reason = reason or str(error)
+                reason = reason or _describe(error)
                 self._connection.close()
                 self._servers.rotate(-1)
                 self._connection = self._connect()

@@ -9,7 +9,7 @@ from typing import Any, ClassVar
 from windlass.auth.ingress import INGRESS_USER
 from windlass.auth.pki import CertificateAuthority, CertificateRequest, issue_front_proxy
 from windlass.auth.service_accounts.keys import load_or_create
-from windlass.certificates import LIFETIME_SECONDS, replace_certificate, write_private
+from windlass.certificates import LIFETIME_SECONDS, is_rotating, replace_certificate, write_private
 from windlass.cli.local.datadir import DataDir
 from windlass.cli.local.recall import plugins_dirs_now
 from windlass.config import INHERITED_VARIABLE, PLUGINS_VARIABLE, load_config
@@ -17,6 +17,7 @@ from windlass.errors import ConfigError
 from windlass.store.managed import MANAGED
 from windlass_cluster.hosts.addresses import CLUSTER_CIDR, SERVICE_CIDR
 from windlass_cluster.hosts.simulated import Underlay
+from windlass_cluster.key_pairs import finish_replacements
 
 API_HOSTS = (
     "127.0.0.1",
@@ -176,13 +177,20 @@ def renew_node_certificate(data_dir: DataDir, cluster: Cluster, node: str) -> No
     """Issue a local node's certificate again, because deleting its Node has revoked the earlier ones."""
     authority = CertificateAuthority(data_dir.pki, lifetime_seconds=certificate_seconds(cluster))
     path = data_dir.pki / f"node-{node}.crt"
-    replace_certificate(path, authority.renew(path.read_bytes()), [data_dir.kubeconfig(f"node-{node}")])
+    try:
+        renewed = authority.renew(path.read_bytes())
+    except ValueError:
+        if not is_rotating(data_dir.pki):  # an interrupted rotation is yet to replace it
+            raise
+    else:
+        replace_certificate(path, renewed, [data_dir.kubeconfig(f"node-{node}")])
 
 
 def issue_identities(data_dir: DataDir, cluster: Cluster) -> None:
     """Create the CA, and the certificates and kubeconfigs of this machine's processes."""
     from windlass.auth.kubeconfig import write_kubeconfig  # noqa: PLC0415 - `windlass status` starts faster without yaml
 
+    finish_replacements(data_dir.pki)
     seconds = certificate_seconds(cluster)
     authority = CertificateAuthority(data_dir.pki, lifetime_seconds=seconds)
     authority.revalidate()

@@ -4,15 +4,17 @@ from contextlib import suppress
 from datetime import UTC, datetime, timedelta
 from typing import NamedTuple
 
-from windlass.certificates import BACKDATE, Validity, read_validity
+from windlass.certificates import BACKDATE, Validity, is_rotating, read_validity
 from windlass.cli.local.datadir import DataDir
 from windlass.clock import rfc3339
 from windlass.errors import ConfigError
 from windlass_cluster.cluster import Cluster
+from windlass_cluster.key_pairs import finish_replacements
 
 CA_WARNING = timedelta(days=365)
 REJOIN = "run `windlass token create` on a control-plane machine and its `windlass join` command here; volumes are kept"
 RENEW = "run `windlass restart`, or `windlass up` if the cluster is stopped"
+UNFINISHED = "a rotation of the CA is unfinished: run `windlass rotate-ca status` on a control-plane machine"
 
 
 class Expiry(NamedTuple):
@@ -46,10 +48,12 @@ def describe_expiry(cluster: Cluster, data_dir: DataDir, now: datetime | None = 
     detail = f"{name} {'expired' if expired else 'expires first, at'} {rfc3339(first.expires)}; the CA at {rfc3339(authority)}"
     if expired or authority < now:
         return Expiry(detail, fix, expired=True)
+    if is_rotating(data_dir.pki):
+        return Expiry(detail, UNFINISHED)
     if now > first.renewal + (first.expires - first.renewal) / 2:
         return Expiry(detail, f"its renewal is overdue: search {data_dir.logs} for certificate_not_renewed")
     if now > authority - CA_WARNING:
-        return Expiry(detail, "once the CA expires, run `windlass restart` and join every node again")
+        return Expiry(detail, "replace the CA before it expires, with `windlass rotate-ca start`")
     if now < (issued := max(one.issued for one in leaves.values())) - BACKDATE:
         return Expiry(detail, f"one is dated {rfc3339(issued)}: check this machine's clock, which shows {rfc3339(now)}")
     return Expiry(detail)
@@ -57,5 +61,6 @@ def describe_expiry(cluster: Cluster, data_dir: DataDir, now: datetime | None = 
 
 def check_node_certificate(cluster: Cluster, data_dir: DataDir) -> None:
     """Raise ConfigError if a joined node can no longer authenticate."""
+    finish_replacements(data_dir.pki)
     if (expiry := describe_expiry(cluster, data_dir)).expired:
         raise ConfigError(f"{expiry.detail}; {expiry.advice}")

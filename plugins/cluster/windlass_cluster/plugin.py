@@ -32,6 +32,7 @@ COMMANDS = [
     _command("backup", "backup:backup", "Write a snapshot of the cluster to a file."),
     _command("restore", "backup:restore", "Restore a backup."),
     _command("recover", "ensemble:recover", "Continue after losing most control planes."),
+    _command("rotate-ca", "rotate_ca:rotate_ca", "Replace the CA and all keys while the cluster runs."),
     _command("reset-identity", "backup:reset_identity", "Let the cluster switch to another CA or token key."),
 ]
 """In the order of `windlass --help`."""

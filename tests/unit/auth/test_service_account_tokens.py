@@ -296,3 +296,14 @@ def test_a_node_watches_only_what_its_pods_refer_to(box, verb, name, selector, a
     box.reader.put("pods", "ns", "web", "pod-1", nodeName="n1", volumes=[{"name": "v", "configMap": {"name": "cm"}}])
     asked = {"resource": "configmaps", "namespace": "ns", "verb": verb, "name": name, "field_selector": selector}
     assert decide(box, **asked) is allowed
+
+
+def test_a_cached_token_is_rejected_once_its_key_is_dropped(box, tmp_path, monkeypatch):
+    monkeypatch.setattr("windlass.certificates.RELOAD_SECONDS", 0)
+    token = box.token(**POD)
+    assert box.user(token)
+    load_or_create(tmp_path / "next")
+    (tmp_path / "next" / KEY_FILE).replace(tmp_path / KEY_FILE)
+    with pytest.raises(UnauthorizedError, match="not signed by a key of this cluster"):
+        box.user(token)
+    assert box.user(box.token(**POD))

@@ -170,6 +170,15 @@ class VolumeManager:
             group.create_task(self._refresh())
             group.create_task(self._follow_clock())
 
+    def renew_tokens(self) -> None:
+        """Request the tokens of all pods again."""
+        self._tokens.discard_all()
+        for entry in self._pods.values():
+            for volume in entry.volumes.values():
+                if volume.refresh_at is not None:
+                    volume.changed()
+        self._due.set()
+
     async def collect(self, is_known: Callable[[str], bool]) -> None:
         """Remove the volumes of pods that are no longer on this node. A failure is logged, and retried at the next call."""
 
@@ -331,12 +340,7 @@ class VolumeManager:
         """Replace the tokens after each jump of the clock, by which they have expired or are not valid yet."""
         while True:
             await clock_jump(self._clock)
-            self._tokens.discard_all()
-            for entry in self._pods.values():
-                for volume in entry.volumes.values():
-                    if volume.refresh_at is not None:
-                        volume.changed()
-            self._due.set()
+            self.renew_tokens()
 
     async def _refresh(self) -> None:
         """Refresh the volumes that are due, a few pods at a time, until cancelled. A hung refresh delays only its own pod."""

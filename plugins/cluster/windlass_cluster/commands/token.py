@@ -17,6 +17,7 @@ from windlass.auth.authn.bootstrap_tokens import (
     token_secret,
 )
 from windlass.auth.pki import certificate_key_hash
+from windlass.certificates import is_rotating
 from windlass.cli.connection import connect
 from windlass.cli.local.datadir import DataDir
 from windlass.cli.options import data_dir_option
@@ -80,6 +81,8 @@ def create(ttl: timedelta | None, description: str, data_dir: DataDir, *, contro
     cluster = Cluster.load(data_dir)
     if cluster is None or cluster.joined:
         raise ConfigError(f"no cluster was started from {data_dir.root}; start one with `windlass up`")
+    if is_rotating(data_dir.pki):
+        raise ConfigError("no machine can join while the CA is being replaced; run `windlass rotate-ca finish` first")
     if control_plane:
         control_plane_keys.check_shareable(cluster)
     if cluster.address.startswith("127."):

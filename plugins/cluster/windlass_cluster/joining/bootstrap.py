@@ -6,6 +6,7 @@ Only then does it send the token.
 
 import base64
 import json
+import shutil
 import socket
 import ssl
 from collections.abc import Mapping
@@ -18,8 +19,8 @@ import yaml
 
 from windlass.auth.authn.bootstrap_tokens import NAMESPACE
 from windlass.auth.kubeconfig import write_kubeconfig
-from windlass.auth.pki import certificate_key_hash, signing_request
-from windlass.certificates import write_private
+from windlass.auth.pki import authority_hashes, certificate_key_hash, signing_request
+from windlass.certificates import ROTATION, is_rotating, write_private
 from windlass.cli.local.datadir import DataDir
 from windlass.errors import ConfigError, WindlassError
 from windlass_cluster.api import error_message, fetch
@@ -28,6 +29,8 @@ from windlass_cluster.cluster import Cluster
 TIMEOUT_SECONDS = 15.0
 INFO_NAMESPACE, INFO_NAME = "kube-public", "cluster-info"
 INFO_PATH = f"/api/v1/namespaces/{INFO_NAMESPACE}/configmaps/{INFO_NAME}"
+REPLACED_CAS = "replaced-ca-hashes"
+"""The key in cluster-info for the CAs that `windlass rotate-ca` has dropped."""
 JOIN_PATH = "/apis/windlass.dev/v1/nodejoins"
 FIXES = {
     404: "; create the token with --control-plane",
@@ -67,9 +70,10 @@ class Joining:
     ca_hash: str
 
     def is_trusted_by(self, data_dir: DataDir) -> bool:
-        """Return whether the data directory has the CA of the cluster to join."""
-        with suppress(OSError, ValueError):
-            return certificate_key_hash((data_dir.pki / "ca.crt").read_bytes()) == self.ca_hash
+        """Return whether the data directory has the CA of the cluster to join, or one that this cluster has replaced."""
+        with suppress(OSError, ValueError, JoinError):
+            known = authority_hashes((data_dir.pki / "ca.crt").read_bytes())
+            return self.ca_hash in known or not known.isdisjoint(self.read_info().get(REPLACED_CAS, "").split())
         return False
 
     def own_address(self) -> str:
@@ -102,6 +106,8 @@ class Joining:
             "spec": {"request": request, "addresses": [cluster.node_ip]},
         }
         response = self._request(JOIN_PATH, _trusting(authority), body, with_token=True, fixes=FIXES)
+        if is_rotating(data_dir.pki):  # the rotation has ended without this machine
+            shutil.rmtree(data_dir.pki / ROTATION)
         write_private(data_dir.pki / "ca.crt", authority)
         write_private(data_dir.pki / f"{user}.crt", base64.b64decode(response["status"]["certificate"]))
         write_kubeconfig(

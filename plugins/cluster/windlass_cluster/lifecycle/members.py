@@ -11,9 +11,9 @@ from typing import TYPE_CHECKING
 
 from windlass.cli.local.datadir import DataDir
 from windlass.errors import WindlassError
-from windlass_cluster.api import Api
+from windlass_cluster.api import OTHER_CA, Api
 from windlass_cluster.cluster import Cluster, renew_node_certificate
-from windlass_cluster.expiry import check_node_certificate
+from windlass_cluster.expiry import REJOIN, check_node_certificate
 from windlass_cluster.hosts import simulated
 from windlass_cluster.hosts.simulated import Host
 from windlass_cluster.lifecycle.daemons import start_daemon, stop_daemons
@@ -113,6 +113,7 @@ def wait_alive(cluster: Cluster, data_dir: DataDir, member: Member, processes: P
 def run_joined(cluster: Cluster, data_dir: DataDir, processes: ProcessTable, drivers: "Drivers") -> None:
     """Start the agent of a machine that has joined a cluster elsewhere, and wait for its Node. Raises WindlassError."""
     check_node_certificate(cluster, data_dir)
+    _check_same_authority(cluster, data_dir)
     (member,) = members(cluster, data_dir)
     since, was_running = datetime.now(UTC), member.process in processes.running()
     start_agent(cluster, data_dir, member, processes, drivers)
@@ -123,6 +124,12 @@ def run_joined(cluster: Cluster, data_dir: DataDir, processes: ProcessTable, dri
             processes.end(member.process, GRACE_SECONDS)  # its record makes `down` clean up
         raise
     data_dir.pods_kept.unlink(missing_ok=True)
+
+
+def _check_same_authority(cluster: Cluster, data_dir: DataDir) -> None:
+    with closing(Api.of(cluster, data_dir)) as api:
+        if api.fetch("/livez") == (0, OTHER_CA.encode()):
+            raise WindlassError(f"{cluster.server}: {OTHER_CA}. If this node has missed `windlass rotate-ca`, {REJOIN}")
 
 
 def stop_agent(member: Member, processes: ProcessTable) -> None:

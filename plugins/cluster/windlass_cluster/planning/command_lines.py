@@ -1,5 +1,6 @@
 """The command lines of a local cluster's processes, and how they combine with the configuration file."""
 
+import shlex
 import sys
 from collections.abc import Mapping, Sequence
 from pathlib import Path
@@ -11,6 +12,7 @@ from windlass_cluster.cluster import LOOPBACK, Cluster
 
 WINDLASS = (sys.executable, "-P", "-m", "windlass.cli")
 """-P keeps the working directory out of sys.path, where a file such as yaml.py would hide a library."""
+ROTATION_HELPER = (sys.executable, "-P", "-m", "windlass_cluster.rotation")
 CLUSTER_CHOICES = frozenset(
     {"store", "runtime", "network", "node_name", "node_ip", "pod_cidr", "max_pods", "cluster_cidr", "service_cidr"}
 )
@@ -85,6 +87,7 @@ def agent_options(cluster: Cluster, data_dir: DataDir, name: str, endpoint: str 
         "tls_cert": data_dir.pki / f"{user}.crt",
         "tls_key": data_dir.pki / f"{user}.key",
         "client_ca": data_dir.pki / "ca.crt",
+        "rotation_helper": shlex.join([*ROTATION_HELPER, str(data_dir.root.absolute())]),
         "port_fallback": not (cluster.nodes or cluster.joined),
         "max_pods": cluster.max_pods,
         "runtime_endpoint": endpoint,

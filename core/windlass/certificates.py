@@ -5,6 +5,7 @@ module does not import `cryptography`, which the host agent and the manager othe
 """
 
 import base64
+import logging
 import re
 import time
 from collections.abc import Callable, Iterable
@@ -27,6 +28,8 @@ RELOAD_SECONDS = 2.0
 """A running process uses a changed file after this long at most."""
 ROTATION = "rotation"
 """The folder of `pki` that exists while `windlass rotate-ca` is unfinished."""
+PREVIOUS = f"{ROTATION}/previous"
+"""A copy of the old CAs meanwhile, in the layout of `pki`."""
 EMBEDDED_CERTIFICATE = re.compile(rb"""(client-certificate-data["']?:\s*["']?)([A-Za-z0-9+/=]+)""")
 EXPLICIT_VERSION_TAG, UTC_TIME_LENGTH = 0xA0, 13
 T = TypeVar("T")
@@ -144,6 +147,7 @@ class Reloader(Generic[T]):
         """Load the first value, and raise the errors of `load`."""
         self._files = files
         self._load = load
+        self._failures = 0
         self._checked_at = time.monotonic()
         self._stamps = self._read_stamps()
         self._value = load()
@@ -153,10 +157,19 @@ class Reloader(Generic[T]):
         """The value. The previous one stays while the files are unusable, as between two writes of a key pair."""
         if (now := time.monotonic()) - self._checked_at >= RELOAD_SECONDS:
             self._checked_at = now
-            with suppress(OSError, ValueError, WindlassError):
-                if (stamps := self._read_stamps()) != self._stamps:
-                    self._value, self._stamps = self._load(), stamps
+            self._reload()
         return self._value
+
+    def _reload(self) -> None:
+        try:
+            if (stamps := self._read_stamps()) != self._stamps:
+                self._value, self._stamps = self._load(), stamps
+            self._failures = 0
+        except (OSError, ValueError, WindlassError) as error:
+            self._failures += 1
+            if self._failures == 2:  # the first can be a replacement in progress
+                files = ", ".join(map(str, self._files()))
+                logging.getLogger(__name__).warning("cannot reload %s; keeping what was loaded: %s", files, error)
 
     def _read_stamps(self) -> list[tuple[int, int]]:
         return [(found.st_ino, found.st_mtime_ns) for found in map(Path.stat, filter(Path.exists, self._files()))]

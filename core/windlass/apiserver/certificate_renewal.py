@@ -3,11 +3,12 @@
 import asyncio
 from contextlib import suppress
 from datetime import timedelta
+from functools import partial
 from pathlib import Path
 
 from windlass.aio import first
 from windlass.aio.timeouts import clock_jump
-from windlass.certificates import ROTATION, Validity, read_validity, replace_certificate
+from windlass.certificates import PREVIOUS, ROTATION, Validity, read_validity, replace_certificate
 from windlass.clock import Clock, rfc3339
 from windlass.errors import ConfigError
 from windlass.logs import get_logger
@@ -62,6 +63,10 @@ class CertificateRenewal:
 
         if not (path.with_name("ca.key").exists() and path.with_name("ca.crt").exists()):
             raise ConfigError(f"{path.parent} has no CA key")
-        authority = CertificateAuthority(path.parent, self._clock, lifetime_seconds=self._lifetime.total_seconds())
+        load = partial(CertificateAuthority, clock=self._clock, lifetime_seconds=self._lifetime.total_seconds())
+        # A serving certificate stays with the old CA until the rotation is finished, however long that takes.
+        previous = self._pki / PREVIOUS / path.parent.relative_to(self._pki)
+        is_old = (previous / "ca.key").exists() and load(previous).trusts(path.read_bytes())
+        authority = load(previous if is_old else path.parent)
         replace_certificate(path, authority.renew(path.read_bytes()), self._data_dir.glob("*.kubeconfig"))
         log.info("certificate_renewed", path=str(path), expires=rfc3339(read_validity(path).expires))

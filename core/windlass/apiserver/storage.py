@@ -11,7 +11,7 @@ from windlass.apiserver.options import ServerOptions
 from windlass.auth.service_accounts.tokens import key_files
 from windlass.certificates import RELOAD_SECONDS, Reloader
 from windlass.clock import Clock
-from windlass.errors import ConfigError, UnusableStoreError
+from windlass.errors import ConfigError, StoreUnavailableError, UnknownOutcomeError, UnusableStoreError
 from windlass.logs import get_logger
 from windlass.plugin.loading.manager import PluginManager
 from windlass.store.backup.transfer import check_restore_finished
@@ -78,8 +78,11 @@ async def follow_identity(
         if recorded is not None and is_superseded(recorded.bare, identity):
             on_unusable(UnusableStoreError(f"the cluster has replaced the CA in {pki}; this machine must join again"))
         elif identity != claimed:
-            await claim(store, identity)
-            claimed = identity
+            try:
+                await claim(store, identity)
+                claimed = identity
+            except (StoreUnavailableError, UnknownOutcomeError) as error:  # the next pass repeats it
+                log.warning("identity_not_recorded", error=str(error))
 
 
 def scheduled_backups(

@@ -158,3 +158,15 @@ async def test_server_and_client_use_renewed_certificates_for_new_connections(da
         await transport.request(HttpRequest("GET", "/"))
         await transport.close()
     assert serials == [*expected, load(pki / "admin.crt").serial_number]
+
+
+def test_files_that_stay_unusable_are_logged_once(tmp_path, monkeypatch, caplog):
+    monkeypatch.setattr(certificates, "RELOAD_SECONDS", 0)
+    path = tmp_path / "number"
+    path.write_text("1")
+    reloader = Reloader(lambda: [path], lambda: int(path.read_text()))
+    certificates.write_private(path, b"damaged")
+    assert [reloader.current for _ in range(4)] == [1] * 4
+    assert caplog.text.count(f"cannot reload {path}") == 1
+    certificates.write_private(path, b"2")
+    assert reloader.current == 2

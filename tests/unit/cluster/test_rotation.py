@@ -3,20 +3,23 @@
 import base64
 import shutil
 import ssl
+from datetime import timedelta
 from pathlib import Path
 
 import pytest
 import yaml
 from cryptography import x509
 
+from windlass.apiserver.certificate_renewal import CertificateRenewal
 from windlass.auth.kubeconfig import write_kubeconfig
 from windlass.auth.pki import CertificateAuthority, CertificateRequest, _has_issued
 from windlass.auth.service_accounts.tokens import ServiceAccountTokens
-from windlass.certificates import write_private
+from windlass.certificates import LIFETIME_SECONDS, read_validity, write_private
 from windlass.cli.local.datadir import DataDir
 from windlass.clock import SystemClock
 from windlass.errors import UnauthorizedError
 from windlass.store.backup import encryption
+from windlass.testing.clock import FakeClock
 from windlass_cluster.cluster import Cluster, issue_identities, renew_node_certificate
 from windlass_cluster.expiry import check_node_certificate, describe_expiry
 from windlass_cluster.joining.control_plane_keys import PATTERNS
@@ -184,6 +187,16 @@ def test_after_a_crash_at_any_write_the_machines_start_and_the_rotation_continue
     hosts.driver().complete()
     assert len(crashed) > 50
     assert not old_keys & set().union(*map(Host.keys, hosts.all))
+
+
+def test_certificates_are_renewed_by_their_own_ca_while_it_is_unfinished(hosts):
+    hosts.stage()
+    hosts.advance(Step.TRUST, Step.REISSUE)
+    host = hosts.second
+    later = FakeClock(read_validity(host.pki / "admin.crt").issued + timedelta(days=300))
+    CertificateRenewal(host.data_dir.root, LIFETIME_SECONDS, later).renew_due()
+    for name, folder in {"apiserver.crt": host.staging.previous, "admin.crt": host.staging.directory}.items():
+        assert CertificateAuthority(folder).read_own((host.pki / name).read_bytes())[1].issued == later.now()
 
 
 def test_another_control_plane_continues(hosts):

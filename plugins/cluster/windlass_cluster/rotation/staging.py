@@ -9,13 +9,11 @@ from tempfile import TemporaryDirectory
 
 from windlass.auth.pki import CA_NAME, FRONT_PROXY, CertificateAuthority
 from windlass.auth.service_accounts.keys import KEY_FILE, load_or_create
-from windlass.certificates import ROTATION, write_private
+from windlass.certificates import PREVIOUS, ROTATION, write_private
 from windlass.files import sync_directory
 
 AUTHORITIES = ("", FRONT_PROXY, "zookeeper")
 """The folders of `pki` that can have a CA. The first is the cluster's."""
-PREVIOUS = "previous"
-"""The folder with a copy of the old keys, which the steps overwrite in `pki`."""
 Files = Mapping[str, bytes]
 """Contents by relative path."""
 
@@ -37,7 +35,7 @@ class Staging:
     def __init__(self, pki: Path) -> None:
         self.pki = pki
         self.directory = pki / ROTATION
-        self.previous = self.directory / PREVIOUS
+        self.previous = pki / PREVIOUS
         self._step_file = self.directory / "step"
 
     @property
@@ -66,7 +64,7 @@ class Staging:
     def create(self, files: Files) -> None:
         """Create the folder with these files, completely or not at all."""
         draft = self._emptied_draft()
-        previous = {f"{PREVIOUS}/{name}": content for name, content in _read_shared(self.pki).items()}
+        previous = {f"{self.previous.name}/{name}": content for name, content in _read_shared(self.pki).items()}
         for name, content in {**files, **previous}.items():
             write_private(draft / name, content)
         draft.rename(self.directory)

@@ -49,7 +49,8 @@ def unknown_command(name: str, known: Collection[str]) -> str:
     error = f"No such command {name!r}."
     if name in KUBECTL_COMMANDS.split():
         return f"{error} It is a command of kubectl, which works with this cluster after `windlass kubeconfig --merge`."
-    close = [SYNONYMS[name]] if name in SYNONYMS else get_close_matches(name.lower(), known, n=2, cutoff=0.7)
+    swapped = [one for one in known if sorted(one) == sorted(name)]  # difflib rates `gte` as far from `get`
+    close = [SYNONYMS[name]] if name in SYNONYMS else swapped or get_close_matches(name.lower(), known, n=2, cutoff=0.7)
     return f"{error} Did you mean {' or '.join(f'`windlass {one}`' for one in close)}?" if close else error
 
 

@@ -105,6 +105,7 @@ FILE_MISTAKES = [
     ("image: app", "image: @daily", "line 15: put a value that starts with"),
     ("image: app", "image: {{ image }}", "line 15: render the template first"),
     ("spec:\n  r", "<<<<<<< HEAD\nspec:\n  r", "line 7: resolve the merge conflict"),
+    ("apiVersion: ", "apiVersion:\u00a0", "near line 2: replace the no-break space"),
     ("apiVersion", "apiversion", "`apiversion` is spelled `apiVersion`"),
     ("metadata:\n", "metdata:\n", "`metdata` is spelled `metadata`"),
     ("  name: web\n  labels:", "name: web\nlabels:", "write `name:` on its own line under `metadata:`"),

@@ -78,6 +78,7 @@ def test_every_listed_command_exists():
     ("typed", "advice"),
     [
         ("aply", " Did you mean `windlass apply`?"),
+        ("pu", " Did you mean `windlass up`?"),
         ("DOCTOR", " Did you mean `windlass doctor`?"),
         ("stop", " Did you mean `windlass down`?"),
         ("edit", " It is a command of kubectl"),

@@ -6,6 +6,7 @@ from collections.abc import Iterable
 from pathlib import PurePosixPath
 
 from windlass.api.manifests.hints.spelling import nearest
+from windlass.config.text import paste_hint
 
 _KUSTOMIZATION = re.compile(r"^(kind: *Kustomization *$|(resources|bases):)", re.MULTILINE)
 _CHART = re.compile(r"\{\{-? *(\.Values|\.Release|\.Chart|include |define )|^appVersion:", re.MULTILINE)
@@ -76,8 +77,8 @@ def _of_syntax(text: str, message: str) -> str:
         return f"line {text.count(chr(10), 0, marker.start()) + 1}: resolve the merge conflict"
     if re.match(r"[- ]*\t", source):
         return f"line {line}: replace the tab with spaces"
-    if re.search("[\u00a0\u2018\u2019\u201c\u201d]|^```", source):
-        return ""  # the message already names what was pasted
+    if pasted := paste_hint(text, line):
+        return f"near line {line}: {pasted.removeprefix('; ')}"
     if "mapping values" in problem and ": " in source[: column - 1]:
         return f"line {line}: put a value that contains `: ` in quotes"
     if "expected key" in problem and source[: column - 1].rstrip().endswith(("'", '"')):

@@ -16,9 +16,10 @@ from windlass.store.identity import IDENTITY
 from windlass.store.marker import StoreMarker
 from windlass.store.zookeeper.url import ENVIRONMENT
 from windlass_cluster.cluster import Cluster, issue_identities
+from windlass_cluster.commands.starting import supervised
 from windlass_cluster.growth import conversion, demotion, lock, preflight
 from windlass_cluster.growth.conversion import SYSTEM_NAMESPACE, Conversion
-from windlass_cluster.processes import ProcessTable
+from windlass_cluster.processes import ProcessTable, foreground
 from windlass_cluster.store.access import StoreAccess
 
 URL = "zookeeper://192.0.2.9:2181/windlass"
@@ -156,14 +157,31 @@ def test_up_names_convert_unless_the_objects_were_restored(data_dir, source, cap
             check(store, is_running=is_running)
     check(URL, is_running=False)  # earlier releases started such a cluster
     assert "run `windlass convert` with the same --store" in capsys.readouterr().err
-    StoreMarker(data_dir.root, "zookeeper").set()
-    check("zookeeper", is_running=False)
+    for store in ("zookeeper", URL):
+        StoreMarker(data_dir.root, store).set()  # as `windlass restore` does
+        check(store, is_running=False)
+    assert capsys.readouterr().err == ""
 
 
 @pytest.mark.parametrize("command", ["up", "restart", "down"])
 def test_no_command_starts_or_stops_processes_during_a_change(data_dir, command):
     with lock.changing(CLUSTER, data_dir):
         assert "try again when it has finished" in windlass(data_dir, command)
+
+
+def test_the_foreground_process_of_a_systemd_unit_does_not_block_a_change(data_dir, monkeypatch):
+    changed = []
+
+    def wait(_processes):
+        with patch.object(lock, "progress", pytest.fail), lock.changing(CLUSTER, data_dir):
+            changed.append(True)
+
+    monkeypatch.setattr(foreground, "_wait", wait)
+    monkeypatch.setattr(foreground.signal, "signal", lambda *_: None)
+    monkeypatch.setattr(ProcessTable, "keep_running", lambda _self: None)
+    with supervised(data_dir, foreground=True, no_restart=False):
+        assert not changed
+    assert changed
 
 
 def test_a_change_does_not_overwrite_that_of_another_command(data_dir):

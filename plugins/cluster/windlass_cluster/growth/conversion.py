@@ -140,5 +140,7 @@ async def _check_sizes(store: Store, limit: int) -> None:
         found += [f"{one.key} ({len(one.value)} bytes)" for one in page.items if len(one.value) > limit]
         more, after = page.more, page.items[-1].key if page.items else after
     if found:
-        listed = ", ".join(found[:MAX_LISTED_OBJECTS]) + ", ..." * (len(found) > MAX_LISTED_OBJECTS)
+        listed = ", ".join(found[:MAX_LISTED_OBJECTS])
+        if len(found) > MAX_LISTED_OBJECTS:
+            listed += f" and {len(found) - MAX_LISTED_OBJECTS} more"
         raise ConfigError(f"ZooKeeper holds objects of up to {limit} bytes; shrink or delete {listed}")

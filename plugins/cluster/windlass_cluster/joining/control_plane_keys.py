@@ -35,7 +35,7 @@ def check_shareable(cluster: Cluster) -> None:
     """Raise ConfigError unless another machine can use the cluster's store."""
     scheme, _, rest = cluster.store.partition("://")
     if scheme == "sqlite":
-        address = " --node-ip ADDRESS" * (cluster.auto_node_ip and not cluster.nodes)
+        address = " --node-ip ADDRESS" if cluster.auto_node_ip and not cluster.nodes else ""
         raise ConfigError(
             "several control planes need a shared store, but this cluster uses SQLite; move it to ZooKeeper with "
             f"`windlass convert{address}`. Pods keep running"

@@ -27,6 +27,7 @@ nav:
       - multi_node.md
       - zookeeper.md
       - high_availability.md
+      - growing.md
       - networks.md
       - cni.md
       - load_balancers.md

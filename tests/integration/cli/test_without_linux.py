@@ -32,7 +32,10 @@ def test_client_commands_work_and_node_commands_need_linux(windlass_module_clust
     (tmp_path / "mine.py").write_text(PLUGIN)
     (pod := tmp_path / "pod.yaml").write_text(POD)
     expected = {
+        f"diff -f {pod}": "name: mac",
         f"apply -f {pod}": "pod/mac created",
+        "get pods": "mac",
+        "describe pod mac": "mac",
         f"delete -f {pod} --dry-run": "pod/mac deleted",
         "token env": "export WINDLASS_TOKEN=",
         "mine --help": "Mine.",

@@ -17,9 +17,9 @@ DISCOVERY = "application/json;g=apidiscovery.k8s.io;v=v2;as=APIGroupDiscoveryLis
 class AdminClient:
     """Sends requests as the administrator of the cluster in a data directory."""
 
-    def __init__(self, data_dir):
+    def __init__(self, data_dir, timeout=TIMEOUT_SECONDS):
         address = urlsplit(Cluster.load(data_dir).server).netloc
-        self._connection = HTTPSConnection(address, timeout=TIMEOUT_SECONDS, context=admin_context(data_dir))
+        self._connection = HTTPSConnection(address, timeout=timeout, context=admin_context(data_dir))
         weakref.finalize(self, self._connection.close)  # or a ResourceWarning fails whichever test runs next
 
     def close(self):

@@ -13,6 +13,8 @@ from windlass.cli.local.datadir import DataDir
 PATH = "/api/v1/namespaces/default/secrets"
 VALUE = "a value that ZooKeeper must encrypt"
 PAUSE_SECONDS = 0.1
+RESPONSE_SECONDS = 15
+"""A machine that loses power sends no reset."""
 
 
 class Writer:
@@ -46,7 +48,7 @@ class Writer:
         assert list(acknowledged.values()) == sorted(set(acknowledged.values()))
 
     def _run(self):
-        with closing(AdminClient(self._data_dir)) as api:
+        with closing(AdminClient(self._data_dir, RESPONSE_SECONDS)) as api:
             for number in count():
                 if self._stopping.wait(PAUSE_SECONDS):
                     return

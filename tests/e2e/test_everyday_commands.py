@@ -118,7 +118,7 @@ def test_logs_follow_new_pods_and_restarts(cluster, namespace, run_pod, run, sta
         assert process.stdout.readline() == b"[pod/a/main] started\n"
         run_pod("b", script)
         assert process.stdout.readline() == b"[pod/b/main] started\n"
-        run("exec a", "--", "touch", "/tmp/stop")
+        run("exec a", "--", "sh", "-c", "touch /tmp/stop").check_returncode()
         assert [process.stdout.readline() for _ in range(2)] == [b"[pod/a/main] stopped\n", b"[pod/a/main] started\n"]
         assert interrupt(process) == (130, b"")
     assert run("logs -l app=web --previous --tail 1").stdout == b"[pod/a/main] stopped\n"

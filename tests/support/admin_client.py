@@ -34,7 +34,7 @@ class AdminClient:
         try:
             self._connection.request(method, path, body and json.dumps(body), headers)
             response = self._connection.getresponse()
-            return response.status, response.read().decode()
+            return response.status, response.read().decode(errors="replace")
         except BaseException:
             self.close()
             raise

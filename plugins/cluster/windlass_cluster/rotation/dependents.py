@@ -72,7 +72,7 @@ def other_dependents(inventory: Inventory, staging: Staging, kubeconfigs: Iterab
     yield Dependents(
         "Pods that have API permissions and started before the new certificates",
         _api_clients(inventory, reissued),
-        "Many clients read ca.crt only at start. Unless yours reload it, use `kubectl rollout restart`.",
+        "Many clients read ca.crt only at start. Unless yours reload it, use `windlass rollout restart`.",
     )
     yield Dependents(
         "Kubeconfigs with an old certificate",

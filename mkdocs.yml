@@ -86,3 +86,4 @@ nav:
           - decisions/0015-fair-shares.md
           - decisions/0016-probing-nodes.md
           - decisions/0018-rotation-outside-the-api.md
+          - decisions/0019-listening-sockets.md

@@ -43,6 +43,8 @@ class Systemd(ServiceInterface):
         self.bus, self.root = bus, root
         self.units, self.stopping = {}, []
         self.denies = False
+        self.remembered = set()
+        """The units whose files were there at the last reload."""
 
     def directory(self, name):
         return self.root / pod_cgroups.group_of(name)
@@ -65,6 +67,8 @@ class Systemd(ServiceInterface):
             raise DBusError("org.freedesktop.DBus.Error.AccessDenied", "Access denied")
         if name in self.units and self.units[name].fragment:
             raise DBusError(f"{SERVICE}.UnitExists", f"Unit {name} was already loaded.")
+        for lost in self.remembered.intersection(pod_cgroups.group_of(name).split("/")[:-1]) - self.units.keys():
+            raise DBusError(f"{SERVICE}.NoSuchUnit", f"Unit {lost} not found.")
         self.add(name, {key: value.value for key, value in properties}, f"/run/systemd/transient/{name}")
         return f"{MANAGER_PATH}/job/1"
 
@@ -155,6 +159,16 @@ async def test_no_slice_is_left(systemd, slices):
             await slices.stop(unit)
         await slices.stop_parents()
         assert systemd.units == {}
+
+
+async def test_pods_start_again_after_a_reload_and_a_stop(systemd, slices):
+    await slices.set_weights({"kubepods.slice": 4000, "kubepods-besteffort.slice": 2})
+    await slices.start(BEST_EFFORT, NO_LIMITS)
+    systemd.remembered = set(systemd.units)
+    await slices.stop(BEST_EFFORT)
+    await slices.stop_parents()
+    await slices.start(BEST_EFFORT, NO_LIMITS)
+    assert set(systemd.units) == {BEST_EFFORT, "kubepods-besteffort.slice", "kubepods.slice"}
 
 
 async def test_slices_in_use_stay(systemd, slices):

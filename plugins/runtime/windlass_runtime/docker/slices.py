@@ -137,6 +137,11 @@ class Slices:
     async def start(self, unit: str, resources: ContainerResources) -> None:
         """Start a pod's slice with its limits. Call this before the pod's first container starts."""
         async with self._systemd() as systemd:
+            # systemd would start them implicitly. But if it was reloaded while an earlier one was transient, it still
+            # looks for that one's deleted file, and reports the unit as not found.
+            for parent in pod_cgroups.group_of(unit).split("/")[:-1]:
+                if "kubepods" in parent and not self._directory(parent).is_dir():
+                    await systemd.start(parent, {})
             await systemd.start(unit, self._properties(resources))
             await self._apply_weights(systemd)
 

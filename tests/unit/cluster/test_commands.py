@@ -240,7 +240,7 @@ def test_up_names_the_nodes_that_have_no_host_any_more(tmp_path, monkeypatch, ca
         _report_orphaned_nodes(former, one, DataDir(tmp_path))
     assert (
         capsys.readouterr().out
-        == "node node3 no longer has a host; run `kubectl delete node node3` so that its pods are rescheduled\n"
+        == "node node3 no longer has a host; run `windlass delete node node3` so that its pods are rescheduled\n"
     )
 
 

@@ -247,7 +247,7 @@ def _report_orphaned_nodes(former: Cluster | None, cluster: Cluster, data_dir: D
     for name in sorted(left):
         if fetch(cluster.server, f"/api/v1/nodes/{name}", admin_context(data_dir))[0] == 200:
             click.echo(
-                f"node {name} no longer has a host; run `kubectl delete node {name}` so that its pods are rescheduled"
+                f"node {name} no longer has a host; run `windlass delete node {name}` so that its pods are rescheduled"
             )
 
 

@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
-# Build the disk of a Debian 13 machine that has this checkout in /root/windlass and runs main-job.sh when it boots.
+# Build the disk of a Debian 13 machine that has this checkout in /root/windlass and runs a job when it boots.
+# The kernel's command line names the job: systemd.setenv=JOB=main runs main-job.sh.
 #   build-image.sh DIR    writes DIR/disk.img, DIR/vmlinuz and DIR/initrd.img; DIR/root is reused by the next build
 # The machine has no network, so the installing steps of `make up` run here, in a chroot.
 set -euo pipefail
@@ -29,7 +30,7 @@ chmod +x "$root/usr/sbin/policy-rc.d"
 mount -t proc proc "$root/proc"
 mount --rbind /dev "$root/dev"
 env -u VENV -u PYTHON {PIP_CERT,REQUESTS_CA_BUNDLE,SSL_CERT_FILE}=/tmp/ca.crt PATH=/usr/sbin:/usr/bin chroot "$root" bash -ec '
-    /root/windlass/.ci/setup install
+    STORE=zookeeper /root/windlass/.ci/setup install
     # kubectl stays off the PATH, because `make up` must work without it.
     [ -d /opt/kubectl ] || { cd /tmp; apt-get download -qq kubectl; dpkg -x kubectl_*.deb /opt/kubectl; }
     apt-get clean'
@@ -39,14 +40,15 @@ rm -f "$root/usr/sbin/policy-rc.d" "$root"/tmp/{ca.crt,*.deb}
 echo Debian_VM >"$root/etc/hostname"
 echo '127.0.0.1 localhost' >"$root/etc/hosts"
 echo 'nameserver 127.0.0.53' >"$root/etc/resolv.conf"
-cat >"$root/etc/systemd/system/main-job.service" <<'UNIT'
+find "$root/etc/systemd/system" -name '*job.service' -delete  # of an earlier build
+cat >"$root/etc/systemd/system/job.service" <<'UNIT'
 [Unit]
 After=multi-user.target docker.service
 
 [Service]
 Environment=HOME=/root
 WorkingDirectory=/root/windlass
-ExecStart=/root/windlass/tests/vm/main-job.sh
+ExecStart=/usr/bin/env tests/vm/${JOB}-job.sh
 ExecStopPost=systemctl poweroff --no-block
 StandardOutput=tty
 StandardError=tty
@@ -56,7 +58,7 @@ TTYPath=/dev/ttyS1
 WantedBy=graphical.target
 UNIT
 systemctl_in_root=(chroot "$root" systemctl --quiet)
-"${systemctl_in_root[@]}" enable main-job.service
+"${systemctl_in_root[@]}" enable job.service
 # Compiling the profiles of desktop programs takes minutes under emulation. Docker still loads its own AppArmor profile.
 "${systemctl_in_root[@]}" mask apparmor.service serial-getty@ttyS0.service apt-daily.timer apt-daily-upgrade.timer
 

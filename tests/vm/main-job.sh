@@ -1,23 +1,6 @@
 #!/usr/bin/env bash
-# Runs inside the virtual machine: the README's command with no options, then what a new user does next.
-# Prints one line `RESULT ok|failed NAME` per check; test_debian.py reads them from the serial console.
-export PATH=$PWD/.venv/bin:$PATH KUBECONFIG=/var/lib/windlass/admin.kubeconfig
-kubectl() { /opt/kubectl/usr/bin/kubectl "$@"; }
-lan() { nsenter --net=/run/netns/lan "$@"; }
-field() { kubectl get "$1" -o "jsonpath={$2}"; }
-
-check() {
-    echo "=== $1 (at $SECONDS s)"
-    if "$1"; then echo "RESULT ok $1"; else echo "RESULT failed $1"; failed=yes; fi
-}
-
-eventually() {
-    local deadline=$((SECONDS + 120))
-    until "$@"; do
-        [ $SECONDS -lt $deadline ] || return 1
-        sleep 2
-    done
-}
+# The README's command with no options, then what a new user does next.
+source tests/vm/job.sh
 
 snapshot() {
     ip -br link | cut -d' ' -f1
@@ -30,19 +13,6 @@ snapshot() {
     docker ps --all --quiet
     cat /proc/sys/net/ipv6/conf/all/forwarding
     cat /proc/sys/net/bridge/bridge-nf-call-iptables 2>/dev/null || echo 0
-}
-
-# The machine has no network card. Its LAN, 192.0.2.0/24, is a network namespace with a web server.
-create_lan() {
-    ip netns add lan
-    ip link add eth0 type veth peer name eth0 netns lan
-    ip address add 192.0.2.10/24 dev eth0
-    ip link set eth0 up
-    lan ip address add 192.0.2.1/24 dev eth0
-    lan ip link set eth0 up
-    ip route add default via 192.0.2.1
-    mkdir -p /srv/lan && echo outside >/srv/lan/index.html
-    lan busybox httpd -p 80 -h /srv/lan
 }
 
 stock_machine() {
@@ -120,26 +90,18 @@ deleted_pod_leaves_no_slice() {
 
 down_leaves_nothing() { make down && snapshot | sort >/tmp/after && diff /tmp/before /tmp/after; }
 
-containers() { docker ps --quiet --no-trunc | sort; }
-page() { curl -sm 20 "http://$(field service/keeper .spec.clusterIP)/"; }
-
 # The unit takes over a running cluster, and neither that nor stopping the unit ends a container.
 service_keeps_containers() {
     windlass up && windlass delete -f tests/vm/client.yaml && windlass delete -f examples/guestbook &&
-        windlass apply -f tests/vm/keeper.yaml --wait && kubectl exec keeper-0 -- sh -c 'echo before the reboot >/data/index.html' &&
-        kubectl rollout status deployment/hello && eventually eval '! kubectl get pods --no-headers | grep -v Running' || return
+        start_keeper && kubectl rollout status deployment/hello && eventually eval '! kubectl get pods --no-headers | grep -v Running' || return
     containers >/tmp/containers
     windlass service install && systemctl stop windlass && containers | diff /tmp/containers - &&
         systemctl start windlass && containers | diff /tmp/containers - && systemctl is-enabled windlass
 }
 
-application_returns_after_a_reboot() { systemctl is-active windlass && eventually eval "page | grep 'before the reboot'"; }
-
 last_watchdog_notification() { systemctl show --value --property WatchdogTimestampMonotonic windlass; }
 
 watchdog() { eventually eval "[ \$(last_watchdog_notification) -gt $(last_watchdog_notification) ]"; }
-
-service_uninstall() { windlass service uninstall && ! systemctl cat windlass && windlass down --purge; }
 
 # This runtime manages cgroups itself.
 process_runtime() {
@@ -147,16 +109,13 @@ process_runtime() {
         grep -x 79 /sys/fs/cgroup/kubepods/cpu.weight && oom_kill && windlass down --purge && [ ! -e /sys/fs/cgroup/kubepods ]
 }
 
-# test_debian.py boots the machine twice. multi-user.target, and so this script, waits until the unit is ready.
-if [ -e /root/second-boot ]; then
+if [ "$BOOT" = 2 ]; then
     check application_returns_after_a_reboot
-    [ -z "${failed:-}" ] || { journalctl -b -u windlass; kubectl get pods,endpointslices -o wide; kubectl exec keeper-0 -- ls -l /data; tail -n 40 /var/lib/windlass/logs/*.log; }
     check watchdog
     check service_uninstall
     check process_runtime
     exit
 fi
-touch /root/second-boot
 create_lan
 check stock_machine
 snapshot | sort >/tmp/before

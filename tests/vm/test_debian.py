@@ -1,39 +1,67 @@
-"""The main job on Debian 13 with systemd, cgroup v2 and the distribution's Docker. Run it with `make test-vm`."""
+"""The jobs in this folder, on Debian 13 with systemd, cgroup v2 and the distribution's Docker. Run them with `make test-vm`."""
 
 import os
 import re
 import subprocess
+from functools import cache
 from pathlib import Path
 
 import pytest
 
 HERE = Path(__file__).parent
 MACHINE = Path(os.environ.get("WINDLASS_VM_DIR", HERE.parents[1] / "build/vm"))
-CHECKS = re.findall(r"^ *check (\w+)$", (HERE / "main-job.sh").read_text(), re.MULTILINE)
+JOBS = ("main", "zookeeper", "conversion")
+CHECKS = [
+    (job, name)
+    for job in JOBS
+    for name in re.findall(r"^ *check (\w+)$", (HERE / f"{job}-job.sh").read_text(), re.MULTILINE)
+]
+HAS_KVM = os.access("/dev/kvm", os.W_OK) and not os.environ.get("WINDLASS_VM_EMULATE")
+EMULATION = [
+    # With a thread per CPU, one can execute code that the other is patching, and the kernel panics with `Oops: int3`.
+    *("-accel", "tcg,thread=single"),
+    # The guest's clock counts a nanosecond per instruction, so its timeouts do not depend on the emulator's speed.
+    *("-icount", "shift=0"),
+]
+QEMU = [
+    "qemu-system-x86_64",
+    *(("-accel", "kvm") if HAS_KVM else EMULATION),
+    *("-smp", "2", "-m", "3072", "-nic", "none"),
+    *("-cpu", "Nehalem"),  # NumPy's wheels need x86-64-v2, which QEMU's default CPU lacks
+    *("-display", "none", "-no-reboot", "-kernel", MACHINE / "vmlinuz", "-initrd", MACHINE / "initrd.img"),
+]
+# Under emulation, page table isolation flushes the TLB at every system call, and the HPET makes each clock read one.
+KERNEL = "root=/dev/vda rw console=ttyS0 panic=-1 mitigations=off tsc=reliable init_on_alloc=0"
+if not HAS_KVM:
+    KERNEL += " systemd.setenv=JAVA_TOOL_OPTIONS=-XX:TieredStopAtLevel=1"  # the optimizing compiler would take minutes
 
-pytestmark = [pytest.mark.root, pytest.mark.debootstrap, pytest.mark.timeout(3600)]
+pytestmark = [pytest.mark.root, pytest.mark.debootstrap, pytest.mark.timeout(7200)]
+
+
+def run_job(job):
+    """Boot a new copy of the disk twice, and return what the job printed."""
+    disk, output = MACHINE / f"{job}.img", ""
+    subprocess.run(["cp", "--sparse=always", MACHINE / "disk.img", disk], check=True)
+    for boot in (1, 2):
+        log = MACHINE / f"{job}-job-{boot}.log"
+        options = [
+            *("-append", f"{KERNEL} systemd.setenv=JOB={job} systemd.setenv=BOOT={boot}"),
+            *("-drive", f"file={disk},format=raw,if=virtio,cache=unsafe"),
+            *("-serial", f"file:{MACHINE}/{job}-boot-{boot}.log", "-serial", f"file:{log}"),
+        ]
+        subprocess.run([*QEMU, *options], check=True, stdin=subprocess.DEVNULL)
+        output += log.read_text(errors="replace")
+    return output
 
 
 @pytest.fixture(scope="module")
 def console(outside):
-    """Build the machine, boot it twice, and return what main-job.sh printed. QEMU uses KVM if the machine has it."""
+    """Build the machine, and return a function that runs each job once. QEMU uses KVM if the machine has it."""
     subprocess.run([*outside, HERE / "build-image.sh", MACHINE], check=True)
-    options = [
-        *(() if os.environ.get("WINDLASS_VM_EMULATE") else ("-accel", "kvm")),
-        *("-accel", "tcg,thread=multi", "-smp", "2", "-m", "3072", "-nic", "none"),
-        *("-cpu", "Nehalem"),  # NumPy's wheels need x86-64-v2, which QEMU's default CPU lacks
-        *("-display", "none", "-no-reboot", "-kernel", MACHINE / "vmlinuz", "-initrd", MACHINE / "initrd.img"),
-        # Under emulation, page table isolation flushes the TLB at every system call, and the HPET makes each clock read one.
-        *("-append", "root=/dev/vda rw console=ttyS0 panic=-1 mitigations=off tsc=reliable init_on_alloc=0"),
-        *("-drive", f"file={MACHINE / 'disk.img'},format=raw,if=virtio,cache=unsafe"),
-    ]
-    for boot in (1, 2):
-        serial = ("-serial", f"file:{MACHINE}/boot-{boot}.log", "-serial", f"file:{MACHINE}/main-job-{boot}.log")
-        subprocess.run(["qemu-system-x86_64", *options, *serial], check=True, stdin=subprocess.DEVNULL)
-    return "".join((MACHINE / f"main-job-{boot}.log").read_text(errors="replace") for boot in (1, 2))
+    return cache(run_job)
 
 
-@pytest.mark.parametrize("name", CHECKS)
-def test_main_job(console, name):
-    section = console.partition(f"=== {name} ")[2].partition("\n=== ")[0]
-    assert f"RESULT ok {name}" in section, f"{section}\nThe whole output is in {MACHINE}/main-job-*.log"
+@pytest.mark.parametrize(("job", "name"), CHECKS)
+def test_job(console, job, name):
+    section = console(job).partition(f"=== {name} ")[2].partition("\n=== ")[0]
+    assert f"RESULT ok {name}" in section, f"{section}\nThe whole output is in {MACHINE}/{job}-job-*.log"

@@ -1,0 +1,59 @@
+# Sourced by the jobs, which run inside the virtual machine. $BOOT is 1, or 2 after the reboot.
+# A job prints one line `RESULT ok|failed NAME` per check; test_debian.py reads them from the serial console.
+export PATH=$PWD/.venv/bin:$PATH KUBECONFIG=/var/lib/windlass/admin.kubeconfig
+kubectl() { /opt/kubectl/usr/bin/kubectl "$@"; }
+lan() { nsenter --net=/run/netns/lan "$@"; }
+field() { kubectl get "$1" -o "jsonpath={$2}"; }
+
+check() {
+    echo "=== $1 (at $SECONDS s)"
+    if "$1"; then echo "RESULT ok $1"; else echo "RESULT failed $1"; failed=yes; fi
+}
+
+eventually() {
+    local deadline=$((SECONDS + 120))
+    until "$@"; do
+        [ $SECONDS -lt $deadline ] || return 1
+        sleep 2
+    done
+}
+
+# The machine has no network card. Its LAN, 192.0.2.0/24, is a network namespace with a web server.
+create_lan() {
+    ip netns add lan
+    ip link add eth0 type veth peer name eth0 netns lan
+    ip address add 192.0.2.10/24 dev eth0
+    ip link set eth0 up
+    lan ip address add 192.0.2.1/24 dev eth0
+    lan ip link set eth0 up
+    ip route add default via 192.0.2.1
+    mkdir -p /srv/lan && echo outside >/srv/lan/index.html
+    lan busybox httpd -p 80 -h /srv/lan
+}
+
+containers() { docker ps --quiet --no-trunc | sort; }
+page() { curl -sm 20 "http://$(field service/keeper .spec.clusterIP)/"; }
+
+start_keeper() {
+    windlass apply -f tests/vm/keeper.yaml --wait && kubectl exec keeper-0 -- sh -c 'echo before the reboot >/data/index.html'
+}
+
+# multi-user.target, and so the job, waits until the unit is ready.
+application_returns_after_a_reboot() {
+    systemctl is-active windlass && eventually eval "page | grep 'before the reboot'" && return
+    journalctl -b -u windlass
+    kubectl get pods,endpointslices -o wide
+    tail -n 40 /var/lib/windlass/logs/*.log
+    return 1
+}
+
+service_uninstall() { windlass service uninstall && ! systemctl cat windlass && windlass down --purge; }
+
+import_busybox() {
+    mkdir -p /tmp/image/bin && cp /usr/bin/busybox /tmp/image/bin && ln -s busybox /tmp/image/bin/sh &&
+        ln -s busybox /tmp/image/bin/httpd && tar -cC /tmp/image . | docker import - busybox:local
+}
+
+uses_zookeeper() { windlass status | tee /dev/stderr | grep '^zookeeper.*running' && [ ! -e /var/lib/windlass/state.db ]; }
+zookeeper_runs_in_unit() { grep /windlass.service "/proc/$(pgrep -x java)/cgroup"; }
+zookeeper_returns_after_a_reboot() { application_returns_after_a_reboot && uses_zookeeper && zookeeper_runs_in_unit; }

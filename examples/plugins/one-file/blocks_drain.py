@@ -1,4 +1,4 @@
-"""Adds a check to `windlass why`: a PodDisruptionBudget that keeps a single pod from ever being evicted."""
+"""Makes `windlass why` warn about a PodDisruptionBudget that keeps a Deployment's only pod from being evicted."""
 
 import windlass
 from windlass.apis.resources import DEPLOYMENTS, PODDISRUPTIONBUDGETS
@@ -7,20 +7,12 @@ from windlass_apps.diagnosis import Check, Problem
 
 
 async def blocks_drain(deployment, cluster):
-    if deployment["spec"]["replicas"] != 1:
-        return
-    labels = deployment["spec"]["template"]["metadata"]["labels"]
+    replicas, labels = deployment["spec"]["replicas"], deployment["spec"]["template"]["metadata"]["labels"]
     for budget in await cluster.find(PODDISRUPTIONBUDGETS, deployment["metadata"]["namespace"]):
-        if budget["spec"].get("minAvailable") == 1 and from_label_selector(budget["spec"].get("selector")).matches(
-            labels
-        ):
-            yield Problem(
-                "BlocksDrain",
-                cause="Its only pod may not be evicted, so its node cannot be drained.",
-                fix="Set `replicas: 2`.",
-                evidence=[f"PodDisruptionBudget {budget['metadata']['name']} has minAvailable: 1"],
-                severity="warning",
-            )
+        applies = from_label_selector(budget["spec"].get("selector")).matches(labels)
+        if applies and replicas == budget["spec"].get("minAvailable") == 1:
+            cause = f"The PodDisruptionBudget {budget['metadata']['name']} keeps its node from being drained."
+            yield Problem("BlocksDrain", cause=cause, fix="Set `replicas: 2`.", severity="warning")
 
 
 @windlass.hookimpl(optionalhook=True)

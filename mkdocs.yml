@@ -85,5 +85,6 @@ nav:
           - decisions/0014-no-compiled-extensions.md
           - decisions/0015-fair-shares.md
           - decisions/0016-probing-nodes.md
+          - decisions/0017-built-in-ensemble.md
           - decisions/0018-rotation-outside-the-api.md
           - decisions/0019-listening-sockets.md

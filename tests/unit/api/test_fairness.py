@@ -58,7 +58,7 @@ def count_calls(monkeypatch):
 
 @pytest.mark.parametrize(("query", "headers"), [("", TABLE), ("", METADATA), ("?pretty=true", {})])
 async def test_a_list_is_rendered_in_slices(api, many, count_calls, query, headers):
-    listed, counts = await count_calls(envelope, "parse", api.get(CONFIGS + query, headers=headers))
+    listed, counts = await count_calls(envelope, "parse_as_sent", api.get(CONFIGS + query, headers=headers))
     objects = listed.get("items") or [row["object"] for row in listed["rows"]]
     assert [obj["metadata"]["name"] for obj in objects] == NAMES
     assert max(counts) <= MOST_PARSED < len(NAMES) <= sum(counts)
@@ -77,10 +77,10 @@ async def test_initial_and_replayed_events_are_sliced_and_precede_later_ones(api
             await api.ok("DELETE", f"{CONFIGS}/{NAMES[-1]}")
             return await events.take(len(NAMES) + 1)
 
-    events, counts = await count_calls(envelope, "parse", watch())
+    events, counts = await count_calls(envelope, "parse_as_sent", watch())
     expected = [*(("ADDED", name) for name in NAMES), ("DELETED", NAMES[-1])]
     assert [(event["type"], event["object"]["metadata"]["name"]) for event in events] == expected
-    assert max(counts) <= MOST_PARSED
+    assert max(counts) <= MOST_PARSED < len(NAMES) <= sum(counts)
 
 
 async def test_the_cache_is_loaded_in_slices(api, many, count_calls):

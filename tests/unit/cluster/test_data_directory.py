@@ -5,6 +5,7 @@ import shutil
 import socket
 import sys
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 from click.testing import CliRunner
@@ -17,6 +18,7 @@ from windlass.errors import ConfigError, StoreUnavailableError
 from windlass.store.marker import StoreMarker
 from windlass_cluster.cluster import Cluster, issue_identities
 from windlass_cluster.commands import down, status, up
+from windlass_cluster.doctor.status_report import StatusReport
 from windlass_cluster.planning.drivers import Drivers
 from windlass_cluster.processes import ProcessTable
 from windlass_cluster.store import preflight
@@ -119,8 +121,9 @@ def test_a_malformed_server_is_rejected(data_dir, servers):
 
 
 def test_status_shows_failed_checks_and_warnings(capsys):
-    status._report_api("URL", 500, b"[+]ping ok\n[-]store failed: full\n[!]unreadable\nreadyz check failed\n")
-    assert capsys.readouterr().out == "API URL: not ready: store failed: full\nwarning: unreadable\n"
+    readyz = 500, b"[+]ping ok\n[-]store failed: full\n[!]unreadable\nreadyz check failed\n"
+    assert not status._add_api(StatusReport(prints=True), SimpleNamespace(server="URL", fetch=lambda _: readyz))
+    assert capsys.readouterr() == ("API URL: not ready: store failed: full\n", "warning: unreadable\n")
 
 
 @pytest.mark.parametrize("name", ["a:b", "a\nb", "a\udcffb"])

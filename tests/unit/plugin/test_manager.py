@@ -120,7 +120,7 @@ def test_a_broken_contract_stops_the_start_and_names_both_sides(make_plugin, bod
     [
         ("def register_runtimes(config)", "def register_runtimes() -> Sequence[DriverRegistration]"),
         ("def register_runtimes(*, config)", "def register_runtimes() -> Sequence[DriverRegistration]"),
-        ("async def register_commands()", "def register_commands() -> Sequence[Command]"),
+        ("async def register_commands()", "def register_commands() -> Sequence[Command | CommandRegistration]"),
         ("def on_shutdown(name: str) -> None", "def on_shutdown(process: str) -> None"),
     ],
 )

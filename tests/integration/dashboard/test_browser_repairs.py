@@ -241,7 +241,8 @@ def test_a_file_applies_again_after_changes_in_the_dashboard(page, cluster, name
     save(page)
     settled(cluster, namespace)
     assert submit("web:2") == original
-    expect(page.locator(".callout.busy")).to_contain_text(["spec.replicas", "image"])
+    for field in ("spec.replicas", "image"):  # one warning per field manager, in the order of their timestamps
+        expect(page.locator(".callout.busy").filter(has_text=field)).to_have_count(1)
 
 
 def test_the_logs_of_a_workload_follow_new_pods_and_download(page, cluster, namespace):

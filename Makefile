@@ -37,7 +37,7 @@ compile-tests: setup
 test: setup
 	@$(MAKE) --no-print-directory --jobs=2 --assume-old=setup check compile-tests
 	$(FAST_TESTS)
-	$(PYTEST) --numprocesses=$(JOBS) tests/e2e tests/integration tests/conformance
+	$(PYTEST) --numprocesses=$(JOBS) -m 'not long' tests/e2e tests/integration tests/conformance
 
 test-fast:
 	@.ci/setup venv
@@ -51,6 +51,7 @@ test-e2e: setup
 
 test-apps: setup build/apps/root.tar build/apps/kubespawner/installed
 	$(BIN)/pytest --tb=short --verbosity=1 --maxfail=3 tests/apps $(ARGS)
+	$(if $(ARGS),,$(PYTEST) --numprocesses=$(JOBS) -m long tests/e2e)
 
 build/apps/root.tar: tests/apps/build-root.sh tests/apps/start-postgres examples/webapp/requirements.txt | setup
 	@mkdir -p $(@D)

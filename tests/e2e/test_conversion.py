@@ -12,7 +12,7 @@ from tests.support.cluster import Cluster
 from tests.support.writer import VALUE, Writer
 from windlass.testing.ports import free_port
 
-pytestmark = pytest.mark.zookeeper
+pytestmark = [pytest.mark.zookeeper, pytest.mark.long]
 COMMIT = "windlass_cluster.growth.conversion:Conversion.commit"
 
 

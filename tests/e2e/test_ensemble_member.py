@@ -17,7 +17,7 @@ from windlass.store.zookeeper.reconfiguration import query_mode
 from windlass.testing.ports import free_port
 from windlass_cluster.zookeeper.home import Home
 
-pytestmark = pytest.mark.zookeeper
+pytestmark = [pytest.mark.zookeeper, pytest.mark.long]
 GUARD_SECONDS = 60
 
 

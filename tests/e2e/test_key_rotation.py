@@ -44,6 +44,7 @@ def approve_request(cluster, request):
     cluster.request("PUT", f"{cluster.api.path('csr', name='ann')}/approval", stored)
 
 
+@pytest.mark.long
 def test_old_credentials_end_and_lead_to_no_new_ones(own_cluster, tmp_path):
     cluster, pki = own_cluster, own_cluster.data_dir / "pki"
     old_admin, bootstrap_token = admin_context(DataDir(cluster.data_dir)), new_token()

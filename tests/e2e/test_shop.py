@@ -11,6 +11,7 @@ import pytest
 from tests.support.clients import Clients
 
 pytestmark = [
+    pytest.mark.long,
     pytest.mark.apt,
     pytest.mark.nginx,
     pytest.mark.parametrize("hosts_cluster", ["process"], indirect=True),

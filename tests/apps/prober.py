@@ -8,7 +8,6 @@ from pathlib import Path
 from urllib.parse import urlsplit
 
 ACCOUNT = Path("/var/run/secrets/kubernetes.io/serviceaccount")
-MAX_RETRIES = 10
 url = urlsplit(sys.argv[1])
 
 
@@ -19,22 +18,12 @@ def connect():
     return http.client.HTTPSConnection(url.netloc, timeout=60, context=context)
 
 
-def fetch(connection):
-    """Honour `Retry-After` as client-go does. The API server sends it while ZooKeeper elects a leader."""
-    for _ in range(1 + MAX_RETRIES):
+def probe(connection, label):
+    try:
         connection.request("GET", url.path, headers={"Authorization": f"Bearer {(ACCOUNT / 'token').read_text()}"})
         response = connection.getresponse()
         body = response.read()
-        if not (delay := response.getheader("Retry-After")):
-            break
-        time.sleep(int(delay))
-    return response.status, body
-
-
-def probe(connection, label):
-    try:
-        status, body = fetch(connection)
-        assert status == 200, (status, body)
+        assert response.status == 200, (response.status, body)
         print("ok", flush=True)
     except Exception as error:
         connection.close()

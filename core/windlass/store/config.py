@@ -23,7 +23,7 @@ class ZooKeeperSchema(Schema):
     session_timeout_seconds = _seconds(
         "Session timeout. A server is left after two thirds of it without a response.", 6
     )
-    commit_timeout_seconds = _seconds("Timeout of a write, and of each attempt to open the store.", 10)
+    commit_timeout_seconds = _seconds("Timeout of a write, of waiting for an election, and of opening the store.", 10)
     read_timeout_seconds = _seconds("Timeout of a read.", 5)
     keep_changes = fields.Integer(
         strict=True,

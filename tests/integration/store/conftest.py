@@ -68,11 +68,13 @@ class CuttingProxy:
         self._server_port = port
         self._armed = False
         self._connections = set()
+        self._port = 0
         self.cuts = 0
 
     async def start(self):
-        self._listener = await asyncio.start_server(self._serve, "127.0.0.1", 0)
-        self.host = f"127.0.0.1:{self._listener.sockets[0].getsockname()[1]}"
+        self._listener = await asyncio.start_server(self._serve, "127.0.0.1", self._port)
+        self._port = self._listener.sockets[0].getsockname()[1]
+        self.host = f"127.0.0.1:{self._port}"
 
     async def stop(self):
         self._listener.close()
@@ -114,6 +116,7 @@ class CuttingProxy:
                     await far_writer.drain()
                     if cut:
                         writer.transport.abort()
+                        await asyncio.wait((answers,))
                         await far_reader.read(1)
                         break
                 answers.cancel()

@@ -71,17 +71,52 @@ async def test_the_follower_resumes_at_its_position(opened, proxy):
     assert seen == sorted(written)[:60]
 
 
-async def test_a_suspended_session_fails_at_once(opened, ensemble):
-    """No waiting for a deadline when it is known that nobody answers."""
-    store = await opened(ensemble.servers[0].host, commit_timeout_seconds=30)
-    ensemble.servers[0].kill()
-    async with asyncio.timeout(60):
-        while True:
-            try:
-                await store.ping()
-            except ReplyLostError:  # the first to notice; the session's state changes a moment later
-                continue
-            except StoreUnavailableError:
-                break
-        with pytest.raises(StoreUnavailableError):
-            await store.create("a/b/c/x", b"{}")
+async def suspended(store):
+    while True:
+        try:
+            await store.ping()
+        except ReplyLostError:  # the first to notice; the session's state changes a moment later
+            continue
+        except StoreUnavailableError:
+            return
+
+
+async def test_a_read_whose_reply_is_lost_is_repeated(opened, proxy):
+    store, key = await opened(proxy.host), f"a/b/c/{'x' * 200}"
+    revision = await store.create(key, b"{}")
+    proxy.arm()
+    assert (await store.get(key)).revision == revision
+    assert proxy.cuts == 1
+
+
+async def test_calls_wait_for_a_server_that_returns(opened, proxy):
+    store = await opened(proxy.host, commit_timeout_seconds=60)
+    updated, deleted = [await store.create(f"a/b/c/{name}", b"{}") for name in ("updated", "deleted")]
+    await proxy.stop()
+    await suspended(store)
+    calls = asyncio.gather(
+        store.create("a/b/c/created", b"1"),
+        store.update("a/b/c/updated", b"2", revision=updated),
+        store.delete("a/b/c/deleted", revision=deleted),
+        store.get("a/b/c/missing"),
+        store.list("z/"),
+        store.barrier(),
+    )
+    await proxy.start()
+    *revisions, missing, page, barrier = await calls
+    assert (len(set(revisions)), missing, page.items) == (3, None, [])
+    assert min(*revisions, barrier + 1) > deleted
+    stored = {one.key: one.value for one in (await store.list("a/")).items}
+    assert stored == {"a/b/c/created": b"1", "a/b/c/updated": b"2"}
+
+
+async def test_calls_fail_at_once_when_the_outage_outlasts_an_election(opened, proxy):
+    store = await opened(proxy.host, commit_timeout_seconds=2)
+    await proxy.stop()
+    await suspended(store)
+    with pytest.raises(StoreUnavailableError, match="suspended"):
+        await store.barrier()
+    create = asyncio.ensure_future(store.create("a/b/c/x", b"{}"))
+    for _ in range(10):  # iterations of the event loop, not time
+        await asyncio.sleep(0)
+    assert isinstance(create.exception(), StoreUnavailableError)

@@ -1,11 +1,13 @@
 """A connection to any server of the ensemble, with reconnection and request timeouts."""
 
 import asyncio
+import math
 import random
 import ssl
-from collections.abc import Sequence
+from collections.abc import Awaitable, Callable, Sequence
+from contextlib import suppress
 from pathlib import Path
-from typing import Any
+from typing import Any, TypeVar
 
 from kazoo.hosts import collect_hosts
 from kazoo.security import ACL, OPEN_ACL_UNSAFE, make_digest_acl
@@ -14,7 +16,7 @@ from windlass.errors import StoreUnavailableError, UnusableStoreError
 from windlass.logs import get_logger
 from windlass.store.managed import read_servers
 from windlass.store.zookeeper.encryption import Cipher
-from windlass.store.zookeeper.reply import Reply
+from windlass.store.zookeeper.reply import DisconnectedError, Reply
 from windlass.store.zookeeper.settings import ZooKeeperSettings
 from windlass.store.zookeeper.wire import Wire
 
@@ -22,6 +24,7 @@ SILENT_CHECKS = 4
 """After this many checks without data from the server, the client disconnects and tries another one."""
 RETRY_SECONDS = (0.05, 0.1, 0.2, 0.5)
 CLOSE_SECONDS = 1.0
+T = TypeVar("T")
 log = get_logger(__name__)
 
 
@@ -41,6 +44,7 @@ class Connection:
         self._wire: Wire | None = None
         self._zxid = 0
         self._online = asyncio.Event()
+        self._lost_at = math.inf
         self._closed = False
         self._reconnect_task: asyncio.Task[None] | None = None
         self._failure = ""
@@ -84,10 +88,31 @@ class Connection:
         if self._closed:
             raise StoreUnavailableError("the ZooKeeper store is closed")
 
+    async def across_elections(self, operation: Callable[..., Awaitable[T]], *arguments: Any) -> T:
+        """Run an operation again if it fails for lack of a connection, and a server responds soon enough.
+
+        All servers drop their clients while they elect a leader, which a routine restart causes too. An outage that
+        outlasts the commit timeout is no election, and from then on operations fail at once.
+        """
+        deadline = math.inf
+        while True:
+            try:
+                return await operation(*arguments)
+            except DisconnectedError:
+                await asyncio.sleep(0)  # `_on_disconnect` may still be scheduled
+                now = asyncio.get_running_loop().time()
+                since = now if self.connected else self._lost_at
+                deadline = min(deadline, since + self._settings.commit_timeout_seconds)
+                if now >= deadline:
+                    raise
+            with suppress(TimeoutError):  # the next attempt reports it
+                async with asyncio.timeout_at(deadline):
+                    await self.wait_connected()
+
     def send(self, request: Any) -> "asyncio.Future[Reply]":
         """Send a request. Replies arrive in the order of the requests. The future never fails."""
         if not self.connected or self._wire is None:
-            raise StoreUnavailableError("the connection to ZooKeeper is suspended")
+            raise DisconnectedError("the connection to ZooKeeper is suspended")
         return self._wire.send(request)
 
     async def call(self, request: Any) -> Any:
@@ -180,6 +205,7 @@ class Connection:
     def _on_disconnect(self, _ended: "asyncio.Future[None]") -> None:
         if not self._closed:
             self._online.clear()
+            self._lost_at = asyncio.get_running_loop().time()
             log.info("zookeeper_session", state="SUSPENDED")
 
 

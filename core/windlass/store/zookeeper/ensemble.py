@@ -6,7 +6,7 @@ from contextlib import aclosing
 from dataclasses import replace
 
 from kazoo.exceptions import KazooException
-from kazoo.protocol.serialization import Delete, GetData, SetData, Sync
+from kazoo.protocol.serialization import Delete, SetData
 
 from windlass.errors import StoreUnavailableError
 from windlass.logs import get_logger
@@ -58,7 +58,7 @@ class _Parts:
 
 
 class ZooKeeperStore:
-    """A store in an ensemble. Calls fail at once with StoreUnavailableError while the session is suspended.
+    """A store in an ensemble. Reads and commits wait while it elects a leader; `ping` does not.
 
     `hosts`: `host:port,.../root`. `credentials`: `user:password` of the digest scheme, the owner of every znode;
     '' leaves the tree open to every client.
@@ -128,26 +128,28 @@ class ZooKeeperStore:
 
     async def create(self, key: str, value: bytes, *, guard: Guard | None = None) -> int:
         """See `Store.create`."""
-        return await self._open().committer.create(key, value, guard)
+        parts = self._open()
+        return await parts.connection.across_elections(parts.committer.create, key, value, guard)
 
     async def update(self, key: str, value: bytes, *, revision: int, guard: Guard | None = None) -> int:
         """See `Store.update`."""
-        return await self._open().committer.update(key, value, revision, guard)
+        parts = self._open()
+        return await parts.connection.across_elections(parts.committer.update, key, value, revision, guard)
 
     async def delete(self, key: str, *, revision: int, guard: Guard | None = None) -> int:
         """See `Store.delete`."""
-        return await self._open().committer.delete(key, revision, guard)
+        parts = self._open()
+        return await parts.connection.across_elections(parts.committer.delete, key, revision, guard)
 
     async def get(self, key: str) -> Stored | None:
         """See `Store.get`."""
         parts = self._open()
-        path = parts.paths.object(key)
-        _, reply = await parts.connection.replies([Sync(path), GetData(path, None)])
-        return await parts.lister.read(key, reply)
+        return await parts.connection.across_elections(parts.lister.get, key)
 
     async def list(self, prefix: str, *, limit: int = 0, after: str = "") -> Page:
         """See `Store.list`."""
-        return await self._open().lister.page(prefix, limit, after)
+        parts = self._open()
+        return await parts.connection.across_elections(parts.lister.page, prefix, limit, after)
 
     async def watch(self, since: int) -> AsyncIterator[Change | Progress]:
         """See `Store.watch`."""
@@ -165,7 +167,7 @@ class ZooKeeperStore:
     async def barrier(self) -> int:
         """See `Store.barrier`."""
         parts = self._open()
-        revision = await parts.log.barrier()
+        revision = await parts.connection.across_elections(parts.log.barrier)
         for follower in parts.followers:
             follower.expect(revision)
         return revision

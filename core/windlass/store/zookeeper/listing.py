@@ -4,7 +4,7 @@ from collections import OrderedDict
 from collections.abc import Sequence
 
 from kazoo.exceptions import NoNodeError
-from kazoo.protocol.serialization import GetChildren, GetData
+from kazoo.protocol.serialization import GetChildren, GetData, Sync
 
 from windlass.logs import get_logger
 from windlass.store.interface import Page, Stored
@@ -51,7 +51,13 @@ class Lister:
                 self._continuations.popitem(last=False)
         return Page(items, revision, bool(rest))
 
-    async def read(self, key: str, reply: Reply) -> Stored | None:
+    async def get(self, key: str) -> Stored | None:
+        """See `Store.get`."""
+        path = self._paths.object(key)
+        _, reply = await self._connection.replies([Sync(path), GetData(path, None)])
+        return await self._decode(key, reply)
+
+    async def _decode(self, key: str, reply: Reply) -> Stored | None:
         """Convert a GetData reply to a stored object. Return None for a missing znode, a tombstone or unknown data."""
         if isinstance(reply.error, NoNodeError):
             self.unreadable.pop(key, None)
@@ -89,7 +95,7 @@ class Lister:
 
     async def _read(self, keys: Sequence[str]) -> list[Stored]:
         replies = await self._connection.replies([GetData(self._paths.object(key), None) for key in keys])
-        found = [await self.read(key, reply) for key, reply in zip(keys, replies, strict=True)]
+        found = [await self._decode(key, reply) for key, reply in zip(keys, replies, strict=True)]
         return [stored for stored in found if stored is not None]
 
     def _skip(self, key: str, path: str, error: Exception) -> None:

@@ -21,7 +21,11 @@ CREDENTIALS_REJECTED = (
 )
 
 
-class ReplyLostError(StoreUnavailableError):
+class DisconnectedError(StoreUnavailableError):
+    """There is no connection to a server, as during the election of a leader."""
+
+
+class ReplyLostError(DisconnectedError):
     """The connection was lost before the reply arrived, so a write may or may not have been applied."""
 
 

@@ -8,10 +8,13 @@ exactly Kubernetes': see `_ordered`.
 """
 
 from collections import deque
-from collections.abc import Hashable, Iterable
+from collections.abc import Hashable, Iterable, Mapping
+from functools import lru_cache
 from typing import Any
 
+from windlass.apimachinery.decoding.decode import KNOWN_SCHEMAS
 from windlass.apimachinery.schema import ApiField, MapOf, Nested, ObjectSchema
+from windlass.caches import transient
 from windlass.errors import BadRequestError
 
 DIRECTIVE = "$patch"
@@ -29,11 +32,17 @@ def apply_strategic_patch(schema: Schema | None, original: dict[str, Any], patch
     return _merge_object(schema, original, patch)
 
 
+@transient
+@lru_cache(maxsize=KNOWN_SCHEMAS)
+def _fields_of(schema: Schema | None) -> Mapping[str, ApiField]:
+    return schema.wire_fields() if schema is not None else {}
+
+
 def _merge_object(schema: Schema | None, original: dict[str, Any], patch: dict[str, Any]) -> dict[str, Any]:
     if DIRECTIVE in patch:
         return {key: value for key, value in patch.items() if key != DIRECTIVE} if _replaces(patch) else {}
     merged = _retained(original, patch)
-    fields = schema.wire_fields() if schema is not None else {}
+    fields = _fields_of(schema)
     for key, value in patch.items():
         if key.startswith(ELEMENT_ORDER):
             name = key.removeprefix(ELEMENT_ORDER)

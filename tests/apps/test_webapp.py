@@ -8,7 +8,7 @@ import pytest
 import yaml
 
 from tests.support.traffic import HOST, Traffic
-from tests.support.website import PROCESSES, Website, other_application
+from tests.support.website import PROCESSES, Website, other_application, wait_reloaded
 
 pytestmark = [pytest.mark.docker, pytest.mark.kubectl, pytest.mark.nginx, pytest.mark.nginx_lua, pytest.mark.pebble]
 TRAEFIK = os.environ.get("TRAEFIK") or shutil.which("traefik")
@@ -23,6 +23,7 @@ def site(cluster, guide, authority):
     cluster.create("default", *other_application("webapp:1", "python -m http.server 8000"))
     assert "My first note" in guide.follow("Deploy")
     cluster.wait_rolled_out("default", "other")
+    wait_reloaded(cluster)
     with Traffic(authority.root()) as traffic:
         yield Website(cluster, traffic)
 

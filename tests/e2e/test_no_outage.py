@@ -16,7 +16,7 @@ from tests.support.cluster import Cluster
 from tests.support.containers import RUN
 from tests.support.pebble import run_pebble
 from tests.support.traffic import ADDRESS, Traffic
-from tests.support.website import PROCESSES, Website, application, other_application
+from tests.support.website import PROCESSES, Website, application, other_application, wait_reloaded
 
 pytestmark = [pytest.mark.root, pytest.mark.busybox, pytest.mark.nginx, pytest.mark.nginx_lua, pytest.mark.pebble]
 ROOT = Path(__file__).parents[2]
@@ -48,6 +48,7 @@ def site(tmp_path_factory):
             cluster.wait_rolled_out("default", name)
         traffic = Traffic(authority.root())
         traffic.wait_until_served()
+        wait_reloaded(cluster)
         yield Website(cluster, stack.enter_context(traffic))
 
 

@@ -5,9 +5,13 @@ from contextlib import contextmanager
 from tests.support.containers import RUN
 from tests.support.processes import kill
 from windlass_cluster.processes import ProcessTable
+from windlass_network.ingress.config.layout import WORKING_DIRECTORY
+from windlass_network.ingress.process import find_members
+from windlass_network.ingress.workers import OLD_WORKER_TITLE
 
 PROCESSES = ("apiserver", "manager", "hostagent", "ingress", "supervisor")
 FAILURES_SHOWN = 20
+NGINX_WORKERS = 2
 
 
 class Website:
@@ -74,6 +78,17 @@ class Website:
         kill(pid)
         self.cluster.wait(lambda: self.processes().get(name, pid) != pid)
         self.cluster.wait(lambda: self.windlass("status", check=False).returncode == 0)
+
+
+def wait_reloaded(cluster):
+    """Wait until nginx's old workers accept no connection. They serve the previous certificate beside the new ones."""
+    prefix = cluster.data_dir / "ingress/nginx"
+
+    def accepting():
+        members = find_members(prefix, prefix / WORKING_DIRECTORY)
+        return [one for one in members if not one.is_master and not one.title.startswith(OLD_WORKER_TITLE)]
+
+    cluster.wait(lambda: len(accepting()) == NGINX_WORKERS)
 
 
 def application(name, replicas, **container):

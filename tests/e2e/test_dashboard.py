@@ -46,7 +46,11 @@ def test_a_command_in_the_terminal_appears_in_the_followed_log(cluster, namespac
         screen = terminal.locator(".xterm-rows")
 
         def enter(command):
+            # The frame has a process of its own, and text that is sent before it has the focus is lost.
+            terminal.locator(".xterm-screen").click()
+            expect(terminal.locator(".xterm.focus")).to_be_visible()
             terminal.locator("textarea").fill(command)
+            expect(screen).to_contain_text(command)
             terminal.locator("textarea").press("Enter")
 
         expect(screen).to_contain_text(re.compile("[#$]"))

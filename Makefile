@@ -10,6 +10,7 @@ CORES := $(shell getconf _NPROCESSORS_ONLN)
 JOBS ?= $(shell echo $$(( $(CORES) < 8 ? $(CORES) + 1 : 8 )))
 # A fixed order of sets gives the randomized tests the same examples in every run.
 PYTEST := PYTHONHASHSEED=0 $(BIN)/pytest --dist=loadgroup --no-loadscope-reorder
+SLOW_TESTS := tests/e2e tests/integration tests/conformance
 FAST_TESTS := $(PYTEST) --numprocesses=$(JOBS) tests/unit tests/meta
 
 .PHONY: up down setup check compile-tests test test-fast test-integration test-e2e test-apps test-reference test-reference-node test-vm bench docs
@@ -37,7 +38,7 @@ compile-tests: setup
 test: setup
 	@$(MAKE) --no-print-directory --jobs=2 --assume-old=setup check compile-tests
 	$(FAST_TESTS)
-	$(PYTEST) --numprocesses=$(JOBS) -m 'not long' tests/e2e tests/integration tests/conformance
+	$(PYTEST) --numprocesses=$(JOBS) -m 'not long' $(SLOW_TESTS)
 
 test-fast:
 	@.ci/setup venv
@@ -51,7 +52,7 @@ test-e2e: setup
 
 test-apps: setup build/apps/root.tar build/apps/kubespawner/installed
 	$(BIN)/pytest --tb=short --verbosity=1 --maxfail=3 tests/apps $(ARGS)
-	$(if $(ARGS),,$(PYTEST) --numprocesses=$(JOBS) -m long tests/e2e)
+	$(if $(ARGS),,$(PYTEST) --numprocesses=$(JOBS) -m long $(SLOW_TESTS))
 
 build/apps/root.tar: tests/apps/build-root.sh tests/apps/start-postgres examples/webapp/requirements.txt | setup
 	@mkdir -p $(@D)

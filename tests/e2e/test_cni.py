@@ -15,7 +15,7 @@ from tests.support.containers import RUN, import_busybox
 from tests.support.pods import pod_manifest
 from windlass.testing.netns import NetworkNamespaces, private_network
 
-pytestmark = [pytest.mark.cni, pytest.mark.busybox, pytest.mark.kubectl]
+pytestmark = [pytest.mark.long, pytest.mark.cni, pytest.mark.busybox, pytest.mark.kubectl]
 MANUAL = (Path(__file__).parents[2] / "docs/cni.md").read_text()
 FIRST, SECOND, OUTSIDE = "192.0.2.10", "192.0.2.11", "198.51.100.1"
 SERVE = f"mkdir -p /tmp/www; hostname > /tmp/www/name; httpd -p 8080 -h /tmp/www; {RUN}"

@@ -18,7 +18,7 @@ VOLUME = {
         "nodeAffinity": {"required": {"nodeSelectorTerms": [ON_MACHINE1]}},
     },
 }
-pytestmark = [pytest.mark.root, pytest.mark.zookeeper, pytest.mark.nginx]
+pytestmark = [pytest.mark.long, pytest.mark.root, pytest.mark.zookeeper, pytest.mark.nginx]
 
 
 @pytest.fixture

@@ -290,6 +290,7 @@ def test_network_policies_hold_between_hosts(hosts):
 
 
 @pytest.mark.parametrize("hosts_cluster", [pytest.param("docker", marks=pytest.mark.docker)], indirect=True)
+@pytest.mark.long
 def test_a_host_is_cut_off_and_healed(hosts):
     """Its pods leave Services and are replaced elsewhere; afterwards nothing is there twice, nor begun anew."""
     near_node2 = {"weight": 100, "preference": {"matchExpressions": [

@@ -96,6 +96,7 @@ def test_each_replica_serves_its_own_name(process_cluster, namespace, kubectl):
 
 @pytest.mark.usefixtures("web")
 @pytest.mark.parametrize("stopped", ["apiserver", "all but pods"])
+@pytest.mark.long
 def test_a_restored_cluster_converges_with_what_still_runs(process_cluster, namespace, kubectl, tmp_path, stopped):
     """Containers of pods that are in the backup go on, a pod deleted since is run again, what is newer goes."""
     before = {pod["metadata"]["name"]: pod["metadata"]["uid"] for pod in pods(process_cluster, namespace)}

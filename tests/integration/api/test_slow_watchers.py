@@ -6,6 +6,8 @@ import threading
 from contextlib import ExitStack
 from pathlib import Path
 
+import pytest
+
 from tests.support.waiting import wait_until
 
 WATCHERS = 200
@@ -49,6 +51,7 @@ def connections_of(port):
     return sum(fields[1] == local and fields[3] == ESTABLISHED for fields in map(str.split, lines))
 
 
+@pytest.mark.long
 def test_watchers_of_a_byte_a_second_are_cut_off(api, configmaps):
     """Memory holds events once, not per watcher; a fast watcher gets each; the slow are really closed."""
     api.request("POST", configmaps, {"metadata": {"name": "big"}}).expect(201)

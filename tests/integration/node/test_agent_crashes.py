@@ -60,6 +60,7 @@ def survive(machine, start_agent, victim, failpoints):
 
 @pytest.mark.docker
 @pytest.mark.parametrize("failpoints", LIVES, ids="+".join)
+@pytest.mark.long
 def test_killed_at(machine, start_agent, sleeper, failpoints):
     """Exactly one set of containers, never restarted; nothing leaks."""
     survive(machine, start_agent, sleeper(lifecycle=HOOKS), failpoints)
@@ -71,6 +72,7 @@ def test_killed_at_without_a_daemon(bare_machine, start_bare_agent, sleeper, fai
 
 
 @pytest.mark.docker
+@pytest.mark.long
 def test_what_runs_goes_on_while_the_agent_is_down(machine, sleeper):
     """The same containers with the same start, and a status that catches up."""
     machine.create("stays", sleeper())

@@ -21,6 +21,7 @@ def pod(machine, sleeper):
     machine.kubectl("delete", "pod", "target", "--timeout=60s", "--ignore-not-found")
 
 
+@pytest.mark.long
 def test_the_daemon_stands_still(machine, pod):
     """The node says so, and nothing is started twice when the daemon goes on."""
     assert machine.dockerd.process is not None
@@ -151,6 +152,7 @@ def hanging(machine) -> Iterator[HangingProxy]:
     machine.up()
 
 
+@pytest.mark.long
 def test_one_container_whose_inspect_hangs_holds_up_its_own_pod_only(machine, hanging, sleeper):
     """Others start, run and end; the node stays Ready; also with an agent that has just started."""
     machine.create("hung", sleeper())

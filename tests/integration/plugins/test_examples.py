@@ -153,6 +153,7 @@ def test_all_five_families_replaced_at_once(environment, tmp_path):
 @pytest.mark.busybox
 @pytest.mark.nginx
 @pytest.mark.usefixtures("examples")
+@pytest.mark.long
 def test_the_recipe_for_all_at_once_works_as_it_is_written(environment, tmp_path):
     """On two hosts and with admission; the page goes by a Service's name into a volume, and by the Ingress to us."""
     blocks = re.findall(r"^```sh\n(.*?)^```$", (EXAMPLES / "README.md").read_text(), re.MULTILINE | re.DOTALL)

@@ -6,6 +6,7 @@ from windlass.cli.scaffold import SUMMARIES, Scaffold
 from windlass.errors import PluginError
 
 
+@pytest.mark.long
 def test_every_type_installs_loads_and_passes_its_tests(environment, build_wheels, tmp_path):
     made = [tmp_path / f"my-{kind}" for kind in SUMMARIES]
     first, *others = SUMMARIES

@@ -98,6 +98,7 @@ def fresh(tmp_path_factory, wheels):
     return fresh
 
 
+@pytest.mark.long
 def test_it_is_the_wheel_that_is_used(fresh):
     place = fresh.python("-c", "import windlass, windlass_hostagent; print(windlass.__file__)").stdout
     assert place.startswith(str(fresh.root))
@@ -123,6 +124,7 @@ def post(fresh, port, path, body):
             return refused.code, json.loads(refused.read())
 
 
+@pytest.mark.long
 def test_install_use_uninstall(fresh, wheels):
     assert "require-labels" not in fresh.plugins()
     fresh.pip("install", "--no-index", wheels["windlass_require_labels"])

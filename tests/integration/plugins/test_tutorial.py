@@ -28,6 +28,7 @@ def script():
 
 @pytest.mark.root
 @pytest.mark.kubectl
+@pytest.mark.long
 def test_the_tutorial_works_as_it_is_written(environment, tmp_path):
     offline = {"PIP_NO_DEPS": "1", "PIP_NO_BUILD_ISOLATION": "0"}  # pip reads the latter as "no isolation"
     places = {"WINDLASS_DATA_DIR": str(tmp_path / "data"), "TMPDIR": str(tmp_path)}

@@ -49,6 +49,7 @@ def up(runtime):
     return f"up --runtime {runtime} --network none --store memory --node-name one --port {free_port()}".split()
 
 
+@pytest.mark.long
 def test_the_list_tells_what_the_running_nodes_use(windlass):
     assert windlass(*up("hollow")).returncode == 0
     rows = [line.split() for line in windlass("plugins", "list").stdout.splitlines()]
@@ -93,6 +94,7 @@ def toy_up(windlass, tmp_path, fault=""):
     return windlass(*up("toy"), "--config", str(tmp_path / "toy.toml"))
 
 
+@pytest.mark.long
 def test_down_follows_a_runtime_that_never_started(windlass, tmp_path):
     assert "NoneType" in toy_up(windlass, tmp_path, "driver.start = None").stderr
     (tmp_path / "toy.toml").unlink()
@@ -114,6 +116,7 @@ def test_later_commands_have_the_plugins_and_the_configuration_of_up(windlass, t
 
 
 @pytest.mark.parametrize("hosts", [(), pytest.param(("--nodes", "1"), marks=pytest.mark.root)])
+@pytest.mark.long
 def test_down_says_what_stays_without_its_plugin_and_what_to_do(windlass, tmp_path, hosts):
     assert toy_up(lambda *arguments: windlass(*arguments, *hosts), tmp_path).returncode == 0
     (tmp_path / "toy.py").write_text("raise ValueError('boom')")

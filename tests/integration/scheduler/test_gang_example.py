@@ -5,9 +5,12 @@ import subprocess
 import sys
 from pathlib import Path
 
+import pytest
+
 EXAMPLE = Path(__file__).parents[3] / "examples/plugins/gang-scheduler"
 
 
+@pytest.mark.long
 def test_the_examples_own_tests_pass():
     path = os.pathsep.join(filter(None, [str(EXAMPLE), os.environ.get("PYTHONPATH")]))
     command = [sys.executable, "-m", "pytest", "-q", EXAMPLE / "tests"]

@@ -5,9 +5,12 @@ import subprocess
 import sys
 from pathlib import Path
 
+import pytest
+
 PAGE = Path(__file__).parents[3] / "docs/testing_plugins.md"
 
 
+@pytest.mark.long
 def test_what_the_page_shows_passes(tmp_path):
     shown = [
         one for one in re.findall(r"```python\n(.*?)```", PAGE.read_text(), re.DOTALL) if "windlass_cluster" in one

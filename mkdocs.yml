@@ -34,8 +34,11 @@ nav:
       - ingress.md
       - certificates.md
       - storage.md
+      - csi.md
       - scheduling.md
       - images.md
+      - registries.md
+      - containerd.md
       - access_control.md
       - tools.md
   - Operations:

@@ -83,6 +83,18 @@ def _lacks_chromium() -> str:
     return "" if find_chromium() else "needs Debian package chromium, or Google Chrome; Ubuntu's snap does not work"
 
 
+def _lacks_containerd() -> str:
+    return _lacks_root() or ("" if shutil.which("containerd") else "needs Debian package containerd")
+
+
+def _lacks_crun() -> str:
+    return "" if shutil.which("crun") else "needs Debian package crun"
+
+
+def _lacks_registry() -> str:
+    return "" if shutil.which("docker-registry") else "needs Debian package docker-registry"
+
+
 def _lacks_apt() -> str:
     return _lacks_root() or ("" if shutil.which("apt-get") else "needs Debian or Ubuntu")
 
@@ -105,6 +117,9 @@ NEEDS: dict[str, Callable[[], str]] = {
     "pebble": _lacks_pebble,
     "cni": _lacks_cni,
     "chromium": _lacks_chromium,
+    "containerd": _lacks_containerd,
+    "crun": _lacks_crun,
+    "registry": _lacks_registry,
 }
 
 

@@ -4,6 +4,7 @@ import asyncio
 import os
 import socket
 from collections.abc import Sequence
+from contextlib import suppress
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
@@ -144,6 +145,9 @@ def build_runtime(config: AgentConfig, node_name: str, manager: PluginManager) -
     endpoint = remembered_endpoint(config)
     if endpoint:
         driver_config["endpoint"] = endpoint
+    with suppress(ConfigError):  # a start has rejected an invalid section, and cleanup must work despite it
+        if registries := manager.section(PLUGIN).get("registries"):
+            driver_config["image_registries"] = registries
     runtime: RuntimeDriver = manager.driver(hookspecs.register_runtimes, runtime_name, driver_config)
     return runtime
 

@@ -14,6 +14,7 @@ from windlass.config.option_files import use_as_defaults
 from windlass.gc_tuning import importing_for_life
 from windlass.logs import configure_logging
 from windlass_hostagent.command_table import COMMANDS
+from windlass_hostagent.registries import RegistriesSchema
 
 windlass_hookspec_versions = (1,)
 CONFIG_ERROR = "windlass.config_error"
@@ -88,6 +89,9 @@ class AgentSchema(Schema):
             "description": "Probe the other nodes, and move Service traffic and pool addresses off unreachable ones.",
             "default": "`true`",
         },
+    )
+    registries = fields.Nested(
+        RegistriesSchema, metadata={"description": "How the node reaches [image registries](registries.md)."}
     )
 
 

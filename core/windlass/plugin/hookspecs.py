@@ -173,7 +173,8 @@ def register_metrics_sources() -> Sequence[DriverRegistration]:
 def register_runtimes() -> Sequence[DriverRegistration]:
     """Return `RuntimeDriver` builders, with the operations of CRI. Runs in the host agent, which uses one.
 
-    `build(config)` also receives `node_name` and `state_dir`. A runtime may also implement `CpuWeighting`.
+    `build(config)` also receives `node_name` and `state_dir`. If the agent's setting `registries` is not empty, that
+    table is in `image_registries`. A runtime may also implement `CpuWeighting`.
 
     Built-in: `windlass_runtime.{docker,process,hollow}.plugin`. Example: `examples/plugins/chroot-runtime`.
     """
@@ -274,6 +275,7 @@ def register_prerequisites() -> Sequence[DriverRegistration]:
     - `state_dir` and `run_dir`: for a daemon's data and its sockets. They exist once the daemon starts.
     - `thorough`: true in `windlass doctor`. Leave slow checks out otherwise, because every `up` waits for them.
     - `url` and `data_dir`, as for `register_stores`.
+    - `image_registries`, as for `register_runtimes`.
 
     Built-in: `windlass_runtime.docker.plugin`, `windlass.store.plugin`.
     """

@@ -1,6 +1,7 @@
 """Query the installed drivers for their `Prerequisites`, so that the cluster manager need not know any of them."""
 
 from collections.abc import Callable, Iterable
+from contextlib import suppress
 from dataclasses import replace
 from functools import partial
 from typing import Any, TypeVar
@@ -20,6 +21,7 @@ from windlass_cluster.output import warn
 from windlass_cluster.planning.preflight import AUTO
 
 T = TypeVar("T")
+AGENT = "windlass-hostagent"
 
 
 class Drivers:
@@ -137,6 +139,7 @@ class Drivers:
     def _config(self, name: str, cluster: Cluster | None, node: str) -> dict[str, Any]:
         node = node or (cluster.identities()[0][0] if cluster else "node")
         return {
+            **self._registries(),
             "node_name": node,
             "simulated": bool(cluster and cluster.nodes),
             "state_dir": str(self._data_dir.root / name.partition("/")[2] / node),
@@ -146,6 +149,12 @@ class Drivers:
             "url": cluster.store if cluster else "",
             "data_dir": str(self._data_dir.root),
         }
+
+    def _registries(self) -> dict[str, Any]:
+        with suppress(ConfigError):  # `up` has rejected an invalid section, and `down` must work despite it
+            if registries := self.plugins.section(AGENT).get("registries"):
+                return {"image_registries": registries}
+        return {}
 
     def _call(self, name: str, function: Callable[[], T]) -> T:
         record = self.plugins.records[self._registered[name].owner]

@@ -174,7 +174,7 @@ def register_runtimes() -> Sequence[DriverRegistration]:
     """Return `RuntimeDriver` builders, with the operations of CRI. Runs in the host agent, which uses one.
 
     `build(config)` also receives `node_name` and `state_dir`. If the agent's setting `registries` is not empty, that
-    table is in `image_registries`. A runtime may also implement `CpuWeighting`.
+    table is in `image_registries`. A runtime may also implement `CpuWeighting` and `PullReporting`.
 
     Built-in: `windlass_runtime.{docker,process,hollow}.plugin`. Example: `examples/plugins/chroot-runtime`.
     """

@@ -38,7 +38,16 @@ MAX_JSON = 4 << 20
 MAX_MEMBERS = 20_000
 MAX_INDEX_DEPTH = 4
 MAX_LAYERS = 127
-PARSE_ERRORS = (tarfile.TarError, zlib.error, lzma.LZMAError, EOFError, ValueError, OverflowError, RecursionError)
+PARSE_ERRORS = (
+    tarfile.TarError,
+    gzip.BadGzipFile,
+    zlib.error,
+    lzma.LZMAError,
+    EOFError,
+    ValueError,
+    OverflowError,
+    RecursionError,
+)
 COMPRESSED = GZIP, BZIP2, XZ, ZSTD = b"\x1f\x8b", b"BZh", b"\xfd7zXZ\0", b"\x28\xb5\x2f\xfd"
 IMAGE_NAME, REF_NAME = "io.containerd.image.name", "org.opencontainers.image.ref.name"
 TAG = re.compile(r"\w[\w.-]*")
@@ -93,6 +102,8 @@ class BoundedReader(io.RawIOBase):
 
     def read(self, size: int = -1) -> bytes:
         """Read exactly `size` bytes unless the stream ends. Raises ArchiveError if a limit is exceeded."""
+        if self.closed:  # by another thread, to stop this one
+            raise ArchiveError("reading was cancelled")
         if size < 0 or size > MAX_READ_BYTES:
             raise ArchiveError(f"an archive record of {size} bytes exceeds the limit of {MAX_READ_BYTES}")
         data = b""
@@ -293,7 +304,7 @@ class ImageArchive:
         """Return the image that suits this machine best among the entries of an index."""
         if depth > MAX_INDEX_DEPTH:
             raise ArchiveError(f"indexes are nested more than {MAX_INDEX_DEPTH} deep")
-        usable = [one for one in entries if not _is_attachment(one) and self._runs_here(one.get("platform") or {})]
+        usable = [one for one in entries if not is_attachment(one) and self._runs_here(one.get("platform") or {})]
         for entry in sorted(usable, key=lambda one: platforms.preference(one.get("platform") or {}) or ()):
             blob = _blob(entry["digest"])
             if depth and blob not in self._members:
@@ -330,7 +341,12 @@ class ImageArchive:
 
     def open_layer(self, layer: LayerBlob) -> BoundedReader:
         """Return a layer's unpacked tar. Raises ArchiveError, also while it is read."""
-        return BoundedReader(_unpacked(_slice(self.file, layer.offset, layer.size)), self.limit)
+        return open_layer(self.file, layer.offset, layer.size, self.limit)
+
+
+def open_layer(file: IO[bytes], offset: int, size: int, limit: int) -> BoundedReader:
+    """Return the tar in a range of a file, whatever its compression. Reading more than `limit` bytes raises ArchiveError."""
+    return BoundedReader(_unpacked(_slice(file, offset, size)), limit)
 
 
 class BoundedMember(tarfile.TarInfo):
@@ -356,7 +372,8 @@ def _normal(name: str) -> str:
     return posixpath.normpath(f"/{name}").lstrip("/")
 
 
-def _is_attachment(entry: Mapping[str, Any]) -> bool:
+def is_attachment(entry: Mapping[str, Any]) -> bool:
+    """Return whether an entry of an index is an attestation or a signature."""
     return any(name in (entry.get("annotations") or {}) for name in ATTACHMENT_ANNOTATIONS)
 
 

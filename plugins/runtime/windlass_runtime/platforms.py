@@ -23,13 +23,22 @@ def preference(spec: Mapping[str, Any]) -> tuple[int, str] | None:
     machine = platform.machine()
     variant = str(spec.get("variant") or "")
     architecture = spec.get("architecture") or ""
-    native = "arm" if machine in ARM_VARIANTS else ARCHITECTURES.get(machine, machine)
-    if (spec.get("os") or "linux") != "linux" or ARCHITECTURES.get(architecture, architecture) not in ("", native):
+    own = _architecture_of(machine)
+    if (spec.get("os") or "linux") != "linux" or ARCHITECTURES.get(architecture, architecture) not in ("", own):
         return None
     if machine in ARM_VARIANTS:
         return (ARM_VARIANTS[machine].index(variant), "") if variant in ARM_VARIANTS[machine] else None
     # Later variants such as amd64/v3 need CPU features that this machine may lack.
     return (0, "") if variant in BASELINES else (1, variant)
+
+
+def _architecture_of(machine: str) -> str:
+    return "arm" if machine in ARM_VARIANTS else ARCHITECTURES.get(machine, machine)
+
+
+def native() -> str:
+    """Return this machine's platform, such as `linux/amd64`."""
+    return f"linux/{_architecture_of(platform.machine())}"
 
 
 def describe(spec: Mapping[str, Any]) -> str:

@@ -122,7 +122,6 @@ def degradations(cluster, data_dir):
     ("options", "uid", "consequence"),
     [
         ({"runtime": "hollow", "auto_runtime": True}, 1000, "only simulated"),
-        ({"runtime": "process", "auto_runtime": True, "node_ip": "10.243.0.1"}, 0, "cannot pull images"),
         ({}, 1000, "pods have no network"),
         ({"auto_node_ip": False}, 0, "pods cannot reach the API server"),
     ],

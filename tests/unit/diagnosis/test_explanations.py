@@ -30,7 +30,7 @@ def pulling(message, **options):
         ('Head "https://registry.example.org/v2/app/manifests/1": no basic auth credentials', "ImagePullDenied"),
         ("unauthorized: authentication required", "ImagePullDenied"),
         ("dial tcp: lookup registry.example.org: no such host", "ImagePullFailed"),
-        ("is not on this node, and the process runtime cannot pull from registries", "ImageNotFound"),
+        ("without root, the process runtime cannot pull from registries", "ImageNotFound"),
     ],
 )
 def test_pull_errors_are_classified(message, reason):

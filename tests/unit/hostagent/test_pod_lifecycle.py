@@ -1,6 +1,7 @@
 """A pod's whole life on a node, with the hollow runtime and a clock that stands still."""
 
 from windlass.apis.resources import CONFIGMAPS, PODS
+from windlass.plugin.interfaces.pulls import PullProgress
 
 RUN = "hollow.windlass.dev/run-seconds"
 CODE = "hollow.windlass.dev/exit-code"
@@ -120,6 +121,22 @@ async def test_a_missing_image_is_backed_off(boxes, pod):
     (container,) = status_of(node)["containerStatuses"]
     assert container["state"]["waiting"]["reason"] == "ImagePullBackOff"
     assert status_of(node)["phase"] == "Pending"
+
+
+async def test_a_long_pull_reports_its_progress_less_and_less_often(boxes, pod):
+    async def pull_progress(_image):
+        return PullProgress(int(node.clock.monotonic() * 1e6), 50_000_000, 1, 3)
+
+    node = boxes({"delays": {"pull_image": 50}})
+    node.runtime.pull_progress = pull_progress
+    await node.start()
+    node.api.put(PODS, pod())
+    await node.advance(100)
+    assert [message for _, reason, message in node.recorder.events if reason == "Pulling"] == [
+        'Pulling image "app:1"',
+        *(f'Pulling image "app:1": {done}.0 of 50.0 MB downloaded, 1 of 3 layers unpacked' for done in (5, 15, 35)),
+    ]
+    assert status_of(node)["phase"] == "Running"
 
 
 async def test_a_policy_of_never_does_not_pull(boxes, pod):

@@ -64,6 +64,21 @@ def test_wildcards_and_the_default_registry():
 
 
 @pytest.mark.parametrize(
+    ("server", "image", "matches"),
+    [
+        ("docker.io", "index.docker.io/team/app", True),
+        ("r.example/team/app", "r.example/team/app:1", True),
+        ("eu-*.r.example", "eu-west.r.example/app", True),
+        ("*.example:5000", "r.example:5000/app", True),
+        ("r.*", "r.example:5000/app", False),
+        ("r.example:*", "r.example:5000/app", False),
+    ],
+)
+def test_servers_match_as_in_the_kubelet(server, image, matches):
+    assert users(image, secret({server: {"auth": b64("ann:x")}})) == ["ann"] * matches
+
+
+@pytest.mark.parametrize(
     "broken",
     [
         {},

@@ -12,6 +12,7 @@ from windlass.plugin.interfaces.devices import DeviceDriver
 from windlass.plugin.interfaces.network import DamageWatching, NetworkDriver, NodeAddressing, PeerRouting, PodAttaching
 from windlass.plugin.interfaces.policy import PolicyDriver
 from windlass.plugin.interfaces.proxy import AddressAnnouncing, AddressQuerying, ProxyDriver
+from windlass.plugin.interfaces.pulls import PullReporting
 from windlass.plugin.interfaces.runtime import (
     ConnectionSimulating,
     ContainerStream,
@@ -50,7 +51,15 @@ class DriverKind:
 
 KINDS: Mapping[str, DriverKind] = {
     "register_runtimes": DriverKind(
-        (RuntimeDriver, HostChecking, HostCleaning, CpuWeighting, ConnectionSimulating, DegradationReporting),
+        (
+            RuntimeDriver,
+            HostChecking,
+            HostCleaning,
+            CpuWeighting,
+            ConnectionSimulating,
+            PullReporting,
+            DegradationReporting,
+        ),
         RuntimeDriverError,
         ("start",),
     ),

@@ -3,7 +3,9 @@
 import base64
 import binascii
 import json
+import re
 from collections.abc import Iterator, Mapping, Sequence
+from fnmatch import fnmatchcase
 from typing import Any
 
 from windlass import Obj
@@ -19,7 +21,11 @@ def registry_of(image: str) -> tuple[str, str]:
     """Split an image name into its registry and the path in it."""
     first, slash, rest = image.partition("/")
     named = slash and ("." in first or ":" in first or first == "localhost")
-    return (first, rest) if named else (DEFAULT_REGISTRY, image)
+    return (_canonical(first), rest) if named else (DEFAULT_REGISTRY, image)
+
+
+def _canonical(host: str) -> str:
+    return DEFAULT_REGISTRY if host in DEFAULT_ALIASES else host
 
 
 def _entries(secret: Obj) -> Mapping[str, Any]:
@@ -42,15 +48,15 @@ def _host_and_path(server: str) -> tuple[str, str]:
     bare = server.partition("://")[2] or server
     host, _, path = bare.partition("/")
     path = path.strip("/")
-    return (DEFAULT_REGISTRY if host in DEFAULT_ALIASES else host), "" if path in ("v1", "v2") else path
+    return _canonical(host), "" if path in ("v1", "v2") else path
 
 
 def _matches_host(pattern: str, host: str) -> bool:
-    """Compare label by label; `*` stands for one label's part, as in kubelet's keyring."""
-    ours, theirs = pattern.split("."), host.split(".")
-    if len(ours) != len(theirs):
+    """Compare label by label. As in kubelet's keyring, `*` matches any part of one label, but never a port."""
+    ours, theirs = re.split("[.:]", pattern), re.split("[.:]", host)
+    if len(ours) != len(theirs) or pattern.partition(":")[2] != host.partition(":")[2]:
         return False
-    return all(p == h or (p.startswith("*") and h.endswith(p[1:])) for p, h in zip(ours, theirs, strict=True))
+    return all(p == h or fnmatchcase(h, p) for p, h in zip(ours, theirs, strict=True))
 
 
 def _auth(entry: Any, server: str) -> RegistryAuth | None:
@@ -70,10 +76,11 @@ def credentials(image: str, secrets: Sequence[Obj]) -> Iterator[RegistryAuth]:
     """Yield the credentials that match an image: the longest path first, then in the order of the Secrets."""
     registry, path = registry_of(image)
     found: list[tuple[int, int, RegistryAuth]] = []
+    repository = re.split("[:@]", path)[0]
     for position, secret in enumerate(secrets):
         for server, entry in _entries(secret).items():
             host, prefix = _host_and_path(server)
-            if not _matches_host(host, registry) or (prefix and not f"{path}/".startswith(f"{prefix}/")):
+            if not _matches_host(host, registry) or (prefix and not f"{repository}/".startswith(f"{prefix}/")):
                 continue
             auth = _auth(entry, server)
             if auth is not None:

@@ -6,13 +6,17 @@ from collections.abc import Sequence
 from contextlib import suppress
 
 from windlass import ApiError, Clock, Obj, RuntimeDriverError
+from windlass.aio import first
 from windlass.logs import get_logger
+from windlass.plugin.interfaces.pulls import PullReporting
 from windlass.plugin.interfaces.runtime import Image, RegistryAuth, RuntimeDriver
 from windlass_hostagent.pods.config.pull_secrets import credentials
 from windlass_hostagent.pods.context import AgentContext
 
 Wanted = tuple[str, tuple[RegistryAuth, ...]]
 PARALLEL_PULLS = 4
+FIRST_PROGRESS_SECONDS, MAX_PROGRESS_SECONDS = 5.0, 300.0
+"""The interval doubles, so that progress does not use up the pod's allowance of Events."""
 _LABEL, _COMPONENT = r"[a-zA-Z0-9]+(?:-+[a-zA-Z0-9]+)*", r"[a-z0-9]+(?:(?:\.|__?|-+)[a-z0-9]+)*"
 REFERENCE = re.compile(
     rf"(?:(?:{_LABEL}(?:\.{_LABEL})*|\[[0-9a-fA-F:]+\])(?::[0-9]+)?/)?"  # registry
@@ -149,6 +153,22 @@ async def _ensure_other_form(context: AgentContext, pod: Obj, container: Obj) ->
     raise RuntimeDriverError(message, reason="InvalidImageName")
 
 
+async def _report_progress(context: AgentContext, pod: Obj, container: Obj) -> None:
+    """Record the progress of a pull until cancelled."""
+    runtime, image, seconds = context.runtime, container["image"], FIRST_PROGRESS_SECONDS
+    while isinstance(runtime, PullReporting):
+        await context.clock.sleep(seconds)
+        seconds = min(2 * seconds, MAX_PROGRESS_SECONDS)
+        with suppress(RuntimeDriverError):
+            if done := await runtime.pull_progress(image):
+                message = (
+                    f'Pulling image "{image}": {done.downloaded_bytes / 1e6:.1f} of {done.total_bytes / 1e6:.1f} MB '
+                    f"downloaded, {done.unpacked_layers} of {done.total_layers} layers unpacked"
+                )
+                context.event(pod, "Normal", "Pulling", message, container["name"])
+    await asyncio.Future()
+
+
 async def _ensure_image(context: AgentContext, pod: Obj, container: Obj, *, is_restart: bool) -> Image | None:
     image, name = container["image"], container["name"]
     if not REFERENCE.fullmatch(image):
@@ -167,12 +187,13 @@ async def _ensure_image(context: AgentContext, pod: Obj, container: Obj, *, is_r
             raise RuntimeDriverError(message, reason="ErrImageNeverPull")
     context.event(pod, "Normal", "Pulling", f'Pulling image "{image}"', name)
     try:
-        seconds = await context.images.pull(image, await pull_credentials(context, pod, image))
+        pull = asyncio.ensure_future(context.images.pull(image, await pull_credentials(context, pod, image)))
+        await first(pull, _report_progress(context, pod, container))
     except RuntimeDriverError as error:
         context.event(pod, "Warning", "Failed", f'Failed to pull image "{image}": {error}', name)
         raise
     found = await context.images.status(image)
     size = found.size_bytes if found else 0
-    message = f'Successfully pulled image "{image}" in {seconds:.3f}s. Image size: {size} bytes.'
+    message = f'Successfully pulled image "{image}" in {pull.result():.3f}s. Image size: {size} bytes.'
     context.event(pod, "Normal", "Pulled", message, name)
     return found

@@ -5,7 +5,7 @@ from collections.abc import Awaitable, Sequence
 from typing import TypeVar
 
 from windlass import NetworkDriverError, Obj
-from windlass.plugin.interfaces.network import NetworkPod, PodAttaching, PortMapping
+from windlass.plugin.interfaces.network import Attachment, NetworkDriver, NetworkPod, PodAttaching, PortMapping
 from windlass.plugin.interfaces.runtime import SandboxStatus
 from windlass_hostagent.pods.context import AgentContext
 from windlass_hostagent.pods.plan import is_sidecar
@@ -40,24 +40,25 @@ async def attach(context: AgentContext, pod: Obj, sandbox: SandboxStatus) -> Seq
     """Return the pod's addresses, attaching the sandbox where that is needed. Raises NetworkDriverError."""
     if pod["spec"].get("hostNetwork"):
         return tuple(context.host_ips)
-    if sandbox.ips:
-        return tuple(sandbox.ips)
     if not sandbox.netns_path or context.network is None:
-        return tuple(context.host_ips)
+        return tuple(sandbox.ips or context.host_ips)
     try:
-        if isinstance(context.network, PodAttaching):
-            attachment = await _call(context.network.add_for_pod(sandbox.id, sandbox.netns_path, network_pod(pod)))
-        else:
-            attachment = await _call(context.network.add(sandbox.id, sandbox.netns_path))
+        ips = sandbox.ips or (await _add(context.network, pod, sandbox)).ips
         if context.policies is not None:
-            await context.policies.admit(pod, attachment.ips)
+            await context.policies.admit(pod, ips)
     except NetworkDriverError as error:
         context.event(pod, "Warning", "FailedCreatePodSandBox", f"Failed to set up pod network: {error}")
         raise
-    return tuple(attachment.ips)
+    return tuple(ips)
+
+
+async def _add(driver: NetworkDriver, pod: Obj, sandbox: SandboxStatus) -> Attachment:
+    if isinstance(driver, PodAttaching):
+        return await _call(driver.add_for_pod(sandbox.id, sandbox.netns_path, network_pod(pod)))
+    return await _call(driver.add(sandbox.id, sandbox.netns_path))
 
 
 async def detach(context: AgentContext, sandbox: SandboxStatus) -> None:
     """Free the sandbox's addresses, whether it was attached or not."""
-    if context.network is not None and not sandbox.ips:
+    if context.network is not None and (sandbox.netns_path or not sandbox.ips):
         await _call(context.network.delete(sandbox.id, sandbox.netns_path))

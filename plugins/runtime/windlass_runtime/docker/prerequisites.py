@@ -12,6 +12,8 @@ from typing import Any
 from urllib.parse import urlsplit
 
 from windlass.plugin.interfaces.prerequisites import Daemon, Finding, Level, Prerequisites
+from windlass_runtime.registries.checks import check_docker
+from windlass_runtime.registries.settings import CONFIG_KEY, RegistrySettings
 
 CHECK = "docker"
 VARIABLE = "DOCKER_HOST"
@@ -32,7 +34,7 @@ def build(config: Mapping[str, Any]) -> Prerequisites:
         daemon = _private_daemon(state_dir, Path(config["run_dir"]))
         return Prerequisites(partial(_check_dockerd, state_dir), daemon=daemon)
     return Prerequisites(
-        partial(_check_daemon, endpoint, thorough=config["thorough"], has_network=config["has_pod_network"]),
+        partial(_check_daemon, endpoint, config),
         systemd_units=("docker.service",),
         endpoint_variable=VARIABLE,
         auto_priority=lambda: 0 if _connection_error(endpoint) else AUTO_PRIORITY,
@@ -63,7 +65,7 @@ def _is_local(endpoint: str) -> bool:
         return False
 
 
-def _check_daemon(endpoint: str, *, thorough: bool, has_network: bool) -> Iterator[Finding]:
+def _check_daemon(endpoint: str, config: Mapping[str, Any]) -> Iterator[Finding]:
     if not _is_local(endpoint):
         detail = f"the Docker daemon at {endpoint} is on another machine, and a node needs a local one"
         yield Finding(Level.FAILED, CHECK, detail, f"unset {VARIABLE}, or use --runtime process")
@@ -73,14 +75,15 @@ def _check_daemon(endpoint: str, *, thorough: bool, has_network: bool) -> Iterat
     elif error:
         fix = "start it (`systemctl start docker`), or use --runtime process"
         yield Finding(Level.FAILED, CHECK, f"no Docker daemon responds at {endpoint}", fix)
-    elif has_network and os.geteuid() != 0:
+    elif config["has_pod_network"] and os.geteuid() != 0:
         # The agent could not attach pods, and would send their probes to this machine's own ports.
         yield Finding(Level.FAILED, CHECK, "without root, pods on Docker would have no network", AS_ROOT)
-    elif thorough:
-        yield _inspect(endpoint)
+    elif config["thorough"] or CONFIG_KEY in config:
+        # The shell's proxy is no reason to expect one in the daemon.
+        yield from _inspect(endpoint, RegistrySettings.from_config(config, {}))
 
 
-def _inspect(endpoint: str) -> Finding:
+def _inspect(endpoint: str, registries: RegistrySettings) -> list[Finding]:
     from docker import APIClient  # noqa: PLC0415 - see `_connection_error`
     from docker.errors import DockerException  # noqa: PLC0415
 
@@ -93,13 +96,13 @@ def _inspect(endpoint: str) -> Finding:
             client.trust_env = False
             info = client.info()
     except (DockerException, OSError, KeyError) as error:
-        return Finding(Level.FAILED, CHECK, f"{endpoint}: {error}", "check the daemon with `docker info`")
+        return [Finding(Level.FAILED, CHECK, f"{endpoint}: {error}", "check the daemon with `docker info`")]
     if "name=rootless" in (info.get("SecurityOptions") or ()):
         fix = f"use the system's daemon (unset {VARIABLE}), or use --runtime process"
-        return Finding(
-            Level.FAILED, CHECK, "the daemon is rootless, so its containers cannot join the pod network", fix
-        )
-    return Finding(Level.OK, CHECK, f"Docker {info.get('ServerVersion')}, cgroup driver {info.get('CgroupDriver')}")
+        detail = "the daemon is rootless, so its containers cannot join the pod network"
+        return [Finding(Level.FAILED, CHECK, detail, fix)]
+    detail = f"Docker {info.get('ServerVersion')}, cgroup driver {info.get('CgroupDriver')}"
+    return [Finding(Level.OK, CHECK, detail), *check_docker(registries, info)]
 
 
 def _check_dockerd(state_dir: Path) -> Iterator[Finding]:

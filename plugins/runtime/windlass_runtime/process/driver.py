@@ -1,7 +1,7 @@
 """The `process` runtime needs no daemon. It uses namespaces and an overlay file system, or plain processes without root.
 
 Each container has a shim (`shim.py`) that outlives the agent. All state is in files (`records.py`), so a new agent finds it.
-Images come from archives (`images/`). The image `host` is a copy-on-write view of this machine's file system.
+Images come from registries and archives (`images/`). The image `host` is a copy-on-write view of this machine's file system.
 """
 
 import asyncio
@@ -17,6 +17,7 @@ from typing import Any
 from windlass import Clock, RuntimeDriverError
 from windlass.aio import within
 from windlass.clock import SystemClock
+from windlass.plugin.interfaces.pulls import PullProgress
 from windlass.plugin.interfaces.runtime import (
     ContainerConfig,
     ContainerState,
@@ -37,6 +38,7 @@ from windlass_runtime.linux import capabilities, cgroups, pausing, waiter
 from windlass_runtime.process.commands import Commands
 from windlass_runtime.process.events import DirectoryWatch, EventHub, ProcessWatch
 from windlass_runtime.process.files import read_json
+from windlass_runtime.process.images.pull import Puller
 from windlass_runtime.process.images.store import MAX_IMAGE_BYTES, ImageStore
 from windlass_runtime.process.launching import Launcher, MonitorLink, launch_lock
 from windlass_runtime.process.logfile import Wanted, read_log
@@ -44,6 +46,8 @@ from windlass_runtime.process.records import Records, alive
 from windlass_runtime.process.stats import StatsReader
 from windlass_runtime.process.streams import AttachStream, ExecStream
 from windlass_runtime.process.translate import Settings, container_record, numeric_user, sandbox_record, stop_signal
+from windlass_runtime.registries.settings import RegistrySettings
+from windlass_runtime.registries.transport import STALL_SECONDS, Network
 
 KILL_WAIT_SECONDS = 10.0
 
@@ -52,10 +56,11 @@ class ProcessDriver:
     """Containers as processes. `settings.isolated` False means plain processes (no root)."""
 
     def __init__(
-        self, state_dir: Path, *, clock: Clock, settings: Settings, max_image_bytes: int = MAX_IMAGE_BYTES
+        self, state_dir: Path, *, clock: Clock, settings: Settings, network: Network, max_image_bytes: int
     ) -> None:
         self._records = Records(state_dir)
         self._images = ImageStore(state_dir, max_image_bytes)
+        self._puller = Puller(self._images, network)
         self._clock = clock
         self._settings = settings
         self._hub = EventHub()
@@ -107,6 +112,7 @@ class ProcessDriver:
     def _prepare(self) -> None:
         self._records.prepare()
         self._images.prepare()
+        self._images.prune(self._records.layers_in_use())  # a killed agent's pull may have completed some layers
         pausing.install(self._records.root, pause.pause_program(platform.machine()), isolated=self._settings.isolated)
         if self._settings.isolated:
             waiter.install(self._records.root)
@@ -378,16 +384,21 @@ class ProcessDriver:
             )
         return await asyncio.to_thread(self._images.load, Path(archive))
 
-    async def pull_image(self, image: str, auth: RegistryAuth | None = None) -> str:  # noqa: ARG002 - no registry here
-        """Find a local image: there is no registry client here."""
+    async def pull_image(self, image: str, auth: RegistryAuth | None = None) -> str:
+        """Pull an image. One that was imported is never replaced, because its name may belong to someone else's."""
         found = await asyncio.to_thread(self._images.find, image)
-        if found is None:
-            how = "import it with `windlass images import FILE.tar`"
+        if found is not None and not found.digest:
+            return found.id
+        if not self._settings.isolated:
             raise RuntimeDriverError(
-                f'image "{image}" is not on this node, and the process runtime cannot pull from registries: {how}',
+                "without root, the process runtime cannot pull from registries, and runs only the image `host`",
                 reason="ErrImagePull",
             )
-        return found.id
+        return await self._puller.pull(image, auth, found)
+
+    async def pull_progress(self, image: str) -> PullProgress | None:
+        """Return the progress of a pull."""
+        return self._puller.progress(image)
 
     async def image_status(self, image: str) -> Image | None:
         """Describe a local image, or return None."""
@@ -419,9 +430,12 @@ def build(config: Mapping[str, Any]) -> ProcessDriver:
     isolated = bool(config.get("isolated", os.geteuid() == 0))
     chosen = {key: int(config[key]) for key in ("log_max_bytes", "log_max_files", "pids_limit") if key in config}
     settings = Settings(isolated=isolated, **chosen)
+    clock = config.get("clock") or SystemClock()
+    registries = RegistrySettings.from_config(config, os.environ)
     return ProcessDriver(
         Path(config["state_dir"]),
-        clock=config.get("clock") or SystemClock(),
+        clock=clock,
         settings=settings,
+        network=Network(registries, clock, config.get("pull_progress_seconds", STALL_SECONDS)),
         max_image_bytes=int(config.get("max_image_bytes", MAX_IMAGE_BYTES)),
     )

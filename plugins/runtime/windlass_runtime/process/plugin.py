@@ -1,13 +1,15 @@
 """Registration of the process runtime."""
 
 import os
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
+from functools import partial
 from typing import Any
 
 from marshmallow import Schema, fields, validate
 
 from windlass import DriverRegistration, hookimpl
-from windlass.plugin.interfaces.prerequisites import Prerequisites
+from windlass.plugin.interfaces.prerequisites import Finding, Prerequisites
+from windlass_runtime.registries.settings import CONFIG_KEY
 
 windlass_hookspec_versions = (1,)
 
@@ -31,13 +33,20 @@ class ProcessSchema(Schema):
     )
     max_image_bytes = fields.Integer(
         validate=validate.Range(min=1),
-        metadata={"description": "Maximum unpacked size of an imported image.", "default": "`21474836480` (20 GiB)"},
+        metadata={"description": "Maximum unpacked size of an image.", "default": "`21474836480` (20 GiB)"},
     )
     pids_limit = fields.Integer(
         validate=validate.Range(min=0),
         metadata={
             "description": "Maximum number of processes in a container that has no limit of its own. 0 means no limit.",
             "default": "`0`",
+        },
+    )
+    pull_progress_seconds = fields.Float(
+        validate=validate.Range(min=1),
+        metadata={
+            "description": "Time without data after which a request to a registry is retried.",
+            "default": "`60`",
         },
     )
 
@@ -54,15 +63,22 @@ def register_runtimes() -> Sequence[DriverRegistration]:
     return [DriverRegistration("process", _build, "Linux namespaces without a daemon, or plain processes without root")]
 
 
+def _check(config: Mapping[str, Any]) -> Iterable[Finding]:
+    if not (config["thorough"] or CONFIG_KEY in config):
+        return ()
+    from windlass_runtime.process.images.checks import check_pulls  # noqa: PLC0415 - most starts have nothing to check
+
+    return check_pulls(config)
+
+
+def _prerequisites(config: Mapping[str, Any]) -> Prerequisites:
+    return Prerequisites(partial(_check, config), auto_priority=lambda: 20 if os.geteuid() == 0 else 0)
+
+
 @hookimpl
 def register_prerequisites() -> Sequence[DriverRegistration]:
-    """Make this the runtime that `auto` chooses for root on a machine without Docker."""
-    warning = (
-        "no Docker daemon responded, so the process runtime was chosen: it cannot pull images and runs only "
-        "those of `windlass images import`. Start Docker, then run `windlass down` and `windlass up --runtime docker`"
-    )
-    prerequisites = Prerequisites(auto_priority=lambda: 20 if os.geteuid() == 0 else 0, auto_warning=warning)
-    return [DriverRegistration("runtimes/process", lambda _config: prerequisites)]
+    """Register the checks for pulls, and make this the runtime that `auto` chooses for root without Docker."""
+    return [DriverRegistration("runtimes/process", _prerequisites)]
 
 
 @hookimpl

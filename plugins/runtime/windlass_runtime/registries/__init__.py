@@ -1,1 +1,5 @@
-"""Image registries: the node's settings for them, which all runtimes share, and a client for the OCI distribution protocol."""
+"""Image registries: the node's settings and logins, which all runtimes share, and a client for the distribution protocol.
+
+The client has three levels. `transport` sends one request and names its failure. `session` follows redirects and answers
+challenges, and decides which server sees credentials. `repository` retries, and verifies everything against its digest.
+"""

@@ -42,8 +42,8 @@ def explain(container: Container, absent_secrets: list[str]) -> Problem:
         cause = f'Image "{image}" is not on the node, and `imagePullPolicy` is Never.'
         return certain("ImageNotFound", cause, f"Correct the name or the policy, or {IMPORT}.")
     if "cannot pull from registries" in detail:
-        cause = f'Image "{image}" is not on the node, and the process runtime cannot pull images.'
-        return certain("ImageNotFound", cause, f"Correct the name, or {IMPORT}.{_policy_advice(container)}")
+        cause = f'Image "{image}" is not on the node, and the process runtime pulls images only as root.'
+        return certain("ImageNotFound", cause, "Start the node as root, or use the image `host`.")
     if _DENIED.search(detail):
         cause = f'The registry denies access to image "{image}": it is private, or its name is wrong.'
         return certain(

@@ -1,15 +1,13 @@
 """The process runtime's images: records by name, layers shared between them. Blocking; use in a thread.
 
-`<state>/images/<quoted name>/image.json` describes an image. `<state>/layers/<id>` is one layer in overlayfs' format.
-Its id is a chain id, derived from its content and that of all layers below, so that equal layers are stored once.
+`<state>/images/<quoted name>/image.json` describes an image. Its layers are in `<state>/layers`.
 `<state>/images/<quoted name>/rootfs` with a `config.json` beside it is an image that an administrator unpacked
 manually. The image `host` is this machine's own file system.
 """
 
-import contextlib
 import errno
 import os
-import shutil
+import re
 import threading
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
@@ -19,21 +17,22 @@ from urllib.parse import quote, unquote
 
 from windlass import RuntimeDriverError
 from windlass.plugin.interfaces.runtime import HOST_IMAGE, Image, is_host_image
-from windlass_runtime.archive import ArchivedImage, ArchiveError, ImageArchive, LayerBlob, normal_name
+from windlass_runtime.archive import ArchivedImage, ImageArchive, normal_name
 from windlass_runtime.ids import digest
 from windlass_runtime.linux import rootfs
-from windlass_runtime.linux import syscalls as sys_
 from windlass_runtime.process.files import read_json, write_json
-from windlass_runtime.process.images.unpack import unpack_layer
+from windlass_runtime.process.images.layers import Layers, chain_ids, discard
 
-ID_LENGTH = 24
 MAX_FILE_NAME = 200
 MAX_IMAGE_BYTES = 20 << 30
 
 
 @dataclass(frozen=True, slots=True)
 class LocalImage:
-    """A local image. `lower` is overlayfs' lowerdir, whose relative parts are in the layers' directory."""
+    """A local image. `lower` is overlayfs' lowerdir, whose relative parts are in the layers' directory.
+
+    `digest` is that of the manifest or index that was pulled. It is empty if the image is not from a registry.
+    """
 
     id: str
     name: str
@@ -41,6 +40,7 @@ class LocalImage:
     layers: Sequence[str]
     config: Mapping[str, Any]
     size: int
+    digest: str = ""
 
 
 @dataclass(slots=True)
@@ -49,7 +49,11 @@ class ImageStore:
 
     root: Path
     max_bytes: int = MAX_IMAGE_BYTES
+    layers: Layers = field(init=False)
     _lock: threading.Lock = field(default_factory=threading.Lock)
+
+    def __post_init__(self) -> None:
+        self.layers = Layers(self.layers_dir)
 
     @property
     def layers_dir(self) -> Path:
@@ -57,18 +61,18 @@ class ImageStore:
         return self.root / "layers"
 
     def prepare(self) -> None:
-        """Create the directories, and remove the leftovers of interrupted imports."""
+        """Create the directories, and remove the leftovers of interrupted imports and pulls."""
         for name in ("images", "layers"):
             (self.root / name).mkdir(parents=True, exist_ok=True, mode=0o700)
         for entry in [*self.layers_dir.glob(".*"), *(self.root / "images").glob(".*")]:
-            _discard(entry)
+            discard(entry)
 
     def _image_dir(self, name: str) -> Path:
         quoted = quote(name, safe="")
         return self.root / "images" / (quoted if len(quoted) <= MAX_FILE_NAME else f"long-{digest(name)}")
 
     def find(self, image: str) -> LocalImage | None:
-        """Return a local image by name or id, or None."""
+        """Return a local image by name, digest or id, or None."""
         if is_host_image(image):
             return LocalImage(f"sha256:{digest(HOST_IMAGE)}", HOST_IMAGE, "/", (), {}, 0)
         for name in dict.fromkeys((image, normal_name(image))):
@@ -77,6 +81,11 @@ class ImageStore:
                 return found
         if image.startswith("sha256:"):
             return next((found for found in self._all() if found.id == image), None)
+        if "@" in image:
+            wanted = _with_digest(normal_name(image), image.partition("@")[2])
+            return next(
+                (one for one in self._all() if one.digest and _with_digest(one.name, one.digest) == wanted), None
+            )
         return None
 
     def layer_with(self, image: LocalImage, name: str) -> Path | None:
@@ -92,9 +101,9 @@ class ImageStore:
     def _read(self, directory: Path) -> LocalImage | None:
         record = read_json(directory / "image.json")
         if record is not None:
-            layers = record["layers"]
+            layers, pulled = record["layers"], record.get("digest", "")
             return LocalImage(
-                record["id"], record["name"], rootfs.lower_of(layers), layers, record["config"], record["size"]
+                record["id"], record["name"], rootfs.lower_of(layers), layers, record["config"], record["size"], pulled
             )
         by_hand = directory / "rootfs"
         if by_hand.is_dir():
@@ -126,94 +135,81 @@ class ImageStore:
                 return
             for other in list(self._all()):
                 if other.name == found.name or (image == found.id and other.id == image):
-                    _discard(self._image_dir(other.name))
-            needed = {layer for other in self._all() for layer in other.layers} | set(in_use)
-            # Records first, because a layer that has one counts as complete.
-            for entry in sorted(self.layers_dir.iterdir(), key=Path.is_dir):
-                if entry.name.removesuffix(".json") not in needed:
-                    _discard(entry)
+                    discard(self._image_dir(other.name))
+        self.prune(in_use)
+
+    def prune(self, in_use: Iterable[str]) -> None:
+        """Remove the layers that no image and no container (`in_use`) needs."""
+
+        def needed() -> set[str]:
+            records = map(read_json, (self.root / "images").glob("*/image.json"))
+            return {layer for record in records if record for layer in record["layers"]}.union(in_use)
+
+        with self._lock:
+            self.layers.prune(needed)
 
     def load(self, archive: Path) -> Sequence[str]:
         """Import every image of an archive, and return their names. Raises RuntimeDriverError."""
-        with self._lock:
-            try:
-                with ImageArchive.opened(archive, limit=self.max_bytes) as opened:
-                    return [name for image in opened.images() for name in self._load_image(opened, image)]
-            except OSError as error:
-                full = error.errno in (errno.ENOSPC, errno.EDQUOT)
-                why = "no space left on the node's disk" if full else str(error)
-                raise RuntimeDriverError(f"cannot import the image: {why}", reason="ImageImportFailed") from error
+        try:
+            with ImageArchive.opened(archive, limit=self.max_bytes) as opened:
+                return [name for image in opened.images() for name in self._load_image(opened, image)]
+        except OSError as error:
+            message = f"cannot import the image: {describe_os_error(error)}"
+            raise RuntimeDriverError(message, reason="ImageImportFailed") from error
 
     def _load_image(self, archive: ImageArchive, image: ArchivedImage) -> list[str]:
-        layers: list[str] = []
-        chain, size = "", 0
-        for blob in image.layers:
-            chain = digest(chain, blob.diff_id) if chain else digest(blob.diff_id)
-            identifier = chain[:ID_LENGTH]
-            known = read_json(self.layers_dir / f"{identifier}.json")
-            if known is None:
-                known = {"size": self._load_layer(archive, blob, identifier, layers, self.max_bytes - size)}
-                write_json(self.layers_dir / f"{identifier}.json", known)
-            layers.append(identifier)
-            size += known["size"]
+        ids = chain_ids(blob.diff_id for blob in image.layers)
         names = [normal_name(name) for name in image.names] or [image.id]
-        record = {"id": image.id, "config": image.config.get("config") or {}, "layers": layers, "size": size}
-        for name in names:
-            directory = self._image_dir(name)
-            directory.mkdir(exist_ok=True, mode=0o700)
-            write_json(directory / "image.json", {**record, "name": name})
+        self.layers.hold(ids)
+        try:
+            for index, blob in enumerate(image.layers):
+                if self.layers.size_of(ids[index]) is None:
+                    tar = archive.open_layer(blob)
+                    self.layers.add(ids[: index + 1], blob.diff_id, tar, max_image_bytes=self.max_bytes)
+            for name in names:
+                self.record(name, image.id, image.config.get("config") or {}, ids)
+        finally:
+            self.layers.release(ids)
         return names
 
-    def _load_layer(
-        self, archive: ImageArchive, blob: LayerBlob, identifier: str, below: Sequence[str], limit: int
-    ) -> int:
-        """Unpack a layer over those below it, so that its paths resolve as they would in the container.
+    def record(
+        self, name: str, image_id: str, config: Mapping[str, Any], layers: Sequence[str], manifest_digest: str = ""
+    ) -> None:
+        """Give a name to layers that the caller holds. Only a pulled image has a `manifest_digest`.
 
-        It is renamed into place only when it is complete and its digest matches.
+        A pulled image that loses its tag keeps its digest as a name, so that garbage collection finds it.
         """
-        work = self.layers_dir / f".{identifier}"
-        _discard(work)
-        for name in ("upper", "work", "merged"):
-            (work / name).mkdir(parents=True, mode=0o755)
-        target = work / "upper"
-        try:
-            if below:
-                target = work / "merged"
-                _mount_overlay([self.layers_dir / layer for layer in below], work)
-            stream = archive.open_layer(blob)
-            size = unpack_layer(stream, target, limit=limit)
-            found = f"sha256:{stream.hash.hexdigest()}"
-            if found != blob.diff_id:
-                raise ArchiveError(f"layer digest mismatch: got {found}, expected {blob.diff_id}")
-            if below:
-                sys_.unmount(str(target))
-            _discard(self.layers_dir / identifier)  # a layer that a crash left without a record may be incomplete
-            (work / "upper").rename(self.layers_dir / identifier)
-        finally:
-            _discard(work)
-        return size
+        size = self.layers.total_size(layers)
+        with self._lock:
+            previous = read_json(self._image_dir(name) / "image.json") or {}
+            if previous.get("digest") and previous["id"] != image_id:
+                self._write({**previous, "name": _with_digest(name, previous["digest"])})
+            self._write(
+                {
+                    "name": name,
+                    "id": image_id,
+                    "config": config,
+                    "layers": layers,
+                    "size": size,
+                    "digest": manifest_digest,
+                }
+            )
+            self.layers.keep(layers)
+
+    def _write(self, record: Mapping[str, Any]) -> None:
+        directory = self._image_dir(record["name"])
+        directory.mkdir(exist_ok=True, mode=0o700)
+        write_json(directory / "image.json", record)
 
 
-def _mount_overlay(layers: Sequence[Path], work: Path) -> None:
-    """Mount layers at `work/merged`. They get short names, because the kernel accepts only one page of options."""
-    descriptor = os.open(work, os.O_PATH | os.O_CLOEXEC)
-    try:
-        for index, layer in enumerate(layers):
-            (work / str(index)).symlink_to(layer.absolute())
-        lower = rootfs.lower_of([f"/proc/self/fd/{descriptor}/{index}" for index in range(len(layers))])
-        sys_.mount("overlay", str(work / "merged"), "overlay", data=rootfs.overlay_options(lower, work))
-    finally:
-        os.close(descriptor)
+def describe_os_error(error: OSError) -> str:
+    """Return why an image could not be written."""
+    return "no space left on the node's disk" if error.errno in (errno.ENOSPC, errno.EDQUOT) else str(error)
 
 
-def _discard(path: Path) -> None:
-    """Remove a file or tree of ours, unmounting what an import had mounted in it."""
-    if path.is_dir() and not path.is_symlink():
-        with contextlib.suppress(OSError):
-            sys_.unmount(str(path / "merged"))
-        shutil.rmtree(path, ignore_errors=True)
-    else:
-        path.unlink(missing_ok=True)
+def _with_digest(name: str, manifest_digest: str) -> str:
+    """Return `REPOSITORY@DIGEST` for a name that may have a tag or a digest."""
+    return f"{re.sub(r':[^:/]*$', '', name.partition('@')[0])}@{manifest_digest}"
 
 
 def _size(root: Path) -> int:

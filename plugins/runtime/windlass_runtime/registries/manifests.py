@@ -1,0 +1,104 @@
+"""Image manifests, indexes and configurations, in the OCI and Docker formats. Their content is not trusted. Pure."""
+
+import json
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import contextmanager
+from dataclasses import dataclass
+from typing import Any, Self
+
+from windlass_runtime import platforms
+from windlass_runtime.archive import IMAGE_CONFIG_TYPES, MAX_LAYERS, is_attachment
+from windlass_runtime.registries.errors import RegistryError, quoted
+from windlass_runtime.registries.reference import DIGEST
+
+MEDIA_TYPES = (
+    "application/vnd.oci.image.index.v1+json",
+    "application/vnd.oci.image.manifest.v1+json",
+    "application/vnd.docker.distribution.manifest.list.v2+json",
+    "application/vnd.docker.distribution.manifest.v2+json",
+)
+
+
+@dataclass(frozen=True, slots=True)
+class Descriptor:
+    """Identifies a blob or a manifest."""
+
+    digest: str
+    size: int
+
+    @classmethod
+    def parse(cls, entry: Mapping[str, Any]) -> Self:
+        """Read a descriptor. Its digest becomes part of a URL, so nothing else is accepted in its place."""
+        digest, size = entry["digest"], entry["size"]
+        if not DIGEST.fullmatch(digest) or type(size) is not int or size < 0:
+            raise ValueError(f"invalid digest {digest!r} or size {size!r}")
+        return cls(digest, size)
+
+
+@dataclass(frozen=True, slots=True)
+class Manifest:
+    """The blobs of one platform's image. Layers are from the lowest up."""
+
+    config: Descriptor
+    layers: Sequence[Descriptor]
+
+
+@dataclass(frozen=True, slots=True)
+class Configuration:
+    """An image's `config` table, and the digest of each layer's uncompressed tar."""
+
+    defaults: Mapping[str, Any]
+    diff_ids: Sequence[str]
+
+
+@contextmanager
+def _validating(what: str) -> Iterator[None]:
+    try:
+        yield
+    except (ValueError, KeyError, TypeError, AttributeError, RecursionError) as error:
+        why = f"it has no {error}" if isinstance(error, KeyError) else error
+        raise RegistryError(f"the image's {what} is invalid: {quoted(why)}") from error
+
+
+def parse_manifest(data: bytes) -> Manifest | Descriptor:
+    """Return an image's manifest, or for an index the entry that suits this machine best."""
+    with _validating("manifest"):
+        found = json.loads(data)
+        if found.get("schemaVersion") == 1:
+            raise RegistryError("the image has the obsolete Docker format schema 1; push it again with a current tool")
+        if "manifests" in found:
+            return _best_entry([one for one in found["manifests"] or () if not is_attachment(one)])
+        if (kind := found["config"].get("mediaType")) not in IMAGE_CONFIG_TYPES:
+            raise RegistryError(f"this is not a container image, but an artifact of type {quoted(kind)}")
+        layers = found.get("layers") or ()
+        if len(layers) > MAX_LAYERS:
+            raise RegistryError(f"the image has {len(layers)} layers, and the limit is {MAX_LAYERS}")
+        if any(str(layer.get("mediaType")).endswith("+encrypted") for layer in layers):
+            raise RegistryError("the image has encrypted layers, which are not supported")
+        return Manifest(Descriptor.parse(found["config"]), [Descriptor.parse(layer) for layer in layers])
+
+
+def _best_entry(entries: Sequence[Mapping[str, Any]]) -> Descriptor:
+    usable = [one for one in entries if platforms.preference(one.get("platform") or {}) is not None]
+    if not usable:
+        raise _wrong_platform([one["platform"] for one in entries])
+    # An entry without a platform may be for any, so it is the last resort.
+    best = min(usable, key=lambda one: (not one.get("platform"), platforms.preference(one.get("platform") or {})))
+    return Descriptor.parse(best)
+
+
+def parse_configuration(data: bytes, manifest: Manifest, *, check_platform: bool) -> Configuration:
+    """Return the configuration of a manifest's image."""
+    with _validating("configuration"):
+        found = json.loads(data)
+        if check_platform and platforms.preference(found) is None:
+            raise _wrong_platform([found])
+        diff_ids = found["rootfs"].get("diff_ids") or ()
+        if len(diff_ids) != len(manifest.layers) or not all(map(DIGEST.fullmatch, diff_ids)):
+            raise ValueError(f"it does not have a digest for each of the {len(manifest.layers)} layers")
+        return Configuration(dict(found.get("config") or {}), diff_ids)
+
+
+def _wrong_platform(offered: Sequence[Mapping[str, Any]]) -> RegistryError:
+    names = quoted(", ".join(sorted({platforms.describe(one) for one in offered}))) or "none"
+    return RegistryError(f"the image is not built for this node's platform {platforms.native()}; it has {names}")

@@ -1,4 +1,8 @@
-"""Creates the contents of VolumeSnapshots, mirrors their status, and deletes orphaned contents."""
+"""Creates the contents of VolumeSnapshots, mirrors their status, and deletes orphaned contents.
+
+While Kubernetes' snapshot-controller runs, this one serves only the volumes of Windlass's own drivers, which that one
+does not support.
+"""
 
 from typing import Any
 
@@ -12,13 +16,19 @@ from windlass.apis.resources import (
 )
 from windlass.client import own_key, split_key
 from windlass.clock import rfc3339
+from windlass.objects import is_being_deleted
 from windlass.objects.volumes import CONTENT_FINALIZER, MADE_BY_NODE, annotations
 from windlass.plugin.interfaces.controller import ControllerContext
-from windlass_controllers.keyed import KeyedController
+from windlass_controllers.keyed import KeyedController, update_existing
+from windlass_controllers.volumesnapshot.other_controller import OtherController
 from windlass_controllers.volumesnapshot.plan import (
+    BEING_DELETED,
     NoSnapshotError,
+    bound_content,
     content_name,
+    has_lost_snapshot,
     is_orphaned_content,
+    may_have_copy,
     mirrored_status,
     new_content,
 )
@@ -26,6 +36,8 @@ from windlass_controllers.volumesnapshot.plan import (
 CONTENT = "content:"
 CLAIM_INDEX = "claim"
 AGAIN_SECONDS = 900.0
+TAKEOVER_SECONDS = 30.0
+"""How soon an object that was left to the other controller is served, once that is gone."""
 
 
 def _claim_keys(snapshot: Any) -> list[str]:
@@ -43,7 +55,8 @@ class VolumeSnapshotController(KeyedController):
         self._classes = informer(VOLUMESNAPSHOTCLASSES)
         self._claims, self._volumes = informer(PERSISTENTVOLUMECLAIMS), informer(PERSISTENTVOLUMES)
         self._snapshots.add_index(CLAIM_INDEX, _claim_keys)
-        self._lookups.append(self._volumes)
+        self._other = OtherController(context)
+        self._lookups += [self._volumes, *self._other.informers]
         self.loop.feed(self._snapshots, self._keys_of_snapshot)
         self.loop.feed(self._contents, self._keys_of_content)
         self.loop.feed(
@@ -69,11 +82,12 @@ class VolumeSnapshotController(KeyedController):
     async def reconcile(self, key: str) -> float | None:
         """Take the next step for a snapshot or a content."""
         if key.startswith(CONTENT):
-            await self._reconcile_content(key.removeprefix(CONTENT))
-            return None
+            return await self._reconcile_content(key.removeprefix(CONTENT))
         snapshot = self._snapshots.get(*split_key(key))
         if snapshot is None or snapshot["metadata"].get("deletionTimestamp"):
             return None
+        if self._is_left_to_other(self._contents.get("", content_name(snapshot)) or self._source(snapshot)[1]):
+            return TAKEOVER_SECONDS
         try:
             await self._write_status(snapshot, await self._status(snapshot))
         except NoSnapshotError as error:
@@ -81,19 +95,30 @@ class VolumeSnapshotController(KeyedController):
             return AGAIN_SECONDS
         return None
 
+    def _is_left_to_other(self, stored: Obj | None) -> bool:
+        """Return whether another controller serves a content or a volume."""
+        return not (stored and annotations(stored).get(MADE_BY_NODE)) and self._other.is_running()
+
+    def _source(self, snapshot: Obj) -> tuple[Obj | None, Obj | None]:
+        """Return the claim and the volume to snapshot."""
+        name = snapshot["spec"]["source"].get("persistentVolumeClaimName") or ""
+        claim = self._claims.get(snapshot["metadata"]["namespace"], name)
+        return claim, self._volumes.get("", claim["spec"].get("volumeName") or "") if claim else None
+
     async def _status(self, snapshot: Obj) -> Obj:
         content = self._contents.get("", content_name(snapshot))
         if content is None:
             content = await self._create_content(snapshot)
-        return mirrored_status(snapshot, content)
+        status = mirrored_status(snapshot, content)
+        if not (content["spec"]["volumeSnapshotRef"].get("uid") or is_being_deleted(content)):
+            await self._client.update(VOLUMESNAPSHOTCONTENTS, bound_content(snapshot, content))
+        return status
 
     async def _create_content(self, snapshot: Obj) -> Obj:
         source = snapshot["spec"]["source"]
         if source.get("volumeSnapshotContentName"):
             raise NoSnapshotError(f"VolumeSnapshotContent {source['volumeSnapshotContentName']} not found")
-        claim = self._claims.get(snapshot["metadata"]["namespace"], source["persistentVolumeClaimName"])
-        volume = self._volumes.get("", claim["spec"].get("volumeName") or "") if claim else None
-        wanted = new_content(snapshot, claim, volume, self._classes.list())
+        wanted = new_content(snapshot, *self._source(snapshot), self._classes.list())
         try:
             stored: Obj = await self._client.create(VOLUMESNAPSHOTCONTENTS, wanted)
         except AlreadyExistsError:
@@ -123,21 +148,32 @@ class VolumeSnapshotController(KeyedController):
         status = {**(snapshot.get("status") or {}), "readyToUse": False, "error": error}
         await self._client.update(VOLUMESNAPSHOTS, {**snapshot, "status": status}, subresource="status")
 
-    async def _reconcile_content(self, name: str) -> None:
+    async def _reconcile_content(self, name: str) -> float | None:
+        """Take the next step for a content. The watch event of each write triggers the following step."""
         content = self._contents.get("", name)
         if content is None:
-            return
+            return None
+        if self._is_left_to_other(content):
+            return TAKEOVER_SECONDS
         reference, metadata = content["spec"]["volumeSnapshotRef"], content["metadata"]
         snapshot = self._snapshots.get(reference["namespace"], reference["name"])
-        if is_orphaned_content(content, snapshot) and await self._is_deleted(reference):
+        is_lost = has_lost_snapshot(content, snapshot) and await self._is_deleted(reference)
+        has_sidecar = not annotations(content).get(MADE_BY_NODE)
+        finalizers = metadata.get("finalizers") or ()
+        if is_lost and has_sidecar and BEING_DELETED not in annotations(content):
+            await self._update_metadata(content, annotations={**annotations(content), BEING_DELETED: "yes"})
+        elif is_lost and is_orphaned_content(content, snapshot):
             await self._client.delete(VOLUMESNAPSHOTCONTENTS, name, uid=metadata["uid"])
-        elif metadata.get("deletionTimestamp") and not annotations(content).get(MADE_BY_NODE):
-            # A third-party driver stores the copy, and has its own finalizers.
-            kept = [one for one in metadata.get("finalizers") or () if one != CONTENT_FINALIZER]
-            if len(kept) != len(metadata.get("finalizers") or ()):
-                await self._client.update(
-                    VOLUMESNAPSHOTCONTENTS, {**content, "metadata": {**metadata, "finalizers": kept}}
-                )
+        elif (
+            is_being_deleted(content) and has_sidecar and CONTENT_FINALIZER in finalizers and not may_have_copy(content)
+        ):
+            await self._update_metadata(content, finalizers=[one for one in finalizers if one != CONTENT_FINALIZER])
+        return None
+
+    async def _update_metadata(self, content: Obj, **fields: Any) -> None:
+        await update_existing(
+            self._client, VOLUMESNAPSHOTCONTENTS, {**content, "metadata": {**content["metadata"], **fields}}
+        )
 
     async def _is_deleted(self, reference: Obj) -> bool:
         """Query the API server, because the cache may be older than the snapshot."""

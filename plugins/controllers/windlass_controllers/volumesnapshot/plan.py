@@ -3,8 +3,12 @@
 A snapshot of a claim gets a content object that specifies what to copy and where. The volume's driver creates the copy
 and reports it in the content's status, which the snapshot mirrors. A content is deleted with its snapshot, unless its
 policy is Retain.
+
+The contents of a CSI driver are served by its sidecar, csi-snapshotter. It deletes a copy only if the content has the
+annotation `BEING_DELETED`, and then removes the content's finalizer.
 """
 
+import re
 from collections.abc import Iterable, Mapping
 from datetime import UTC, datetime
 from typing import Any
@@ -13,6 +17,10 @@ from windlass import Obj, WindlassError
 from windlass.clock import rfc3339
 from windlass.objects import from_bytes, is_being_deleted
 from windlass.objects.volumes import CONTENT_FINALIZER, IS_DEFAULT, MADE_BY_NODE, PROVISIONED_BY, annotations, is_bound
+
+PREFIX = "snapshot.storage.kubernetes.io/"
+BEING_CREATED, BEING_DELETED = f"{PREFIX}volumesnapshot-being-created", f"{PREFIX}volumesnapshot-being-deleted"
+SECRET_PARAMETER = "csi.storage.k8s.io/snapshotter-secret-"  # noqa: S105 - the start of a key
 
 
 class NoSnapshotError(WindlassError):
@@ -70,7 +78,7 @@ def new_content(snapshot: Obj, claim: Obj | None, volume: Obj | None, classes: I
         "kind": "VolumeSnapshotContent",
         "metadata": {
             "name": content_name(snapshot),
-            "annotations": {MADE_BY_NODE: node} if node else {},
+            "annotations": {**secret_annotations(chosen, snapshot), **({MADE_BY_NODE: node} if node else {})},
             "finalizers": [CONTENT_FINALIZER],
         },
         "spec": {
@@ -86,6 +94,37 @@ def new_content(snapshot: Obj, claim: Obj | None, volume: Obj | None, classes: I
             },
         },
     }
+
+
+def secret_annotations(snapshot_class: Obj, snapshot: Obj) -> dict[str, str]:
+    """Return the annotations from which the sidecar learns the Secret of a class. Raises NoSnapshotError."""
+    parameters, metadata = snapshot_class.get("parameters") or {}, snapshot["metadata"]
+    if not any(SECRET_PARAMETER + key in parameters for key in ("name", "namespace")):
+        return {}
+    # Users choose a snapshot's name, so it must not select the namespace.
+    trusted = {"volumesnapshotcontent.name": content_name(snapshot), "volumesnapshot.namespace": metadata["namespace"]}
+    found = {}
+    for key, values in (("name", {**trusted, "volumesnapshot.name": metadata["name"]}), ("namespace", trusted)):
+        text = parameters.get(SECRET_PARAMETER + key) or ""
+        for variable, value in values.items():
+            text = text.replace(f"${{{variable}}}", value)
+        if not re.fullmatch(r"[-.a-z0-9]+", text):
+            raise NoSnapshotError(
+                f"VolumeSnapshotClass {snapshot_class['metadata']['name']}: {SECRET_PARAMETER}{key} must be a valid name, "
+                f"but is {text!r}; its variables are {', '.join(values)}"
+            )
+        found[f"{PREFIX}deletion-secret-{key}"] = text
+    return found
+
+
+def bound_content(snapshot: Obj, content: Obj) -> Obj:
+    """Return a content that was created in advance, bound to the snapshot that names it and protected like any other."""
+    spec, metadata = content["spec"], content["metadata"]
+    spec = {**spec, "volumeSnapshotRef": {**spec["volumeSnapshotRef"], "uid": snapshot["metadata"]["uid"]}}
+    if class_name := snapshot["spec"].get("volumeSnapshotClassName"):
+        spec["volumeSnapshotClassName"] = class_name
+    finalizers = list(dict.fromkeys([*(metadata.get("finalizers") or ()), CONTENT_FINALIZER]))
+    return {**content, "metadata": {**metadata, "finalizers": finalizers}, "spec": spec}
 
 
 def mirrored_status(snapshot: Mapping[str, Any], content: Mapping[str, Any]) -> Obj:
@@ -108,8 +147,18 @@ def mirrored_status(snapshot: Mapping[str, Any], content: Mapping[str, Any]) -> 
     return status
 
 
-def is_orphaned_content(content: Mapping[str, Any], snapshot: Mapping[str, Any] | None) -> bool:
-    """Return whether a content has lost its snapshot and should be deleted. `snapshot` is the one it names, if any."""
+def has_lost_snapshot(content: Mapping[str, Any], snapshot: Mapping[str, Any] | None) -> bool:
+    """Return whether a content's snapshot was deleted. `snapshot` is the one with its name, if any."""
     uid = content["spec"]["volumeSnapshotRef"].get("uid")
-    lost = bool(uid) and (snapshot is None or snapshot["metadata"]["uid"] != uid)
-    return lost and content["spec"]["deletionPolicy"] == "Delete" and not is_being_deleted(content)
+    return bool(uid) and (snapshot is None or snapshot["metadata"]["uid"] != uid)
+
+
+def is_orphaned_content(content: Mapping[str, Any], snapshot: Mapping[str, Any] | None) -> bool:
+    """Return whether a content has lost its snapshot and should be deleted."""
+    is_lost = has_lost_snapshot(content, snapshot)
+    return is_lost and content["spec"]["deletionPolicy"] == "Delete" and not is_being_deleted(content)
+
+
+def may_have_copy(content: Mapping[str, Any]) -> bool:
+    """Return whether a sidecar stores a copy for a content, or is creating one. Without a copy, there may be no sidecar."""
+    return bool((content.get("status") or {}).get("snapshotHandle")) or BEING_CREATED in annotations(content)

@@ -77,3 +77,26 @@ def test_a_content_is_deleted_with_its_snapshot_unless_it_is_retained(policy, th
     content = {"metadata": meta, "spec": {"deletionPolicy": policy, "volumeSnapshotRef": reference}}
     found = {"metadata": {"uid": there}} if there else None
     assert is_orphaned_content(content, found) == (policy == "Delete" and there != "u" and not going)
+
+
+def with_secret(bound, **templates):
+    parameters = {f"csi.storage.k8s.io/snapshotter-secret-{key}": value for key, value in templates.items()}
+    return new_content(snapshot(), *bound, [{**snapshot_class(), "parameters": parameters}])
+
+
+def test_the_content_names_the_secret_of_its_class(bound):
+    templates = {
+        "name": "${volumesnapshot.name}-${volumesnapshotcontent.name}",
+        "namespace": "${volumesnapshot.namespace}",
+    }
+    assert with_secret(bound, **templates)["metadata"]["annotations"] == {
+        MADE_BY: "n1",
+        "snapshot.storage.kubernetes.io/deletion-secret-name": "s-snapcontent-u",
+        "snapshot.storage.kubernetes.io/deletion-secret-namespace": "default",
+    }
+
+
+@pytest.mark.parametrize("namespace", [{}, {"namespace": "${volumesnapshot.name}"}, {"namespace": "${pvc.name}"}])
+def test_a_secret_needs_a_namespace_that_the_user_cannot_choose(bound, namespace):
+    with pytest.raises(NoSnapshotError, match="snapshotter-secret-namespace must be a valid name"):
+        with_secret(bound, name="login", **namespace)

@@ -1,9 +1,9 @@
-"""The part of NodeRestriction that limits a node's writes to the volumes and claims that it provisions."""
+"""The part of NodeRestriction that limits a node's writes to the volumes and claims that it provisions or uses."""
 
 from typing import Any
 
 from windlass import AdmissionRequest, ForbiddenError, ObjView
-from windlass.objects.volumes import MADE_BY_NODE, SELECTED_NODE, annotations
+from windlass.objects.volumes import MADE_BY_NODE, SELECTED_NODE, annotations, claims_of
 
 HOSTNAME = "kubernetes.io/hostname"
 RESIZE_FIELDS = frozenset({"capacity", "conditions", "allocatedResources", "allocatedResourceStatuses"})
@@ -66,18 +66,20 @@ def check_claim(request: AdmissionRequest, node: str) -> None:
     claim, old = request.obj, request.old
     if claim is None or old is None:
         return
-    selected = annotations(claim).get(SELECTED_NODE)
+    selected, was_selected = (annotations(one).get(SELECTED_NODE) for one in (claim, old))
     if request.subresource:
-        allowed = selected == node and _without_resize_fields(claim) == _without_resize_fields(old)
+        is_own = was_selected == node or _is_used_on(node, old["metadata"]["name"], request)
+        allowed = is_own and selected == was_selected and _without_resize_fields(claim) == _without_resize_fields(old)
         what = "update the resize status of its own claims"
     else:
-        allowed, what = selected in (None, node), "remove its own selected-node annotation"
-    if (
-        not allowed
-        or annotations(old).get(SELECTED_NODE) != node
-        or _without_selection(claim) != _without_selection(old)
-    ):
+        allowed, what = was_selected == node and selected in (None, node), "remove its own selected-node annotation"
+    if not allowed or _without_selection(claim) != _without_selection(old):
         raise ForbiddenError(f'persistentvolumeclaims "{request.name}" is forbidden: node {node} may only {what}')
+
+
+def _is_used_on(node: str, claim: str, request: AdmissionRequest) -> bool:
+    pods = request.reader.list("pods", request.namespace, f"spec.nodeName={node}")
+    return any(claim in dict(claims_of(pod)) for pod in pods if pod["spec"].get("nodeName") == node)
 
 
 def _without_resize_fields(claim: ObjView) -> ObjView:

@@ -21,6 +21,9 @@ class Reader:
     def get(self, _resource, _namespace, name):
         return next((one for one in self.CLAIMS if one["metadata"]["name"] == name), None)
 
+    def list(self, _resource, _namespace, _field_selector):
+        return [{"spec": {"nodeName": "n1", "volumes": [{"persistentVolumeClaim": {"claimName": "used"}}]}}]
+
 
 def affinity(node, *other_terms):
     term = {"matchExpressions": [{"key": "kubernetes.io/hostname", "operator": "In", "values": [node]}]}
@@ -88,8 +91,9 @@ def test_a_node_may_only_remove_a_claims_selected_node(new, old):
         write("persistentvolumeclaims", new, old)
 
 
-def test_a_node_reports_a_claims_expansion():
-    old = {**claim(), "status": {"phase": "Bound", "conditions": [{"type": "Resizing"}]}}
+@pytest.mark.parametrize("own", [claim(), claim("n2", name="used"), claim(name="used", annotations={})])
+def test_a_node_reports_the_expansion_of_a_claim_that_it_provisioned_or_uses(own):
+    old = {**own, "status": {"phase": "Bound", "conditions": [{"type": "Resizing"}]}}
     size, resizing = {"storage": "2Gi"}, {"storage": "NodeResizeInProgress"}
     grown = {"capacity": size, "allocatedResources": size, "allocatedResourceStatuses": resizing}
     write("persistentvolumeclaims", {**old, "status": {"phase": "Bound", "accessModes": [], **grown}}, old, "status")

@@ -13,6 +13,13 @@ VERBS = ("get", "list", "watch", "create", "update", "patch", "delete", "deletec
 READ, WRITE = "get list watch", "create update patch"
 CLAIMS, VOLUMES, LEASES = "persistentvolumeclaims", "persistentvolumes", "leases.coordination.k8s.io"
 CONTENTS, ATTACHMENTS = "volumesnapshotcontents.snapshot.storage.k8s.io", "volumeattachments.storage.k8s.io"
+CSI_SECRETS = {
+    "nodeStage": READ,
+    "nodePublish": READ,
+    "nodeExpand": READ,
+    "controllerPublish": "",
+    "controllerExpand": "",
+}
 
 
 def pod(name, node):
@@ -31,6 +38,8 @@ def pod(name, node):
             {"secret": {"secretName": f"{name}-volume"}},
             {"projected": {"sources": [{"configMap": {"name": f"{name}-volume-map"}}]}},
             {"persistentVolumeClaim": {"claimName": name}},
+            {"csi": {"nodePublishSecretRef": {"name": f"{name}-inline"}}},
+            *({"persistentVolumeClaim": {"claimName": f"{name}-{use}"}} for use in ("provisioned", "unbound")),
             {"name": "scratch", "ephemeral": {"volumeClaimTemplate": {}}},
         ],
     }
@@ -52,9 +61,15 @@ def reader():
     reader = Reader()
     for name, node in (("mine", "n1"), ("theirs", "n2")):
         reader.put("pods", pod(name, node))
-        reader.put(CLAIMS, stored(name, "ns"))
+        for claim, bound_to, marks in (
+            (name, name, None),
+            (f"{name}-provisioned", f"{name}-provisioned", {MADE_BY: node}),
+            (f"{name}-unbound", "another", None),
+        ):
+            secrets = {f"{use}SecretRef": {"namespace": "storage", "name": f"{claim}-{use}"} for use in CSI_SECRETS}
+            reader.put(CLAIMS, stored(claim, "ns", volumeName=claim))
+            reader.put(VOLUMES, stored(claim, "", marks, claimRef={"namespace": "ns", "name": bound_to}, csi=secrets))
         reader.put(CLAIMS, stored(f"selected-{node}", "ns", {SELECTED: node}))
-        reader.put(VOLUMES, stored(name, claimRef={"namespace": "ns", "name": name}))
         reader.put(VOLUMES, stored(f"made-{node}", annotations={MADE_BY: node}))
         reader.put(CONTENTS, stored(f"made-{node}", annotations={MADE_BY: node}))
         reader.put(ATTACHMENTS, stored(name, nodeName=node))
@@ -102,7 +117,11 @@ LIMITED = [
     ("pods/eviction", "ns/theirs", ""),
     ("pods/eviction", "ns/absent", ""),
     *((f"pods/{part}", f"ns/{name}", "") for part in ("binding", "log", "proxy") for name in ("mine", "absent")),
-    *(("secrets", f"ns/mine-{use}", READ) for use in ("main", "init", "debug", "volume", "pull")),
+    *(("secrets", f"ns/mine-{use}", READ) for use in ("main", "init", "debug", "volume", "pull", "inline")),
+    *(("secrets", f"storage/mine-{use}", verbs) for use, verbs in CSI_SECRETS.items()),
+    *(("secrets", f"storage/{claim}-nodeStage", "") for claim in ("theirs", "mine-provisioned", "mine-unbound")),
+    *(("secrets", target, "") for target in ("ns/mine-nodeStage", "ns/theirs-inline")),
+    ("configmaps", "storage/mine-nodeStage", ""),
     *(("configmaps", f"ns/mine-{use}-map", READ) for use in ("main", "init", "debug", "volume")),
     *(("secrets", target, "") for target in ("ns/", "ns/theirs-main", "other/mine-main", "mine-main")),
     *(("configmaps", f"ns/mine-{use}", "") for use in ("main", "volume", "pull")),
@@ -120,7 +139,8 @@ LIMITED = [
     (CLAIMS, f"?{SELECTED}=n1", "list watch patch"),
     (CLAIMS, f"?{SELECTED}=n2", "patch"),
     (f"{CLAIMS}/status", "ns/selected-n1", "patch"),
-    (f"{CLAIMS}/status", "ns/mine", ""),
+    (f"{CLAIMS}/status", "ns/mine", "patch"),
+    (f"{CLAIMS}/status", "ns/theirs", ""),
     (VOLUMES, "mine", "get create"),
     (VOLUMES, "made-n1", "get create update patch delete"),
     *((VOLUMES, target, "create") for target in ("", "theirs", "made-n2", "absent", f"?{MADE_BY}=n2")),

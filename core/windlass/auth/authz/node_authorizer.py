@@ -3,7 +3,14 @@
 from collections.abc import Iterator, Mapping
 from typing import Any
 
-from windlass.auth.authz.node_storage import STORAGE, authorize_storage, pods_of, requested_name, selected
+from windlass.auth.authz.node_storage import (
+    STORAGE,
+    authorize_storage,
+    is_volume_secret,
+    pods_of,
+    requested_name,
+    selected,
+)
 from windlass.plugin.interfaces.authn import Attributes, Decision, ObjectReader, Rules, UserInfo
 
 NODE_GROUP = "system:nodes"
@@ -147,6 +154,8 @@ def _referenced(attributes: Attributes, node: str, reader: ObjectReader) -> Deci
         for pod in pods_of(node, attributes.namespace, reader):
             if name in set(_references(pod["spec"], kind)):
                 return ALLOWED
+        if kind == "secrets" and is_volume_secret(attributes.namespace, name, node, reader):
+            return ALLOWED
     return _denied(f"no pod on node {node} refers to {kind} {attributes.namespace}/{name}")
 
 
@@ -173,3 +182,5 @@ def _references(spec: Mapping[str, Any], resource: str) -> Iterator[str]:
     if resource == "secrets":
         for reference in spec.get("imagePullSecrets", ()):
             yield reference.get("name", "")
+        for declared in spec.get("volumes", ()):
+            yield declared.get("csi", {}).get("nodePublishSecretRef", {}).get("name", "")

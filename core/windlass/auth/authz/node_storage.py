@@ -7,7 +7,7 @@ from windlass.apimachinery.selectors import parse_field_selector
 from windlass.apis.core.v1.volumes.annotations import MADE_BY_NODE, SELECTED_NODE, annotations
 from windlass.errors import BadRequestError
 from windlass.plugin.interfaces.authn import Attributes, Decision, ObjectReader
-from windlass.rules.claimed_volumes import claims_of
+from windlass.rules.claimed_volumes import claims_of, is_claimed_by
 
 CONTENTS, ATTACHMENTS = "volumesnapshotcontents", "volumeattachments"
 STORAGE = frozenset({
@@ -16,6 +16,8 @@ STORAGE = frozenset({
     ("snapshot.storage.k8s.io", CONTENTS),
     ("storage.k8s.io", ATTACHMENTS),
 })  # fmt: skip
+NODE_SECRETS = ("nodeStageSecretRef", "nodePublishSecretRef", "nodeExpandSecretRef")
+"""The fields of a CSI volume whose Secrets a node passes to the driver. The others are for the driver's controller."""
 ALLOWED = Decision(True)
 
 
@@ -34,13 +36,14 @@ def authorize_storage(attributes: Attributes, node: str, reader: ObjectReader) -
 
 
 def _may_use_claim(attributes: Attributes, node: str, reader: ObjectReader) -> bool:
-    """Allow reading the claims of the node's pods, and provisioning the claims for which the node was selected."""
+    """Allow reading and expanding the claims of the node's pods, and provisioning the claims for which the node was selected."""
     verb, name, namespace = attributes.verb, requested_name(attributes), attributes.namespace
     if verb in ("list", "watch") and selected(attributes, SELECTED_NODE) == node:
         return True
     if verb == "patch":
         claim = reader.get("persistentvolumeclaims", namespace, name)
-        return claim is None or annotations(claim).get(SELECTED_NODE) == node
+        is_expanding = attributes.subresource == "status" and _is_used(namespace, name, node, reader)
+        return claim is None or annotations(claim).get(SELECTED_NODE) == node or is_expanding
     return verb in ("get", "list", "watch") and _is_used(namespace, name, node, reader)
 
 
@@ -65,7 +68,7 @@ def requested_name(attributes: Attributes) -> str:
 
 
 def pods_of(node: str, namespace: str, reader: ObjectReader) -> Iterator[Mapping[str, Any]]:
-    """Yield a node's pods in a namespace."""
+    """Yield a node's pods in a namespace, or with '' in all of them."""
     for pod in reader.list("pods", namespace, f"spec.nodeName={node}"):
         if pod["spec"].get("nodeName") == node:  # a selector could misread an unusual name
             yield pod
@@ -82,6 +85,26 @@ def _may_use_volume(attributes: Attributes, node: str, reader: ObjectReader) -> 
     volume = reader.get("persistentvolumes", "", attributes.name) or {}
     reference = (volume.get("spec") or {}).get("claimRef") or {}
     return _is_used(reference.get("namespace", ""), reference.get("name", ""), node, reader)
+
+
+def is_volume_secret(namespace: str, name: str, node: str, reader: ObjectReader) -> bool:
+    """Return whether a node needs a Secret for the PersistentVolume of one of its pods, which may be in any namespace."""
+    sources = (volume["spec"].get("csi") or {} for volume in _volumes_of(node, reader))
+    references = (source.get(field) or {} for source in sources for field in NODE_SECRETS)
+    return any((one.get("namespace"), one.get("name")) == (namespace, name) for one in references)
+
+
+def _volumes_of(node: str, reader: ObjectReader) -> Iterator[Mapping[str, Any]]:
+    """Yield the volumes that are bound to the claims of a node's pods.
+
+    Those that a node has created are left out: it could otherwise name any Secret in one, and read it.
+    """
+    for pod in pods_of(node, "", reader):
+        for claim_name, _ in claims_of(pod):
+            claim = reader.get("persistentvolumeclaims", pod["metadata"]["namespace"], claim_name)
+            volume = claim and reader.get("persistentvolumes", "", claim["spec"].get("volumeName") or "")
+            if claim and volume and is_claimed_by(volume, claim) and MADE_BY_NODE not in annotations(volume):
+                yield volume
 
 
 def _may_use_content(attributes: Attributes, node: str, reader: ObjectReader) -> bool:

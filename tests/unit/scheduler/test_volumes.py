@@ -13,6 +13,7 @@ from windlass.apis.resources import (
     PERSISTENTVOLUMES,
     PODS,
     STORAGECLASSES,
+    VOLUMEATTACHMENTS,
 )
 from windlass.errors import ConflictError
 from windlass_scheduler.volumes.binding import NO_SPACE, NO_VOLUME, NODE_CONFLICT, VOLUME_GONE
@@ -452,3 +453,28 @@ async def test_volume_limits_apply_per_node_and_driver(storage):
         put(storage, CSINODES, csi_node("n2", 2))
         await settle(scheduler, 5)
         assert [storage.where(name) for name in ("p3", "p4")] == ["n2", "n2"]
+
+
+async def test_a_volume_counts_against_the_limit_until_it_is_detached(storage):
+    for name, count in (("n0", 2), ("n1", 0), ("n2", 0)):
+        drivers = [{"name": "d", "allocatable": {"count": count}}]
+        put(storage, CSINODES, {"metadata": {"name": name}, "spec": {"drivers": drivers}})
+    for name in ("left", "used", "second"):
+        put(
+            storage,
+            PERSISTENTVOLUMES,
+            volume(name, csi={"driver": "d"}, claimRef={"namespace": "default", "name": name}),
+        )
+        put(storage, PERSISTENTVOLUMECLAIMS, claim(name, bound_to=name))
+    for name in ("left", "used"):
+        spec = {"attacher": "d", "nodeName": "n0", "source": {"persistentVolumeName": name}}
+        put(storage, VOLUMEATTACHMENTS, {"metadata": {"name": name}, "spec": spec})
+    async with running(storage) as scheduler:
+        for name in ("used", "second"):
+            storage.pod(name, volumes=uses(name))
+        await settle(scheduler)
+        assert storage.where("used") == "n0"
+        assert TOO_MANY in why(storage, "second")
+        storage.informers[VOLUMEATTACHMENTS].remove("left")
+        await settle(scheduler, 5)
+        assert storage.where("second") == "n0"

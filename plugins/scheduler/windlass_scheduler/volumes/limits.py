@@ -4,8 +4,14 @@ from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any
 
-from windlass.apis.resources import CSINODES, PERSISTENTVOLUMECLAIMS, PERSISTENTVOLUMES, STORAGECLASSES
-from windlass.objects.volumes import storage_class_of
+from windlass.apis.resources import (
+    CSINODES,
+    PERSISTENTVOLUMECLAIMS,
+    PERSISTENTVOLUMES,
+    STORAGECLASSES,
+    VOLUMEATTACHMENTS,
+)
+from windlass.objects.volumes import claim_ref, storage_class_of
 from windlass.plugin.interfaces.cluster_view import NodeColumns, PodInfo
 from windlass.plugin.interfaces.scheduler import SKIP, SUCCESS, ClusterEvent, PluginStatus, Rejection, SchedulerHandle
 
@@ -15,7 +21,8 @@ TOO_MANY = "node(s) exceed max volume count"
 class NodeVolumeLimits:
     """Filter: nodes that would exceed their volume limit for a CSI driver.
 
-    Each claim counts as one volume, for the driver that it had when its pod was placed.
+    Each claim counts as one volume, for the driver that it had when its pod was placed. A volume also counts while
+    it has a VolumeAttachment, which outlives the pod until the volume is detached.
     """
 
     row_local = False
@@ -25,6 +32,8 @@ class NodeVolumeLimits:
         self._drivers: dict[tuple[str, str, str], str] = {}
         self._users: Counter[tuple[str, str, str]] = Counter()
         self._volumes: Counter[tuple[str, str]] = Counter()
+        self._attached: dict[str, tuple[str, str, str]] = {}
+        """The use that each VolumeAttachment counts as."""
         self._limits: dict[str, dict[str, int]] = {}
         self._nodes_by_capacity: dict[str, dict[int, set[str]]] = {}
         """Each driver's nodes by their number of free attachments. Most pods only need the few nodes that have none."""
@@ -33,18 +42,36 @@ class NodeVolumeLimits:
         """See `StartPlugin`."""
         informer = handle.informers.informer
         self._claims, self._persistent = informer(PERSISTENTVOLUMECLAIMS), informer(PERSISTENTVOLUMES)
-        self._classes, nodes = informer(STORAGECLASSES), informer(CSINODES)
-        for followed in (self._claims, self._persistent, self._classes, nodes):
+        self._classes, nodes, attachments = informer(STORAGECLASSES), informer(CSINODES), informer(VOLUMEATTACHMENTS)
+        for followed in (self._claims, self._persistent, self._classes, nodes, attachments):
             await followed.wait_synced()
-        self._stop = nodes.on_event(self._on_csi_node, replay=True)
+        self._stops = (
+            nodes.on_event(self._on_csi_node, replay=True),
+            attachments.on_event(self._on_attachment, replay=True),
+        )
 
     def stop(self) -> None:
         """See `StopPlugin`."""
-        self._stop()
+        for stop in self._stops:
+            stop()
 
     def events_to_register(self) -> Sequence[ClusterEvent]:
         """See `EventsPlugin`."""
-        return (ClusterEvent(CSINODES, lambda pod, _old, _new: bool(pod.requirements.claims)),)
+        return (
+            ClusterEvent(CSINODES, lambda pod, _old, _new: bool(pod.requirements.claims)),
+            ClusterEvent(VOLUMEATTACHMENTS, lambda pod, _old, new: new is None and bool(pod.requirements.claims)),
+        )
+
+    def _on_attachment(self, _event_type: str, old: Mapping[str, Any] | None, new: Mapping[str, Any] | None) -> None:
+        name = (new or old or {})["metadata"]["name"]
+        if new is None and name in self._attached:
+            self._remove_use(self._attached.pop(name))
+        elif new is not None and name not in self._attached:
+            spec = new["spec"]
+            volume = self._persistent.get("", spec["source"].get("persistentVolumeName") or "")
+            if claim := claim_ref(volume) if volume else None:
+                self._attached[name] = (spec["nodeName"], claim.get("namespace", ""), claim.get("name", ""))
+                self._add_use(self._attached[name], spec["attacher"])
 
     def _on_csi_node(self, _event_type: str, old: Mapping[str, Any] | None, new: Mapping[str, Any] | None) -> None:
         node_name = (new or old or {})["metadata"]["name"]
@@ -90,20 +117,25 @@ class NodeVolumeLimits:
     def add_pod(self, pod: PodInfo, node_name: str) -> None:
         """See `PodTrackingPlugin`."""
         for name in pod.requirements.claims:
-            use = (node_name, pod.namespace, name)
-            self._users[use] += 1
-            if self._users[use] == 1:
-                self._drivers[use] = self._driver_of(pod.namespace, name)
-                self._count(self._drivers[use], node_name, 1)
+            self._add_use((node_name, pod.namespace, name))
 
     def remove_pod(self, pod: PodInfo, node_name: str) -> None:
         """See `PodTrackingPlugin`."""
         for name in pod.requirements.claims:
-            use = (node_name, pod.namespace, name)
-            self._users[use] -= 1
-            if not self._users[use]:
-                del self._users[use]
-                self._count(self._drivers.pop(use), node_name, -1)
+            self._remove_use((node_name, pod.namespace, name))
+
+    def _add_use(self, use: tuple[str, str, str], driver: str = "") -> None:
+        """Count one more user of a claim, given as its node, namespace and name."""
+        self._users[use] += 1
+        if self._users[use] == 1:
+            self._drivers[use] = driver or self._driver_of(*use[1:])
+            self._count(self._drivers[use], use[0], 1)
+
+    def _remove_use(self, use: tuple[str, str, str]) -> None:
+        self._users[use] -= 1
+        if not self._users[use]:
+            del self._users[use]
+            self._count(self._drivers.pop(use), use[0], -1)
 
     # -- filtering
 

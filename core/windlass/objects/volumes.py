@@ -27,7 +27,7 @@ from windlass.rules.claimed_volumes import (
     node_terms,
     storage_of,
 )
-from windlass.rules.volume_attaching import attachment_name, driver_of, is_attach_required, unique_name
+from windlass.rules.volume_attaching import attachment_name, driver_of, is_attach_required, node_ids, unique_name
 from windlass.rules.volume_matching import (
     BOUND_BY_CONTROLLER,
     claim_ref,

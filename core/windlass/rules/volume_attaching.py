@@ -5,11 +5,15 @@ A Node's status lists volumes by `unique_name`. The controller writes `volumesAt
 """
 
 import hashlib
+import json
+from contextlib import suppress
 
 from windlass.apimachinery.types import ObjView
 
 PREFIX = "kubernetes.io/csi/"
 METADATA = "attachmentMetadata"
+NODE_IDS = "csi.volume.kubernetes.io/nodeid"
+"""A Node annotation: a JSON object with the node's ID for each CSI driver that has registered there."""
 
 
 def driver_of(volume: ObjView) -> str:
@@ -20,6 +24,18 @@ def driver_of(volume: ObjView) -> str:
 def is_attach_required(csi_driver: ObjView | None) -> bool:
     """Return whether a driver's volumes must be attached before they are mounted. False if it has no CSIDriver."""
     return csi_driver is not None and csi_driver["spec"].get("attachRequired") is not False
+
+
+def node_ids(node: ObjView | None) -> dict[str, str]:
+    """Return a Node's ID for each CSI driver that has registered there. Windlass's own volume drivers are not among them.
+
+    As in Kubernetes, the volumes of such a driver must be attached if it has no CSIDriver.
+    """
+    annotations = ((node or {}).get("metadata") or {}).get("annotations") or {}
+    with suppress(ValueError):
+        if NODE_IDS in annotations and isinstance(found := json.loads(annotations[NODE_IDS]), dict):
+            return found
+    return {}
 
 
 def unique_name(volume: ObjView) -> str:

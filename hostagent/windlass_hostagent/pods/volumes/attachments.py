@@ -12,7 +12,14 @@ from typing import Any
 from windlass import ApiError, Clock, Obj, VolumeDriverError
 from windlass.apis.resources import NODES
 from windlass.logs import get_logger
-from windlass.rules.volume_attaching import METADATA, attachment_name, driver_of, is_attach_required, unique_name
+from windlass.rules.volume_attaching import (
+    METADATA,
+    attachment_name,
+    driver_of,
+    is_attach_required,
+    node_ids,
+    unique_name,
+)
 
 RETRY_SECONDS = 5.0
 log = get_logger(__name__)
@@ -49,7 +56,8 @@ class NodeAttachments:
         status = volume.get("status") or {}
         if METADATA in status or not driver_of(volume):
             return volume
-        if not is_attach_required(await self._read("CSIDriver", "", driver_of(volume))):
+        described = await self._read("CSIDriver", "", driver_of(volume))
+        if not (is_attach_required(described) if described else driver_of(volume) in node_ids(self._current())):
             return {**volume, "status": {**status, METADATA: None}}
         name = unique_name(volume)
         (await self._load()).add(name)

@@ -1,8 +1,9 @@
 """Attaches volumes to the nodes of their pods, and detaches them when that is safe.
 
 If a CSIDriver sets `attachRequired`, each volume gets a VolumeAttachment for the driver's attacher: a controller of its
-plugin, or Kubernetes' external-attacher. Detaching starts with one write to the Node, which fails if the node has begun
-to use the volume. Only then is the VolumeAttachment deleted.
+plugin, or Kubernetes' external-attacher. So do the volumes of a registered CSI driver that has no CSIDriver. Detaching
+starts with one write to the Node, which fails if the node has begun to use the volume. Only then is the
+VolumeAttachment deleted.
 """
 
 from collections.abc import Iterable, Mapping
@@ -18,7 +19,7 @@ from windlass.apis.resources import (
     VOLUMEATTACHMENTS,
 )
 from windlass.client import own_key
-from windlass.objects.volumes import claim_ref, claims_of, driver_of, is_attach_required, is_claimed_by
+from windlass.objects.volumes import claim_ref, claims_of, driver_of, is_attach_required, is_claimed_by, node_ids
 from windlass.plugin.interfaces.controller import ControllerContext
 from windlass_controllers.attachdetach.plan import AttachPlan, is_managed, plan_attachments
 from windlass_controllers.expectations import Expectations
@@ -64,12 +65,14 @@ class AttachDetachController(KeyedController):
             NODES: Expectations(self._nodes, context.clock),
         }
         self._blocked: dict[str, set[str]] = {}
+        self._errors: dict[str, set[tuple[str, str]]] = {}
+        """The reported errors of each volume's attacher, as a pod's UID and a message."""
         self.loop.feed(self._volumes, own_key)
         self.loop.feed(self._attachments, _volume_of)
         self.loop.feed(self._claims, _volume_of_claim)
         self.loop.feed(self._pods, self._volumes_of_pod, among=self._claims)
         self.loop.feed(self._nodes, self._volumes_of_node)
-        self.loop.feed(self._drivers, self._volumes_of_driver)
+        self.loop.feed(self._drivers, lambda driver: self._volumes_of_driver(driver["metadata"]["name"]))
 
     def _volumes_of_pod(self, pod: Obj) -> Iterable[str]:
         if not pod["spec"].get("nodeName"):
@@ -80,29 +83,42 @@ class AttachDetachController(KeyedController):
 
     def _volumes_of_node(self, node: Obj) -> list[str]:
         attachments = self._attachments.by_index(NODE_INDEX, node["metadata"]["name"])
-        return [name for attachment in attachments for name in _volume_of(attachment)]
-
-    def _volumes_of_driver(self, driver: Obj) -> list[str]:
+        undescribed = (name for name in node_ids(node) if self._drivers.get("", name) is None)
         return [
-            volume["metadata"]["name"] for volume in self._volumes.by_index(DRIVER_INDEX, driver["metadata"]["name"])
+            *(name for attachment in attachments for name in _volume_of(attachment)),
+            *(volume for name in undescribed for volume in self._volumes_of_driver(name)),
         ]
+
+    def _volumes_of_driver(self, name: str) -> list[str]:
+        return [volume["metadata"]["name"] for volume in self._volumes.by_index(DRIVER_INDEX, name)]
 
     async def reconcile(self, name: str) -> float | None:
         """Take the next step for one volume's attachments. The watch event of each write triggers the following step."""
         volume = self._volumes.get("", name)
         attachments = [one for one in self._attachments.by_index(VOLUME_INDEX, name) if is_managed(one, volume)]
-        if volume is not None and not is_attach_required(self._drivers.get("", driver_of(volume))):
+        if volume is not None and not self._is_attachable(volume, attachments):
             volume = None
         if volume is None and not attachments:
             self._blocked.pop(name, None)
+            self._errors.pop(name, None)
             for written in self._written.values():
                 written.forget(name)
             return None
         if not all(written.are_met(name) for written in self._written.values()):
             return 1.0
-        plan = plan_attachments(volume, self._users(volume), attachments, lambda node: self._nodes.get("", node))
-        await self._apply(name, plan)
+        users = self._users(volume)
+        await self._apply(name, plan_attachments(volume, users, attachments, lambda node: self._nodes.get("", node)))
+        self._record_errors(name, users, attachments)
         return None
+
+    def _is_attachable(self, volume: Obj, attachments: list[Obj]) -> bool:
+        driver = driver_of(volume)
+        described = self._drivers.get("", driver)
+        if described is not None or not driver:
+            return is_attach_required(described)
+        # An attachment stays while its driver restarts, and is not registered.
+        nodes = (self._nodes.get("", pod["spec"].get("nodeName") or "") for pod in self._users(volume))
+        return bool(attachments) or any(driver in node_ids(node) for node in nodes)
 
     def _users(self, volume: Obj | None) -> list[Obj]:
         reference = claim_ref(volume) if volume is not None else {}
@@ -134,3 +150,15 @@ class AttachDetachController(KeyedController):
             if pod["metadata"]["uid"] not in reported:
                 self._recorder.event(pod, "Warning", "FailedAttachVolume", BLOCKED % name)
         self._blocked[name] = {pod["metadata"]["uid"] for pod in blocked}
+
+    def _record_errors(self, name: str, users: list[Obj], attachments: list[Obj]) -> None:
+        """Show each new error of the attacher on the pods that wait for it."""
+        errors = {one["spec"]["nodeName"]: (one.get("status") or {}).get("attachError") for one in attachments}
+        reported, current = self._errors.get(name, set()), set()
+        for pod in users:
+            if error := errors.get(pod["spec"].get("nodeName")):
+                text = f'AttachVolume.Attach failed for volume "{name}" : {error.get("message", "")}'
+                current.add((pod["metadata"]["uid"], text))
+                if (pod["metadata"]["uid"], text) not in reported:
+                    self._recorder.event(pod, "Warning", "FailedAttachVolume", text)
+        self._errors[name] = current

@@ -155,3 +155,23 @@ async def test_third_party_attachments_are_ignored(cluster, disk, run_on, listed
     await cluster.eventually(listed("n1"))
     kept = [one["metadata"] for one in await cluster.items(VOLUMEATTACHMENTS, "")]
     assert {"theirs", "theirs-too"} < {one["name"] for one in kept if not one.get("deletionTimestamp")}
+
+
+async def test_a_registered_driver_without_a_csi_driver_needs_attachments(cluster, disk, run_on, listed):
+    async def register(ids):
+        await cluster.client.patch(NODES, "n1", {"metadata": {"annotations": {"csi.volume.kubernetes.io/nodeid": ids}}})
+
+    await disk()
+    await cluster.client.delete(CSIDRIVERS, DRIVER)
+    await run_on("n1")
+    await register(f'{{"{DRIVER}": "id"}}')
+    await cluster.eventually(listed("n1"))
+    (attachment,) = await cluster.items(VOLUMEATTACHMENTS, "")
+    await register(None)  # the driver restarts
+    status = {"attachError": {"message": "no free slot"}}
+    await cluster.client.patch(
+        VOLUMEATTACHMENTS, attachment["metadata"]["name"], {"status": status}, subresource="status"
+    )
+    (event,) = await cluster.eventually(lambda: cluster.items(EVENTS, field_selector="reason=FailedAttachVolume"))
+    assert event["message"] == 'AttachVolume.Attach failed for volume "disk" : no free slot'
+    assert await listed("n1")()

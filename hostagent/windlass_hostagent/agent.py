@@ -35,7 +35,6 @@ from windlass_hostagent.dns_server.view import InformerView
 from windlass_hostagent.extensions import Extension
 from windlass_hostagent.fetch import ObjectFetcher
 from windlass_hostagent.node.cpu_weights import CpuWeights
-from windlass_hostagent.node.csi_node import write_csi_node
 from windlass_hostagent.node.dns import START_SECONDS, NodeDns
 from windlass_hostagent.node.fingerprint import read_capacity, read_node_info
 from windlass_hostagent.node.lease import DURATION_SECONDS, NodeLease
@@ -45,6 +44,7 @@ from windlass_hostagent.node.peers import NodePeers, pod_cidrs, previous_pod_cid
 from windlass_hostagent.node.registration import node_object, register_node
 from windlass_hostagent.node.reserved import allocatable
 from windlass_hostagent.node.status import NodeHealth, NodeStatusReporter, static_status
+from windlass_hostagent.node.volume_broker import run_volume_drivers
 from windlass_hostagent.pods.config.dns import ClusterDns
 from windlass_hostagent.pods.context import AgentContext, NodeCapacity
 from windlass_hostagent.pods.listeners import ContainerListeners
@@ -280,7 +280,7 @@ class HostAgent:
             if self.context.volumes is not None:
                 group.create_task(self.context.volumes.run(), name="volumes")
                 drivers = self.settings.volumes.values()
-                group.create_task(write_csi_node(self._client, self._clock, node, drivers), name="csi-node")
+                group.create_task(run_volume_drivers(self.context, node, drivers), name="volume-drivers")
             if self._provisioners:
                 group.create_task(self._build_provisioner_loop().run(), name="provisioner")
             if self.context.services is not None:
@@ -446,5 +446,6 @@ class HostAgent:
             problem = self._node_network.problem if self._node_network else "the Node has no podCIDR yet"
             problems += [f"container runtime network not ready: {problem}"] if problem else []
         drivers = self._runtime, self._network, self.settings.proxy, self.settings.policies
-        degraded = await self.context.degraded.collect((*drivers, self.context.devices, self.context.listeners))
+        others = *self.settings.volumes.values(), self.context.devices, self.context.listeners
+        degraded = await self.context.degraded.collect((*drivers, *others))
         return NodeHealth(self.maintenance.pressure(), problems, degraded)

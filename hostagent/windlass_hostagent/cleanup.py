@@ -2,23 +2,27 @@
 
 import asyncio
 from collections import defaultdict
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Container, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from dataclasses import replace
+from itertools import starmap
 from pathlib import Path
 
 from windlass import NetworkInUseError, WindlassError
+from windlass.aio import every
 from windlass.logs import get_logger
 from windlass.plugin.hostfs import mounts
 from windlass.plugin.interfaces.network import NetworkDriver, NodeNetworkConfig
 from windlass.plugin.interfaces.policy import PolicyDriver
 from windlass.plugin.interfaces.proxy import ProxyDriver
 from windlass.plugin.interfaces.runtime import ContainerState, ContainerStatus, HostCleaning, RuntimeDriver
-from windlass.plugin.interfaces.volume import NodeVolumeDriver
+from windlass.plugin.interfaces.volume import NodeVolumeDriver, VolumeBroker
+from windlass_hostagent.driver_calls import MOUNT_SECONDS, call_driver
 from windlass_hostagent.pods.history import PodHistory, history_path
 from windlass_hostagent.pods.log_files import PodLogFiles
 from windlass_hostagent.pods.observation import KILLED, LABEL_GRACE, LABEL_NAME, LABEL_NAMESPACE, LABEL_UID
 from windlass_hostagent.pods.steps.termination import DEFAULT_GRACE_SECONDS
+from windlass_hostagent.pods.volumes.manager import SUBPATHS, VOLUMES
 from windlass_hostagent.pods.volumes.uses import STAGING, VolumeUses
 
 REMOVALS = 16
@@ -46,8 +50,10 @@ async def record_exits(runtime: RuntimeDriver, data_dir: Path) -> None:
         log.warning("exits_not_recorded", error=describe_error(error))
 
 
-async def stop_containers(runtime: RuntimeDriver, longest_seconds: float) -> Sequence[str]:
-    """Stop all containers gracefully and concurrently, so that databases can close their files.
+async def stop_containers(
+    runtime: RuntimeDriver, longest_seconds: float, uids: Container[str | None] | None = None
+) -> Sequence[str]:
+    """Stop the containers of some or all pods gracefully and concurrently, so that databases can close their files.
 
     Each gets its pod's grace period, but at most `longest_seconds`. Return a message for each pod that was killed early.
     `clean_up` reports a runtime that fails.
@@ -58,7 +64,7 @@ async def stop_containers(runtime: RuntimeDriver, longest_seconds: float) -> Seq
         labels = container.labels
         granted = float(labels.get(LABEL_GRACE, DEFAULT_GRACE_SECONDS))
         await runtime.stop_container(container.id, min(granted, longest_seconds))
-        stopped = await runtime.container_status(container.id) if granted > longest_seconds else None
+        stopped = await runtime.container_status(container.id) if granted > longest_seconds > 0 else None
         if stopped is not None and stopped.exit_code == KILLED:
             pod = f"{labels.get(LABEL_NAMESPACE)}/{labels.get(LABEL_NAME)}"
             killed_early.add(
@@ -67,7 +73,11 @@ async def stop_containers(runtime: RuntimeDriver, longest_seconds: float) -> Seq
 
     try:
         await runtime.start()
-        running = [one for one in await runtime.list_containers() if one.state in MAY_RUN]
+        running = [
+            one
+            for one in await runtime.list_containers()
+            if one.state in MAY_RUN and (uids is None or one.labels.get(LABEL_UID) in uids)
+        ]
     except Exception as error:  # noqa: BLE001 - isolation: see above
         log.warning("containers_not_asked_to_end", error=str(error))
         return []
@@ -75,6 +85,33 @@ async def stop_containers(runtime: RuntimeDriver, longest_seconds: float) -> Seq
         *(stop(one) for one in running), return_exceptions=True
     )  # one failure does not stop the others
     return sorted(killed_early)
+
+
+async def unpublish_brokered(
+    runtime: RuntimeDriver, data_dir: Path, drivers: Mapping[str, NodeVolumeDriver], grace_seconds: float
+) -> Sequence[str]:
+    """Stop the pods that have volumes of a broker, and unpublish those while its drivers' pods still run. Return warnings.
+
+    A failure is only a warning. The driver may be down for good, and the broker's `teardown` removes the mounts.
+    """
+    targets = await asyncio.to_thread(_brokered_targets, data_dir, drivers)
+    if not targets:
+        return []
+    warnings = list(await stop_containers(runtime, grace_seconds, {target.parents[2].name for target in targets}))
+
+    async def unpublish(target: Path, driver: NodeVolumeDriver) -> None:
+        pod = target.parents[2]
+        with _collecting_errors(warnings, f'volume "{target.name}" of pod {pod.name} is unmounted without its driver'):
+            await asyncio.to_thread(mounts.unmount_all, str(pod / SUBPATHS / target.name))
+            await call_driver(driver.node_unpublish_volume(str(target)), MOUNT_SECONDS)
+
+    await every(*starmap(unpublish, targets.items()))
+    return warnings
+
+
+def _brokered_targets(data_dir: Path, drivers: Mapping[str, NodeVolumeDriver]) -> dict[Path, NodeVolumeDriver]:
+    brokers = {name: driver for name, driver in drivers.items() if isinstance(driver, VolumeBroker)}
+    return {target: brokers[name] for name in brokers for target in data_dir.glob(f"pods/*/{VOLUMES}/{name}/*")}
 
 
 async def clean_up(
@@ -180,4 +217,7 @@ async def release_volumes(data_dir: Path, drivers: Mapping[str, NodeVolumeDriver
     for uid in await asyncio.to_thread(uses.pods):
         with _collecting_errors(problems, "volumes"):
             await uses.end(uid)
+    for broker in (driver for driver in drivers.values() if isinstance(driver, VolumeBroker)):
+        with _collecting_errors(problems, "volumes"):
+            await call_driver(broker.teardown(), MOUNT_SECONDS)
     return problems

@@ -18,7 +18,15 @@ from windlass.plugin.interfaces.network import NodeNetworkConfig
 from windlass.plugin.loading.in_use import forget_in_use, read_in_use, read_settings
 from windlass.plugin.loading.manager import PluginManager
 from windlass_hostagent import main
-from windlass_hostagent.cleanup import clean_up, describe_error, record_exits, release_volumes, starts, stop_containers
+from windlass_hostagent.cleanup import (
+    clean_up,
+    describe_error,
+    record_exits,
+    release_volumes,
+    starts,
+    stop_containers,
+    unpublish_brokered,
+)
 from windlass_hostagent.dns_server.driver import STATE_DIR, stop_standby
 from windlass_hostagent.node.peers import remembered_pod_cidrs
 
@@ -74,7 +82,7 @@ def run_cleanup(config: main.AgentConfig, *, grace_seconds: float = 0.0) -> Sequ
     """Remove everything that this node's pods left on the machine. Raises ConfigError that lists what remains.
 
     Plugins that were installed since the node started, and would prevent another start, are skipped.
-    Running containers get at most `grace_seconds` to exit. Return a message for each pod that was killed early.
+    Running containers get at most `grace_seconds` to exit. Return warnings, as for a pod that was killed early.
     """
     last = LastStart(config)
     config, plugins, node_name = last.config, last.plugins, config.node_name or socket.gethostname().lower()
@@ -99,19 +107,21 @@ def run_cleanup(config: main.AgentConfig, *, grace_seconds: float = 0.0) -> Sequ
 
     async def run() -> tuple[Sequence[str], list[str]]:
         used = runtime if runtime is not None and (last.in_use or await starts(runtime)) else None
+        warnings: list[str] = []
         if used is not None:
             await record_exits(used, config.data_dir)
-        killed_early = await stop_containers(used, grace_seconds) if used is not None and grace_seconds else ()
+            warnings += await unpublish_brokered(used, config.data_dir, volumes, grace_seconds)
+            warnings += await stop_containers(used, grace_seconds) if grace_seconds else ()
         await asyncio.to_thread(stop_standby, config.data_dir / STATE_DIR)
         left = await clean_up(
             used, network, node, config.data_dir, [one for one in (proxy, policies) if one is not None]
         )
         if used is not None or not last.in_use:  # otherwise containers may still write to the volumes
             left = [*left, *await release_volumes(config.data_dir, volumes)]
-        return killed_early, [*last.problems, *left]
+        return warnings, [*last.problems, *left]
 
-    killed_early, problems = asyncio.run(run())
+    warnings, problems = asyncio.run(run())
     if problems:
         raise ConfigError(f"cleanup of node {node_name} is incomplete: {'; '.join(problems)}")
     forget_in_use(config.data_dir)
-    return killed_early
+    return warnings

@@ -226,8 +226,8 @@ def register_volume_drivers() -> Sequence[DriverRegistration]:
 
     A driver serves inline volumes by the key of their entry in the pod, and persistent volumes by the key of their
     source (`local`, `nfs`) or by CSI driver name. `build(config)` also receives `node_name` and `state_dir`. A driver
-    may also implement `VolumeProvisioner`, `VolumeExpander`, `NodeVolumeExpander`, `VolumeSnapshotter` and
-    `VolumeLimiter`.
+    may also implement `VolumeProvisioner`, `VolumeExpander`, `NodeVolumeExpander`, `VolumeSnapshotter`,
+    `VolumeLimiter` and `VolumeBroker`.
 
     Built-in: `windlass_storage.plugin`. Examples: `examples/plugins/shared-folder` and `sqlite-volumes`.
     """
@@ -267,8 +267,8 @@ def register_container_listeners() -> Sequence[DriverRegistration]:
 def register_prerequisites() -> Sequence[DriverRegistration]:
     """Return builders of `Prerequisites`: what this plugin's drivers need from a machine. Runs in the `windlass` command.
 
-    Each is named after its driver: `runtimes/NAME`, `network_drivers/NAME` or `stores/SCHEME`. `build(config)` receives
-    the plugin's section plus:
+    Each is named after its driver: `runtimes/NAME`, `network_drivers/NAME`, `stores/SCHEME` or, for `doctor` only,
+    `volume_drivers/NAME`. `build(config)` receives the plugin's section plus:
 
     - `node_name`, and `simulated`: whether the node is a host of `up --nodes`, in a network namespace of its own.
     - `has_pod_network`: false with `--network none`.

@@ -1,14 +1,16 @@
 """Maintains the node's CSINode, which lists its persistent volume drivers and their volume limits."""
 
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from typing import Any
 
 from windlass import AlreadyExistsError, ApiError, Clock, Obj
 from windlass.apis.resources import CSINODES
 from windlass.logs import get_logger
-from windlass.plugin.interfaces.volume import NodeVolumeDriver, VolumeLimiter
+from windlass.plugin.interfaces.volume import NodeVolumeDriver, RegisteredDriver, VolumeLimiter
 
 RETRY_SECONDS = 5.0
+MAX_COUNT = (1 << 31) - 1
+"""CSI's volume limit has 64 bits, and the CSINode's 32."""
 log = get_logger(__name__)
 
 
@@ -18,7 +20,7 @@ def desired_drivers(node_name: str, drivers: Iterable[NodeVolumeDriver], known: 
     `known` has the existing entries. Those of other drivers are kept, and so is a limit that an administrator set for a
     driver that reports none.
     """
-    found = {entry["name"]: entry for entry in known}
+    found = _by_name(known)
     for driver in drivers:
         # Sources without a dot, such as `nfs` and `emptyDir`, are not CSI drivers.
         for name in (source for source in driver.sources if "." in source):
@@ -29,12 +31,22 @@ def desired_drivers(node_name: str, drivers: Iterable[NodeVolumeDriver], known: 
     return [found[name] for name in sorted(found)]
 
 
+def registered_entry(driver: RegisteredDriver) -> Obj:
+    """Return the CSINode's entry for a driver that has registered with a broker. Pure."""
+    entry: Obj = {"name": driver.name, "nodeID": driver.node_id}
+    if driver.topology:
+        entry["topologyKeys"] = sorted(driver.topology)
+    if driver.max_volumes > 0:
+        entry["allocatable"] = {"count": min(driver.max_volumes, MAX_COUNT)}
+    return entry
+
+
 async def write_csi_node(client: Any, clock: Clock, node: Obj, drivers: Iterable[NodeVolumeDriver]) -> None:
-    """Write the CSINode, and retry until the API server responds."""
-    drivers = list(drivers)
-    while desired_drivers(node["metadata"]["name"], drivers, ()):
+    """Write the entries of the plugins' drivers, and retry until the API server responds."""
+    name, drivers = node["metadata"]["name"], list(drivers)
+    while desired_drivers(name, drivers, ()):
         try:
-            await _write(client, node, drivers)
+            await edit_csi_node(client, node, lambda known: _by_name(desired_drivers(name, drivers, known.values())))
         except (ApiError, OSError) as error:
             log.warning("csi_node_not_written", error=str(error))
             await clock.sleep(RETRY_SECONDS)
@@ -42,21 +54,22 @@ async def write_csi_node(client: Any, clock: Clock, node: Obj, drivers: Iterable
             return
 
 
-async def _write(client: Any, node: Obj, drivers: list[NodeVolumeDriver]) -> None:
+async def edit_csi_node(client: Any, node: Obj, edit: Callable[[dict[str, Obj]], dict[str, Obj]]) -> None:
+    """Create or update a Node's CSINode. `edit` maps its entries, by name, to the desired ones. Raises ApiError."""
     name, uid = node["metadata"]["name"], node["metadata"]["uid"]
     owner = {"apiVersion": "v1", "kind": "Node", "name": name, "uid": uid}
     csi_node = {
         "apiVersion": "storage.k8s.io/v1",
         "kind": "CSINode",
         "metadata": {"name": name, "ownerReferences": [owner]},
-        "spec": {"drivers": desired_drivers(name, drivers, ())},
+        "spec": {"drivers": list(edit({}).values())},
     }
     try:
         await client.create(CSINODES, csi_node)
     except AlreadyExistsError:
         existing = await client.get(CSINODES, name)
         known = existing["spec"].get("drivers") or []
-        wanted = desired_drivers(name, drivers, known)
+        wanted = [entry for _, entry in sorted(edit(_by_name(known)).items())]
         if wanted == known and owner in (existing["metadata"].get("ownerReferences") or ()):
             return
         # If a former Node of this name still owned the CSINode, it would be garbage collected.
@@ -65,3 +78,7 @@ async def _write(client: Any, node: Obj, drivers: list[NodeVolumeDriver]) -> Non
         kept = [entry for entry in known if entry in wanted]
         existing = await client.update(CSINODES, {**existing, "spec": {"drivers": kept}})
         await client.update(CSINODES, {**existing, "spec": {"drivers": wanted}})
+
+
+def _by_name(entries: Iterable[Obj]) -> dict[str, Obj]:
+    return {entry["name"]: entry for entry in entries}

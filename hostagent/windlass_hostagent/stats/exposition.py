@@ -162,6 +162,11 @@ def _cadvisor_labels(container: _Container) -> dict[str, str]:
     }
 
 
+def _available_bytes(volume: Obj) -> float:
+    unused = max(0, volume["capacityBytes"] - volume["usedBytes"]) if "capacityBytes" in volume else -1
+    return float(volume.get("availableBytes", unused))
+
+
 class KubeletMetrics(Collector):
     """The `kubelet_*` series of `/metrics`. `volumes` returns the usage of the pods' volumes by pod uid."""
 
@@ -198,7 +203,7 @@ class KubeletMetrics(Collector):
             ),
             (
                 GaugeMetricFamily("kubelet_volume_stats_available_bytes", "Bytes available in a claim"),
-                lambda v: max(0, v["capacityBytes"] - v["usedBytes"]) if "capacityBytes" in v else -1,
+                _available_bytes,
             ),
             (GaugeMetricFamily("kubelet_volume_stats_inodes", "Inodes of a claim"), lambda v: v.get("inodes", -1)),
             (

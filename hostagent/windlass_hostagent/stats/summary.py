@@ -5,7 +5,7 @@ core nanoseconds, everything else in bytes.
 """
 
 from collections import defaultdict
-from collections.abc import Mapping, Sequence
+from collections.abc import Container, Mapping, Sequence
 from datetime import UTC, datetime
 
 from windlass import Obj
@@ -64,16 +64,22 @@ def _total(containers: Sequence[Obj], part: str, field: str) -> int:
 
 
 def pod_summary(
-    reference: Obj, containers: Sequence[Obj], node: NodeSample, volumes: Sequence[Obj], started: str
+    reference: Obj,
+    containers: Sequence[Obj],
+    node: NodeSample,
+    volumes: Sequence[Obj],
+    started: str,
+    external: Container[str] = (),
 ) -> Obj:
     """Add up a pod's containers. `volumes` are `{"name", "usedBytes"}` entries; those with a `pvcRef` outlive the pod.
 
-    A claim's data does not count as the pod's ephemeral storage, so it causes no eviction.
+    A claim's data does not count as the pod's ephemeral storage, so it causes no eviction. Neither does that of the
+    `external` volumes.
     """
     when = stamp(node.time)
     used = _total(containers, "rootfs", "usedBytes") + _total(containers, "logs", "usedBytes")
     used += node.files.get(reference["uid"], 0)
-    used += sum(int(v["usedBytes"]) for v in volumes if v["usedBytes"] > 0 and "pvcRef" not in v)
+    used += sum(max(0, int(v["usedBytes"])) for v in volumes if "pvcRef" not in v and v["name"] not in external)
     cpu: Obj = {"time": when, "usageCoreNanoSeconds": _total(containers, "cpu", "usageCoreNanoSeconds")}
     if all("usageNanoCores" in c["cpu"] for c in containers):
         cpu["usageNanoCores"] = _total(containers, "cpu", "usageNanoCores")
@@ -125,10 +131,16 @@ def build_summary(
             "rlimit": {"time": stamp(now.time), "maxpid": now.max_pids, "curproc": now.pids},
         },
         "pods": [
-            pod_summary(pod_reference(pods[uid]), found, now, volumes.get(uid, ()), _started(pods[uid]))
+            pod_summary(
+                pod_reference(pods[uid]), found, now, volumes.get(uid, ()), _started(pods[uid]), _inline_csi(pods[uid])
+            )
             for uid, found in sorted(by_pod.items())
         ],
     }
+
+
+def _inline_csi(pod: Obj) -> set[str]:
+    return {volume["name"] for volume in (pod.get("spec") or {}).get("volumes") or () if volume.get("csi")}
 
 
 def pod_reference(pod: Obj) -> Obj:

@@ -82,6 +82,17 @@ def mounted_kind(path: str) -> str:
     return next((m.kind for m in reversed(points) if m.path == real), "")
 
 
+def is_shared(path: str) -> bool:
+    """Return whether the mount that contains a path is shared, so that mounts below it propagate to its copies."""
+    real, is_in_peer_group, longest = Path(os.path.realpath(path)), False, 0
+    for line in Path("/proc/self/mountinfo").read_text("utf-8", "surrogateescape").splitlines():
+        fields = line.partition(" - ")[0].split(" ")
+        point = _unescaped(fields[4])
+        if len(point) >= longest and real.is_relative_to(point):
+            is_in_peer_group, longest = any(tag.startswith("shared:") for tag in fields[6:]), len(point)
+    return is_in_peer_group
+
+
 def unmount_all(path: str) -> None:
     """Unmount everything at and below a path, if there is anything. Raises OSError if a mount is busy."""
     for point in mounts_at_or_below(path):

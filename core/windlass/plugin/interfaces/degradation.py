@@ -29,7 +29,7 @@ class Degradation:
 
 @runtime_checkable
 class DegradationReporting(Protocol):
-    """An optional interface of runtime, network, proxy and policy drivers."""
+    """An optional interface of runtime, network, proxy, policy and volume drivers."""
 
     async def degradations(self) -> Sequence[Degradation]:
         """Return the driver's current degraded states.

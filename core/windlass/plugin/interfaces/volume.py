@@ -21,6 +21,8 @@ from `register_controllers`, or Kubernetes' external-attacher. The attacher watc
 and sets `status.attached`. When one is being deleted, it detaches the volume and then removes its finalizer. A volume
 is not staged until it is attached.
 
+A `VolumeBroker` passes volumes on to drivers that run outside the agent and register at run time, as CSI drivers do.
+
 For example, a claim for 1Gi in a class with the provisioner `windlass.dev/loop` causes these calls:
 
     create_volume(name="pvc-<uid>", capacity_bytes=1 << 30)
@@ -32,19 +34,25 @@ Every operation is idempotent, and every reverse operation is safe without its c
 symlink out of the directory that it was given. `windlass.plugin.hostfs` has functions for that.
 """
 
-from collections.abc import Awaitable, Callable, Mapping, Sequence
+from collections.abc import Awaitable, Callable, Collection, Mapping, Sequence
 from dataclasses import dataclass, field
-from typing import Protocol, runtime_checkable
+from typing import TYPE_CHECKING, Protocol, runtime_checkable
 
 from windlass.apimachinery.types import Obj
+
+if TYPE_CHECKING:
+    from windlass.client.client import Client
+    from windlass.client.recorder import EventRecorder
+    from windlass.clock import Clock
 
 
 @dataclass(frozen=True, slots=True)
 class VolumeAccess:
     """The agent's services for a driver that publishes a volume.
 
-    - `fetch(kind, namespace, name)` reads a ConfigMap or Secret with the node's credentials, or returns None if it does
-      not exist. The agent publishes the volume again when that object changes. Raises ApiError.
+    - `fetch(kind, namespace, name)` reads a ConfigMap, Secret, PersistentVolumeClaim or CSIDriver with the node's
+      credentials, or returns None if it does not exist. The agent publishes the volume again when that object changes.
+      Raises ApiError.
     - `token(pod, audience, expiration_seconds)` returns a service account token and the seconds until it should be
       refreshed. Until then it returns the same token. Raises ApiError.
     - `memory_bytes` is the node's memory.
@@ -110,6 +118,7 @@ class VolumeUsage:
     used_inodes: int = -1
     capacity_inodes: int = -1
     shared: bool = False
+    available_bytes: int = -1
 
 
 class NodeVolumeDriver(Protocol):
@@ -247,4 +256,57 @@ class VolumeSnapshotter(Protocol):
 
     async def delete_snapshot(self, handle: str) -> None:
         """Delete a snapshot. Succeeds if it is already deleted."""
+        ...
+
+
+@dataclass(frozen=True, slots=True)
+class RegisteredDriver:
+    """What a driver reports about a node. `topology` becomes labels of the Node. A `max_volumes` of 0 means no limit."""
+
+    name: str
+    node_id: str
+    topology: Mapping[str, str] = field(default_factory=dict)
+    max_volumes: int = 0
+
+
+@dataclass(frozen=True, slots=True)
+class BrokerAccess:
+    """The agent's services for a `VolumeBroker`. `client` has the node's credentials.
+
+    - `register(driver)` records a driver in the CSINode and the Node. Raises VolumeDriverError if it is rejected, and
+      ApiError if the call should be repeated.
+    - `unregister_except(names)` removes all other registered drivers, including an earlier agent's. Raises ApiError.
+    - `retry_volumes()` ends the back-off of the volumes that could not be published.
+    """
+
+    client: "Client"
+    clock: "Clock"
+    recorder: "EventRecorder"
+    register: Callable[[RegisteredDriver], Awaitable[None]]
+    unregister_except: Callable[[Collection[str]], Awaitable[None]]
+    retry_volumes: Callable[[], None]
+
+
+@runtime_checkable
+class VolumeBroker(Protocol):
+    """Serves the source `csi`: the volumes of every CSI driver name that no other volume driver has in its `sources`.
+
+    A node has one broker, which cannot be isolated. Its drivers may run in pods. A cleanup of the node therefore first
+    stops the pods that use the broker's volumes and unpublishes those, without `serve`. It stops the other pods afterwards.
+    """
+
+    async def serve(self, access: BrokerAccess) -> None:
+        """Register and unregister drivers until cancelled."""
+        ...
+
+    async def prepare_pod(self, pod: Obj) -> None:
+        """Prepare the node for a pod that may be a driver, before each of its hostPath volumes. Raises VolumeDriverError."""
+        ...
+
+    async def check_driver(self, name: str) -> None:
+        """Raise VolumeDriverError unless a driver is registered. The agent calls this before it waits for an attachment."""
+        ...
+
+    async def teardown(self) -> None:
+        """Remove what is left on the host, after a cleanup has removed all pods. Raises VolumeDriverError."""
         ...

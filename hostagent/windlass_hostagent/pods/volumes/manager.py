@@ -15,7 +15,7 @@ from windlass.logs import get_logger
 from windlass.plugin.hostfs import beneath, trees
 from windlass.plugin.hostfs.threads import in_own_thread
 from windlass.plugin.interfaces.runtime import Device, Mount
-from windlass.plugin.interfaces.volume import NodeVolumeDriver, Published, PublishRequest, VolumeAccess
+from windlass.plugin.interfaces.volume import NodeVolumeDriver, Published, PublishRequest, VolumeAccess, VolumeBroker
 from windlass.rules.claimed_volumes import claim_of, source_of
 from windlass_hostagent.driver_calls import MOUNT_SECONDS, call_driver
 from windlass_hostagent.fetch import Key, ObjectFetcher
@@ -30,6 +30,7 @@ from windlass_hostagent.pods.volumes.translate import nested_mount_points, plan_
 from windlass_hostagent.pods.volumes.uses import CLAIMS, Use, VolumeUses
 
 VOLUMES, SUBPATHS = "volumes", "volume-subpaths"
+CSI = "csi"
 IDLE_SECONDS = 3600.0
 CONCURRENT_REFRESHES = 8
 SLOW_REFRESH_SECONDS = 1.0
@@ -71,6 +72,8 @@ class VolumeManager:
         self._node = node
         self._drivers = dict(drivers)
         self._by_source = {source: name for name, driver in drivers.items() for source in driver.sources}
+        broker = self._drivers.get(self._by_source.get(CSI, ""))
+        self.broker = broker if isinstance(broker, VolumeBroker) else None
         self._clock = clock
         self._objects = WatchedObjects(client, clock, self._object_changed)
         self._read = ObjectFetcher(client)
@@ -179,6 +182,16 @@ class VolumeManager:
                     volume.changed()
         self._due.set()
 
+    def retry_failed(self) -> None:
+        """End the back-off of the volumes that are not published, because their driver may have arrived."""
+        for entry in self._pods.values():
+            for volume in entry.volumes.values():
+                if volume.stale:
+                    volume.changed()
+            if not entry.ready:
+                entry.wake()
+        self._due.set()
+
     async def collect(self, is_known: Callable[[str], bool]) -> None:
         """Remove the volumes of pods that are no longer on this node. A failure is logged, and retried at the next call."""
 
@@ -212,6 +225,7 @@ class VolumeManager:
                     shown["pvcRef"] = {"name": claim, "namespace": entry.pod["metadata"]["namespace"]}
                 numbers = {
                     "capacityBytes": used.capacity_bytes,
+                    "availableBytes": used.available_bytes,
                     "inodesUsed": used.used_inodes,
                     "inodes": used.capacity_inodes,
                 }
@@ -244,10 +258,14 @@ class VolumeManager:
 
     def _volume(self, uid: str, spec: Obj) -> PodVolume:
         source = next((key for key, value in spec.items() if key != "name" and value is not None), "emptyDir")
-        wanted = str(spec[source].get("driver", "")) if source == "csi" else source
-        name = self._by_source.get(wanted, "")
+        name = self._driver_of(source, spec)
         target = self._pod_dir(uid) / VOLUMES / (name or "none") / spec["name"]
         return PodVolume(spec, source, self._drivers.get(name), target)
+
+    def _driver_of(self, source: str, spec: Obj) -> str:
+        """Return the name of the driver for an entry of a pod's volumes or a PersistentVolume's spec, or ''."""
+        wanted = (spec[CSI].get("driver", ""), CSI) if spec.get(CSI) else (source,)
+        return next((self._by_source[one] for one in wanted if one in self._by_source), "")
 
     async def _publish_due(self, entry: PodVolumes, *, absent_only: bool = False) -> None:
         now = self._clock.monotonic()
@@ -286,6 +304,8 @@ class VolumeManager:
             raise VolumeDriverError(
                 f"no volume plugin matched: no driver on this node supports {volume.source} volumes"
             )
+        if self.broker is not None and volume.source == "hostPath":
+            await self.broker.prepare_pod(pod)
         volume.target.parent.mkdir(parents=True, exist_ok=True, mode=0o750)
         request = PublishRequest(
             pod=pod,
@@ -315,11 +335,14 @@ class VolumeManager:
         claim = await fetch("PersistentVolumeClaim", pod["metadata"]["namespace"], claim_name)
         name = check_claim(pod, volume, claim_name, claim)
         found = check_volume(pod, volume, claim or {}, await self._read("PersistentVolume", "", name))
-        check_node(found, self._node.current())
         source = source_of(found)
-        if source not in self._by_source:
+        driver = self._driver_of(source, found["spec"])
+        if self.broker is not None and self._drivers.get(driver) is self.broker:
+            await self.broker.check_driver(source)  # first, because its registration labels the Node
+        check_node(found, self._node.current())
+        if not driver:
             raise VolumeDriverError(f"no volume plugin matched: no driver on this node supports {source} volumes")
-        return Use(self._by_source[source], found)
+        return Use(driver, found)
 
     async def _fetch(self, uid: str, volume: str, kind: str, namespace: str, name: str) -> Obj | None:
         self._readers.setdefault((kind, namespace, name), set()).add((uid, volume))

@@ -3,6 +3,8 @@
 from collections.abc import Iterator
 from dataclasses import replace
 
+from windlass.logs import silenced
+from windlass.plugin import hookspecs
 from windlass.plugin.interfaces.prerequisites import Finding, Level
 from windlass.plugin.loading.records import PluginState
 from windlass_cluster.cluster import Cluster
@@ -12,7 +14,7 @@ from windlass_cluster.planning.drivers import Drivers, drivers_of
 def check_drivers(cluster: Cluster | None, drivers: Drivers) -> Iterator[Finding]:
     """Check the drivers that a cluster uses. Without one, check every runtime, and only warn, because any may be chosen."""
     if cluster is not None:
-        for name in drivers_of(cluster):
+        for name in (*drivers_of(cluster), *_volume_drivers(cluster, drivers)):
             yield from drivers.check(name, cluster)
     else:
         for name in drivers.runtimes:
@@ -21,3 +23,12 @@ def check_drivers(cluster: Cluster | None, drivers: Drivers) -> Iterator[Finding
     for record in drivers.plugins.records.values():
         if record.state is PluginState.FAILED:
             yield Finding(Level.WARNING, "plugins", record.describe(), f"see `windlass plugins info {record.name}`")
+
+
+def _volume_drivers(cluster: Cluster, drivers: Drivers) -> list[str]:
+    """Return the volume drivers that have checks of their own, and not those of a driver that they have replaced."""
+    with silenced():
+        checks = {name: one.owner for name, one in drivers.plugins.drivers(hookspecs.register_prerequisites).items()}
+        found = drivers.plugins.drivers(hookspecs.register_volume_drivers) if cluster.runtime != "hollow" else {}
+    owners = {f"volume_drivers/{name}": one.owner for name, one in found.items()}
+    return [name for name, owner in owners.items() if checks.get(name) == owner]

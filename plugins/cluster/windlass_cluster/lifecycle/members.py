@@ -162,7 +162,7 @@ def clean_member(
             command,
             capture_output=True,
             text=True,
-            timeout=grace_seconds + CLEANUP_SECONDS,
+            timeout=2 * grace_seconds + CLEANUP_SECONDS,  # pods with CSI volumes stop before the others
             check=False,
             env=environment,
         )

@@ -1,0 +1,161 @@
+"""The kubelet's directory, in which drivers expect their sockets and mounts. Everything here blocks.
+
+A machine has one such directory, and it may belong to a real kubelet or to another node. A node therefore claims it
+with a file before the first change. That file also lists what the node has to undo.
+"""
+
+import json
+import os
+import stat
+import threading
+from collections.abc import Iterator
+from contextlib import contextmanager, suppress
+from dataclasses import asdict, dataclass
+from pathlib import Path
+from typing import NamedTuple
+
+from windlass import Obj, VolumeDriverError
+from windlass.files import atomic_file
+from windlass.plugin.hostfs import mounts
+from windlass.plugin.hostfs.files import read_or_empty
+
+REGISTRY, PLUGINS, PODS = "plugins_registry", "plugins", "pods"
+CLAIM_FILE = "windlass.json"
+KUBELET_FILES = ("cpu_manager_state", "memory_manager_state", "config.yaml", "pki")
+"""A kubelet writes the first two at every start. kubeadm writes the others before that."""
+OTHER_DIRECTORY = (
+    "set kubelet_dir in [plugins.config.windlass-storage-csi], and use that path in the drivers' manifests"
+)
+MS_REC, MS_SHARED = 1 << 14, 1 << 20
+
+
+class Socket(NamedTuple):
+    """A registration socket. A registrar that restarts creates a different one at the same path."""
+
+    path: str
+    inode: int
+    created_ns: int
+
+
+@dataclass(frozen=True, slots=True)
+class Claim:
+    """The node that uses the directory, the directories that it created, and whether it added a mount."""
+
+    node: str
+    state_dir: str
+    created: list[str]
+    mounted: bool = False
+
+
+def read_claim(root: Path) -> Claim | None:
+    """Return the claim on a directory, or None."""
+    with suppress(ValueError, TypeError):
+        return Claim(**json.loads(read_or_empty(root / CLAIM_FILE)))
+    return None
+
+
+def conflict(root: Path, own_dir: Path) -> str:
+    """Return who else uses a directory, or ''. The claims of nodes whose state is in `own_dir` do not count."""
+    if found := next((name for name in KUBELET_FILES if os.path.lexists(root / name)), None):
+        return f"{root} belongs to a kubelet: it contains {found}"
+    claim = read_claim(root)
+    if claim and not Path(claim.state_dir).is_relative_to(own_dir) and os.path.lexists(claim.state_dir):
+        return f"{root} is used by node {claim.node} on this machine"
+    return ""
+
+
+def find_sockets(root: Path) -> Iterator[Socket]:
+    """Yield the registration sockets. As in the kubelet, they may be in subdirectories, and hidden ones are ignored."""
+    for parent, _, names in os.walk(root / REGISTRY):
+        for path in (Path(parent, name) for name in names if not name.startswith(".")):
+            with suppress(OSError):
+                found = path.lstat()
+                if stat.S_ISSOCK(found.st_mode):
+                    yield Socket(str(path), found.st_ino, found.st_mtime_ns)
+
+
+@contextmanager
+def short_path(path: str) -> Iterator[str]:
+    """Yield another name for a socket, because an address has at most 107 bytes. Raises OSError."""
+    descriptor = os.open(path, os.O_PATH | os.O_CLOEXEC)
+    try:
+        yield f"/proc/self/fd/{descriptor}"
+    finally:
+        os.close(descriptor)
+
+
+def is_driver_pod(pod: Obj, root: Path) -> bool:
+    """Return whether a pod serves sockets in the directory or mounts volumes there. One that only reads it does not. Pure."""
+    spec = pod["spec"]
+    propagated = {
+        mount["name"]
+        for container in (*(spec.get("initContainers") or ()), *spec["containers"])
+        for mount in container.get("volumeMounts") or ()
+        if mount.get("mountPropagation") == "Bidirectional"
+    }
+    paths = {one["name"]: Path(one["hostPath"]["path"]) for one in spec.get("volumes") or () if one.get("hostPath")}
+    return any(
+        path.is_relative_to(root / part)
+        for name, path in paths.items()
+        for part in (("",) if name in propagated else (REGISTRY, PLUGINS))
+    )
+
+
+class KubeletDirectory:
+    """The directory as one node uses it. The node's `state_dir` identifies it, because node names need not differ."""
+
+    def __init__(self, root: Path, state_dir: Path, node_name: str) -> None:
+        self.root, self.node_name = root, node_name
+        self._state_dir = state_dir.absolute()
+        self._lock = threading.Lock()
+
+    def sockets(self) -> set[Socket]:
+        """Return the registration sockets; none if they are meant for a kubelet or another node."""
+        return set() if conflict(self.root, self._state_dir) else set(find_sockets(self.root))
+
+    def problem(self) -> str:
+        """Return why this node cannot use the directory and what to do about it, or ''."""
+        cause = conflict(self.root, self._state_dir)
+        return cause and f"CSI drivers cannot run on node {self.node_name}, because {cause}; {OTHER_DIRECTORY}"
+
+    def claim(self, *, shared: bool = False) -> None:
+        """Claim the directory and create its subdirectories. Safe to repeat. Raises VolumeDriverError and OSError.
+
+        With `shared`, also put it on a shared mount, so that the mounts in a driver's container reach the node.
+        """
+        with self._lock:
+            if problem := self.problem():
+                raise VolumeDriverError(problem)
+            root, former = os.path.realpath(self.root), read_claim(self.root)
+            folders = [self.root, *(self.root / name for name in (REGISTRY, PLUGINS, PODS))]
+            must_mount = shared and not mounts.is_shared(root)
+            # A node whose data was deleted without a cleanup leaves what it had to undo to this one.
+            created = former.created if former else [str(folder) for folder in folders if not folder.exists()]
+            claim = Claim(self.node_name, str(self._state_dir), created, must_mount or bool(former and former.mounted))
+            self._state_dir.mkdir(parents=True, exist_ok=True, mode=0o700)
+            self.root.mkdir(parents=True, exist_ok=True, mode=0o755)
+            if claim != former:
+                # Synced, because a claim that a power failure has emptied would lock every node out.
+                with atomic_file(self.root / CLAIM_FILE, mode=0o644, sync=True, exclusive=former is None) as file:
+                    file.write(json.dumps(asdict(claim)).encode())
+            for folder in folders:
+                folder.mkdir(exist_ok=True, mode=0o750)
+            if must_mount:
+                # A mount of its own, which leaves the propagation of the machine's mounts unchanged.
+                mounts.mount(root, root, flags=mounts.MS_BIND | MS_REC)
+                mounts.mount("none", root, flags=MS_SHARED | MS_REC)
+
+    def release(self) -> None:
+        """Undo `claim`. The drivers' files stay, and so do mounts of theirs. Raises OSError."""
+        claim, root = read_claim(self.root), os.path.realpath(self.root)
+        if claim is None or claim.state_dir != str(self._state_dir):
+            return
+        found = [one.path for one in mounts.mounts_at_or_below(root)]
+        if claim.mounted and root in found:
+            if set(found) != {root}:
+                return  # the claim stays too, so that a later cleanup removes the mount
+            mounts.unmount(root)
+        (self.root / CLAIM_FILE).unlink()
+        for folder in reversed(claim.created):
+            with suppress(OSError):
+                Path(folder).rmdir()

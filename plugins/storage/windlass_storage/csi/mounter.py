@@ -1,0 +1,147 @@
+"""Stages and publishes volumes through their drivers, and reverses both. The caller holds the volume's lock."""
+
+from collections.abc import AsyncIterator
+from contextlib import asynccontextmanager, suppress
+from dataclasses import replace
+from functools import partial
+from pathlib import Path
+
+from windlass import Obj
+from windlass.plugin.hostfs import mounts, trees
+from windlass.plugin.hostfs.threads import in_own_thread
+from windlass.plugin.interfaces.volume import VolumeAccess
+from windlass_storage.binding import only_on_mismatch
+from windlass_storage.csi import mount_points
+from windlass_storage.csi.arguments import read_secrets, read_tokens
+from windlass_storage.csi.directory import KubeletDirectory
+from windlass_storage.csi.endpoint import CallError, Capability, Endpoint
+from windlass_storage.csi.records import Record, Records
+from windlass_storage.csi.volume import CsiVolume
+
+
+class Mounter:
+    """Pods share a staging path, and two volumes of one pod may share a target path. The last user unmounts it."""
+
+    def __init__(self, directory: KubeletDirectory, records: Records) -> None:
+        self._directory, self._records = directory, records
+        self._done: set[str] = set()
+        """The paths that this process has staged or published."""
+
+    async def stage(self, volume: CsiVolume, endpoint: Endpoint, access: VolumeAccess) -> None:
+        """Stage a volume, unless that is done or its driver does not stage. Raises VolumeDriverError, ApiError and OSError."""
+        path, before = str(volume.staging_path), await self._record(volume, endpoint)
+        after = replace(before, staging_path=path)
+        if path not in self._done and await endpoint.supports(Capability.STAGE_UNSTAGE_VOLUME):
+            secrets = await read_secrets(volume, "nodeStageSecretRef", access)
+            capability = await _negotiate(volume, endpoint)
+            async with self._attempt(before, after, path):
+                await in_own_thread(partial(mount_points.prepare_staging, volume))
+                await endpoint.call(
+                    "NodeStageVolume",
+                    volume_id=volume.handle,
+                    publish_context=volume.publish_context,
+                    staging_target_path=path,
+                    volume_capability=capability,
+                    secrets=secrets,
+                    volume_context=volume.attributes,
+                )
+        await self._records.save(after)
+        self._done.add(path)
+
+    async def publish(self, volume: CsiVolume, endpoint: Endpoint, access: VolumeAccess) -> None:
+        """Publish a volume, unless that is done and its driver does not want it repeated. Raises as `stage` does."""
+        path, before = str(volume.target_path), await self._record(volume, endpoint)
+        after = replace(before, target_path=path, device_path=volume.device_path)
+        if path in self._done and not volume.settings.get("requiresRepublish"):
+            await self._records.save(after)
+            return
+        # The kubelet passes a block volume's staging path even to a driver that does not stage.
+        is_staged = volume.is_block or (
+            not volume.is_inline and await endpoint.supports(Capability.STAGE_UNSTAGE_VOLUME)
+        )
+        secrets = await read_secrets(volume, "nodePublishSecretRef", access)
+        tokens = {} if volume.is_block else await read_tokens(volume, access)
+        capability = await _negotiate(volume, endpoint)
+        async with self._attempt(before, after, path):
+            await in_own_thread(partial(mount_points.prepare_target, volume, self._directory.node_name))
+            await endpoint.call(
+                "NodePublishVolume",
+                volume_id=volume.handle,
+                publish_context=volume.publish_context,
+                staging_target_path=str(volume.staging_path) if is_staged else "",
+                target_path=path,
+                volume_capability=capability,
+                readonly=volume.readonly,
+                secrets=secrets,
+                volume_context={**volume.attributes, **volume.pod_info(), **tokens},
+            )
+        if volume.is_block:
+            await in_own_thread(partial(mount_points.bind_device, volume))
+        group = volume.group_to_apply()
+        if group is not None and not capability["mount"]["volume_mount_group"]:
+            await in_own_thread(_give_to_group, path, group, only_on_mismatch(volume.request.pod))
+        self._done.add(path)
+
+    async def unmount(self, record: Record, endpoint: Endpoint) -> None:
+        """Unpublish and unstage a pod's volume, and delete its record. Raises VolumeDriverError and OSError."""
+        others = [one for one in (await self._records.all()).values() if one.target != record.target]
+        if (path := record.target_path) and all(one.target_path != path for one in others):
+            self._done.discard(path)
+            if record.device_path:
+                await in_own_thread(mounts.unmount_all, record.device_path)
+                await self._remove(record.device_path)
+            await endpoint.call("NodeUnpublishVolume", volume_id=record.handle, target_path=path)
+            await self._remove(path)
+        record = replace(record, target_path="", device_path="")
+        await self._records.save(record)
+        if (path := record.staging_path) and all(one.staging_path != path for one in others):
+            self._done.discard(path)
+            if await endpoint.supports(Capability.STAGE_UNSTAGE_VOLUME):
+                await endpoint.call("NodeUnstageVolume", volume_id=record.handle, staging_target_path=path)
+            await self._remove(path)
+        await self._records.save(replace(record, staging_path=""))
+
+    async def unmount_without_drivers(self) -> None:
+        """Remove every recorded mount. The records stay, so that the drivers get their calls later. Raises OSError."""
+        records = (await self._records.all()).values()
+        published = (path for one in records for path in (one.device_path, one.target_path))
+        for path in filter(None, [*published, *(one.staging_path for one in records)]):
+            await in_own_thread(mounts.unmount_all, path)
+            with suppress(OSError):  # the driver has left files there
+                await self._remove(path)
+
+    async def _record(self, volume: CsiVolume, endpoint: Endpoint) -> Record:
+        target = volume.request.target
+        known = (await self._records.all()).get(target)
+        return replace(known or Record(target, volume.driver, volume.handle, ""), endpoint=endpoint.path)
+
+    @asynccontextmanager
+    async def _attempt(self, before: Record, after: Record, path: str) -> AsyncIterator[None]:
+        """Record a call that mounts `path`, and take that back if the driver rejects it.
+
+        A driver that rejects a volume, such as an unknown one, may reject the reverse call too. The pod could then
+        never be deleted.
+        """
+        await self._records.save(after)
+        try:
+            yield
+        except CallError as error:
+            if error.is_final and before != after:
+                await self._records.save(before)
+                with suppress(OSError):
+                    await self._remove(path)
+            raise
+
+    async def _remove(self, path: str) -> None:
+        await in_own_thread(mount_points.remove, Path(path), self._directory.root)
+
+
+async def _negotiate(volume: CsiVolume, endpoint: Endpoint) -> Obj:
+    """Return the VolumeCapability in the form that the driver supports."""
+    with_group = not volume.is_block and await endpoint.supports(Capability.VOLUME_MOUNT_GROUP)
+    precise_modes = await endpoint.supports(Capability.SINGLE_NODE_MULTI_WRITER)
+    return volume.capability(precise_modes=precise_modes, with_group=with_group)
+
+
+def _give_to_group(path: str, group: int, on_mismatch: bool) -> None:  # noqa: FBT001 - see in_own_thread
+    trees.give_to_group(path, group, only_on_mismatch=on_mismatch)

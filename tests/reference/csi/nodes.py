@@ -1,0 +1,120 @@
+"""The two nodes of the comparison. Neither touches the machine's own /var/lib/kubelet."""
+
+import os
+import subprocess
+import sys
+import tempfile
+from contextlib import ExitStack, contextmanager
+from pathlib import Path
+
+from tests.reference.csi.scenario import DRIVERS
+from tests.reference.node import images, real_node
+from tests.support.cluster import Cluster
+from tests.support.waiting import wait_until
+from windlass.testing.netns import private_network
+
+REPOSITORY = Path(__file__).parents[3]
+
+
+def driver_command(node, pause_seconds=0):
+    drivers = (f"{name}={capabilities}" for name, capabilities in DRIVERS.items())
+    arguments = ["-m", "tests.support.csi_driver", str(node.kubelet_dir), str(node.data), str(pause_seconds), *drivers]
+    return ["env", f"PYTHONPATH={REPOSITORY}", sys.executable, *arguments]
+
+
+class KubeletNode:
+    """A real kubelet. The drivers are a process in its mount namespace, which needs no image and no privileged container."""
+
+    image, kubelet_dir = images.BUSYBOX, Path("/var/lib/kubelet")
+
+    def __init__(self, directory, node):
+        self.data, self.kubeconfig, self._node = directory / "volumes", directory / "admin.kubeconfig", node
+        self.data.mkdir()
+
+    def start_drivers(self):
+        inside = ["nsenter", "--mount", f"--target={self._node._processes['containerd'].pid}"]
+        # When several drivers leave at once, the kubelet's updates of the CSINode conflict, and it gives up.
+        self._node._start("drivers", *inside, *driver_command(self, pause_seconds=1.5))
+
+    def stop_drivers(self):
+        self._node._processes["drivers"].terminate()
+        self._node._processes["drivers"].wait()
+
+    def stop_agent(self):
+        self._node._processes["kubelet"].kill()
+        self._node._processes["kubelet"].wait()
+
+    def start_agent(self):
+        self._node._start("kubelet", *self._node._processes["kubelet"].args)
+
+
+@contextmanager
+def kubelet_node():
+    with private_network(), tempfile.TemporaryDirectory(prefix="csi-") as temporary, ExitStack() as stack:
+        subprocess.run(["sh", "-ec", real_node.NETWORK], check=True)
+        node = real_node._Node(Path(temporary), stack, stock=False)
+        node.write_credentials()
+        node.write_configuration(stack.enter_context(real_node._cgroup_root()), os.devnull)
+        node.start_control_plane()
+        node.start_node()
+        yield KubeletNode(Path(temporary), node)
+
+
+class WindlassNode:
+    """Windlass with the process runtime. The drivers are a DaemonSet with the mounts that published manifests have."""
+
+    image = "host"
+
+    def __init__(self, directory, environment):
+        self.data, self.kubelet_dir = directory / "volumes", directory / "kubelet"
+        self.data.mkdir()
+        config = directory / "windlass.toml"
+        config.write_text(f'[plugins.config.windlass-storage-csi]\nkubelet_dir = "{self.kubelet_dir}"\n')
+        self.cluster = Cluster(
+            directory / "data", 6443, environment, runtime="process", extra=["--config", str(config)]
+        )
+        self.kubeconfig = self.cluster.data_dir / "admin.kubeconfig"
+
+    def start_drivers(self):
+        both_ways = {"mountPropagation": "Bidirectional"}
+        paths = [
+            (self.kubelet_dir / "plugins_registry", "Directory", {}),
+            (self.kubelet_dir / "plugins", "Directory", both_ways),
+            (self.kubelet_dir / "pods", "DirectoryOrCreate", both_ways),
+            (self.data, "Directory", {}),
+            ("/dev", "Directory", {}),
+            # The image `host` has only the machine's root file system.
+            *((path, "Directory", {"readOnly": True}) for path in {str(REPOSITORY), sys.prefix, sys.base_prefix}),
+        ]
+        container = {
+            "name": "driver",
+            "image": self.image,
+            "command": driver_command(self),
+            "securityContext": {"privileged": True},
+            "volumeMounts": [{"name": f"v{i}", "mountPath": str(one[0]), **one[2]} for i, one in enumerate(paths)],
+        }
+        volumes = [{"name": f"v{i}", "hostPath": {"path": str(one[0]), "type": one[1]}} for i, one in enumerate(paths)]
+        spec = {"priorityClassName": "system-node-critical", "containers": [container], "volumes": volumes}
+        labels = {"app": "drivers"}
+        daemons = {"selector": {"matchLabels": labels}, "template": {"metadata": {"labels": labels}, "spec": spec}}
+        body = {"apiVersion": "apps/v1", "kind": "DaemonSet", "metadata": {"name": "drivers"}, "spec": daemons}
+        self.cluster.create("kube-system", body)
+
+    def stop_drivers(self):
+        self.cluster.request("DELETE", self.cluster.api.path("daemonsets", "kube-system", "drivers"))
+        wait_until(lambda: not self.cluster.get("pods", "-n", "kube-system", "-l", "app=drivers")["items"], 120)
+
+    def stop_agent(self):
+        self.cluster.kill("hostagent")
+
+    def start_agent(self):
+        self.cluster.up()
+
+
+@contextmanager
+def windlass_node():
+    with private_network(), tempfile.TemporaryDirectory(prefix="csi-") as temporary, ExitStack() as stack:
+        node = WindlassNode(Path(temporary), {**os.environ, "WINDLASS_LOG_ROOT": f"{temporary}/log"})
+        stack.callback(node.cluster.down, "--purge")
+        node.cluster.up()
+        yield node

@@ -39,7 +39,7 @@ from windlass_hostagent.node.dns import START_SECONDS, NodeDns
 from windlass_hostagent.node.fingerprint import read_capacity, read_node_info
 from windlass_hostagent.node.lease import DURATION_SECONDS, NodeLease
 from windlass_hostagent.node.maintenance import MaintenanceSettings, NodeMaintenance, no_volumes
-from windlass_hostagent.node.network import NodeNetwork, address_problems, api_addresses
+from windlass_hostagent.node.network import NodeNetwork, address_problems, api_addresses, dns_addresses
 from windlass_hostagent.node.peers import NodePeers, pod_cidrs, previous_pod_cidrs, remember_pod_cidrs
 from windlass_hostagent.node.registration import node_object, register_node
 from windlass_hostagent.node.reserved import allocatable
@@ -122,7 +122,6 @@ class HostAgent:
         self._client = client
         self._runtime = runtime
         self._network = network
-        self._node_network: NodeNetwork | None = None
         self._clock = clock
         self.registered: Obj | None = None
         """The Node as it was when the agent started."""
@@ -263,7 +262,7 @@ class HostAgent:
             group.create_task(reporter.run(started), name="node-status")
             if listener is not None and self.settings.tls is not None:
                 group.create_task(serve(make_config(self._build_app(), self.settings.tls), listener), name="server")
-            node = self.registered = await self._join_network(group, node)
+            node = self.registered = await self._join_network(group, node, reporter)
             self._start_proxy(group, node, informer, lease)
             self._start_policies(group, informer)
             await self._start_dns(group, node)
@@ -321,7 +320,7 @@ class HostAgent:
         await static.check()
         group.create_task(static.run(), name="static-pods")
 
-    async def _join_network(self, group: asyncio.TaskGroup, node: Obj) -> Obj:
+    async def _join_network(self, group: asyncio.TaskGroup, node: Obj, reporter: NodeStatusReporter) -> Obj:
         """Wait for the Node's pod CIDR, set up the pod network and the routes to other nodes, and return the Node."""
         network = self._network
         if network is None:
@@ -343,7 +342,7 @@ class HostAgent:
             state_dir=str(self.settings.data_dir / "network"),
             api_addresses=api_addresses(self._client),
         )
-        node_network = self._node_network = NodeNetwork(network, config, self._clock)
+        node_network = self.context.node_network = NodeNetwork(network, config, self._clock, reporter.poke)
         await node_network.set_up()
         group.create_task(node_network.maintain(), name="network")
         remember_pod_cidrs(self.settings.data_dir, pod_cidrs(node))
@@ -376,7 +375,7 @@ class HostAgent:
         reachability = self._start_probing(group, context.endpoint_slices)
         proxier = ServiceProxier(
             driver, informers, lambda: config, recorder=self._recorder, clock=self._clock, degraded=context.degraded,
-            dns_addresses=config.source_addresses if self.settings.dns else (), reachability=reachability,
+            dns_addresses=dns_addresses(network) if self.settings.dns else (), reachability=reachability,
         )  # fmt: skip
         group.create_task(proxier.run(), name="proxier")
         start_balancing(group, context, driver, proxier, lease, reachability=reachability)
@@ -413,7 +412,7 @@ class HostAgent:
         if self.settings.dns is None or network is None or context.services is None or context.endpoint_slices is None:
             return
         config = NodeDnsConfig(
-            addresses=network.node_addresses() if isinstance(network, NodeAddressing) else (),
+            addresses=dns_addresses(network),
             domain=context.options.dns.domain,
             pod_cidrs=[*self.settings.cluster_cidrs, *pod_cidrs(node)],
             service_cidrs=self.settings.service_cidrs,
@@ -443,7 +442,7 @@ class HostAgent:
         except (RuntimeDriverError, TimeoutError) as error:
             problems.append(f"container runtime is down: {str(error) or 'no response'}")
         if self._network is not None:
-            problem = self._node_network.problem if self._node_network else "the Node has no podCIDR yet"
+            problem = self.context.node_network.problem if self.context.node_network else "the Node has no podCIDR yet"
             problems += [f"container runtime network not ready: {problem}"] if problem else []
         drivers = self._runtime, self._network, self.settings.proxy, self.settings.policies
         others = *self.settings.volumes.values(), self.context.devices, self.context.listeners

@@ -188,7 +188,7 @@ def register_network_drivers() -> Sequence[DriverRegistration]:
 
     - `PodAttaching`, to get the pod's name, namespace, annotations and host ports.
     - `PeerRouting`, to route to the pods of other nodes.
-    - `NodeAddressing`, to choose where the node's DNS is served.
+    - `NodeAddressing` or `DnsAddressing`, to choose where the node's DNS is served.
     - `DamageWatching`, to be checked at once when another program changes its rules. So may proxy and policy drivers.
     - `HostChecking`, to let `windlass up` and `join` stop early and name what to install.
 

@@ -3,6 +3,7 @@
 import asyncio
 import errno
 import socket
+from collections.abc import Awaitable, Callable, Sequence
 from typing import Any
 from urllib.parse import urlsplit
 
@@ -10,11 +11,13 @@ from windlass import Clock, NetworkDriverError
 from windlass.aio import first, wait_event
 from windlass.apimachinery.names import validate_ip_address
 from windlass.logs import get_logger
-from windlass.plugin.interfaces.network import NetworkDriver, NodeNetworkConfig
+from windlass.plugin.interfaces.network import DnsAddressing, NetworkDriver, NodeAddressing, NodeNetworkConfig
 from windlass_hostagent.damage import follow_damage
 
 RETRY_SECONDS = 2.0
 CHECK_SECONDS = 10.0
+PLUGIN_NOT_READY = "NetworkPluginNotReady"
+"""The kubelet's term. `windlass up` does not wait for a Node that reports only this."""
 NEW_ADDRESS = "run `windlass join` there with a new token, or on a control plane `windlass status`. Volumes are kept"
 log = get_logger(__name__)
 
@@ -36,27 +39,49 @@ def address_problems(address: str) -> list[str]:
     return []
 
 
-class NodeNetwork:
-    """Sets the driver up and repairs it. `problem` is the error of the last check, or ''."""
+def dns_addresses(driver: NetworkDriver | None) -> Sequence[str]:
+    """Return where cluster DNS is served."""
+    if isinstance(driver, DnsAddressing):
+        return driver.dns_addresses()
+    return driver.node_addresses() if isinstance(driver, NodeAddressing) else ()
 
-    def __init__(self, driver: NetworkDriver, config: NodeNetworkConfig, clock: Clock) -> None:
+
+class NodeNetwork:
+    """Sets the driver up and repairs it. `problem` is why pods cannot be attached, and `ready` is set while there is none."""
+
+    def __init__(
+        self,
+        driver: NetworkDriver,
+        config: NodeNetworkConfig,
+        clock: Clock,
+        on_ready: Callable[[], None] = lambda: None,
+    ) -> None:
         self._driver = driver
         self._config = config
         self._clock = clock
+        self._on_ready = on_ready
         self.problem = ""
+        self.ready = asyncio.Event()
 
     async def set_up(self) -> None:
-        """Set the driver up, and retry until that succeeds."""
-        while True:
-            try:
-                await self._driver.setup(self._config)
-            except NetworkDriverError as error:
-                self.problem = str(error)
-                log.warning("network_not_ready", error=self.problem)
-                await self._clock.sleep(RETRY_SECONDS)
-            else:
-                self.problem = ""
-                return
+        """Set the driver up, and retry until that succeeds. It may still lack a plugin that a pod has to install."""
+        while problem := await _problem_of(self._driver.setup(self._config)):
+            self._note(problem)
+            await self._clock.sleep(RETRY_SECONDS)
+        problem = await _problem_of(self._driver.status())
+        self._note(problem and f"{PLUGIN_NOT_READY}: {problem}")
+
+    def _note(self, problem: str) -> None:
+        previous, self.problem = self.problem, problem
+        if problem:
+            self.ready.clear()
+            if problem != previous:
+                log.warning("network_not_ready", error=problem)
+        else:
+            self.ready.set()
+            if previous:
+                log.info("network_ready")
+                self._on_ready()
 
     async def maintain(self) -> None:
         """Check and repair the network until cancelled."""
@@ -65,11 +90,18 @@ class NodeNetwork:
 
     async def _repair(self, suspected: asyncio.Event) -> None:
         while True:
-            await wait_event(suspected, self._clock, CHECK_SECONDS)
+            await wait_event(suspected, self._clock, RETRY_SECONDS if self.problem else CHECK_SECONDS)
             suspected.clear()
-            try:
-                await self._driver.status()
-            except NetworkDriverError as error:
-                self.problem = str(error)
-                log.warning("network_damaged", error=self.problem)
+            problem = await _problem_of(self._driver.status())
+            if problem and not self.problem:
+                log.warning("network_damaged", error=problem)
+            if problem or self.problem:
                 await self.set_up()
+
+
+async def _problem_of(call: Awaitable[None]) -> str:
+    try:
+        await call
+    except NetworkDriverError as error:
+        return str(error) or type(error).__name__
+    return ""

@@ -107,6 +107,11 @@ class NodeStatusReporter:
         """The last status that was sent, and as the API server returned it, with quantities in canonical form."""
         self._reported_at = float("-inf")
         self._checked_at = float("-inf")
+        self._poked = asyncio.Event()
+
+    def poke(self) -> None:
+        """Check the node now, because a problem has ended."""
+        self._poked.set()
 
     async def run(self, started: asyncio.Event) -> None:
         """Report until cancelled. Until all parts of the agent have started, only problems are reported.
@@ -117,11 +122,12 @@ class NodeStatusReporter:
         await wait_event(started, clock, START_REPORT_SECONDS)
         while True:
             has_started = started.is_set()
+            self._poked.clear()
             try:
                 await self.report(only_problems=not has_started)
             except (ApiError, OSError) as error:
                 log.warning("node_status_not_reported", error=str(error))
-            await (clock.sleep(CHECK_SECONDS) if has_started else wait_event(started, clock, CHECK_SECONDS))
+            await wait_event(self._poked if has_started else started, clock, CHECK_SECONDS)
 
     async def report(self, *, only_problems: bool = False) -> None:
         """Check the node once, and write its status if needed. Raises ApiError."""

@@ -1,5 +1,6 @@
 """The state that all parts of the agent share: the node, the drivers and the API client. `agent.py` creates it."""
 
+import asyncio
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from pathlib import Path
@@ -57,6 +58,13 @@ class ImageSource(Protocol):
         ...
 
 
+class NetworkState(Protocol):
+    """What the pods need of `windlass_hostagent.node.network.NodeNetwork`."""
+
+    problem: str
+    ready: asyncio.Event
+
+
 @dataclass(frozen=True, slots=True)
 class NodeCapacity:
     """The machine's resources, as quantities for the Node object. `memory_bytes` is for arithmetic.
@@ -111,6 +119,7 @@ class AgentContext:
     services: "Informer | None" = None
     endpoint_slices: "Informer | None" = None
     policies: "PolicyEnforcer | None" = None
+    node_network: NetworkState | None = None
     degraded: Degradations = field(default_factory=Degradations)
     devices: DeviceManager = field(default_factory=DeviceManager)
     listeners: ContainerListeners = field(default_factory=ContainerListeners)

@@ -212,6 +212,10 @@ class PodWorker:
         if self._must_finish(plan):
             await self._finish(plan)
             return None
+        if plan.needs_sandbox and network.must_wait(self._context, self.pod):
+            self._reporter.announce()
+            await self._unless_interrupted(network.wait_until_ready(self._context, self.pod))
+            return 0.0
         if plan.needs_sandbox:
             plan = await self._replace_sandbox(plan)
         if not (await self._ensure_network() and await self._kill(plan.kill) and await self._ensure_volumes()):

@@ -196,11 +196,12 @@ async def test_del_uses_the_input_of_add_after_a_restart(node, netns, change):
         if change == "removed":
             node.conflist.unlink()
         driver = node.build()
+        await driver.setup(node.config())
         if change == "other plugins":
-            await driver.setup(node.config())
+            await driver.status()
         else:
             with pytest.raises(NetworkDriverError, match=r"needs the bridge cni1, but .* cni0|No such file"):
-                await driver.setup(node.config())
+                await driver.status()
         assert await driver.add_for_pod("one", path, POD) == attachment
         for _ in range(2):
             await driver.delete("one", path)
@@ -311,3 +312,26 @@ async def test_the_bridge_of_another_program_is_left_alone(node):
         await driver.setup(node.config())
     await driver.teardown()
     assert "DOWN" in run("ip link show cni0")
+
+
+@pytest.mark.parametrize(
+    ("section", "bridge", "dns"), [({}, "cni0", "192.0.2.1"), ({"mode": "vxlan"}, "wl0", "10.201.7.1")]
+)
+async def test_a_directory_may_be_filled_after_the_setup(node, netns, section, bridge, dns):
+    directory = node.root / "net.d"
+    driver = node.build(conf_dir=str(directory), **section)
+    assert await driver.check_host() == ""
+    await driver.setup(node.config())
+    assert list(driver.dns_addresses()) == [dns]
+    with pytest.raises(NetworkDriverError, match="has no CNI configuration"):
+        await driver.status()
+    (directory / "00-directory.conf").mkdir(parents=True)
+    for name in ("05-kubeconfig", "10-first.conflist", "20-ignored.conf"):
+        (directory / name).write_text("{")
+    with pytest.raises(NetworkDriverError, match=r"10-first\.conflist: not valid JSON"):
+        await driver.status()
+    node.conflist.rename(directory / "10-first.conflist")
+    await driver.status()
+    assert (await driver.add("one", netns())).ips == ("10.201.7.2",)
+    assert "veth" in run(f"ip -o link show master {bridge}")
+    await driver.teardown()

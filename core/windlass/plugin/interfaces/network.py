@@ -62,7 +62,11 @@ class NetworkDriver(Protocol):
         ...
 
     async def status(self) -> None:
-        """Raise NetworkDriverError with the reason if `add` cannot work at present."""
+        """Raise NetworkDriverError with the reason if `add` cannot work at present.
+
+        While it raises after a successful `setup`, the Node is not Ready and starts only host-network pods. One of them
+        may install what the driver lacks.
+        """
         ...
 
     async def teardown(self) -> None:
@@ -133,6 +137,18 @@ class NodeAddressing(Protocol):
 
     def node_addresses(self) -> Sequence[str]:
         """Return the addresses. Called after `setup`."""
+        ...
+
+
+@runtime_checkable
+class DnsAddressing(Protocol):
+    """Optional for a network driver: other addresses for cluster DNS than those of `NodeAddressing`.
+
+    Unlike those, they never become the source of the node's connections to Services.
+    """
+
+    def dns_addresses(self) -> Sequence[str]:
+        """Return local addresses that pods can reach. Called after `setup`."""
         ...
 
 

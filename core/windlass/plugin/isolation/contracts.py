@@ -9,7 +9,14 @@ from typing import Any, Union, get_args, get_origin, get_type_hints
 from windlass.errors import NetworkDriverError, RuntimeDriverError, VolumeDriverError, WindlassError
 from windlass.plugin.interfaces.degradation import DegradationReporting
 from windlass.plugin.interfaces.devices import DeviceDriver
-from windlass.plugin.interfaces.network import DamageWatching, NetworkDriver, NodeAddressing, PeerRouting, PodAttaching
+from windlass.plugin.interfaces.network import (
+    DamageWatching,
+    DnsAddressing,
+    NetworkDriver,
+    NodeAddressing,
+    PeerRouting,
+    PodAttaching,
+)
 from windlass.plugin.interfaces.policy import PolicyDriver
 from windlass.plugin.interfaces.proxy import AddressAnnouncing, AddressQuerying, ProxyDriver
 from windlass.plugin.interfaces.pulls import PullReporting
@@ -64,7 +71,16 @@ KINDS: Mapping[str, DriverKind] = {
         ("start",),
     ),
     "register_network_drivers": DriverKind(
-        (NetworkDriver, PodAttaching, PeerRouting, NodeAddressing, HostChecking, DamageWatching, DegradationReporting),
+        (
+            NetworkDriver,
+            PodAttaching,
+            PeerRouting,
+            NodeAddressing,
+            DnsAddressing,
+            HostChecking,
+            DamageWatching,
+            DegradationReporting,
+        ),
         NetworkDriverError,
         ("setup", "set_peers"),
     ),

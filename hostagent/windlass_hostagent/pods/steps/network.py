@@ -36,6 +36,18 @@ def network_pod(pod: Obj) -> NetworkPod:
     return NetworkPod(meta["name"], meta["namespace"], meta["uid"], dict(meta.get("annotations") or {}), ports)
 
 
+def must_wait(context: AgentContext, pod: Obj) -> bool:
+    """Return whether a pod cannot get a sandbox yet. A host-network pod can, because it may install the network."""
+    return bool(context.node_network and context.node_network.problem and not pod["spec"].get("hostNetwork"))
+
+
+async def wait_until_ready(context: AgentContext, pod: Obj) -> None:
+    """Record why the pod waits, and return when the node's network is ready."""
+    if (state := context.node_network) is not None:
+        context.event(pod, "Warning", "NetworkNotReady", f"network is not ready: {state.problem}")
+        await state.ready.wait()
+
+
 async def attach(context: AgentContext, pod: Obj, sandbox: SandboxStatus) -> Sequence[str]:
     """Return the pod's addresses, attaching the sandbox where that is needed. Raises NetworkDriverError."""
     if pod["spec"].get("hostNetwork"):

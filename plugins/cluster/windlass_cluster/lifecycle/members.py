@@ -106,8 +106,8 @@ def start_agent(
 def wait_alive(cluster: Cluster, data_dir: DataDir, member: Member, processes: ProcessTable, since: datetime) -> None:
     """Wait until the Node accepts pods and its agent has renewed its Lease after `since`. Raises NotReadyError."""
     with closing(Api.of(cluster, data_dir)) as api:
-        wait_for_node(api, member.name, since, processes, member.process)
-        wait_untainted(api, member.name)
+        if wait_for_node(api, member.name, since, processes, member.process):
+            wait_untainted(api, member.name)
 
 
 def run_joined(cluster: Cluster, data_dir: DataDir, processes: ProcessTable, drivers: "Drivers") -> None:

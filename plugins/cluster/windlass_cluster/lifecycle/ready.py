@@ -21,6 +21,8 @@ TAINT_CONTROLLER = "controllers/nodelifecycle"
 OTHER_CONTROLLER_SECONDS = 2
 """How long a plugin that runs instead of `TAINT_CONTROLLER` gets to remove the taint."""
 READINESS_TAINTS = ("node.kubernetes.io/not-ready", "node.kubernetes.io/unreachable")
+NO_NETWORK_PLUGIN = "container runtime network not ready: NetworkPluginNotReady: "
+"""How the Node's condition starts if its agent runs, and waits for a pod to install the network."""
 
 
 class NotReadyError(WindlassError):
@@ -43,12 +45,18 @@ class LeaseRenewal:
         return renewed != self._first_seen or self._since <= parse_rfc3339(renewed) <= datetime.now(UTC)
 
 
-def wait_for_node(api: Api, node: str, since: datetime, processes: ProcessTable, name: str) -> None:
-    """Wait until a Node is Ready and its agent has renewed its Lease after `since`. Raises NotReadyError."""
+def wait_for_node(api: Api, node: str, since: datetime, processes: ProcessTable, name: str) -> bool:
+    """Wait until a Node is Ready and its agent has renewed its Lease after `since`. Raises NotReadyError.
+
+    Warn and return False if the Node lacks only its network plugin, which the user can install once this command returns.
+    """
+    began = time.monotonic()
     lease = LeaseRenewal(api, f"/apis/coordination.k8s.io/v1/namespaces/kube-node-lease/leases/{node}", since)
 
     def is_alive() -> bool:
-        return _readiness(api, node).get("status") == "True" and lease.has_happened()
+        # At first, the problem may be one that the previous agent reported.
+        lacks_plugin = time.monotonic() > began + QUIET_SECONDS and problem().startswith(NO_NETWORK_PLUGIN)
+        return (lacks_plugin or _readiness(api, node).get("status") == "True") and lease.has_happened()
 
     def problem() -> str:
         condition = _readiness(api, node)
@@ -61,6 +69,10 @@ def wait_for_node(api: Api, node: str, since: datetime, processes: ProcessTable,
         return f"report that node {node} is Ready" if code == 200 else f"register node {node} (HTTP status {code})"
 
     wait_until(is_alive, processes, name, problem, goal=goal)
+    if (reason := problem()).startswith(NO_NETWORK_PLUGIN):
+        warn(f"node {node} is not Ready, and starts only host-network pods: {reason.removeprefix(NO_NETWORK_PLUGIN)}")
+        return False
+    return True
 
 
 def wait_untainted(api: Api, node: str) -> None:

@@ -5,7 +5,7 @@ import json
 import os
 import re
 from collections.abc import Iterator, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any
 
@@ -21,6 +21,7 @@ BUILT_IN = {
 BIN_DIRS = ("/opt/cni/bin", "/usr/lib/cni", "/usr/libexec/cni")
 EXTERNAL = "external"
 """The mode in which Windlass only runs the plugins."""
+SUFFIXES = (".conflist", ".conf", ".json")
 VERSIONS = ("0.3.0", "0.3.1", "0.4.0", "1.0.0", "1.1.0")
 NAME = re.compile(r"[a-zA-Z0-9][\w.-]*", re.ASCII)
 INTERFACE_NAME = re.compile(r"[a-zA-Z][\w-]{0,14}", re.ASCII)
@@ -42,6 +43,12 @@ class Conflist:
     def bridge(self) -> str:
         """The bridge that pods are attached to, or '' if the list does not use the plugin `bridge`."""
         return next((one.get("bridge", PLUGIN_DEFAULT_BRIDGE) for one in self.plugins if one["type"] == "bridge"), "")
+
+    def on_bridge(self, name: str) -> "Conflist":
+        """Return the list with another name for its bridge."""
+        return replace(
+            self, plugins=[{**one, "bridge": name} if one["type"] == "bridge" else one for one in self.plugins]
+        )
 
     def programs(self) -> Iterator[str]:
         """Yield the name of every program that the list needs."""
@@ -70,6 +77,19 @@ def load(setting: str) -> Conflist:
         raise NetworkDriverError(f"{source}: not valid JSON: {error}") from error
     except ValueError as error:
         raise NetworkDriverError(f"{source}: {error}") from error
+
+
+def load_first(directory: str) -> Conflist:
+    """Return the first configuration in a directory by name, as containerd does. Blocks. Raises NetworkDriverError."""
+    try:
+        paths = [path for path in Path(directory).iterdir() if path.suffix in SUFFIXES and not path.is_dir()]
+    except FileNotFoundError:
+        paths = []
+    except OSError as error:
+        raise NetworkDriverError(f"CNI configuration directory {directory}: {error.strerror}") from error
+    if not paths:
+        raise NetworkDriverError(f"{directory} has no CNI configuration; apply the manifest of a CNI plugin")
+    return load(str(min(paths)))
 
 
 def _is_name(value: Any, pattern: re.Pattern[str] = NAME) -> bool:

@@ -4,6 +4,8 @@ CNI covers one pod's interface and nothing else. Routes to other nodes, masquera
 for cluster DNS come from the node part of the `bridge` driver. That part creates the bridge before the plugin `bridge` would,
 because DNS needs its address before the first pod. With other plugins, such as `ptp`, the bridge has no ports.
 In mode `external` the node part is left out.
+
+With `conf_dir`, a pod installs the plugins, so `setup` succeeds without them and only `status` fails until they are there.
 """
 
 import asyncio
@@ -51,7 +53,8 @@ class CniDriver:
 
     def __init__(self, section: Mapping[str, Any]) -> None:
         self._section = section
-        self._mode = section.get("mode", VXLAN)
+        self._conf_dir: str = section.get("conf_dir", "")
+        self._mode = section.get("mode", EXTERNAL if self._conf_dir else VXLAN)
         self._bin_dirs = list(section.get("bin_dirs", BIN_DIRS))
         self._pool = ThreadPoolExecutor(THREADS, thread_name_prefix="cni")
         self._config: NodeNetworkConfig | None = None
@@ -70,7 +73,11 @@ class CniDriver:
 
     def _load(self) -> conflist.Conflist:
         """Read the configuration, which may change at any time, and check that it can work here."""
-        found = conflist.load(self._section.get("conflist", ""))
+        if self._conf_dir:
+            found = conflist.load_first(self._conf_dir)
+            found = found.on_bridge(self._bridge) if self._bridge else found  # the node's bridge is older than the list
+        else:
+            found = conflist.load(self._section.get("conflist", ""))
         for name in found.programs():
             conflist.find_program(name, self._bin_dirs)
         if self._mode != EXTERNAL and any(plugin.get("ipMasq") for plugin in found.plugins):
@@ -78,7 +85,7 @@ class CniDriver:
                 f'{found.source}: remove "ipMasq", which hides the addresses of pods from other nodes; Windlass '
                 "masquerades the traffic that leaves the cluster"
             )
-        if self._bridge and (wanted := self._bridge_for(found)) != self._bridge:
+        if self._bridge and not self._conf_dir and (wanted := self._bridge_for(found.bridge)) != self._bridge:
             raise NetworkDriverError(
                 f"{found.source} needs {f'the bridge {wanted}' if wanted else 'no bridge'}, but the node was set up with "
                 f"{self._bridge}; undo the change, or run `windlass down` and `windlass up`"
@@ -91,13 +98,14 @@ class CniDriver:
             self._unbridged = not self._load().bridge
         return self._unbridged
 
-    def _bridge_for(self, found: conflist.Conflist) -> str:
-        return "" if self._mode == EXTERNAL else found.bridge or DEFAULT_BRIDGE
+    def _bridge_for(self, configured: str) -> str:
+        return "" if self._mode == EXTERNAL else configured or DEFAULT_BRIDGE
 
     async def check_host(self) -> str:
         """Return what is wrong with the configuration or missing on this machine, or ''."""
         try:
-            await in_thread(self._pool, self._load)
+            if not self._conf_dir:
+                await in_thread(self._pool, self._load)
         except NetworkDriverError as error:
             return str(error)
         return ""
@@ -119,13 +127,12 @@ class CniDriver:
                 is_unbridged=self._is_unbridged,
             )
             await self._node.setup(config)
-        await in_thread(self._pool, self._load)
 
     def _claim_bridge(self) -> str:
         """Return the node's bridge, after recording it; '' if it has none."""
         record = self._directory() / "bridge"
         recorded = record.read_text() if record.exists() else ""
-        if bridge := recorded or self._bridge_for(self._load()):
+        if bridge := recorded or self._bridge_for("" if self._conf_dir else self._load().bridge):
             with IPRoute() as netlink:
                 links.check_owner(netlink, bridge, self._ready()[0].state_dir)
                 if links.is_foreign(netlink, bridge):
@@ -145,6 +152,10 @@ class CniDriver:
     def node_addresses(self) -> Sequence[str]:
         """Return the pods' gateways."""
         return self._node.node_addresses() if self._node is not None else ()
+
+    def dns_addresses(self) -> Sequence[str]:
+        """Return the gateways, or the node's own address if a DaemonSet's plugin connects the pods."""
+        return [self._ready()[0].node_ip] if self._conf_dir and self._node is None else self.node_addresses()
 
     async def degradations(self) -> Sequence[Degradation]:
         """Return the features that the host's configuration breaks."""

@@ -3,7 +3,7 @@
 from collections.abc import Mapping, Sequence
 from typing import Any
 
-from marshmallow import fields, validate
+from marshmallow import ValidationError, fields, validate, validates_schema
 
 from windlass import DriverRegistration, hookimpl
 from windlass_network.bridge.peers_plan import MODES
@@ -24,6 +24,13 @@ class CniSchema(NodeNetworkSchema):
             "on_join": read_text,
         },
     )
+    conf_dir = fields.String(
+        validate=validate.Regexp("/", error="must be an absolute path"),
+        metadata={
+            "description": "A directory in which a DaemonSet installs the configuration, such as `/etc/cni/net.d`. "
+            "Replaces `conflist`."
+        },
+    )
     bin_dirs = fields.List(
         fields.String(validate=validate.Regexp("/[^:]*$", error="must be an absolute path without a colon")),
         validate=validate.Length(min=1),
@@ -36,9 +43,14 @@ class CniSchema(NodeNetworkSchema):
         validate=validate.OneOf((*MODES, EXTERNAL)),
         metadata={
             "description": "How pods reach other nodes, as for `bridge`. With `external`, Windlass only runs the plugins.",
-            "default": '`"vxlan"`',
+            "default": '`"vxlan"`, or `"external"` with `conf_dir`',
         },
     )
+
+    @validates_schema
+    def _check_one_source(self, data: Mapping[str, Any], **_options: Any) -> None:
+        if data.keys() >= {"conflist", "conf_dir"}:
+            raise ValidationError("set conflist or conf_dir, not both")
 
 
 def _build(config: Mapping[str, Any]) -> Any:

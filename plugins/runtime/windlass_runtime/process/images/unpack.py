@@ -38,6 +38,7 @@ class LayerUnpacker:
     limit: int
     size: int = 0
     _parent: tuple[str, int] = field(default=("", -1))
+    _parent_path: str = ""
     _written: set[str] = field(default_factory=set)
 
     def unpack(self, stream: BoundedReader) -> None:
@@ -66,7 +67,7 @@ class LayerUnpacker:
         if not parts:
             return
         parent, name = self._parent_of("/".join(parts[:-1])), parts[-1]
-        directory = os.readlink(f"/proc/self/fd/{parent}")  # noqa: PTH115 - a Path per entry is slow
+        directory = self._parent_path
         if name == OPAQUE:
             self._mark_written(directory)
             self._hide_children(parent, directory)
@@ -109,6 +110,7 @@ class LayerUnpacker:
             self._forget_parent()
             place = rootfs.open_or_create(self.root, path, directory=True)
             self._parent = (path, place)
+            self._parent_path = os.readlink(f"/proc/self/fd/{place}")  # noqa: PTH115 - a Path per directory is slow
         return self._parent[1]
 
     def _forget_parent(self) -> None:
@@ -133,7 +135,6 @@ class LayerUnpacker:
         if member.isdir():
             self._directory(member, parent, name)
         elif member.isreg() and not member.issparse():
-            self._remove(parent, name)
             self._file(tar, member, parent, name)
         elif member.type in creators:
             self._remove(parent, name)
@@ -160,11 +161,17 @@ class LayerUnpacker:
         if self.size + member.size > self.limit:
             raise ArchiveError(f"the unpacked image exceeds the limit of {self.limit} bytes")
         flags = os.O_WRONLY | os.O_CREAT | os.O_EXCL | os.O_NOFOLLOW | os.O_CLOEXEC
-        source = tar.extractfile(member)
-        assert source is not None
-        descriptor = os.open(name, flags, 0o600, dir_fd=parent)
         try:
-            while data := source.read(COPY_BYTES):
+            descriptor = os.open(name, flags, 0o600, dir_fd=parent)
+        except FileExistsError:
+            self._remove(parent, name)
+            descriptor = os.open(name, flags, 0o600, dir_fd=parent)
+        end = self.size + member.size
+        try:
+            while self.size < end:
+                # The stream is at the file's data, and `extractfile` would cost more than writing a small file.
+                if not (data := tar.fileobj.read(min(COPY_BYTES, end - self.size))):
+                    raise ArchiveError(f"a layer ends in the middle of {member.name[:200]!r}")
                 self.size += len(data)
                 while data:  # a disk that fills up accepts a part without an error
                     data = data[os.write(descriptor, data) :]

@@ -13,7 +13,7 @@ from windlass import RuntimeDriverError
 from windlass.plugin.interfaces.runtime import ContainerResources
 from windlass_runtime import pod_cgroups
 from windlass_runtime.docker.pod_limits import PodLimits
-from windlass_runtime.docker.slices import MANAGER_PATH, SERVICE, Slices, limit_properties
+from windlass_runtime.slices import MANAGER_PATH, SERVICE, Slices, limit_properties
 
 pytestmark = pytest.mark.dbus
 BURSTABLE = "kubepods-burstable-poda_1.slice"

@@ -10,8 +10,8 @@ from tests.support.saved_images import Saved, docker_archive, entry, layer, oci_
 from windlass.plugin.interfaces.runtime import Image, RegistryAuth
 from windlass_runtime.archive import ArchiveError
 from windlass_runtime.docker import images
-from windlass_runtime.docker.owned_images import OwnedImages
-from windlass_runtime.docker.saved import loadable
+from windlass_runtime.owned_images import OwnedImages
+from windlass_runtime.saved import loadable
 
 
 @pytest.mark.parametrize(

@@ -11,7 +11,7 @@ from windlass import RuntimeDriverError
 from windlass_runtime.docker import translate
 from windlass_runtime.docker.engine import NotFound
 from windlass_runtime.docker.inventory import Inventory
-from windlass_runtime.docker.slots import Slots
+from windlass_runtime.slots import Slots
 
 LABELS = {translate.SANDBOX_ID: "box"}
 

@@ -36,16 +36,16 @@ from windlass_runtime.docker.engine import DEFAULT_ENDPOINT, DockerApiError, Doc
 from windlass_runtime.docker.images import PULL_PROGRESS_SECONDS, Images
 from windlass_runtime.docker.inventory import LISTING_SECONDS, Inventory
 from windlass_runtime.docker.logs import ContainerLog
-from windlass_runtime.docker.owned_images import OwnedImages
 from windlass_runtime.docker.pod_limits import PodLimits
 from windlass_runtime.docker.processes import Processes
 from windlass_runtime.docker.scratch import Scratch
-from windlass_runtime.docker.slices import Slices
-from windlass_runtime.docker.slots import Slots
 from windlass_runtime.docker.stats import StatsReader
 from windlass_runtime.docker.users import Users
 from windlass_runtime.linux import capabilities
 from windlass_runtime.oom import lowest_oom_score_adj
+from windlass_runtime.owned_images import OwnedImages
+from windlass_runtime.slices import Slices
+from windlass_runtime.slots import Slots
 
 CONCURRENT_STARTS = 8
 """The limit of concurrent creates and starts. More of them would only wait for the daemon's locks."""

@@ -19,8 +19,8 @@ from windlass.plugin.interfaces.runtime import Image, RegistryAuth
 from windlass_runtime import pause
 from windlass_runtime.archive import ArchiveError, normal_name
 from windlass_runtime.docker.engine import DockerApiError, DockerEngine, NotFound
-from windlass_runtime.docker.owned_images import OwnedImages, Tags
-from windlass_runtime.docker.saved import loadable
+from windlass_runtime.owned_images import OwnedImages, Tags
+from windlass_runtime.saved import loadable
 
 PULL_PROGRESS_SECONDS = 120.0
 """A pull fails after this long without progress. A slow pull may take any time."""

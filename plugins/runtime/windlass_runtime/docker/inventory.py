@@ -18,7 +18,7 @@ from windlass import RuntimeDriverError
 from windlass.logs import get_logger
 from windlass_runtime.docker import translate
 from windlass_runtime.docker.engine import UNAVAILABLE, DockerApiError, DockerEngine, NotFound
-from windlass_runtime.docker.slots import Slots
+from windlass_runtime.slots import Slots
 
 Attrs = Mapping[str, Any]
 UNREAD = frozenset(

@@ -10,8 +10,8 @@ from windlass import RuntimeDriverError
 from windlass.logs import get_logger
 from windlass.plugin.interfaces.runtime import ContainerResources, SandboxConfig
 from windlass_runtime import pod_cgroups
-from windlass_runtime.docker.slices import NoSystemBusError, Slices
 from windlass_runtime.linux import cgroups
+from windlass_runtime.slices import NoSystemBusError, Slices
 
 CONTROLLERS = {
     "memory": ("MemoryLimit", "memory_limit_bytes"),

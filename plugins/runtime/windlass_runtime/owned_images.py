@@ -1,4 +1,4 @@
-"""The record of the images that Windlass added to a Docker daemon, which it shares with the machine's users.
+"""The record of the images that Windlass added to a daemon, which it may share with the machine's users.
 
 Only recorded images may be garbage collected. In case of doubt an image is kept: an interrupted import, a lost record
 or a failed write costs disk space, but never a user's image.

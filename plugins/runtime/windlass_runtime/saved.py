@@ -1,4 +1,4 @@
-"""Image archives in the format of `docker save`, the only one that older daemons load."""
+"""Image archives in the format of `docker save`, which every version of Docker and containerd loads."""
 
 import io
 import json

@@ -1,4 +1,4 @@
-"""Pod cgroups as systemd slices, for a Docker daemon whose cgroup driver is `systemd`.
+"""Pod cgroups as systemd slices, for a daemon whose cgroup driver is `systemd`.
 
 systemd owns these cgroups. It overwrites limits that were written to their files, and it keeps a slice active after
 its last container has exited. So a pod's slice is started as a transient unit that carries the limits, and is stopped

@@ -1,4 +1,4 @@
-"""A limit on concurrent Docker requests that requests which hang cannot exhaust."""
+"""A limit on concurrent requests to a daemon that requests which hang cannot exhaust."""
 
 import asyncio
 from collections.abc import AsyncIterator

@@ -12,7 +12,7 @@ from dbus_fast.service import ServiceInterface, dbus_property, method
 from windlass import RuntimeDriverError
 from windlass.plugin.interfaces.runtime import ContainerResources
 from windlass_runtime import pod_cgroups
-from windlass_runtime.docker.pod_limits import PodLimits
+from windlass_runtime.docker.pod_limits import DockerLimits
 from windlass_runtime.slices import MANAGER_PATH, SERVICE, Slices, limit_properties
 
 pytestmark = pytest.mark.dbus
@@ -195,19 +195,19 @@ async def test_a_kubelets_parent_slices_are_neither_changed_nor_stopped(systemd,
 async def test_an_error_of_systemd_fails_the_sandbox(systemd, slices):
     systemd.denies = True
     with pytest.raises(RuntimeDriverError, match=f"{BURSTABLE}: systemd: Access denied") as caught:
-        await PodLimits({}, slices).create(BURSTABLE, NO_LIMITS)
+        await DockerLimits({}, slices).create(BURSTABLE, NO_LIMITS)
     assert caught.value.reason == "CreatePodSandboxError"
 
 
 async def test_without_a_bus_the_limits_are_written_directly(tmp_path, monkeypatch):
     applied = []
     monkeypatch.setattr(pod_cgroups.PodCgroups, "create", lambda _self, *arguments: applied.append(arguments))
-    await PodLimits({}, Slices(f"unix:path={tmp_path}/none", tmp_path)).create(BURSTABLE, NO_LIMITS)
+    await DockerLimits({}, Slices(f"unix:path={tmp_path}/none", tmp_path)).create(BURSTABLE, NO_LIMITS)
     assert applied == [(BURSTABLE, NO_LIMITS)]
 
 
 def test_a_missing_controller_fails_only_its_own_limit():
-    limits = PodLimits({"MemoryLimit": False, "CpuCfsQuota": True}, Slices())
+    limits = DockerLimits({"MemoryLimit": False, "CpuCfsQuota": True}, Slices())
     limits.check(ContainerResources(cpu_request_millis=5, cpu_limit_millis=100), "Reason")
     with pytest.raises(RuntimeDriverError, match="no memory cgroup controller"):
         limits.check(ContainerResources(memory_limit_bytes=1 << 30), "Reason")

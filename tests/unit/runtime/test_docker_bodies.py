@@ -5,8 +5,8 @@ from functools import partial
 import pytest
 
 from windlass.plugin.interfaces.runtime import ContainerConfig, ContainerResources, Device, Mount, SandboxConfig
-from windlass_runtime import pod_cgroups
-from windlass_runtime.docker import mount_check, translate
+from windlass_runtime import pod_cgroups, propagation
+from windlass_runtime.docker import translate
 from windlass_runtime.docker.translate import Place
 from windlass_runtime.linux import capabilities
 from windlass_runtime.linux.rootfs import propagation_of
@@ -73,8 +73,8 @@ def test_the_last_mount_at_a_path_wins():
 async def test_a_slave_of_a_private_mount_is_private(tags, expected, tmp_path, monkeypatch):
     table = tmp_path / "mountinfo"
     table.write_text(f"1 0 8:1 / / rw shared:9 - ext4 sda1 rw\n2 1 8:2 / /data rw {tags}- ext4 sda2 rw\n")
-    monkeypatch.setattr(mount_check, "propagation_of", partial(propagation_of, table=table))
-    mount = await mount_check.with_possible_propagation(Mount("/data/a", "/a", propagation="rslave"))
+    monkeypatch.setattr(propagation, "propagation_of", partial(propagation_of, table=table))
+    mount = await propagation.with_possible_propagation(Mount("/data/a", "/a", propagation="rslave"))
     assert mount.propagation == expected
 
 

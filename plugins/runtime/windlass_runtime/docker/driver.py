@@ -36,7 +36,7 @@ from windlass_runtime.docker.engine import DEFAULT_ENDPOINT, DockerApiError, Doc
 from windlass_runtime.docker.images import PULL_PROGRESS_SECONDS, Images
 from windlass_runtime.docker.inventory import LISTING_SECONDS, Inventory
 from windlass_runtime.docker.logs import ContainerLog
-from windlass_runtime.docker.pod_limits import PodLimits
+from windlass_runtime.docker.pod_limits import DockerLimits
 from windlass_runtime.docker.processes import Processes
 from windlass_runtime.docker.scratch import Scratch
 from windlass_runtime.docker.stats import StatsReader
@@ -44,6 +44,7 @@ from windlass_runtime.docker.users import Users
 from windlass_runtime.linux import capabilities
 from windlass_runtime.oom import lowest_oom_score_adj
 from windlass_runtime.owned_images import OwnedImages
+from windlass_runtime.propagation import with_possible_propagation
 from windlass_runtime.slices import Slices
 from windlass_runtime.slots import Slots
 
@@ -77,7 +78,7 @@ class DockerDriver:
         self._users = Users(engine, self._scratch)
         self._root_dir = ""
         self._version = ""
-        self._limits = PodLimits({}, Slices())
+        self._limits = DockerLimits({}, Slices())
         self._slots = Slots(CONCURRENT_STARTS, START_HOLD_SECONDS)
         self._prepared = False
 
@@ -85,7 +86,7 @@ class DockerDriver:
         """Connect, and build the sandbox image if it is missing."""
         info = await self._engine.request("GET", "/info")
         self._root_dir = str(info.get("DockerRootDir") or "")
-        self._limits = PodLimits(info, Slices())
+        self._limits = DockerLimits(info, Slices())
         self._version = str(info.get("ServerVersion") or "unknown")
         await self._images.ensure_sandbox_image()
         await self._scratch.collect()
@@ -221,7 +222,7 @@ class DockerDriver:
         place = translate.placement_in(
             sandbox, replace(self._place, seccomp=await read_profile(config.seccomp_profile))
         )
-        config = replace(config, mounts=[await mount_check.with_possible_propagation(one) for one in config.mounts])
+        config = replace(config, mounts=[await with_possible_propagation(one) for one in config.mounts])
         body = translate.container_body(await self._users.apply_group_policy(config), place)
         async with self._slots.take():
             try:

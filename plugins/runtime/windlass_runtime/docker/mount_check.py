@@ -8,18 +8,14 @@ propagate, so the check tries it: Docker refuses to create a container whose bin
 import os
 import shutil
 from contextlib import suppress
-from dataclasses import replace
 from pathlib import Path
 from uuid import uuid4
 
 from windlass.logs import get_logger
 from windlass.plugin.hostfs import mounts
-from windlass.plugin.hostfs.threads import in_own_thread
-from windlass.plugin.interfaces.runtime import Mount
 from windlass_runtime import pause
 from windlass_runtime.docker.engine import DockerApiError
 from windlass_runtime.docker.scratch import Scratch
-from windlass_runtime.linux.rootfs import propagation_of
 
 DIRECTORY = "mount-check"
 PROBLEM = (
@@ -62,16 +58,6 @@ async def _is_visible(scratch: Scratch, source: Path) -> bool:
             return False
         log.warning("mount_check_inconclusive", error=error.explanation)
         return True
-
-
-async def with_possible_propagation(mount: Mount) -> Mount:
-    """Make a slave of a private mount private. The kernel does the same, but Docker would not start the container.
-
-    A host without systemd has only private mounts.
-    """
-    if mount.propagation == "rslave" and not await in_own_thread(propagation_of, mount.host_path):
-        return replace(mount, propagation="private")
-    return mount
 
 
 def remove_leftovers(state_dir: Path) -> None:

@@ -17,7 +17,7 @@ from windlass.plugin.interfaces.runtime import (
     SandboxStatus,
 )
 from windlass_runtime import pause
-from windlass_runtime.linux import capabilities
+from windlass_runtime.linux import capabilities, rootfs
 from windlass_runtime.linux.cgroups import cpu_shares
 
 TYPE = "windlass.dev/type"
@@ -38,11 +38,6 @@ SANDBOX_USER = "65535:65535"
 LOG_CONFIG = {"Type": "json-file", "Config": {"max-size": "10m", "max-file": "5"}}
 DAEMON_OVERRIDES = {"Init": False, "UsernsMode": "host"}
 """Daemon defaults that must not apply to pods: `init` replaces pid 1, and `userns-remap` makes volumes unreadable."""
-MASKED_PATHS = (
-    "/proc/acpi", "/proc/asound", "/proc/kcore", "/proc/keys", "/proc/latency_stats", "/proc/sched_debug", "/proc/scsi",
-    "/proc/timer_list", "/proc/timer_stats", "/sys/devices/virtual/powercap", "/sys/firmware",
-)  # fmt: skip
-"""The kubelet's list. Docker's own depends on its version."""
 START_ERROR_CODE = 128
 BAD_WORKING_DIR = re.compile(r"not a directory|the working directory .* is invalid")
 """Docker's errors for a working directory that is relative, a file or below a file."""
@@ -215,7 +210,7 @@ def host_config(config: ContainerConfig, place: Place) -> dict[str, Any]:
     if config.unmasked_proc:
         host |= {"MaskedPaths": [], "ReadonlyPaths": []}
     elif not config.privileged:
-        host["MaskedPaths"] = MASKED_PATHS
+        host["MaskedPaths"] = rootfs.MASKED  # the kubelet's list; Docker's own depends on its version
     if config.devices:
         host["Devices"] = [
             {"PathOnHost": d.host_path, "PathInContainer": d.container_path, "CgroupPermissions": d.permissions}

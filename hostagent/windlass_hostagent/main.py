@@ -123,10 +123,11 @@ def default_node_ip() -> str:
 
 def remembered_endpoint(config: AgentConfig) -> str:
     """Return the runtime's endpoint from the options, or else from an earlier start (for --cleanup)."""
-    memory = config.data_dir / "runtime-endpoint"
+    memory = config.data_dir / f"runtime-endpoint-{choose_runtime(config.runtime)}"  # the next start may use another
     if config.runtime_endpoint:
         write_atomically(memory, config.runtime_endpoint)
-    return config.runtime_endpoint or (memory.read_text() if memory.exists() else "")
+    # Earlier releases had one file for all runtimes.
+    return config.runtime_endpoint or read_or_empty(memory) or read_or_empty(memory.with_name("runtime-endpoint"))
 
 
 def load_plugins(config: AgentConfig) -> PluginManager:

@@ -5,7 +5,7 @@ import sys
 
 import pytest
 
-HEAVY = "docker requests pyroute2 aiohttp numpy kazoo falcon uvicorn cryptography rich windlass_runtime.docker.driver"
+HEAVY = "docker requests pyroute2 aiohttp numpy kazoo falcon uvicorn cryptography rich grpclib proto windlass_runtime.docker.driver"
 CASES = {
     "plugins": (
         "from windlass.plugin.loading.manager import PluginManager, hookspecs; m = PluginManager(); m.load(); m.drivers(hookspecs.register_runtimes)",

@@ -34,6 +34,20 @@ create_lan() {
 containers() { docker ps --quiet --no-trunc | sort; }
 page() { curl -sm 20 "http://$(field service/keeper .spec.clusterIP)/"; }
 
+guestbook() {
+    windlass apply -f examples/guestbook --wait || return
+    local url=http://$(field service/guestbook .spec.clusterIP)/cgi-bin/guestbook
+    eventually eval "curl -sm 20 -d 'Ada was here' $url | grep written" &&
+        eventually eval "curl -sm 20 $url | grep 'Ada was here'"
+}
+
+oom_kill() {
+    kubectl run hog --restart=Never --image=busybox:local --overrides='{"spec": {"containers": [{"name": "hog",
+        "image": "busybox:local", "command": ["dd", "if=/dev/zero", "of=/dev/null", "bs=64M", "count=1"],
+        "resources": {"limits": {"memory": "16Mi"}}}]}}' &&
+        eventually eval "field pod/hog '.status.containerStatuses[0].state.terminated.reason' | grep OOMKilled"
+}
+
 start_keeper() {
     windlass apply -f tests/vm/keeper.yaml --wait && kubectl exec keeper-0 -- sh -c 'echo before the reboot >/data/index.html'
 }

@@ -22,13 +22,6 @@ stock_machine() {
 
 make_up() { make up 2>&1 | tee /tmp/up.log; [ "${PIPESTATUS[0]}" = 0 ] && ! grep -qi '^warn' /tmp/up.log; }
 
-guestbook() {
-    windlass apply -f examples/guestbook --wait || return
-    local url=http://$(field service/guestbook .spec.clusterIP)/cgi-bin/guestbook
-    eventually eval "curl -sm 20 -d 'Ada was here' $url | grep written" &&
-        eventually eval "curl -sm 20 $url | grep 'Ada was here'"
-}
-
 client_pod() {
     tar -ch /usr/bin/{curl,busybox} $(ldd /usr/bin/curl | grep -o '/[^ ]*') 2>/dev/null | docker import - curl:local &&
         windlass apply -f tests/vm/client.yaml --wait
@@ -52,13 +45,6 @@ node_ports() {
         lan curl -sSfm 20 "http://192.0.2.10:$port/" && curl -sSfm 20 http://127.0.0.1:8082/ &&
         lan ip route add "$node" via 192.0.2.10 && ! lan curl -ksm 5 "https://$node:6443/livez" &&
         ! lan curl -ksm 5 https://192.0.2.10:6443/livez
-}
-
-oom_kill() {
-    kubectl run hog --restart=Never --image=busybox:local --overrides='{"spec": {"containers": [{"name": "hog",
-        "image": "busybox:local", "command": ["dd", "if=/dev/zero", "of=/dev/null", "bs=64M", "count=1"],
-        "resources": {"limits": {"memory": "16Mi"}}}]}}' &&
-        eventually eval "field pod/hog '.status.containerStatuses[0].state.terminated.reason' | grep OOMKilled"
 }
 
 memory_limit() {

@@ -174,9 +174,9 @@ def register_runtimes() -> Sequence[DriverRegistration]:
     """Return `RuntimeDriver` builders, with the operations of CRI. Runs in the host agent, which uses one.
 
     `build(config)` also receives `node_name` and `state_dir`. If the agent's setting `registries` is not empty, that
-    table is in `image_registries`. A runtime may also implement `CpuWeighting` and `PullReporting`.
+    table is in `image_registries`. A runtime may also implement `CpuWeighting`, `EarlyAttaching` and `PullReporting`.
 
-    Built-in: `windlass_runtime.{docker,process,hollow}.plugin`. Example: `examples/plugins/chroot-runtime`.
+    Built-in: `windlass_runtime.{docker,cri,process,hollow}.plugin`. Example: `examples/plugins/chroot-runtime`.
     """
 
 

@@ -5,7 +5,9 @@ As process 1 without handlers it ignores SIGTERM, so sandboxes are stopped with 
 ignores SIGCHLD, so that the kernel reaps orphans if the pod's containers share its PID namespace.
 """
 
+import hashlib
 import io
+import json
 import struct
 import tarfile
 
@@ -15,7 +17,12 @@ REPOSITORY = "windlass/pause"
 TAG = "2"
 IMAGE = f"{REPOSITORY}:{TAG}"
 PROGRAM = "/pause"
+USER = "65535:65535"
+"""Kubernetes' choice. As root without capabilities, pause could be traced by the root of a container that sees it."""
+OOM_SCORE_ADJ = -998
+"""As in Kubernetes: below the value of every container, so that the sandbox is killed last."""
 
+_ARCHITECTURES = {"x86_64": "amd64", "aarch64": "arm64"}
 _X86_IGNORE_CHLD = "6a006a006a006a014889e6bf1100000031d241ba08000000b80d0000000f05"
 _ARM_SIGACTION = (0xD10083FF, 0xD2800029, 0xF90003E9, 0xF90007FF, 0xF9000BFF, 0xF9000FFF)
 _ARM_IGNORE_CHLD = (0xD2800220, 0x910003E1, 0xD2800002, 0xD2800103, 0xD28010C8, 0xD4000001)
@@ -33,10 +40,28 @@ def pause_program(machine: str) -> bytes:
 
 def pause_layer(machine: str) -> bytes:
     """Return a tar with the program in it; the same bytes every time."""
+    return _tar({PROGRAM.lstrip("/"): pause_program(machine)})
+
+
+def pause_archive(machine: str, name: str) -> bytes:
+    """Return the whole image in the format of `docker save`."""
+    layer = pause_layer(machine)
+    config = {
+        "os": "linux",
+        "architecture": _ARCHITECTURES[machine],
+        "config": {"Entrypoint": [PROGRAM], "User": USER},
+        "rootfs": {"type": "layers", "diff_ids": [f"sha256:{hashlib.sha256(layer).hexdigest()}"]},
+    }
+    manifest = [{"Config": "config.json", "RepoTags": [name], "Layers": ["layer.tar"]}]
+    documents = {"config.json": json.dumps(config).encode(), "manifest.json": json.dumps(manifest).encode()}
+    return _tar({"layer.tar": layer, **documents})
+
+
+def _tar(files: dict[str, bytes]) -> bytes:
     out = io.BytesIO()
     with tarfile.open(fileobj=out, mode="w") as tar:
-        program = pause_program(machine)
-        info = tarfile.TarInfo(PROGRAM.lstrip("/"))
-        info.size, info.mode = len(program), 0o755
-        tar.addfile(info, io.BytesIO(program))
+        for name, content in files.items():
+            info = tarfile.TarInfo(name)
+            info.size, info.mode = len(content), 0o755
+            tar.addfile(info, io.BytesIO(content))
     return out.getvalue()

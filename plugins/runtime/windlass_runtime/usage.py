@@ -115,3 +115,14 @@ def tree_bytes(folder: Path) -> int:
             seen.add((info.st_dev, info.st_ino))
             total += info.st_blocks * 512
     return total
+
+
+def log_bytes(path: str) -> int:
+    """Return the size of a log file and its rotated predecessors, or -1 if none is visible."""
+    if not path:
+        return -1
+    current, sizes = Path(path), []
+    for part in current.parent.glob(f"{current.name}*"):
+        with suppress(OSError):  # rotated away meanwhile
+            sizes.append(part.stat().st_size)
+    return sum(sizes) if sizes else -1

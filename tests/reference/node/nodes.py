@@ -13,7 +13,7 @@ from windlass.testing.dockerd import PrivateDockerd
 from windlass.testing.netns import private_network
 
 KUBERNETES = "kubernetes"
-RUNTIMES = ("docker", "process")
+RUNTIMES = ("docker", "containerd", "process")
 RESOLV_CONF = "nameserver 192.0.2.53\nsearch node.test\noptions timeout:1\n"
 """The namespace has no route to this server."""
 

@@ -5,7 +5,8 @@ import os
 from windlass import RuntimeDriverError
 from windlass.testing.clock import FakeClock
 from windlass_runtime.docker import translate
-from windlass_runtime.docker.stats import DISK_SECONDS, StatsReader, log_bytes
+from windlass_runtime.docker.stats import DISK_SECONDS, StatsReader
+from windlass_runtime.usage import log_bytes
 
 
 def attrs(identifier, *, pid=0, running=True, layer="", log=""):

@@ -30,14 +30,16 @@ class Daemon:
     """A program that runs in the foreground for a node's runtime, as the supervised process `NAME-NODE`.
 
     It starts before the host agent, outlives the agent's restarts, and stops once `windlass down` has removed the pods.
-    `files` are written first. It is ready when `endpoint` (`unix://PATH` or `tcp://HOST:PORT`) accepts connections,
-    and the runtime gets that address as `config["endpoint"]`.
+    `files` are written first, and those that start with `#!` are executable. `environment` adds variables. It is ready
+    when `endpoint` (`unix://PATH` or `tcp://HOST:PORT`) accepts connections, and the runtime gets that address as
+    `config["endpoint"]`.
     """
 
     name: str
     command: Sequence[str]
     endpoint: str
     files: Mapping[Path, str] = field(default_factory=dict)
+    environment: Mapping[str, str] = field(default_factory=dict)
 
 
 @dataclass(frozen=True, slots=True)

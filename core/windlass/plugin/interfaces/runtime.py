@@ -12,7 +12,7 @@ Every operation is idempotent, and stopping or removing is safe without a start.
 carry the given labels, so that a restarted agent can find it with `list_*`.
 """
 
-from collections.abc import AsyncIterator, Mapping, Sequence
+from collections.abc import AsyncIterator, Awaitable, Callable, Mapping, Sequence
 from dataclasses import dataclass, field
 from enum import StrEnum
 from typing import Protocol, runtime_checkable
@@ -57,6 +57,7 @@ class SandboxConfig:
     - `sysctls`: set in the sandbox's namespaces.
     - `cgroup_parent`: the pod's cgroup. If it is empty, the runtime chooses one.
     - `resources`: the limits of that cgroup, which apply to all containers together.
+    - `privileged`: one of the pod's containers is privileged.
     """
 
     name: str
@@ -75,13 +76,14 @@ class SandboxConfig:
     share_process_namespace: bool = False
     sysctls: Mapping[str, str] = field(default_factory=dict)
     resources: ContainerResources = field(default_factory=ContainerResources)
+    privileged: bool = False
 
 
 @dataclass(frozen=True, slots=True)
 class SandboxStatus:
     """The status of a sandbox. `netns_path` is empty with the host network, and in runtimes without namespaces.
 
-    Only a runtime that provides its own network sets `ips`. The network driver then has nothing to attach.
+    `ips` is set if the network driver has nothing to attach: the runtime has its own network, or is `EarlyAttaching`.
     """
 
     id: str
@@ -457,6 +459,20 @@ class CpuWeighting(Protocol):
         """Give each cgroup, by path, the weight of a CPU request. The agent calls this whenever the values change.
 
         A cgroup that does not exist must get its weight when it is created.
+        """
+        ...
+
+
+@runtime_checkable
+class EarlyAttaching(Protocol):
+    """Optional for a runtime whose handlers read the network namespace only when they start, as gVisor and Kata do."""
+
+    async def run_attached_pod_sandbox(
+        self, config: SandboxConfig, attach: Callable[[str, str], Awaitable[Sequence[str]]]
+    ) -> str:
+        """Run a sandbox that has a `runtime_handler`. The agent calls this instead of `run_pod_sandbox`.
+
+        Await `attach(sandbox_id, netns_path)` before the handler starts, and report its result as the sandbox's `ips`.
         """
         ...
 

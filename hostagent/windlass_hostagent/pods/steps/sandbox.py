@@ -1,13 +1,18 @@
 """Step: the pod's sandbox. Safe to repeat: the same attempt gives the same sandbox."""
 
-from windlass import ApiError, Obj, RuntimeDriverError
-from windlass.plugin.interfaces.runtime import SandboxConfig
+from collections.abc import Sequence
+from contextlib import suppress
+
+from windlass import ApiError, NetworkDriverError, Obj, RuntimeDriverError
+from windlass.plugin.interfaces.runtime import EarlyAttaching, SandboxConfig, SandboxStatus
+from windlass_hostagent.pod_fields import declared_containers
 from windlass_hostagent.pods.config.hostname import HostnameError, kernel_name
 from windlass_hostagent.pods.config.resources import cgroup_parent, pod_resources
 from windlass_hostagent.pods.config.sysctls import sysctls_of
 from windlass_hostagent.pods.context import AgentContext
 from windlass_hostagent.pods.observation import LABEL_NAME, LABEL_NAMESPACE, LABEL_NODE, LABEL_UID
 from windlass_hostagent.pods.options import PodOptions
+from windlass_hostagent.pods.steps import network
 from windlass_hostagent.pods.steps.node_files import SIMULATED, remove_node_files, resolver
 
 
@@ -45,6 +50,7 @@ def sandbox_config(
         runtime_handler=runtime_handler,
         cgroup_parent=cgroup_parent(pod, options.cgroup_root),
         resources=pod_resources(pod, options.max_pids),
+        privileged=any((one.get("securityContext") or {}).get("privileged") for one in declared_containers(spec)),
     )
 
 
@@ -76,12 +82,31 @@ async def _config(context: AgentContext, pod: Obj, attempt: int) -> SandboxConfi
         raise RuntimeDriverError(str(error), reason="CreatePodSandboxError") from error
 
 
+async def _run(context: AgentContext, pod: Obj, config: SandboxConfig) -> str:
+    """Run the sandbox. If its handler needs the network first, attach it meanwhile, and detach it after a failure."""
+    if not config.runtime_handler or config.host_network or not isinstance(context.runtime, EarlyAttaching):
+        return await context.runtime.run_pod_sandbox(config)
+    attached: list[SandboxStatus] = []
+
+    async def attach(sandbox_id: str, netns_path: str) -> Sequence[str]:
+        attached.append(SandboxStatus(sandbox_id, ready=False, created_at=0.0, labels={}, netns_path=netns_path))
+        return await network.attach(context, pod, attached[-1])
+
+    try:
+        return await context.runtime.run_attached_pod_sandbox(config, attach)
+    except (RuntimeDriverError, NetworkDriverError):
+        for sandbox in attached:
+            with suppress(NetworkDriverError):  # the next agent frees every address that has no sandbox
+                await network.detach(context, sandbox)
+        raise
+
+
 async def run_sandbox(context: AgentContext, pod: Obj, attempt: int) -> str:
-    """Create and start the sandbox. Raises RuntimeDriverError after recording why."""
+    """Create and start the sandbox. Raises RuntimeDriverError and NetworkDriverError after recording why."""
     if context.runtime_name != SIMULATED:
         remove_node_files(context, pod["metadata"]["uid"])  # those of a previous sandbox
     try:
-        sandbox_id = await context.runtime.run_pod_sandbox(await _config(context, pod, attempt))
+        sandbox_id = await _run(context, pod, await _config(context, pod, attempt))
     except RuntimeDriverError as error:
         context.event(pod, "Warning", "FailedCreatePodSandBox", f"Failed to create pod sandbox: {error}")
         raise

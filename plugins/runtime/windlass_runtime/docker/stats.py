@@ -2,7 +2,6 @@
 
 import asyncio
 from collections.abc import Mapping, Sequence
-from contextlib import suppress
 from pathlib import Path
 from typing import Any
 
@@ -11,7 +10,7 @@ from windlass.logs import get_logger
 from windlass.plugin.interfaces.runtime import ContainerStats
 from windlass_runtime.docker import translate
 from windlass_runtime.docker.engine import DockerEngine
-from windlass_runtime.usage import Usage, read_usage, tree_bytes
+from windlass_runtime.usage import Usage, log_bytes, read_usage, tree_bytes
 
 DISK_SECONDS = 60.0
 """How long a measurement of disk usage is reused: walking a writable layer is slow."""
@@ -103,14 +102,3 @@ class StatsReader:
             known = (now, rootfs, log_bytes(str(attrs.get("LogPath") or "")))
             self._disk[attrs["Id"]] = known
         return known[1], known[2]
-
-
-def log_bytes(path: str) -> int:
-    """Return the size of a log file and its rotated predecessors, or -1 if none is visible."""
-    if not path:
-        return -1
-    current, sizes = Path(path), []
-    for part in current.parent.glob(f"{current.name}*"):
-        with suppress(OSError):  # rotated away meanwhile
-            sizes.append(part.stat().st_size)
-    return sum(sizes) if sizes else -1

@@ -31,10 +31,6 @@ OURS = (TYPE, SANDBOX_ID, NAME, ATTEMPT, SHARED_PID)
 CPU_PERIOD_MICROS = 100_000
 MIN_CPU_QUOTA = 1_000
 """The kernel rejects a quota below 1 ms."""
-SANDBOX_OOM_SCORE = -998
-"""As in Kubernetes: below the value of every container, so that the sandbox is killed last."""
-SANDBOX_USER = "65535:65535"
-"""Kubernetes' choice. As root without capabilities, pause could be traced by the root of a container that sees it."""
 LOG_CONFIG = {"Type": "json-file", "Config": {"max-size": "10m", "max-file": "5"}}
 DAEMON_OVERRIDES = {"Init": False, "UsernsMode": "host"}
 """Daemon defaults that must not apply to pods: `init` replaces pid 1, and `userns-remap` makes volumes unreadable."""
@@ -85,7 +81,7 @@ def sandbox_body(config: SandboxConfig, place: Place) -> dict[str, Any]:
     host: dict[str, Any] = {
         "NetworkMode": "host" if config.host_network else "none",
         "IpcMode": "host" if config.host_ipc else "shareable",
-        "OomScoreAdj": max(SANDBOX_OOM_SCORE, place.oom_floor),
+        "OomScoreAdj": max(pause.OOM_SCORE_ADJ, place.oom_floor),
         "ReadonlyRootfs": True,
         "CapDrop": ["ALL"],
         "SecurityOpt": ["no-new-privileges"],
@@ -106,7 +102,7 @@ def sandbox_body(config: SandboxConfig, place: Place) -> dict[str, Any]:
     body: dict[str, Any] = {
         "Image": pause.IMAGE,
         "Entrypoint": [pause.PROGRAM],
-        "User": SANDBOX_USER,
+        "User": pause.USER,
         "Labels": labels,
         "HostConfig": host,
     }

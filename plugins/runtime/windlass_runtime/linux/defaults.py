@@ -51,10 +51,15 @@ def apply() -> None:
                 resource.setrlimit(kind, (allowed if soft == UNLIMITED else min(soft, allowed), allowed))
 
 
-def apply_to_network() -> None:
-    """Prepare a new network namespace, which this process is in. Raises OSError."""
+def enable_loopback() -> None:
+    """Bring up the loopback interface of this thread's network namespace. Raises OSError."""
     with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as control:
         fcntl.ioctl(control, SIOCSIFFLAGS, struct.pack("16sH22x", b"lo", IFF_UP))
+
+
+def apply_to_network() -> None:
+    """Prepare a new network namespace, which this process is in. Raises OSError."""
+    enable_loopback()
     for name, value in NETWORK_SYSCTLS.items():
         with contextlib.suppress(OSError):  # in a user namespace, the range has groups that do not exist
             set_sysctl(name, value)

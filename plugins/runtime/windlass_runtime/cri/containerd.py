@@ -1,0 +1,106 @@
+"""The configuration of a node's own containerd.
+
+It has its own socket, images and state, and reads none of the machine's configuration, so that Docker's or a kubelet's
+containerd is not affected. Version 2 of the format is the only one that containerd 1.6, 1.7 and 2.x all read.
+"""
+
+import shutil
+from collections.abc import Mapping
+from pathlib import Path
+from typing import Any
+
+import tomli_w
+
+from windlass.plugin.hostfs.files import write_atomically
+from windlass.plugin.interfaces.prerequisites import Daemon
+from windlass_runtime import pause
+from windlass_runtime.cri import cni
+from windlass_runtime.oom import LOWEST, lowest_oom_score_adj
+from windlass_runtime.registries.settings import Endpoint, RegistrySettings
+
+SANDBOX_IMAGE = f"localhost/{pause.IMAGE}"
+"""If it is missing, containerd tries to pull it. This name keeps it from asking Docker Hub."""
+REGISTRIES = "certs.d"
+"""The directory beside the socket that has a `hosts.toml` for each registry. containerd reads it at each pull."""
+RUNC_SHIM = "io.containerd.runc.v2"
+HANDLERS = {
+    "runc": "runc",
+    "crun": "crun",
+    "nvidia": "nvidia-container-runtime",
+    "runsc": "io.containerd.runsc.v1",
+    "kata": "io.containerd.kata.v2",
+}
+"""containerd looks a program up for each sandbox, so a handler works as soon as its program is installed."""
+DISABLED_PLUGINS = (
+    "io.containerd.internal.v1.opt",  # creates /opt/containerd
+    "io.containerd.nri.v1.nri",  # listens at /run/nri/nri.sock
+    "io.containerd.snapshotter.v1.aufs",  # loads a kernel module
+)
+
+
+def is_shim(handler: str) -> bool:
+    """Return whether a handler is a shim's type, such as `io.containerd.kata.v2`, and not an OCI runtime's program."""
+    return handler.startswith("io.containerd.")
+
+
+def program_of(handler: str) -> str:
+    """Return the program that a handler needs."""
+    return "-".join(["containerd-shim", *handler.split(".")[-2:]]) if is_shim(handler) else handler
+
+
+def daemon(state_dir: Path, run_dir: Path, handlers: Mapping[str, str], registries: RegistrySettings) -> Daemon:
+    """Return a node's containerd. `handlers` are in addition to HANDLERS."""
+    socket, config_file = run_dir / "containerd.sock", run_dir / "containerd.toml"
+    bin_dir, conf_dir = state_dir / "cni" / "bin", state_dir / "cni" / "net.d"  # /run is often mounted noexec
+    runtimes = {
+        name: _runtime(handler, run_dir / "handlers" / name) for name, handler in (HANDLERS | dict(handlers)).items()
+    }
+    cri = {
+        "sandbox_image": SANDBOX_IMAGE,
+        "restrict_oom_score_adj": lowest_oom_score_adj() != LOWEST,
+        "netns_mounts_under_state_dir": True,
+        "enable_unprivileged_ports": True,  # these two are the defaults since 2.0
+        "enable_unprivileged_icmp": True,
+        "cni": {"bin_dir": str(bin_dir), "conf_dir": str(conf_dir)},
+        "registry": {"config_path": str(run_dir / REGISTRIES)},
+        "containerd": {"default_runtime_name": "runc", "runtimes": runtimes},
+    }
+    config = {
+        "version": 2,
+        "root": str(state_dir / "root"),
+        "state": str(run_dir / "state"),
+        "disabled_plugins": DISABLED_PLUGINS,
+        "grpc": {"address": str(socket)},
+        "debug": {"level": "warn"},  # at `info` it logs every call
+        "plugins": {"io.containerd.grpc.v1.cri": cri},
+    }
+    files = {config_file: tomli_w.dumps(config), **cni.files(bin_dir, conf_dir)}
+    command = ["containerd", f"--config={config_file}"]
+    return Daemon("containerd", command, f"unix://{socket}", files, registries.proxy_environment())
+
+
+def _runtime(handler: str, state_dir: Path) -> dict[str, Any]:
+    if is_shim(handler):
+        # In a virtual machine, a privileged container must not get the node's devices.
+        return {"runtime_type": handler, "privileged_without_host_devices": True}
+    return {"runtime_type": RUNC_SHIM, "options": {"BinaryName": handler, "Root": str(state_dir)}}
+
+
+def write_registries(socket: Path, settings: RegistrySettings) -> None:
+    """Replace the registries' configuration of the containerd at a socket. Raises OSError."""
+    directory = socket.with_name(REGISTRIES)
+    shutil.rmtree(directory, ignore_errors=True)
+    for registry in settings.registries:
+        write_atomically(directory / registry / "hosts.toml", hosts_file(settings, registry))
+
+
+def hosts_file(settings: RegistrySettings, registry: str) -> str:
+    """Return a registry's `hosts.toml`. Pure."""
+
+    def host(endpoint: Endpoint) -> dict[str, Any]:
+        trust = {"ca": endpoint.ca_file} if endpoint.ca_file else {}
+        return {"capabilities": ["pull", "resolve"], "override_path": True, **trust}
+
+    *mirrors, own = settings.endpoints(registry)
+    # containerd 1.6 ignores a file without a `host` table.
+    return tomli_w.dumps({"server": own.api_url, **host(own), "host": {one.api_url: host(one) for one in mirrors}})

@@ -1,0 +1,153 @@
+"""A CRI runtime's images. CRI cannot import an archive, so that needs containerd and its program `ctr`."""
+
+import asyncio
+import os
+import platform
+import subprocess
+import tempfile
+from collections.abc import Sequence
+from contextlib import suppress
+from pathlib import Path
+from typing import IO, Any
+
+from windlass import RuntimeDriverError
+from windlass.plugin.interfaces.runtime import Image, RegistryAuth
+from windlass_runtime import pause
+from windlass_runtime.archive import ArchiveError, ImageArchive, normal_name
+from windlass_runtime.cri.client import CHANGE_SECONDS, CriClient, CriError
+from windlass_runtime.cri.containerd import SANDBOX_IMAGE
+from windlass_runtime.owned_images import OwnedImages, Tags
+from windlass_runtime.saved import MAX_UNPACKED, loadable
+
+TRANSFER_SECONDS = 3600.0
+"""The limit of a pull or an import. CRI reports no progress, and containerd 1.6 has no limit of its own."""
+VISIBLE_SECONDS = 30.0
+POLL_SECONDS = 0.01
+
+
+class Images:
+    """The images of one runtime. All but those in `owned` are pinned. Every method raises RuntimeDriverError."""
+
+    def __init__(self, client: CriClient, owned: OwnedImages) -> None:
+        self._client = client
+        self._owned = owned
+        self._building = asyncio.Lock()
+
+    def _image(self, found: Any) -> Image:
+        tags = tuple(found.repo_tags)
+        pinned = found.pinned or not self._owned.is_collectable(found.id, tags)
+        user = str(found.uid.value) if found.HasField("uid") else found.username
+        return Image(found.id, tags, found.size, pinned=pinned, user=user)
+
+    async def status(self, image: str) -> Image | None:
+        """Describe a local image; None if there is none."""
+        try:
+            response = await self._client.call("ImageStatus", image={"image": image})
+        except CriError as error:
+            raise RuntimeDriverError(f'cannot inspect image "{image}": {error}', reason="ErrImageInspect") from error
+        return self._image(response.image) if response.HasField("image") else None
+
+    async def list_all(self) -> Sequence[Image]:
+        """List local images."""
+        recorded = self._owned.ids()  # first: a pull may finish while the runtime lists
+        images = (await self._client.call("ListImages")).images
+        self._owned.forget(recorded - {image.id for image in images})
+        return [self._image(image) for image in images]
+
+    async def _all_tags(self) -> Tags:
+        return {image.id: image.repo_tags for image in await self.list_all()}
+
+    async def pull(self, image: str, auth: RegistryAuth | None) -> str:
+        """Pull an image and return its id. The error's reason is ErrImagePull."""
+        credentials = auth and {
+            "username": auth.username,
+            "password": auth.password,
+            "identity_token": auth.identity_token,
+        }
+        try:
+            before = await self._all_tags()
+            response = await self._client.call("PullImage", TRANSFER_SECONDS, image={"image": image}, auth=credentials)
+            found = await self.status(response.id)
+        except RuntimeDriverError as error:
+            raise RuntimeDriverError(str(error), reason="ErrImagePull") from error
+        if found is None:
+            raise RuntimeDriverError(f'image "{image}" is missing after its pull', reason="ErrImagePull")
+        self._owned.add(before, {found.id: _tags_for([image], found)})
+        return found.id
+
+    async def load(self, archive: str) -> Sequence[str]:
+        """Import an archive and return the names of its images. Raises ArchiveError for a bad archive."""
+        before = await self._all_tags()
+        try:
+            names = await asyncio.to_thread(self._import, archive)
+        except OSError as error:
+            raise ArchiveError(f"cannot read {archive}: {error}") from error
+        found = [await self._wait_visible(name, image_id) for name, image_id in names.items()]
+        self._owned.add(before, {image.id: _tags_for(list(names), image) for image in found})
+        return list(names)
+
+    def _import(self, archive: str) -> dict[str, str]:
+        """Import an archive, and return the ids of its images by name. An image without a name is called by its id."""
+        with loadable(archive) as file:
+            images = ImageArchive(file, MAX_UNPACKED).scan().images()
+            self._ctr_import(file)
+        return {name: image.id for image in images for name in map(normal_name, image.names or [image.id])}
+
+    def _ctr_import(self, file: IO[bytes]) -> None:
+        # containerd keeps only images that have a name, so the others get their digest as one.
+        options = ["--digests", "--skip-digest-for-named"]
+        command = [
+            "ctr",
+            f"--address={self._client.socket_path}",
+            "--namespace=k8s.io",
+            "images",
+            "import",
+            *options,
+            "-",
+        ]
+        os.lseek(file.fileno(), 0, os.SEEK_SET)  # a buffered `seek` may leave the descriptor where it is
+        try:
+            subprocess.run(command, stdin=file, capture_output=True, timeout=TRANSFER_SECONDS, check=True)  # noqa: S603
+        except subprocess.CalledProcessError as error:
+            problem = error.stderr.decode(errors="replace").strip().rpartition("\n")[2].removeprefix("ctr: ")
+            raise ArchiveError(f"containerd cannot import the archive: {problem}") from error
+        except (OSError, subprocess.TimeoutExpired) as error:
+            raise RuntimeDriverError(
+                f"cannot run containerd's program ctr: {error}", reason="ImageImportFailed"
+            ) from error
+
+    async def _wait_visible(self, name: str, image_id: str) -> Image:
+        """Return an imported image. containerd's CRI plugin learns of it through an event."""
+        with suppress(TimeoutError):
+            async with asyncio.timeout(VISIBLE_SECONDS):
+                while True:
+                    if (found := await self.status(name)) and found.id == image_id:
+                        return found
+                    await asyncio.sleep(POLL_SECONDS)
+        raise RuntimeDriverError(f'image "{name}" is missing after its import', reason="ImageImportFailed")
+
+    async def ensure_sandbox_image(self) -> bool:
+        """Build the sandbox image of the node's own containerd, and return whether it was missing."""
+        async with self._building:
+            if await self.status(SANDBOX_IMAGE):
+                return False
+            names = await asyncio.to_thread(self._import_sandbox_image)
+            await self._wait_visible(SANDBOX_IMAGE, names[SANDBOX_IMAGE])
+            return True
+
+    def _import_sandbox_image(self) -> dict[str, str]:
+        with tempfile.NamedTemporaryFile() as file:
+            Path(file.name).write_bytes(pause.pause_archive(platform.machine(), SANDBOX_IMAGE))
+            return self._import(file.name)
+
+    async def remove(self, image: str) -> None:
+        """Remove an image. As CRI defines it, that removes all of its names."""
+        if found := await self.status(image):
+            await self._client.call_if_exists("RemoveImage", CHANGE_SECONDS, image={"image": image})
+            self._owned.forget([found.id])
+
+
+def _tags_for(names: Sequence[str], image: Image) -> list[str]:
+    """Return the tags of an image that these names stand for."""
+    wanted = {normal_name(name.partition("@")[0]) for name in names}
+    return [tag for tag in image.repo_tags if normal_name(tag) in wanted]

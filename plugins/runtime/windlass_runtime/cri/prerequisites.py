@@ -1,0 +1,118 @@
+"""What the runtimes `containerd` and `cri` need from a machine."""
+
+import asyncio
+import os
+import re
+import subprocess
+from collections.abc import Iterator, Mapping
+from functools import partial
+from pathlib import Path
+from typing import Any
+
+from windlass import RuntimeDriverError
+from windlass.plugin.hostnet.tools import find_tool
+from windlass.plugin.interfaces.prerequisites import Finding, Level, Prerequisites
+from windlass_runtime.cri import cni, containerd
+from windlass_runtime.registries.checks import check_settings
+from windlass_runtime.registries.settings import CONFIG_KEY, RegistrySettings
+
+VARIABLE = "CONTAINER_RUNTIME_ENDPOINT"
+"""The variable that crictl reads too."""
+NO_ENDPOINT = "the runtime needs the path of a CRI socket"
+OLDEST_CONTAINERD = (1, 6)
+"""The first with version 1 of CRI."""
+VERSION_SECONDS = 5
+MOUNT_OPTION_SYNTAX = frozenset(',:"\\')
+"""containerd puts its data directory into overlayfs' options without escaping these."""
+AS_ROOT = "run the command with sudo, or use --runtime hollow to simulate containers"
+
+
+def endpoint_of(config: Mapping[str, Any]) -> str:
+    """Return the socket that the user has named, or ''."""
+    return str(os.environ.get(VARIABLE) or config.get("endpoint", ""))
+
+
+def of_containerd(config: Mapping[str, Any]) -> Prerequisites:
+    """Return the prerequisites of a node with its own containerd."""
+    registries = RegistrySettings.from_config(config, os.environ)
+    daemon = containerd.daemon(
+        Path(config["state_dir"]), Path(config["run_dir"]), config.get("handlers", {}), registries
+    )
+    return Prerequisites(partial(_check_containerd, config, registries), daemon=daemon)
+
+
+def _check_containerd(config: Mapping[str, Any], registries: RegistrySettings) -> Iterator[Finding]:
+    failure = partial(Finding, Level.FAILED, "containerd")
+    handlers = containerd.HANDLERS | config.get("handlers", {})
+    programs = ["containerd", "ctr", *map(containerd.program_of, (containerd.RUNC_SHIM, handlers["runc"]))]
+    if missing := [name for name in programs if not find_tool(name)]:
+        fix = "install containerd and runc (`apt install containerd`), or use --runtime process"
+        yield failure(f"--runtime containerd needs {', '.join(missing)}", fix)
+        return
+    if os.geteuid() != 0:
+        yield failure("containerd needs root", AS_ROOT)
+    if found := sorted(MOUNT_OPTION_SYNTAX.intersection(config["state_dir"])):
+        yield failure(f"containerd cannot keep images in a path with {found[0]!r}", "use another --data-dir")
+    for name, handler in config.get("handlers", {}).items():
+        if not find_tool(program := containerd.program_of(handler)):
+            detail = f"pods with the handler {name} will not start, because {program} is not installed"
+            yield Finding(Level.WARNING, "containerd", detail, "install it, or correct `handlers`")
+    version = _containerd_version()
+    if version and tuple(map(int, version.split(".")[:2])) < OLDEST_CONTAINERD:
+        yield failure(f"containerd {version} is too old", "install 1.6 or later")
+    else:
+        usable = [name for name, handler in handlers.items() if find_tool(containerd.program_of(handler))]
+        yield Finding(
+            Level.OK, "containerd", f"containerd {version or '(unknown version)'}, handlers {', '.join(usable)}"
+        )
+    yield from check_settings(registries)
+
+
+def _containerd_version() -> str:
+    command = [find_tool("containerd") or "containerd", "--version"]
+    printed = subprocess.run(command, capture_output=True, text=True, timeout=VERSION_SECONDS, check=False).stdout  # noqa: S603
+    found = re.search(r"\d+\.\d+\.\d+", printed)
+    return found[0] if found else ""
+
+
+def of_socket(config: Mapping[str, Any]) -> Prerequisites:
+    """Return the prerequisites of a node on a runtime that the user runs."""
+    return Prerequisites(partial(_check_socket, config), endpoint_variable=VARIABLE)
+
+
+def _check_socket(config: Mapping[str, Any]) -> Iterator[Finding]:
+    failure, endpoint = partial(Finding, Level.FAILED, "cri"), endpoint_of(config)
+    if not endpoint and config["thorough"]:
+        yield Finding(Level.SKIPPED, "cri", f"{VARIABLE} is not set")
+    elif not endpoint.startswith("unix:///"):
+        yield failure(NO_ENDPOINT, f"set {VARIABLE}=unix://PATH, or use --runtime containerd")
+    elif config["simulated"]:
+        yield failure("the hosts of --nodes cannot share one CRI socket", "use --runtime containerd")
+    elif os.geteuid() != 0:
+        yield failure("a CRI runtime needs root", AS_ROOT)
+    else:
+        yield from asyncio.run(_inspect(endpoint, config))
+        if config.get(CONFIG_KEY):
+            detail = "the setting `registries` does not apply to a runtime that Windlass does not start"
+            yield Finding(Level.WARNING, "cri", detail, "configure that runtime, or use --runtime containerd")
+
+
+async def _inspect(endpoint: str, config: Mapping[str, Any]) -> list[Finding]:
+    from windlass_runtime.cri.client import UNAVAILABLE, CriClient  # noqa: PLC0415 - other runtimes' commands need no gRPC
+
+    client = CriClient(endpoint)
+    try:
+        version, status = await client.call("Version", VERSION_SECONDS), await client.call("Status", VERSION_SECONDS)
+    except RuntimeDriverError as error:
+        if error.reason == UNAVAILABLE:
+            return [Finding(Level.FAILED, "cri", str(error), "start the runtime, or use --runtime containerd")]
+        fix = "enable its CRI plugin, which Docker's package of containerd disables, or use --runtime containerd"
+        return [Finding(Level.FAILED, "cri", f"{endpoint} does not serve CRI v1: {error}", fix)]
+    finally:
+        client.close()
+    findings = [Finding(Level.OK, "cri", f"{version.runtime_name} {version.runtime_version} at {endpoint}")]
+    for condition in status.status.conditions:
+        if condition.type == "NetworkReady" and not condition.status and not cni.directories(config):
+            fix = "set `cni_conf_dir` of the plugin windlass-runtime-cri, so that pods use Windlass's network"
+            findings.append(Finding(Level.WARNING, "cri", f"the runtime has no pod network: {condition.message}", fix))
+    return findings

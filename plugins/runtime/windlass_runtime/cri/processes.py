@@ -1,0 +1,36 @@
+"""The processes of containers, as the node sees them."""
+
+import asyncio
+import os
+from contextlib import suppress
+
+from windlass.plugin.hostfs.files import read_or_empty
+
+
+async def readable(descriptor: int) -> None:
+    """Wait until a descriptor can be read. That of a process can once the process has exited."""
+    loop, is_readable = asyncio.get_running_loop(), asyncio.Event()
+    loop.add_reader(descriptor, is_readable.set)
+    try:
+        await is_readable.wait()
+    finally:
+        loop.remove_reader(descriptor)
+
+
+def belongs_to(pid: int, container_id: str) -> bool:
+    """Return whether a process is in the cgroup of a container or sandbox.
+
+    The pid that a runtime reports may have been reused, or be that of gVisor or a virtual machine, which outlive a container.
+    """
+    return container_id in read_or_empty(f"/proc/{pid}/cgroup")
+
+
+async def wait_exit(pid: int, container_id: str) -> None:
+    """Wait until a container's process has exited. Return at once if the pid is not the container's."""
+    with suppress(OSError):
+        process = os.pidfd_open(pid)
+        try:
+            if belongs_to(pid, container_id):  # after the open, so that the descriptor is of the process checked here
+                await readable(process)
+        finally:
+            os.close(process)

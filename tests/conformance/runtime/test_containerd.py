@@ -1,0 +1,24 @@
+"""The CRI driver against the suite of all runtimes, on a containerd of its own."""
+
+import pytest
+
+from tests.support.containerd import running_containerd, started_driver
+from windlass.testing.conformance.runtime import RuntimeConformance
+
+pytestmark = [pytest.mark.containerd, pytest.mark.busybox]
+
+
+@pytest.fixture(scope="module")
+def containerd():
+    with running_containerd() as daemon:
+        yield daemon
+
+
+class TestContainerd(RuntimeConformance):
+    follows_runc = True
+    missing_image = "localhost:1/no/such:image"
+
+    @pytest.fixture
+    async def driver(self, containerd):
+        async with started_driver(containerd) as driver:
+            yield driver

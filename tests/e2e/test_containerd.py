@@ -7,6 +7,7 @@ import pytest
 import tomli_w
 
 from tests.support.cluster import Cluster
+from tests.support.containerd import crun_handler
 from tests.support.containers import RUN, import_busybox, main_processes, marked_command
 from tests.support.pods import pod_manifest
 from tests.support.processes import kill
@@ -30,8 +31,11 @@ def registry(tmp_path_factory):
 @pytest.fixture(scope="module")
 def node(tmp_path_factory, registry):
     root = tmp_path_factory.mktemp("containerd")
-    section = {"registries": {"ca_files": {registry.host: str(registry.ca_file)}}}
-    (root / "windlass.toml").write_text(tomli_w.dumps({"plugins": {"config": {"windlass-hostagent": section}}}))
+    sections = {
+        "windlass-hostagent": {"registries": {"ca_files": {registry.host: str(registry.ca_file)}}},
+        "windlass-runtime-cri": {"handlers": {"crun": crun_handler(root)}},
+    }
+    (root / "windlass.toml").write_text(tomli_w.dumps({"plugins": {"config": sections}}))
     data_dir = root / "data"
     environment = {**os.environ, "KUBECONFIG": str(data_dir / "admin.kubeconfig"), "WINDLASS_DATA_DIR": str(data_dir)}
     cluster = Cluster(

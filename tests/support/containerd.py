@@ -10,15 +10,29 @@ from tests.support.saved_images import Saved, docker_archive
 from tests.support.waiting import wait_until
 from windlass.files import write_atomically
 from windlass.plugin.hostfs import mounts
+from windlass.plugin.hostfs.files import read_or_empty
 from windlass.testing.dockerd import busybox_layer
 from windlass_runtime.cri import containerd
 from windlass_runtime.cri.driver import build
 from windlass_runtime.registries.settings import RegistrySettings
 
+CRUN_WITHOUT_CGROUP_V2 = """#!/bin/sh
+exec unshare --mount --propagation=slave sh -c 'umount /sys/fs/cgroup/unified && exec crun "$@"' sh "$@"
+"""
+
+
+def crun_handler(folder):
+    """Return a program that runs crun. It rejects a machine where cgroups v1 and v2 both have controllers, so v2 is hidden."""
+    if not read_or_empty("/sys/fs/cgroup/unified/cgroup.controllers").strip():
+        return "crun"
+    write_atomically(folder / "crun", CRUN_WITHOUT_CGROUP_V2, mode=0o700)
+    return str(folder / "crun")
+
 
 class Containerd:
-    def __init__(self, root, handlers):
+    def __init__(self, root):
         self.root = root
+        handlers = {"crun": crun_handler(root)}
         self._daemon = containerd.daemon(root / "data", root / "run", handlers, RegistrySettings())
         self.endpoint = self._daemon.endpoint
         self.socket = self.endpoint.removeprefix("unix://")
@@ -45,9 +59,9 @@ class Containerd:
 
 
 @contextmanager
-def running_containerd(handlers=None):
+def running_containerd():
     with tempfile.TemporaryDirectory(prefix="wc-") as root:  # a socket's path must be short
-        daemon = Containerd(Path(root), handlers or {})
+        daemon = Containerd(Path(root))
         daemon.start()
         try:
             yield daemon

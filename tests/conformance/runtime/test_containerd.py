@@ -5,7 +5,7 @@ import pytest
 from tests.support.containerd import running_containerd, started_driver
 from windlass.testing.conformance.runtime import RuntimeConformance
 
-pytestmark = [pytest.mark.containerd, pytest.mark.busybox]
+pytestmark = [pytest.mark.long, pytest.mark.containerd, pytest.mark.busybox]
 
 
 @pytest.fixture(scope="module")

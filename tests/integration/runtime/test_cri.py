@@ -1,17 +1,19 @@
 """What the CRI driver adds to a real containerd, beyond the suite of all runtimes."""
 
 import asyncio
+import json
 from dataclasses import replace
 from pathlib import Path
 
 import pytest
 
 from tests.support.containerd import running_containerd, started_driver
+from tests.support.registries import BASIC, MANIFEST, PASSWORD, USER, error, fake_registry
 from tests.support.saved_images import Saved, docker_archive, entry, layer, oci_archive
 from tests.support.waiting import eventually
 from windlass import NetworkDriverError, RuntimeDriverError
 from windlass.plugin.interfaces.prerequisites import Level
-from windlass.plugin.interfaces.runtime import Mount
+from windlass.plugin.interfaces.runtime import Mount, RegistryAuth
 from windlass.testing.clock import FakeClock
 from windlass.testing.conformance.runtime_subject import WAIT_SECONDS, RuntimeSubject
 from windlass_runtime.archive import ArchiveError
@@ -75,15 +77,15 @@ async def test_a_new_driver_adopts_containers_after_a_crash_of_containerd(contai
 
 async def test_logs_are_rotated_and_read_across_files(driver, clock, container):
     path = Path((await driver.container_status(container)).log_path)
-    for turn in range(4):
+    for turn in range(1, 5):
         await shell(driver, container, f"seq {turn}000 {turn}199 >/proc/1/fd/1")
-        await eventually(lambda turn=turn: f"{turn}199\n" in path.read_text() and clock.sleepers)
+        await eventually(lambda turn=turn: f"{turn}199\n" in path.read_text() and clock.sleepers())
         await clock.advance(logs.CHECK_SECONDS)
-        await eventually(lambda: clock.sleepers)
+        await eventually(clock.sleepers)
         assert path.read_text() == ""
     assert sorted(one.name for one in path.parent.iterdir()) == ["main_0.log", "main_0.log.1", "main_0.log.2"]
     lines = [int(line.content) async for line in driver.container_logs(container, follow=False)]
-    assert lines == [*range(2000, 2200), *range(3000, 3200)]
+    assert lines == [*range(3000, 3200), *range(4000, 4200)]
     await driver.remove_container(container)
     assert not [*path.parent.iterdir()]
 
@@ -182,6 +184,36 @@ async def test_archives_without_a_name_and_broken_ones(driver, tmp_path):
         with pytest.raises(ArchiveError):
             await driver.import_images(str(path))
     assert {one.id for one in await driver.list_images()} == {one.id for one in before}
+
+
+@pytest.mark.parametrize("auth", [RegistryAuth(USER, PASSWORD), None], ids=["pod's login", "node's login"])
+async def test_a_login_goes_to_the_registry_and_not_to_its_mirror(containerd, tmp_path, monkeypatch, auth):
+    def require_login(request):
+        if request.headers.get("Authorization") != BASIC:
+            return error(401, WWW_Authenticate='Basic realm="test"')
+        response = registry.serve(request)
+        response.content_type = MANIFEST
+        return response
+
+    async with fake_registry() as registry, fake_registry() as mirror:
+        registry.intercept = mirror.intercept = require_login
+        registry.push(Saved([layer(entry("private", b"x"))]))
+        login = {"username": USER, "password": "outdated" if auth else PASSWORD}
+        (tmp_path / "config.json").write_text(json.dumps({"auths": {registry.host: login}}))
+        monkeypatch.setenv("DOCKER_CONFIG", str(tmp_path))
+        settings = {"mirrors": {registry.host: [mirror.url]}, "plain_http": [registry.host]}
+        async with started_driver(containerd, image_registries=settings) as driver:
+            await driver.remove_image(await driver.pull_image(f"{registry.host}/app:1", auth))
+    assert {request.headers.get("Authorization") for request in mirror.requests} == {None}
+
+
+async def test_the_runtime_containerd_rejects_a_daemon_that_windlass_did_not_start(containerd, tmp_path):
+    (tmp_path / "other.sock").symlink_to(containerd.socket)
+    (tmp_path / "certs.d").mkdir()
+    with pytest.raises(RuntimeDriverError, match="use --runtime cri"):
+        async with started_driver(containerd, endpoint=f"unix://{tmp_path}/other.sock"):
+            pass
+    assert (tmp_path / "certs.d").is_dir()
 
 
 async def test_another_runtime_gets_the_cni_plugin_until_the_teardown(containerd, tmp_path):

@@ -13,11 +13,11 @@ class Known(NamedTuple):
     difference: str
 
 
-BOTH = "docker|process"
+ALL = "docker|containerd|process"
 KNOWN = (
-    Known("`$` before a non-ASCII character", BOTH, r"environment/expansion/before-non-ascii", r"logs"),
-    Known("Dropping `CAP_` names", BOTH, r"security/capabilities/prefixed", r"logs: .*Cap"),
-    Known("Bytes that are not text", BOTH, r"lifecycle/message/null-byte", r"terminated\.message"),
+    Known("`$` before a non-ASCII character", ALL, r"environment/expansion/before-non-ascii", r"logs"),
+    Known("Dropping `CAP_` names", ALL, r"security/capabilities/prefixed", r"logs: .*Cap"),
+    Known("Bytes that are not text", ALL, r"lifecycle/message/null-byte", r"terminated\.message"),
     Known("Bytes that are not text", "docker", r"streams/logs/not-utf-8", r"logs"),
     Known("Bytes that are not text", "docker", r"volumes/(files|fs-group)/", r"logs: .*/volume/binary:"),
     Known("UTS namespace", "docker", r"security/namespaces", r'only K: "uts'),

@@ -13,6 +13,8 @@ from windlass.testing.conformance.runtime_subject import WAIT_SECONDS, RuntimeSu
 
 IDLE_STREAMS = 20
 BIG = 2_000_000
+_AWAIT_SIZE = "until busybox stty size 2>/dev/null | busybox grep '42 101'; do sleep 0.05; done"
+"""In CRI, the size has a stream of its own, so it can arrive after later input."""
 
 
 class RuntimeStreamsConformance(RuntimeSubject):
@@ -104,7 +106,7 @@ class RuntimeStreamsConformance(RuntimeSubject):
         sandbox_id = await driver.run_pod_sandbox(self.sandbox())
         try:
             container_id = await self.run(driver, sandbox_id, self.container())
-            command = ["sh", "-c", "read go; test -t 0 && busybox stty size; echo err >&2"]
+            command = ["sh", "-c", f"read go; test -t 0 && {_AWAIT_SIZE}; echo err >&2"]
             stream = await driver.exec(container_id, command, stdin=True, tty=True)
             reading = asyncio.ensure_future(self.read_all(stream))
             await stream.resize(101, 42)

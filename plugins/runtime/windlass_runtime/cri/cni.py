@@ -16,6 +16,7 @@ from contextlib import contextmanager
 from pathlib import Path
 from typing import Any
 
+from windlass import NetworkDriverError, RuntimeDriverError
 from windlass.aio import first
 from windlass.plugin.hostfs.files import write_atomically
 from windlass_runtime.cri.processes import readable
@@ -37,7 +38,7 @@ ADD)
     ips='[{{"version": "4", "interface": 0, "address": "{PLACEHOLDER_IP}/8"}}]'
     if [ "$CNI_IFNAME" != lo ] && [ -p "$fifo.request" ]; then
         printf '%s %s' "$CNI_CONTAINERID" "$CNI_NETNS" 1<>"$fifo.request"
-        read -r ips <"$fifo.response" || exit
+        read -r ips <"$fifo.response" && [ -n "$ips" ] || exit
     fi
     printf '{{"cniVersion": "0.3.1", "interfaces": [{{"name": "%s", "sandbox": "pod"}}], "ips": %s}}\n' "$CNI_IFNAME" "$ips" ;;
 esac
@@ -86,18 +87,31 @@ def _fifo(path: Path) -> Iterator[int]:
 
 async def run_attached(run: Callable[[], Awaitable[str]], pod_uid: str, attach: Attach) -> str:
     """Await the run of a sandbox, and attach it when the plugin reports it. Another plugin never does. Raises OSError."""
+    failures: list[NetworkDriverError] = []
     with _fifo(Path(f"{FIFOS}{pod_uid}.response")) as response, _fifo(Path(f"{FIFOS}{pod_uid}.request")) as request:
         running = asyncio.ensure_future(run())
-        await first(running, _serve(request, response, attach))
+        try:
+            await first(running, _serve(request, response, attach, failures))
+        except RuntimeDriverError:
+            if failures:
+                raise failures[0] from None
+            raise
         return running.result()
 
 
-async def _serve(request: int, response: int, attach: Attach) -> None:
+async def _serve(request: int, response: int, attach: Attach, failures: list[NetworkDriverError]) -> None:
+    """Respond to the plugin. A failure makes the plugin fail, so that the runtime and the driver undo the run."""
     while True:
         await readable(request)
         sandbox_id, _, netns_path = os.fsdecode(os.read(request, MAX_REQUEST_BYTES)).partition(" ")
-        ips = [
-            {"version": "6" if ":" in ip else "4", "interface": 0, "address": f"{ip}/{128 if ':' in ip else 32}"}
-            for ip in await attach(sandbox_id, netns_path)
-        ]
-        os.write(response, f"{json.dumps(ips)}\n".encode())
+        try:
+            line = json.dumps([_address(ip) for ip in await attach(sandbox_id, netns_path)])
+        except NetworkDriverError as error:
+            failures.append(error)
+            line = ""
+        os.write(response, f"{line}\n".encode())
+
+
+def _address(ip: str) -> dict[str, Any]:
+    version, bits = ("6", 128) if ":" in ip else ("4", 32)
+    return {"version": version, "interface": 0, "address": f"{ip}/{bits}"}

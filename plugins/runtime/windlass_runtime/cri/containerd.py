@@ -11,7 +11,7 @@ from typing import Any
 
 import tomli_w
 
-from windlass.plugin.hostfs.files import write_atomically
+from windlass.plugin.hostfs.files import read_or_empty, write_atomically
 from windlass.plugin.interfaces.prerequisites import Daemon
 from windlass_runtime import pause
 from windlass_runtime.cri import cni
@@ -20,6 +20,7 @@ from windlass_runtime.registries.settings import Endpoint, RegistrySettings
 
 SANDBOX_IMAGE = f"localhost/{pause.IMAGE}"
 """If it is missing, containerd tries to pull it. This name keeps it from asking Docker Hub."""
+CONFIG_FILE = "containerd.toml"
 REGISTRIES = "certs.d"
 """The directory beside the socket that has a `hosts.toml` for each registry. containerd reads it at each pull."""
 RUNC_SHIM = "io.containerd.runc.v2"
@@ -50,7 +51,7 @@ def program_of(handler: str) -> str:
 
 def daemon(state_dir: Path, run_dir: Path, handlers: Mapping[str, str], registries: RegistrySettings) -> Daemon:
     """Return a node's containerd. `handlers` are in addition to HANDLERS."""
-    socket, config_file = run_dir / "containerd.sock", run_dir / "containerd.toml"
+    socket, config_file = run_dir / "containerd.sock", run_dir / CONFIG_FILE
     bin_dir, conf_dir = state_dir / "cni" / "bin", state_dir / "cni" / "net.d"  # /run is often mounted noexec
     runtimes = {
         name: _runtime(handler, run_dir / "handlers" / name) for name, handler in (HANDLERS | dict(handlers)).items()
@@ -84,6 +85,11 @@ def _runtime(handler: str, state_dir: Path) -> dict[str, Any]:
         # In a virtual machine, a privileged container must not get the node's devices.
         return {"runtime_type": handler, "privileged_without_host_devices": True}
     return {"runtime_type": RUNC_SHIM, "options": {"BinaryName": handler, "Root": str(state_dir)}}
+
+
+def is_own(socket: Path) -> bool:
+    """Return whether the containerd at a socket has a configuration that `daemon` wrote."""
+    return SANDBOX_IMAGE.rpartition(":")[0] in read_or_empty(socket.with_name(CONFIG_FILE))
 
 
 def write_registries(socket: Path, settings: RegistrySettings) -> None:

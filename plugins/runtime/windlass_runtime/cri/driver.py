@@ -84,7 +84,8 @@ class CriDriver:
         self._settings = settings
         self._clock = clock
         self._inventory = Inventory(client, settings.node_name)
-        self._images = Images(client, OwnedImages(settings.state_dir / "images.json"))
+        owned = OwnedImages(settings.state_dir / "images.json")
+        self._images = Images(client, owned, settings.registries or RegistrySettings())
         self._logs = Logs(client, self._inventory, settings.logs)
         self._streams = Streams(client, self._inventory)
         self._stats = StatsReader(client, clock)
@@ -96,6 +97,10 @@ class CriDriver:
     async def start(self) -> None:
         """Connect, and give the runtime the files and the image that it needs."""
         version = await self._wait_recovered()
+        if self._settings.registries and not containerd.is_own(Path(self._client.socket_path)):
+            raise RuntimeDriverError(
+                f"Windlass did not start the runtime at {self._client.endpoint}; use --runtime cri"
+            )
         filesystems = (await self._client.call("ImageFsInfo")).image_filesystems
         self._identity = RuntimeStatus(
             ready=False,
@@ -233,14 +238,24 @@ class CriDriver:
     async def create_container(self, sandbox_id: str, config: ContainerConfig) -> str:
         """Create a container, or return the one that an earlier call created."""
         with _failing_as("CreateContainerError"):
+            config = replace(config, user=await self._user_of(config))
             request = await self._creation_request(sandbox_id, config)
             try:
                 return str((await self._client.call("CreateContainer", CHANGE_SECONDS, **request)).id)
-            except CriError:
+            except CriError as error:
+                if "no users found" in str(error):  # containerd does not name the user
+                    raise RuntimeDriverError(f'the image has no user "{config.user}"') from error
                 for listed in await self._inventory.listed_containers(pod_sandbox_id=sandbox_id):
                     if (listed.metadata.name, listed.metadata.attempt) == (config.name, config.attempt):
                         return str(listed.id)
                 raise
+
+    async def _user_of(self, config: ContainerConfig) -> str:
+        """Fill in the image's user, as the kubelet does. Otherwise containerd omits that user's other groups."""
+        if config.user.partition(":")[0]:
+            return config.user
+        image = await self._images.status(config.image)
+        return f"{(image and image.user) or 0}{config.user}"
 
     async def _creation_request(self, sandbox_id: str, config: ContainerConfig) -> translate.Fields:
         sandbox = next(map(translate.sandbox_config, await self._inventory.listed_sandboxes(id=sandbox_id)), None)

@@ -11,12 +11,16 @@ from pathlib import Path
 from typing import IO, Any
 
 from windlass import RuntimeDriverError
+from windlass.plugin.hostfs.threads import in_own_thread
 from windlass.plugin.interfaces.runtime import Image, RegistryAuth
 from windlass_runtime import pause
-from windlass_runtime.archive import ArchiveError, ImageArchive, normal_name
+from windlass_runtime.archive import ArchiveError, ImageArchive, LayerBlob, as_archive_errors, normal_name
 from windlass_runtime.cri.client import CHANGE_SECONDS, CriClient, CriError
 from windlass_runtime.cri.containerd import SANDBOX_IMAGE
 from windlass_runtime.owned_images import OwnedImages, Tags
+from windlass_runtime.registries.credentials import node_credentials
+from windlass_runtime.registries.reference import Reference
+from windlass_runtime.registries.settings import RegistrySettings
 from windlass_runtime.saved import MAX_UNPACKED, loadable
 
 TRANSFER_SECONDS = 3600.0
@@ -28,9 +32,10 @@ POLL_SECONDS = 0.01
 class Images:
     """The images of one runtime. All but those in `owned` are pinned. Every method raises RuntimeDriverError."""
 
-    def __init__(self, client: CriClient, owned: OwnedImages) -> None:
+    def __init__(self, client: CriClient, owned: OwnedImages, registries: RegistrySettings) -> None:
         self._client = client
         self._owned = owned
+        self._registries = registries
         self._building = asyncio.Lock()
 
     def _image(self, found: Any) -> Image:
@@ -59,12 +64,8 @@ class Images:
 
     async def pull(self, image: str, auth: RegistryAuth | None) -> str:
         """Pull an image and return its id. The error's reason is ErrImagePull."""
-        credentials = auth and {
-            "username": auth.username,
-            "password": auth.password,
-            "identity_token": auth.identity_token,
-        }
         try:
+            credentials = await self._credentials(Reference.parse(image).registry, auth)
             before = await self._all_tags()
             response = await self._client.call("PullImage", TRANSFER_SECONDS, image={"image": image}, auth=credentials)
             found = await self.status(response.id)
@@ -74,6 +75,18 @@ class Images:
             raise RuntimeDriverError(f'image "{image}" is missing after its pull', reason="ErrImagePull")
         self._owned.add(before, {found.id: _tags_for([image], found)})
         return found.id
+
+    async def _credentials(self, registry: str, auth: RegistryAuth | None) -> dict[str, str] | None:
+        """Return the `AuthConfig` of the pod's login, or else of the node's."""
+        if (auth := auth or await in_own_thread(node_credentials, registry)) is None:
+            return None
+        *mirrors, own = self._registries.endpoints(registry)
+        return {
+            "username": auth.username,
+            "password": auth.password,
+            "identity_token": auth.identity_token,
+            "server_address": own.api_url if mirrors else "",  # without it, containerd also logs in to the mirrors
+        }
 
     async def load(self, archive: str) -> Sequence[str]:
         """Import an archive and return the names of its images. Raises ArchiveError for a bad archive."""
@@ -89,7 +102,10 @@ class Images:
     def _import(self, archive: str) -> dict[str, str]:
         """Import an archive, and return the ids of its images by name. An image without a name is called by its id."""
         with loadable(archive) as file:
-            images = ImageArchive(file, MAX_UNPACKED).scan().images()
+            scanned = ImageArchive(file, MAX_UNPACKED).scan()
+            images = scanned.images()
+            for layer in {layer for image in images for layer in image.layers}:
+                _verify(scanned, layer)
             self._ctr_import(file)
         return {name: image.id for image in images for name in map(normal_name, image.names or [image.id])}
 
@@ -145,6 +161,15 @@ class Images:
         if found := await self.status(image):
             await self._client.call_if_exists("RemoveImage", CHANGE_SECONDS, image={"image": image})
             self._owned.forget([found.id])
+
+
+def _verify(archive: ImageArchive, layer: LayerBlob) -> None:
+    """Check a layer's digest. containerd does that only after it has moved the image's names to the broken image."""
+    with as_archive_errors():
+        content = archive.open_layer(layer)
+        content.drain()
+    if (found := f"sha256:{content.hash.hexdigest()}") != layer.diff_id:
+        raise ArchiveError(f"digest mismatch: layer {layer.diff_id} has digest {found}")
 
 
 def _tags_for(names: Sequence[str], image: Image) -> list[str]:

@@ -86,9 +86,8 @@ class Logs:
         try:
             await self._client.call("ReopenContainerLog", id=container_id)
         except RuntimeDriverError:
-            await asyncio.to_thread(
-                _move_back, path
-            )  # the runtime still writes to that file, or the container has exited
+            # The runtime still writes to that file, or the container has exited.
+            await asyncio.to_thread(_move_back, path)
             raise
 
 

@@ -23,7 +23,7 @@ def test_every_scenario_is_recorded_and_counted():
 def test_the_manual_lists_the_known_differences(runtime):
     names = {one.name for one in KNOWN if re.fullmatch(one.runtime, runtime)}
     table = (DOCS / "limitations.md").read_text().partition("## Differences from a kubelet")[2]
-    assert names == set(re.findall(rf"^\| ([^|]+) \| (?:both|`{runtime}`) \|", table, re.MULTILINE))
+    assert names == set(re.findall(rf"^\| ([^|]+) \| (?:all|`{runtime}`) \|", table, re.MULTILINE))
     assert len(names) <= 5
 
 

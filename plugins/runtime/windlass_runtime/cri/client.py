@@ -14,7 +14,7 @@ CHANGE_SECONDS = 120.0
 """The kubelet's timeout for a call. A runtime undoes a change whose call expires, so this must suit a busy node."""
 UNAVAILABLE = "RuntimeUnavailable"
 
-_METHODS = {
+_METHODS: dict[str, dict[str, tuple[Any, Any]]] = {
     "RuntimeService": {
         "Version": (messages.Empty, messages.VersionResponse),
         "Status": (messages.Empty, messages.StatusResponse),

@@ -119,3 +119,10 @@ def test_a_runtimes_own_network_gives_the_sandbox_its_addresses():
 def test_a_stream_without_a_status_is_no_success():
     with pytest.raises(RuntimeDriverError, match="lost"):
         exit_code(b"")
+
+
+def test_the_daemon_inherits_no_ignored_signal(capfd):
+    *launcher, program, _config = prerequisites.of_containerd(NODE).daemon.command
+    assert program == "containerd"
+    os.waitpid(os.posix_spawn(launcher[0], [*launcher, "grep", "SigIgn", "/proc/self/status"], os.environ), 0)
+    assert capfd.readouterr().out.split() == ["SigIgn:", "0" * 16]

@@ -5,6 +5,7 @@ containerd is not affected. Version 2 of the format is the only one that contain
 """
 
 import shutil
+import sys
 from collections.abc import Mapping
 from pathlib import Path
 from typing import Any
@@ -23,6 +24,7 @@ SANDBOX_IMAGE = f"localhost/{pause.IMAGE}"
 CONFIG_FILE = "containerd.toml"
 REGISTRIES = "certs.d"
 """The directory beside the socket that has a `hosts.toml` for each registry. containerd reads it at each pull."""
+LAUNCHER = (sys.executable, "-P", "-m", "windlass_runtime.cri.launcher")
 RUNC_SHIM = "io.containerd.runc.v2"
 HANDLERS = {
     "runc": "runc",
@@ -76,7 +78,7 @@ def daemon(state_dir: Path, run_dir: Path, handlers: Mapping[str, str], registri
         "plugins": {"io.containerd.grpc.v1.cri": cri},
     }
     files = {config_file: tomli_w.dumps(config), **cni.files(bin_dir, conf_dir)}
-    command = ["containerd", f"--config={config_file}"]
+    command = [*LAUNCHER, "containerd", f"--config={config_file}"]
     return Daemon("containerd", command, f"unix://{socket}", files, registries.proxy_environment())
 
 

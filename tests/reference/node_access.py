@@ -287,7 +287,7 @@ def _references():
     yield get(f"{CLAIMS}/mine-claim/status", 403)
     yield get(f"{VOLUMES}/mine-pv/status", 403)
     yield get(f"{STORAGE}/volumeattachments/mine-attachment/status", 403)
-    yield patch(f"{CLAIMS}/mine-claim/status", {"status": {"capacity": {"storage": "2Gi"}}}, 200, (403, UNUSED))
+    yield patch(f"{CLAIMS}/mine-claim/status", {"status": {"capacity": {"storage": "2Gi"}}}, 200)
     yield post(VOLUMES, named("new", spec={**DISK, "capacity": {"storage": "1Gi"}, "hostPath": {"path": "/"}}), 403)
 
 

@@ -94,7 +94,7 @@ def test_status_explains_how_to_start_stopped_processes(tmp_path):
 def test_up_rejects_a_runtime_that_is_not_installed_before_anything_is_created(tmp_path):
     result = CliRunner().invoke(cli, ["up", "--runtime", "nosuch", "--data-dir", str(tmp_path / "d")])
     assert isinstance(result.exception, PluginError)
-    assert "choose from auto, docker, hollow, process" in str(result.exception)
+    assert "choose from auto, containerd, cri, docker, hollow, process" in str(result.exception)
     assert not (tmp_path / "d").exists()
 
 

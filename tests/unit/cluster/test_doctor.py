@@ -42,7 +42,9 @@ def test_a_missing_cgroup_controller_is_named(tmp_path):
 @pytest.mark.parametrize(("cluster", "level"), [(CLUSTER, Level.FAILED), (None, Level.WARNING)])
 def test_an_absent_docker_daemon_fails_only_a_cluster_that_uses_it(monkeypatch, tmp_path, cluster, level):
     monkeypatch.setenv("DOCKER_HOST", f"unix://{tmp_path}/none.sock")
-    (finding,) = check_drivers(cluster, Drivers.recall(DataDir(tmp_path), thorough=True))
+    findings = list(check_drivers(cluster, Drivers.recall(DataDir(tmp_path), thorough=True)))
+    (finding,) = (one for one in findings if one.check == "docker")
+    assert all(one.level is not Level.FAILED for one in findings if one is not finding)
     assert finding.level is level
     assert "systemctl start docker" in finding.fix
 

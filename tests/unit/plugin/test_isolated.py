@@ -103,7 +103,8 @@ def test_no_capability_is_lost_on_the_way():
         if getattr(protocol, "_is_runtime_protocol", False) and protocol.__module__ == module.__name__
     }
     assert declared
-    assert declared <= {protocol for kind in KINDS.values() for protocol in kind.protocols}
+    missing = declared - {protocol for kind in KINDS.values() for protocol in kind.protocols}
+    assert missing == {runtime.EarlyAttaching, volume.VolumeBroker}  # they take callbacks, as the manual says
 
 
 @pytest.mark.parametrize(

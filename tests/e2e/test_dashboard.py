@@ -26,6 +26,7 @@ def login_link(cluster):
 
 
 @pytest.mark.chromium
+@pytest.mark.kubectl
 def test_a_command_in_the_terminal_appears_in_the_followed_log(cluster, namespace, login_link):
     script = f"echo started; (until [ -s /work/note ]; do sleep 0.2; done; cat /work/note) & {RUN}"
     container = {"command": ["sh", "-c", script], "volumeMounts": [{"name": "work", "mountPath": "/work"}]}
@@ -45,21 +46,16 @@ def test_a_command_in_the_terminal_appears_in_the_followed_log(cluster, namespac
         terminal = page.frame_locator("iframe")
         screen = terminal.locator(".xterm-rows")
 
-        def enter(command):
-            # The frame has a process of its own, and text that is sent before it has the focus is lost.
-            terminal.locator(".xterm-screen").click()
-            expect(terminal.locator(".xterm.focus")).to_be_visible()
-            terminal.locator("textarea").fill(command)
-            expect(screen).to_contain_text(command)
-            terminal.locator("textarea").press("Enter")
-
         expect(screen).to_contain_text(re.compile("[#$]"))
-        enter("tty; echo $((6 * 7)) > /work/note")
+        # One line for all of it: Playwright can lose text that it sends to a frame which has given up the focus.
+        line = "tty; echo $((6 * 7)) > /work/note; until [ -e /work/end ]; do sleep 0.2; done; exit 3"
+        terminal.locator("textarea").fill(line)
+        terminal.locator("textarea").press("Enter")
         expect(screen).to_contain_text("/dev/pts/")
         expect(logs.locator(".lines div")).to_have_text(["started", "42"])
         assert screen.evaluate("() => origin") == "null"
         expect(page.get_by_text("Shift+Tab leaves the terminal")).to_be_visible()
         terminal.locator("textarea").press("Shift+Tab")
         expect(page.get_by_role("button", name="Disconnect")).to_be_focused()
-        enter("exit 3")
+        cluster.kubectl("exec", "-n", namespace, "web", "--", "sh", "-c", "echo > /work/end")
         expect(page.get_by_text("exit status 3")).to_be_visible()

@@ -126,6 +126,7 @@ def test_a_start_and_a_rollout_raise_no_alarm(cluster, namespace):
     assert cluster.windlass("why", "-n", namespace).stdout == f"No problems found in namespace {namespace}.\n"
 
 
+@pytest.mark.long
 def test_the_commands_of_the_troubleshooting_page_work_without_kubectl(cluster, tmp_path):
     shell = Shell({**cluster.environment, "WINDLASS_DATA_DIR": str(cluster.data_dir)}, tmp_path)
     output = shell.follow(PAGE, "Find the cause")

@@ -6,6 +6,8 @@ import subprocess
 import sys
 from pathlib import Path
 
+import pytest
+
 ROOT = Path(__file__).parents[3]
 PROGRAM = """
 from tests.support.without_linux import simulate
@@ -28,6 +30,7 @@ PLUGIN = "import click, windlass\nregister_commands = windlass.hookimpl(lambda: 
 POD = "{apiVersion: v1, kind: Pod, metadata: {name: mac}, spec: {containers: [{name: a, image: a}]}}"
 
 
+@pytest.mark.long
 def test_client_commands_work_and_node_commands_need_linux(windlass_module_cluster, tmp_path):
     (tmp_path / "mine.py").write_text(PLUGIN)
     (pod := tmp_path / "pod.yaml").write_text(POD)

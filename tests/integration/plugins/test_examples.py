@@ -93,6 +93,7 @@ def using_the_claim(name, script):
 @pytest.mark.kubectl
 @pytest.mark.busybox
 @pytest.mark.usefixtures("examples")
+@pytest.mark.long
 def test_all_five_families_replaced_at_once(environment, tmp_path):
     """Our own runtimes, network and volumes are blocked, and the cluster works; `plugins list` tells who does what."""
     config, places = tmp_path / "windlass.toml", {"WINDLASS_DATA_DIR": str(tmp_path / "data")}

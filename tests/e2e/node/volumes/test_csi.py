@@ -13,6 +13,7 @@ from windlass.plugin.hostfs import mounts
 pytestmark = [pytest.mark.root, pytest.mark.busybox, pytest.mark.loop]
 
 
+@pytest.mark.long
 def test_a_driver_gets_the_kubelets_calls_and_is_stopped_last():
     with windlass_node() as node:
         assert not node.kubelet_dir.exists()

@@ -28,3 +28,21 @@ def pod_manifest(name="web", *, image="busybox:local", container=None, **fields)
 def ready_condition(ready=True, **fields):
     """Return a `Ready` entry for `status.conditions`."""
     return {"type": "Ready", "status": "True" if ready else "False", **fields}
+
+
+def resized_pod(desired, actual, *, allocated=None, pending="", name="web", **fields):
+    """Return a pod whose container has the `desired` CPU request and limit in its spec and `actual` in its status.
+
+    `pending` is the reason of the condition PodResizePending.
+    """
+
+    def resources(cpu):
+        return {"resources": {"requests": {"cpu": cpu}, "limits": {"cpu": cpu}}}
+
+    status = {
+        "containerStatuses": [
+            {"name": "main", "allocatedResources": {"cpu": allocated or actual}, **resources(actual)}
+        ],
+        "conditions": [{"type": "PodResizePending", "status": "True", "reason": pending}] if pending else [],
+    }
+    return pod_manifest(name, container=resources(desired), status=status, **fields)

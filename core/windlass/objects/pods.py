@@ -3,4 +3,4 @@
 from windlass.apis.core.v1.serviceaccount import TOKEN_MOUNT_PATH
 from windlass.rules.downward_values import field_value, resource_value
 from windlass.rules.node_selection import matches_node
-from windlass.rules.pod_resources import CPU, pod_requests, resource_amount
+from windlass.rules.pod_resources import CPU, pod_requests, reserved_spec, resource_amount

@@ -18,8 +18,8 @@ def _items(limit_range: Mapping[str, Any], kind: str) -> Iterator[Mapping[str, A
     return (item for item in (limit_range.get("spec") or {}).get("limits") or () if item.get("type") == kind)
 
 
-def apply_defaults(pod: Obj, limit_range: Mapping[str, Any]) -> None:
-    """Set the missing requests and limits of containers, and list them in an annotation."""
+def apply_defaults(pod: Obj, limit_range: Mapping[str, Any], *, is_resize: bool = False) -> None:
+    """Set the missing requests and limits of containers. List them in an annotation, unless the pod is resized."""
     requests: Obj = {}
     limits: Obj = {}
     for item in _items(limit_range, CONTAINER):
@@ -32,7 +32,7 @@ def apply_defaults(pod: Obj, limit_range: Mapping[str, Any]) -> None:
         for container in pod["spec"].get(field) or ():
             parts += _fill(container, "requests", requests, f"request for {what}")
             parts += _fill(container, "limits", limits, f"limit for {what}")
-    if parts:
+    if parts and not is_resize:
         annotations = pod["metadata"].setdefault("annotations", {})
         annotations[ANNOTATION] = f"LimitRanger plugin set: {'; '.join(parts)}"
         pod.setdefault("status", {})["qosClass"] = qos_class(pod["spec"])

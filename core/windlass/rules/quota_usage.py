@@ -1,13 +1,15 @@
 """An object's quota usage, and the quotas that match it. Pure. Admission and the quota controller share it."""
 
+from collections import Counter
 from collections.abc import Iterable
 from datetime import datetime, timedelta
 
 from windlass.apimachinery.types import ObjView
 from windlass.apis.core.v1.pods.qos import qos_class
-from windlass.apis.core.v1.pods.quantities import Amounts, container_amounts, pod_amounts
+from windlass.apis.core.v1.pods.quantities import Amounts, container_amounts, greater, pod_amounts
 from windlass.apis.core.v1.quota.resource_quota import quota_scopes
 from windlass.apis.core.v1.quota.resources import (
+    ATTRIBUTES_CLASS,
     BEST_EFFORT,
     COMPUTE,
     CROSS_NAMESPACE,
@@ -20,17 +22,22 @@ from windlass.apis.core.v1.quota.resources import (
     count_name,
 )
 from windlass.clock import parse_rfc3339
+from windlass.rules.pod_resources import reserved_spec
 
 Sort = tuple[str, str]
 """Group and plural of a resource."""
 PODS, SERVICES, CLAIMS = ("", "pods"), ("", "services"), ("", "persistentvolumeclaims")
-DETAILED = frozenset({PODS, SERVICES, CLAIMS})
+DEVICE_CLAIMS = ("resource.k8s.io", "resourceclaims")
+DETAILED = frozenset({PODS, SERVICES, CLAIMS, DEVICE_CLAIMS})
 """The resources whose contents count towards a quota. Other resources are counted only by number."""
 IGNORED = frozenset({("", "events"), ("events.k8s.io", "events"), ("", "bindings")})
 POD_NAMES = COMPUTE | {"pods", "ephemeral-storage", "requests.ephemeral-storage", "limits.ephemeral-storage"}
 SERVICE_NAMES = frozenset({"services", "services.nodeports", "services.loadbalancers"})
 CLASS_INFIX = ".storageclass.storage.k8s.io/"
 CLASS_ANNOTATION = "volume.beta.kubernetes.io/storage-class"
+DEVICES_SUFFIX = ".deviceclass.resource.k8s.io/devices"
+ALL_DEVICES = 32
+"""What a request for all devices of a class counts as: the most that one claim can be allocated."""
 ENDED = ("Succeeded", "Failed")
 ONE = "1"
 
@@ -51,6 +58,8 @@ def _concerns(name: str, sort: Sort) -> bool:
         return name in POD_NAMES or name.startswith(HUGE_PAGES) or extended
     if sort == SERVICES:
         return name in SERVICE_NAMES
+    if sort == DEVICE_CLAIMS:
+        return name.endswith(DEVICES_SUFFIX)
     return sort == CLAIMS and (name in ("persistentvolumeclaims", "requests.storage") or CLASS_INFIX in name)
 
 
@@ -66,6 +75,8 @@ def usage_of(sort: Sort, obj: ObjView, now: datetime) -> Amounts:
         used |= _service_usage(obj.get("spec") or {})
     elif sort == CLAIMS:
         used |= _claim_usage(obj)
+    elif sort == DEVICE_CLAIMS:
+        used |= _device_usage(obj.get("spec") or {})
     return used
 
 
@@ -80,7 +91,7 @@ def has_ended(pod: ObjView, now: datetime) -> bool:
 
 
 def _pod_usage(pod: ObjView) -> Amounts:
-    spec, used = pod.get("spec") or {}, {"pods": ONE}
+    spec, used = reserved_spec(pod), {"pods": ONE}
     for name, text in pod_amounts(spec, "requests").items():
         used.update(dict.fromkeys(_request_keys(name), text))
     for name, text in pod_amounts(spec, "limits").items():
@@ -110,7 +121,9 @@ def _claim_usage(claim: ObjView) -> Amounts:
     spec, used = claim.get("spec") or {}, {"persistentvolumeclaims": ONE}
     annotations = claim["metadata"].get("annotations") or {}
     name = annotations.get(CLASS_ANNOTATION) or spec.get("storageClassName")
-    storage = ((spec.get("resources") or {}).get("requests") or {}).get("storage")
+    # A failed expansion can be withdrawn, but the storage that was allocated for it still counts.
+    allocated = (claim.get("status") or {}).get("allocatedResources") or {}
+    storage = greater((spec.get("resources") or {}).get("requests") or {}, allocated).get("storage")
     if storage is not None:
         used["requests.storage"] = storage
     if name:
@@ -118,13 +131,39 @@ def _claim_usage(claim: ObjView) -> Amounts:
     return used
 
 
+def _device_usage(spec: ObjView) -> Amounts:
+    """Count the devices of each class. Of a request's alternatives, the largest counts for each class."""
+    total: Counter[str] = Counter()
+    for request in (spec.get("devices") or {}).get("requests") or ():
+        largest: Counter[str] = Counter()
+        for one in request.get("firstAvailable") or (request["exactly"],):
+            count = ALL_DEVICES if one.get("allocationMode") == "All" else one.get("count", 1)
+            largest |= Counter({one["deviceClassName"]: count})
+        total += largest
+    return {f"{name}{DEVICES_SUFFIX}": str(count) for name, count in total.items()}
+
+
 def counts(quota_spec: ObjView, sort: Sort, obj: ObjView) -> bool:
-    """Return whether a quota's scopes select an object; only pods have scopes."""
+    """Return whether a quota's scopes select an object; only pods and PersistentVolumeClaims have scopes."""
     scopes = quota_scopes(dict(quota_spec))
-    return all(sort == PODS and _in_scope(obj.get("spec") or {}, scope) for scope in scopes)
+    if sort == CLAIMS:
+        return all(_claim_in_scope(obj, scope) for scope in scopes)
+    return all(sort == PODS and _pod_in_scope(obj.get("spec") or {}, scope) for scope in scopes)
 
 
-def _in_scope(spec: ObjView, requirement: ObjView) -> bool:
+def _claim_in_scope(claim: ObjView, requirement: ObjView) -> bool:
+    """While a claim changes its VolumeAttributesClass, it counts for both the old and the new one."""
+    status = claim.get("status") or {}
+    names = (
+        (claim.get("spec") or {}).get("volumeAttributesClassName"),
+        status.get("currentVolumeAttributesClassName"),
+        (status.get("modifyVolumeStatus") or {}).get("targetVolumeAttributesClassName"),
+    )
+    classes = [name for name in names if name] or [""]
+    return requirement.get("scopeName") == ATTRIBUTES_CLASS and any(_selects(requirement, name) for name in classes)
+
+
+def _pod_in_scope(spec: ObjView, requirement: ObjView) -> bool:
     scope = requirement.get("scopeName")
     if scope in (TERMINATING, NOT_TERMINATING):
         return bool(scope == TERMINATING) == (spec.get("activeDeadlineSeconds") is not None)
@@ -132,10 +171,10 @@ def _in_scope(spec: ObjView, requirement: ObjView) -> bool:
         return bool(scope == BEST_EFFORT) == (qos_class(spec) == "BestEffort")
     if scope == CROSS_NAMESPACE:
         return _crosses_namespaces(spec.get("affinity") or {})
-    return scope == PRIORITY_CLASS and _has_priority(spec.get("priorityClassName") or "", requirement)
+    return scope == PRIORITY_CLASS and _selects(requirement, spec.get("priorityClassName") or "")
 
 
-def _has_priority(name: str, requirement: ObjView) -> bool:
+def _selects(requirement: ObjView, name: str) -> bool:
     operator, values = requirement.get("operator"), requirement.get("values") or ()
     if operator == "In":
         return name in list(values)
@@ -156,9 +195,9 @@ def _crosses_namespaces(affinity: ObjView) -> bool:
 
 def missing(names: Iterable[str], sort: Sort, obj: ObjView) -> str:
     """Describe the compute resources that a quota limits and some containers omit, or return '' if there are none."""
-    if sort != PODS:
-        return ""
     wanted, spec = sorted(set(names) & COMPUTE), obj.get("spec") or {}
+    if sort != PODS or container_amounts(spec, "requests") or container_amounts(spec, "limits"):
+        return ""  # with pod-level resources, containers need none of their own
     containers = (*(spec.get("containers") or ()), *(spec.get("initContainers") or ()))
     lacking = {name: sorted({c["name"] for c in containers if not _names(c, name)}) for name in wanted}
     parts = [f"{name} for: {','.join(found)}" for name, found in lacking.items() if found]

@@ -1,4 +1,4 @@
-"""LimitRanger: apply default requests and limits to new pods, and enforce limits on pods and claims."""
+"""LimitRanger: apply default requests and limits to new and resized pods, and enforce limits on pods and claims."""
 
 from collections.abc import Mapping, Sequence
 from typing import Any
@@ -9,6 +9,9 @@ from windlass.objects.quota import apply_defaults, claim_problems, pod_problems
 
 RANGES = "limitranges"
 PODS, CLAIMS = "pods", "persistentvolumeclaims"
+RESIZE = "resize"
+OPERATIONS = {(PODS, ""): ("CREATE",), (PODS, RESIZE): ("UPDATE",), (CLAIMS, ""): ("CREATE", "UPDATE")}
+"""The writes that can change an object's resources, by resource and subresource."""
 
 
 class LimitRanger:
@@ -16,14 +19,14 @@ class LimitRanger:
 
     name = "LimitRanger"
     keeps_schema = True
-    admits = (PODS,)
-    validates = (PODS, CLAIMS)
+    admits = (PODS, f"{PODS}/{RESIZE}")
+    validates = (*admits, CLAIMS)
 
     def admit(self, request: AdmissionRequest) -> None:
-        """Set the missing requests and limits of a new pod's containers."""
+        """Set the missing requests and limits of a pod's containers."""
         if request.resource == PODS:
             for limit_range in self._ranges(request):
-                apply_defaults(request.obj or {}, limit_range)
+                apply_defaults(request.obj or {}, limit_range, is_resize=request.subresource == RESIZE)
 
     def validate(self, request: AdmissionRequest) -> None:
         """Reject an object outside a LimitRange with 403. The message lists all violations of that range."""
@@ -36,8 +39,8 @@ class LimitRanger:
                 raise ForbiddenError(f'{request.resource} "{request.name}" is forbidden: {text}', details=details)
 
     def _ranges(self, request: AdmissionRequest) -> Sequence[Mapping[str, Any]]:
-        operations = {PODS: ("CREATE",), CLAIMS: ("CREATE", "UPDATE")}.get(request.resource, ())
-        if request.group or request.subresource or request.operation not in operations or request.obj is None:
+        operations = OPERATIONS.get((request.resource, request.subresource), ())
+        if request.group or request.operation not in operations or request.obj is None:
             return ()
         if request.obj["metadata"].get("deletionTimestamp"):
             return ()  # it is being deleted, so only finalizers change

@@ -7,7 +7,7 @@ from typing import Any
 from windlass import Obj
 from windlass.apimachinery.meta import is_ready
 from windlass.clock import parse_rfc3339
-from windlass.objects import find_condition, is_being_deleted, new_controller_ref
+from windlass.objects import find_condition, is_being_deleted, new_controller_ref, set_condition
 
 Pod = Mapping[str, Any]
 
@@ -73,3 +73,16 @@ def pod_from_template(
         **{key: pattern[key] for key in ("annotations", "finalizers") if pattern.get(key)},
     }
     return {"apiVersion": "v1", "kind": "Pod", "metadata": metadata, "spec": {**(template.get("spec") or {}), **spec}}
+
+
+def observed_generation(pod: Mapping[str, Any]) -> Obj:
+    """Return the `observedGeneration` member for a pod's status or condition; none if the pod has no generation."""
+    generation = pod["metadata"].get("generation")
+    return {"observedGeneration": generation} if generation else {}
+
+
+def disrupted_status(pod: Mapping[str, Any], reason: str, message: str, now: str) -> Obj:
+    """Return the pod's status with the condition DisruptionTarget, which explains its deletion."""
+    status = pod.get("status") or {}
+    condition = {"type": "DisruptionTarget", "status": "True", "reason": reason, "message": message}
+    return {**status, "conditions": set_condition(status.get("conditions"), condition | observed_generation(pod), now)}

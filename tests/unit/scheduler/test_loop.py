@@ -5,6 +5,7 @@ from types import SimpleNamespace
 
 import pytest
 
+from tests.support.pods import resized_pod
 from tests.support.scheduler_cluster import FakeCluster, running, settle
 from windlass.errors import ConflictError, ForbiddenError, NotFoundError, UnavailableError
 from windlass.plugin.interfaces.scheduler import PluginStatus, PostFilterResult, SchedulerPluginRegistration
@@ -48,6 +49,40 @@ async def test_a_pending_pod_is_reported_once_and_bound_when_capacity_is_freed(c
         cluster.pods.remove("big", "default")
         await settle(scheduler, 20)
         assert cluster.where("waits") == "n0"
+
+
+async def test_capacity_is_freed_when_a_scale_down_is_complete(cluster):
+    cluster.node("n0", cpu="3")
+    cluster.pods.put(resized_pod("1", "3", namespace="default", nodeName="n0"))
+    async with running(cluster) as scheduler:
+        cluster.pod("waits", requests={"cpu": "2"})
+        await settle(scheduler, 20)
+        assert cluster.where("waits") is None
+        cluster.pods.put(resized_pod("1", "1", namespace="default", nodeName="n0"))
+        await settle(scheduler, 20)
+        assert cluster.where("waits") == "n0"
+
+
+async def test_pods_that_differ_only_in_pod_level_requests_are_placed_apart(cluster):
+    cluster.node("n0", cpu="1")
+    async with running(cluster) as scheduler:
+        for name, cpu in (("large", "2"), ("small", "1")):
+            pod = cluster.build.pod(name)
+            pod["spec"]["resources"] = {"requests": {"cpu": cpu}}
+            cluster.pods.put(pod)
+        await settle(scheduler)
+        assert (cluster.where("large"), cluster.where("small")) == (None, "n0")
+
+
+async def test_the_condition_follows_the_generation_of_a_pending_pod(cluster):
+    cluster.node("n0", cpu="1")
+    async with running(cluster) as scheduler:
+        for generation in (1, 2):
+            pod = cluster.build.pod("p", requests={"cpu": str(1 + generation)})
+            pod["metadata"]["generation"] = generation
+            cluster.pods.put(pod)
+            await settle(scheduler, 20)
+        assert [condition["observedGeneration"] for _, condition in cluster.patches] == [1, 2]
 
 
 async def test_a_new_node_and_a_changed_one_wake_pods(cluster):

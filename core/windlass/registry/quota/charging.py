@@ -22,11 +22,9 @@ from windlass.registry.current import Current, load
 from windlass.registry.errors import conflict, forbidden
 from windlass.registry.options import RequestContext, Target, Written
 from windlass.rules.quota_charges import ChargeRequest, QuotaExceededError, charge, refund
-from windlass.rules.quota_usage import CLAIMS, IGNORED, SERVICES
+from windlass.rules.quota_usage import CLAIMS, IGNORED, PODS, SERVICES
 
 QUOTAS = "resourcequotas"
-GROWING = frozenset({SERVICES, CLAIMS})
-"""Resources whose usage can grow in an update."""
 MAX_ATTEMPTS = 64
 log = get_logger(__name__)
 
@@ -39,7 +37,7 @@ def charged(
     A commit with an unknown outcome keeps its charge, until the quota controller sees the object or the charge expires.
     """
     group_resource = (target.kind.group, target.kind.plural)
-    names = _quotas(backend, target) if old is None or group_resource in GROWING else []
+    names = _quotas(backend, target) if _may_grow(target, new, old) else []
     if not names:
         return nullcontext()
     charges = _Charges(
@@ -60,9 +58,19 @@ async def _charged(charges: "_Charges", names: list[str]) -> AsyncIterator[None]
         raise
 
 
+def _may_grow(target: Target, new: Obj, old: Obj | None) -> bool:
+    """Return whether a write can raise an object's usage, or move the object into a quota's scope."""
+    group_resource = (target.kind.group, target.kind.plural)
+    if target.subresource:
+        return group_resource == PODS and target.subresource == "resize"
+    if old is not None and group_resource == PODS:
+        return "activeDeadlineSeconds" in new["spec"].keys() - old["spec"].keys()
+    return old is None or group_resource in (SERVICES, CLAIMS)
+
+
 def _quotas(backend: Backend, target: Target) -> list[str]:
     kind = target.kind
-    if target.subresource or not kind.namespaced or (kind.group, kind.plural) in IGNORED:
+    if not kind.namespaced or (kind.group, kind.plural) in IGNORED:
         return []
     return [quota["metadata"]["name"] for quota in backend.reader.list(QUOTAS, target.namespace)]
 

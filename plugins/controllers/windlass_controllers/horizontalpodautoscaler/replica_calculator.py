@@ -16,6 +16,7 @@ from windlass.apimachinery.meta import is_ready
 from windlass.clock import parse_rfc3339
 from windlass.objects import cpu_millis as thousandths
 from windlass.objects import find_condition, from_decimal, is_being_deleted
+from windlass.objects.pods import CPU, pod_requests
 from windlass_controllers.pods import phase_of
 
 Pod = Mapping[str, Any]
@@ -95,20 +96,27 @@ def quantity(value: int) -> str:
 
 
 def requests_of(pods: Iterable[Pod], resource: str, container: str = "") -> dict[str, int]:
-    """Return each pod's requests, for all containers or the named one. Raises MetricError."""
-    found = {}
-    for pod in pods:
-        spec, name = pod["spec"], pod["metadata"]["name"]
-        sidecars = [one for one in spec.get("initContainers") or () if one.get("restartPolicy") == "Always"]
-        found[name] = 0
-        for one in (*spec["containers"], *sidecars):
-            if container not in ("", one["name"]):
-                continue
-            request = ((one.get("resources") or {}).get("requests") or {}).get(resource)
-            if request is None:
-                raise MetricError(f"missing request for {resource} in container {one['name']} of Pod {name}")
-            found[name] += thousandths(request)
-    return found
+    """Return each pod's request, for the whole pod or the named container. Raises MetricError."""
+    return {pod["metadata"]["name"]: _request_of(pod, resource, container) for pod in pods}
+
+
+def _request_of(pod: Pod, resource: str, container: str) -> int:
+    spec, name = pod["spec"], pod["metadata"]["name"]
+    if not container and (spec.get("resources") or {}).get("requests"):
+        amount = pod_requests(spec).get(resource)
+        if amount is None:
+            raise MetricError(f"missing pod-level request for {resource} in Pod {name}")
+        return amount if resource == CPU else amount * 1000
+    sidecars = [one for one in spec.get("initContainers") or () if one.get("restartPolicy") == "Always"]
+    total = 0
+    for one in (*spec["containers"], *sidecars):
+        if container not in ("", one["name"]):
+            continue
+        request = ((one.get("resources") or {}).get("requests") or {}).get(resource)
+        if request is None:
+            raise MetricError(f"missing request for {resource} in container {one['name']} of Pod {name}")
+        total += thousandths(request)
+    return total
 
 
 @dataclass(frozen=True, slots=True)

@@ -5,7 +5,8 @@ from collections.abc import Mapping, Sequence
 from typing import Any
 
 from windlass import Obj
-from windlass.objects import find_condition, set_condition
+from windlass.objects import find_condition
+from windlass_controllers.pods import disrupted_status, observed_generation
 
 # Both as in kube-controller-manager. The quarantine gives a re-created Node time to appear.
 QUARANTINE_SECONDS = 40.0
@@ -34,8 +35,7 @@ def failed_status(pod: Mapping[str, Any], now: str, why: str = "node no longer e
     status = pod.get("status") or {}
     if status.get("phase") in {"Succeeded", "Failed"}:
         return dict(status)
-    condition = {"type": "DisruptionTarget", "status": "True", "reason": COLLECTED, "message": f"PodGC: {why}"}
-    return {**status, "phase": "Failed", "conditions": set_condition(status.get("conditions"), condition, now)}
+    return {**disrupted_status(pod, COLLECTED, f"PodGC: {why}", now), "phase": "Failed", **observed_generation(pod)}
 
 
 def beyond(ended: Sequence[Obj], limit: int) -> list[Obj]:

@@ -68,8 +68,15 @@ class Monitors:
             self._notify(metadata["namespace"], DECREASED)
         elif old is None:
             self._notify(metadata["namespace"], INCREASED)
-        elif resource_key in DETAILED and self._usage(resource_key, old) != self._usage(resource_key, new):
+        elif resource_key in DETAILED and self._may_count_less(resource_key, old, new):
             self._notify(metadata["namespace"], DECREASED)
+
+    def _may_count_less(self, resource_key: Sort, old: Obj, new: Obj) -> bool:
+        """Return whether an update may have changed the usage or the scopes. Only pods change often enough to check."""
+        if resource_key != ("", "pods"):
+            return True
+        has_new_scope = old["spec"].get("activeDeadlineSeconds") != new["spec"].get("activeDeadlineSeconds")
+        return has_new_scope or self._usage(resource_key, old) != self._usage(resource_key, new)
 
     async def usages(self, quota: Obj, resource_key: Sort, objects: Sequence[Obj]) -> list[dict[str, str]]:
         """Return the usage of each object that the quota counts."""

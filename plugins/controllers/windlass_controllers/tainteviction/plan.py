@@ -6,7 +6,7 @@ from typing import Any
 
 from windlass import Obj
 from windlass.clock import rfc3339
-from windlass.objects import set_condition
+from windlass_controllers.pods import disrupted_status
 from windlass_controllers.taints import eviction_time
 
 
@@ -26,11 +26,5 @@ def plan_eviction(
 
 def disruption_status(pod: Mapping[str, Any], now: datetime) -> Obj:
     """Return the pod's status with a condition that explains its deletion."""
-    status = pod.get("status") or {}
-    condition = {
-        "type": "DisruptionTarget",
-        "status": "True",
-        "reason": "DeletionByTaintManager",
-        "message": "Taint manager: deleting due to NoExecute taint",
-    }
-    return {**status, "conditions": set_condition(status.get("conditions"), condition, rfc3339(now))}
+    message = "Taint manager: deleting due to NoExecute taint"
+    return disrupted_status(pod, "DeletionByTaintManager", message, rfc3339(now))

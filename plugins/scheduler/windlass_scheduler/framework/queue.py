@@ -55,6 +55,7 @@ class QueuedPod:
     entry: int = 0
     sequence: int = 0
     message: str = ""
+    reported_generation: int | None = None
     rejected_by: str = ""
     missed_events: bool = False
     node_changes: int = 0

@@ -35,7 +35,14 @@ def current_condition(pod: Mapping[str, Any]) -> Mapping[str, Any]:
 
 def _has_condition(pod: PodInfo, reason: str, message: str) -> bool:
     condition = current_condition(pod.obj)
-    return (condition.get("status"), condition.get("reason"), condition.get("message")) == ("False", reason, message)
+    found = (condition.get(key) for key in ("status", "reason", "message", "observedGeneration"))
+    return (*found,) == ("False", reason, message, _generation(pod))
+
+
+def _generation(pod: PodInfo) -> int | None:
+    """Return the pod's generation. A pod that an earlier release stored may have none."""
+    generation: int | None = pod.obj["metadata"].get("generation")
+    return generation
 
 
 class Reporter:
@@ -63,8 +70,9 @@ class Reporter:
             queued.message = message
             reported = ("Normal", reason) if reason == WAITING_FOR_BINDING else ("Warning", "FailedScheduling")
             self._recorder.event(pod.obj, *reported, message)
-        elif nominated_node_name is None:
+        elif nominated_node_name is None and queued.reported_generation == _generation(pod):
             return
+        queued.reported_generation = _generation(pod)
         if nominated_node_name is not None or not _has_condition(pod, reason, message):
             self._submit(partial(self._write_unscheduled, pod, reason, message, nominated_node_name))
 
@@ -86,6 +94,7 @@ class Reporter:
             "reason": "PreemptionByScheduler",
             "message": f"{scheduler_name_of(victim.obj)}: preempting to accommodate a higher priority pod",
             "lastTransitionTime": rfc3339(self._clock.now()),
+            "observedGeneration": _generation(victim),
         }
         await self._write(victim, {"conditions": [written]}, "PreemptionByScheduler")
 
@@ -106,6 +115,7 @@ class Reporter:
             "reason": reason,
             "message": message,
             "lastTransitionTime": since,
+            "observedGeneration": _generation(pod),
         }
         status: dict[str, Any] = {"conditions": [written]}
         if nominated_node_name is not None:

@@ -100,6 +100,8 @@ def test_one_container_of_each_pod_and_sidecars():
     found = {"metadata": {"name": "p"}, "spec": spec}
     assert requests_of([found], "cpu") == {"p": 1501}
     assert requests_of([found], "cpu", "d") == {"p": 500}
+    spec["resources"] = {"requests": {"cpu": "4", "memory": "1k"}}
+    assert [requests_of([found], *asked)["p"] for asked in (["cpu"], ["memory"], ["cpu", "d"])] == [4000, 10**6, 500]
 
 
 def test_aggregate_metrics():

@@ -6,7 +6,7 @@ from contextlib import suppress
 
 from windlass import Obj
 from windlass.apis.resources import NODES, PODS
-from windlass.objects.pods import CPU, matches_node, pod_requests, resource_amount
+from windlass.objects.pods import CPU, matches_node, pod_requests, reserved_spec, resource_amount
 from windlass_apps.diagnosis.problem import Problem
 from windlass_apps.diagnosis.reader import ClusterReader, UnreadableError
 
@@ -66,5 +66,5 @@ def _is_usable(node: Obj, pod: Obj) -> bool:
 async def _requests_by_node(cluster: ClusterReader) -> Mapping[str, Counter[str]]:
     requested: dict[str, Counter[str]] = defaultdict(Counter)
     async for pod in cluster.scan(PODS, field_selector=RUNNING):
-        requested[pod["spec"]["nodeName"]].update(pod_requests(pod["spec"]))
+        requested[pod["spec"]["nodeName"]].update(pod_requests(reserved_spec(pod)))
     return requested

@@ -7,7 +7,7 @@ from weakref import WeakValueDictionary
 
 import orjson
 
-from windlass.objects.pods import CPU, pod_requests
+from windlass.objects.pods import CPU, pod_requests, reserved_spec
 from windlass.objects.volumes import claims_of
 from windlass.plugin.interfaces.cluster_view import HostPort, Neighbour, PodInfo, PodRequirements, Toleration
 
@@ -90,7 +90,7 @@ class PodParser:
 
     def parse(self, obj: Mapping[str, Any]) -> PodInfo:
         """Parse one pod. Raises ValueError for an invalid quantity."""
-        metadata, spec = obj["metadata"], obj.get("spec") or {}
+        metadata, spec = obj["metadata"], reserved_spec(obj)
         namespace, name = metadata.get("namespace", ""), metadata["name"]
         return PodInfo(
             namespace=namespace,
@@ -121,6 +121,7 @@ class PodParser:
                 get("affinity"),
                 get("tolerations"),
                 get("topologySpreadConstraints"),
+                get("resources"),
                 get("overhead"),
                 get("hostNetwork"),
                 bool(claims),

@@ -50,7 +50,7 @@ def nonzero(amounts: Mapping[str, str]) -> Amounts:
 
 
 def container_amounts(container: Mapping[str, Any], field: str) -> Amounts:
-    """Return a container's `requests` or `limits`."""
+    """Return the `requests` or `limits` of a container, or the pod-level ones of a pod's spec."""
     return dict((container.get("resources") or {}).get(field) or {})
 
 
@@ -58,8 +58,18 @@ def pod_amounts(spec: Mapping[str, Any], field: str) -> Amounts:
     """Sum a pod's `requests` or `limits` as the API defines them.
 
     Containers and sidecars run together; each other init container runs with the sidecars started before it; the pod
-    needs the larger. The overhead is added to the requests, and to the limits that are set.
+    needs the larger. A pod-level amount replaces that sum. The overhead is added to the requests, and to the limits
+    that are set.
     """
+    found = containers_total(spec, field) | container_amounts(spec, field)
+    overhead = dict(spec.get("overhead") or {})
+    if field == "limits":
+        overhead = {name: text for name, text in overhead.items() if name in found and not is_zero(found[name])}
+    return plus(found, overhead)
+
+
+def containers_total(spec: Mapping[str, Any], field: str) -> Amounts:
+    """Return the largest sum of `requests` or `limits` over the containers that run at the same time."""
     running = total(container_amounts(container, field) for container in spec.get("containers") or ())
     sidecars: Amounts = {}
     peak: Amounts = {}
@@ -67,19 +77,16 @@ def pod_amounts(spec: Mapping[str, Any], field: str) -> Amounts:
         amounts = container_amounts(container, field)
         if container.get("restartPolicy") == "Always":
             running, sidecars = plus(running, amounts), plus(sidecars, amounts)
-            peak = _greater(peak, sidecars)
+            peak = greater(peak, sidecars)
         else:
-            peak = _greater(peak, plus(amounts, sidecars))
-    found = _greater(running, peak)
-    overhead = dict(spec.get("overhead") or {})
-    if field == "limits":
-        overhead = {name: text for name, text in overhead.items() if name in found and not is_zero(found[name])}
-    return plus(found, overhead)
+            peak = greater(peak, plus(amounts, sidecars))
+    return greater(running, peak)
 
 
-def _greater(first: Mapping[str, str], second: Mapping[str, str]) -> Amounts:
+def greater(first: Mapping[str, str], second: Mapping[str, str]) -> Amounts:
+    """Return the larger amount of each resource."""
     found = dict(first)
     for name, text in second.items():
-        if name not in found or compare(text, found[name]) > 0:
+        if name not in found or (text != found[name] and compare(text, found[name]) > 0):
             found[name] = text
     return found

@@ -14,9 +14,9 @@ from windlass.apis.core.v1.quota.resources import (
     BEST_EFFORT,
     NOT_BEST_EFFORT,
     NOT_TERMINATING,
-    PRIORITY_CLASS,
     SCOPES,
     TERMINATING,
+    VALUELESS_SCOPES,
     is_standard,
     scope_allows,
     validate_amounts,
@@ -109,7 +109,7 @@ def _validate_requirement(spec: Obj, one: Obj) -> list[FieldError]:
     if scope not in SCOPES:
         found.append(invalid(f"{path}.scopeName", scope, "unsupported scope"))
     found += _validate_scope_resources(spec, scope, path, spec.get("scopeSelector"))
-    if scope in SCOPES - {PRIORITY_CLASS} and operator != "Exists":
+    if scope in VALUELESS_SCOPES and operator != "Exists":
         found.append(invalid(f"{path}.operator", operator, ONLY_EXISTS))
     if operator in ("In", "NotIn"):
         if not values:

@@ -22,7 +22,9 @@ LEGACY_COUNTS = frozenset({"configmaps", "secrets", "replicationcontrollers", "r
 TERMINATING, NOT_TERMINATING = "Terminating", "NotTerminating"
 BEST_EFFORT, NOT_BEST_EFFORT = "BestEffort", "NotBestEffort"
 PRIORITY_CLASS, CROSS_NAMESPACE = "PriorityClass", "CrossNamespacePodAffinity"
-SCOPES = frozenset({TERMINATING, NOT_TERMINATING, BEST_EFFORT, NOT_BEST_EFFORT, PRIORITY_CLASS, CROSS_NAMESPACE})
+ATTRIBUTES_CLASS = "VolumeAttributesClass"
+VALUELESS_SCOPES = frozenset({TERMINATING, NOT_TERMINATING, BEST_EFFORT, NOT_BEST_EFFORT, CROSS_NAMESPACE})
+SCOPES = VALUELESS_SCOPES | {PRIORITY_CLASS, ATTRIBUTES_CLASS}
 
 
 def is_standard(name: str) -> bool:
@@ -32,6 +34,8 @@ def is_standard(name: str) -> bool:
 
 def scope_allows(scope: str, name: str) -> bool:
     """Return whether a standard resource is valid for a scope."""
+    if scope == ATTRIBUTES_CLASS:
+        return name in ("persistentvolumeclaims", "requests.storage")
     return name == "pods" or (name in COMPUTE and scope != BEST_EFFORT)
 
 

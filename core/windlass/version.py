@@ -1,4 +1,4 @@
-"""The version of Windlass, and the commit that it was built from.
+"""The version of Windlass, the commit that it was built from, and the version of Kubernetes that it implements.
 
 `setup.py` runs this file, so it imports nothing of Windlass.
 """
@@ -8,6 +8,13 @@ from functools import cache
 from pathlib import Path
 
 __version__ = "0.2.0"
+
+KUBERNETES_RELEASE = "1.34.3"
+"""The release whose API Windlass serves. `.ci/setup` reads this line, and installs the release as the tests' reference."""
+KUBERNETES_LEVEL = KUBERNETES_RELEASE.rpartition(".")[0]
+KUBERNETES_MINOR = int(KUBERNETES_LEVEL.partition(".")[2])
+KUBERNETES_VERSION = f"v{KUBERNETES_LEVEL}.0+windlass.{__version__}"
+"""The version that the API server and the nodes report."""
 
 COMMIT_FILE = "commit.txt"
 """Written beside this module when a distribution is built."""

@@ -1,4 +1,4 @@
-"""The reference's answers on disk. The reference is started only when one is missing."""
+"""The reference's answers on disk, by release. The reference is started only when one is missing."""
 
 import sqlite3
 import zlib
@@ -7,8 +7,11 @@ import orjson
 
 from tests.reference import servers
 from tests.reference.session import Session
+from windlass.version import KUBERNETES_LEVEL, KUBERNETES_RELEASE
 
-VERSION = "v1.32."
+
+def _versioned(key):
+    return f"{KUBERNETES_RELEASE} {key}"
 
 
 class CachedReference:
@@ -20,11 +23,11 @@ class CachedReference:
         self._kubeconfig, self._stack, self._session = kubeconfig, stack, None
 
     def _read(self, key):
-        row = self._database.execute("SELECT value FROM answers WHERE key = ?", (key,)).fetchone()
+        row = self._database.execute("SELECT value FROM answers WHERE key = ?", (_versioned(key),)).fetchone()
         return row and orjson.loads(zlib.decompress(row[0]))
 
     def _write(self, values):
-        rows = [(key, zlib.compress(orjson.dumps(value), 1)) for key, value in values.items()]
+        rows = [(_versioned(key), zlib.compress(orjson.dumps(value), 1)) for key, value in values.items()]
         with self._database:
             self._database.executemany("INSERT OR REPLACE INTO answers VALUES (?, ?)", rows)
 
@@ -34,8 +37,8 @@ class CachedReference:
                 await self._stack.enter_async_context(servers.reference(self._kubeconfig)), is_reference=True
             )
             version = (await session.call("GET", "/version"))[1].get("gitVersion", "unknown")
-            if not version.startswith(VERSION):
-                raise SystemExit(f"the reference must be Kubernetes {VERSION}x, but its version is {version}")
+            if not version.startswith(f"v{KUBERNETES_LEVEL}."):
+                raise SystemExit(f"the reference must be Kubernetes {KUBERNETES_LEVEL}, but its version is {version}")
             self._session = await session.prepare()
         return self._session
 

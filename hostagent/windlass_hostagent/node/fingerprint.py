@@ -7,12 +7,11 @@ from pathlib import Path
 from typing import Any
 
 from windlass.plugin.hostfs.files import read_or_empty
-from windlass.version import __version__
+from windlass.version import KUBERNETES_VERSION
 from windlass_hostagent.pods.context import NodeCapacity
 from windlass_hostagent.stats.sample import parse_meminfo
 
 MAX_PODS = 110
-KUBELET_VERSION = f"v1.32.0+windlass.{__version__}"
 
 
 def read_capacity(data_dir: Path, max_pods: int = MAX_PODS) -> NodeCapacity:
@@ -43,8 +42,8 @@ def read_node_info(runtime: str) -> Mapping[str, Any]:
         "bootID": read_or_empty("/proc/sys/kernel/random/boot_id").strip(),
         "containerRuntimeVersion": runtime,
         "kernelVersion": platform.release(),
-        "kubeProxyVersion": KUBELET_VERSION,
-        "kubeletVersion": KUBELET_VERSION,
+        "kubeProxyVersion": KUBERNETES_VERSION,
+        "kubeletVersion": KUBERNETES_VERSION,
         "machineID": machine_id,
         "operatingSystem": "linux",
         "osImage": _os_name(),

@@ -6,6 +6,7 @@ from windlass.apimachinery.protobuf.wire import read_fields
 from windlass.clock import rfc3339_micro
 from windlass.errors import StoreUnavailableError
 from windlass.store.memory import MemoryStore
+from windlass.version import KUBERNETES_MINOR
 
 
 async def test_plain_discovery(api):
@@ -60,8 +61,8 @@ async def test_aggregated_discovery(api, form):
 
 async def test_version(api):
     version = await api.get("/version")
-    assert (version["major"], version["minor"]) == ("1", "32")
-    assert version["gitVersion"].startswith("v1.32.")
+    assert (version["major"], version["minor"]) == ("1", str(KUBERNETES_MINOR))
+    assert version["gitVersion"].startswith(f"v1.{KUBERNETES_MINOR}.0+windlass.")
     assert "+windlass" in version["gitVersion"]
 
 

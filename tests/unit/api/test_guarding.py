@@ -6,6 +6,7 @@ import pytest
 
 from windlass.api.config import ApiConfig
 from windlass.errors import StoreUnavailableError, UnknownOutcomeError
+from windlass.version import KUBERNETES_MINOR
 
 CMS = "/api/v1/namespaces/default/configmaps"
 
@@ -35,7 +36,7 @@ async def test_anonymous_requests_are_401_save_health(api, path):
 
 
 async def test_the_version_is_public_unless_the_token_is_wrong(api):
-    assert (await api.get("/version", user=""))["minor"] == "32"
+    assert (await api.get("/version", user=""))["minor"] == str(KUBERNETES_MINOR)
     assert (await api.call("GET", "/version", user="", headers={"authorization": "Bearer wrong"})).status == 401
     binding = "/apis/rbac.authorization.k8s.io/v1/clusterrolebindings"
     await api.ok("DELETE", f"{binding}/system:public-info-viewer")

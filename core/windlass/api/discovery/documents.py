@@ -16,15 +16,18 @@ from windlass.api.http.response import JSON
 from windlass.apimachinery import openapi
 from windlass.apimachinery.scheme import KindDefinition
 from windlass.errors import NotFoundError
-from windlass.version import __version__
+from windlass.version import KUBERNETES_MINOR, KUBERNETES_VERSION
 
-KUBERNETES_MINOR = "32"
 OPENAPI_PROTOBUF = "application/com.github.proto-openapi.spec.v2"
 OPENAPI_PROTOBUF_TYPE = "application/com.github.proto-openapi.spec.v2.v1.0+protobuf"
 VERSION = {
     "major": "1",
-    "minor": KUBERNETES_MINOR,
-    "gitVersion": f"v1.{KUBERNETES_MINOR}.0+windlass.{__version__}",
+    "minor": str(KUBERNETES_MINOR),
+    "emulationMajor": "1",
+    "emulationMinor": str(KUBERNETES_MINOR),
+    "minCompatibilityMajor": "1",
+    "minCompatibilityMinor": str(KUBERNETES_MINOR - 1),
+    "gitVersion": KUBERNETES_VERSION,
     "gitCommit": "",
     "gitTreeState": "clean",
     "buildDate": "1970-01-01T00:00:00Z",

@@ -7,6 +7,7 @@ from windlass.apimachinery.openapi.definitions import Definitions, Flavor
 from windlass.apimachinery.openapi.meta_types import meta_definitions
 from windlass.apimachinery.openapi.paths import PathBuilder
 from windlass.apimachinery.scheme import KindDefinition
+from windlass.version import KUBERNETES_LEVEL
 
 Json = dict[str, Any]
 
@@ -29,7 +30,7 @@ def _parts(kinds: Iterable[KindDefinition], flavor: Flavor) -> tuple[dict[str, J
     return dict(sorted(paths.items())), dict(sorted(found.items()))
 
 
-def build_v2(kinds: Iterable[KindDefinition], *, version: str = "v1.32.0") -> Json:
+def build_v2(kinds: Iterable[KindDefinition], *, version: str = f"v{KUBERNETES_LEVEL}.0") -> Json:
     """Return the Swagger 2.0 document of all kinds (`GET /openapi/v2`)."""
     paths, definitions = _parts(kinds, Flavor.V2)
     return {
@@ -42,7 +43,7 @@ def build_v2(kinds: Iterable[KindDefinition], *, version: str = "v1.32.0") -> Js
     }
 
 
-def build_v3(kinds: Iterable[KindDefinition], group_version: str, *, version: str = "v1.32.0") -> Json:
+def build_v3(kinds: Iterable[KindDefinition], group_version: str, *, version: str = f"v{KUBERNETES_LEVEL}.0") -> Json:
     """Return the OpenAPI 3.0 document of one group version, `v1` or `apps/v1` (`GET /openapi/v3/apis/apps/v1`)."""
     paths, schemas = _parts((kind for kind in kinds if kind.api_version == group_version), Flavor.V3)
     return {

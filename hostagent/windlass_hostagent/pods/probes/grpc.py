@@ -8,6 +8,7 @@ import h2.connection
 import h2.events
 import h2.exceptions
 
+from windlass.version import KUBERNETES_LEVEL
 from windlass_hostagent.pods.probes.dial import connect, host_text
 from windlass_hostagent.pods.probes.results import Outcome, Result
 from windlass_hostagent.pods.probes.spec import ProbeError
@@ -21,7 +22,7 @@ REQUEST_HEADERS = (
     (":path", "/grpc.health.v1.Health/Check"),
     ("content-type", "application/grpc"),
     ("te", "trailers"),
-    ("user-agent", "kube-probe/1.32"),
+    ("user-agent", f"kube-probe/{KUBERNETES_LEVEL}"),
 )
 CLOSING_EVENTS = (h2.events.StreamReset, h2.events.ConnectionTerminated)
 STATUSES = {0: "UNKNOWN", 1: "SERVING", 2: "NOT_SERVING", 3: "SERVICE_UNKNOWN"}

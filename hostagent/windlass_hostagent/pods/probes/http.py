@@ -14,6 +14,7 @@ from urllib.parse import quote, urljoin, urlsplit
 
 import httptools
 
+from windlass.version import KUBERNETES_LEVEL
 from windlass_hostagent.pods.probes.dial import DIAL_ERRORS, dial_failure, exchange, host_text
 from windlass_hostagent.pods.probes.results import Outcome, Result
 from windlass_hostagent.pods.probes.spec import ProbeError, http_headers, resolve_port
@@ -22,7 +23,7 @@ MAX_RESPONSE_BYTES = 64 * 1024
 MAX_BODY_BYTES = 10 * 1024
 """The kubelet reads no more of a probe's response."""
 MAX_REDIRECTS = 10
-DEFAULTS = {"User-Agent": "kube-probe/1.32", "Accept": "*/*"}
+DEFAULTS = {"User-Agent": f"kube-probe/{KUBERNETES_LEVEL}", "Accept": "*/*"}
 SAFE = "/%?&=:;,+~@!$'()*#[]-._"
 
 

@@ -8,6 +8,7 @@ import pytest
 
 from tests.support.grpc_health import finished, grpc_server
 from windlass.auth.pki import CertificateAuthority, CertificateRequest
+from windlass.version import KUBERNETES_LEVEL
 from windlass_hostagent.pods.probes.dial import probe_tcp
 from windlass_hostagent.pods.probes.grpc import decode_status, encode_request, outcome_of, probe_grpc
 from windlass_hostagent.pods.probes.http import http_target, probe_http, request_bytes
@@ -71,7 +72,9 @@ async def test_headers_port_names_and_the_user_agent():
     assert outcome.result == "success"
     lines = requests[0].splitlines()
     assert lines[0] == "GET /a%20b?c=d HTTP/1.1"
-    assert {"Host: app.example", "X-A: 1", "User-Agent: kube-probe/1.32", "Connection: close"} <= set(lines)
+    assert {"Host: app.example", "X-A: 1", f"User-Agent: kube-probe/{KUBERNETES_LEVEL}", "Connection: close"} <= set(
+        lines
+    )
     assert sum(line.lower().startswith("host:") for line in lines) == 1
 
 

@@ -1,4 +1,4 @@
-"""Generate `gotypes.json` from the Go type information in a kube-apiserver binary (Linux, 64-bit, Go 1.23).
+"""Generate `gotypes.json` from the Go type information in a kube-apiserver binary (Linux, 64-bit, Go 1.23 to 1.25).
 
     python -m tests.reference.go_types PATH/kube-apiserver           # rewrite the table
     python -m tests.reference.go_types PATH/kube-apiserver --check   # exit 1 if the table differs
@@ -22,6 +22,8 @@ VERSIONS = re.compile(r"(?!audit)\w+\.v1|autoscaling\.v2|policy\.v1beta1")
 BOOL, INT32, INT64, UINT8, FLOAT64, MAP, POINTER, SLICE, STRING, STRUCT = 1, 5, 6, 8, 14, 21, 22, 23, 24, 25
 SCALARS = {BOOL: "bool", INT32: "int", INT64: "int", FLOAT64: "float", STRING: "string"}
 HEADER_BYTES, STRUCT_BYTES, FIELD_BYTES = 48, 80, 24
+RELOCATED = b".data.rel.ro"
+"""The section that has the types in a position-independent program."""
 
 
 class Binary:
@@ -37,7 +39,9 @@ class Binary:
         self.sections = {
             self.data[start + name : self.data.find(b"\0", start + name)]: place for name, *place in headers
         }
-        self.base, offset, _ = self.sections[b".rodata"]
+        is_relocatable = RELOCATED + b".typelink" in self.sections
+        self.links = self.sections[RELOCATED * is_relocatable + b".typelink"]
+        self.base, offset, _ = self.sections[RELOCATED if is_relocatable else b".rodata"]
         self.shift = self.base - offset
 
     def read(self, layout, address):
@@ -78,7 +82,7 @@ class Binary:
             yield {"go": go_name, **dict(re.findall(r'(\w+):"([^"]*)"', tags))}, field_type
 
     def structs(self):
-        _, offset, size = self.sections[b".typelink"]
+        _, offset, size = self.links
         for (link,) in struct.iter_unpack("<i", self.data[offset : offset + size]):
             if self.kind(self.base + link) == POINTER and self.kind(found := self.element(self.base + link)) == STRUCT:
                 yield found

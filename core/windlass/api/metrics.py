@@ -45,6 +45,7 @@ SUBRESOURCES = CONNECTS | {
     "eviction",
     "finalize",
     "log",
+    "resize",
     "scale",
     "sockets",
     "status",

@@ -54,11 +54,11 @@ class Registry:
         return create.create(self.backend, context, Target(self.kind, namespace, ""), body)
 
     def update(self, context: RequestContext, target: Target, body: Body) -> Awaitable[Written]:
-        """Replace an object, or the part that a subresource writes ('status', 'ephemeralcontainers')."""
+        """Replace an object, or the part that a subresource writes (such as 'status' or 'resize')."""
         return update.update(self.backend, context, target, body)
 
     def patch(self, context: RequestContext, target: Target, patch: Patch) -> Awaitable[Written]:
-        """Patch an object, or the part that a subresource writes ('status', 'ephemeralcontainers')."""
+        """Patch an object, or the part that a subresource writes (such as 'status' or 'resize')."""
         if patch.media_type == APPLY_PATCH:
             return applying.apply_patch(self.backend, context, target, patch)
         transform = patch_transform(self.kind, context, patch)

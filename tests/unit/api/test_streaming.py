@@ -203,6 +203,7 @@ async def test_discovery_names_the_subresources(api):
         "pods/proxy": ("PodProxyOptions", ["create", "delete", "get", "patch", "update"]),
         "nodes/proxy": ("NodeProxyOptions", ["create", "delete", "get", "patch", "update"]),
         "pods/ephemeralcontainers": ("Pod", ["get", "patch", "update"]),
+        "pods/resize": ("Pod", ["get", "patch", "update"]),
     }
     assert {name: (listed[name]["kind"], listed[name]["verbs"]) for name in wanted} == wanted
     paths = (await api.get("/openapi/v2"))["paths"]

@@ -56,7 +56,7 @@ FIELD_VALIDATION = ("Strict", "Warn", "Ignore")
 Handle = Callable[[ApiRequest, Registry], Awaitable[Response]]
 CREATED = {"kind": "Status", "apiVersion": "v1", "metadata": {}, "status": "Success", "code": 201}
 YAML = "application/yaml"
-PARTIAL_VIEWS = ("status", "approval", "ephemeralcontainers")
+PARTIAL_VIEWS = ("status", "approval", "ephemeralcontainers", "resize")
 """Subresources that read the whole object and write a part of it."""
 PROXY_VERBS = ("get", "create", "update", "patch", "delete")
 

@@ -5,7 +5,7 @@ from datetime import datetime
 
 from windlass.apimachinery.checks import non_negative
 from windlass.apimachinery.meta import deep_copy_json
-from windlass.apimachinery.schema import Int, ListOf, MergedList, Nested, ObjectSchema, Str, Time
+from windlass.apimachinery.schema import Int, ListOf, MergedList, Nested, ObjectSchema, Quantity, Str, Time
 from windlass.apimachinery.scheme import Column, Strategy
 from windlass.apimachinery.table import AGE
 from windlass.apimachinery.types import Obj
@@ -13,6 +13,7 @@ from windlass.apis.autoscaling.metrics import CrossVersionObjectReference, Metri
 from windlass.apis.autoscaling.printer import targets
 from windlass.apis.autoscaling.validation import validate_spec
 from windlass.apis.builtin import builtin_kind
+from windlass.apis.core.v1.gated_fields import GATED, drop_fields
 from windlass.apis.meta.v1 import ApiObject, StatusCondition
 from windlass.apis.resources import HORIZONTALPODAUTOSCALERS
 from windlass.errors import FieldError
@@ -44,6 +45,7 @@ class HPAScalingRules(ObjectSchema):
         "Which policy applies: the one that allows the largest change (Max), the smallest (Min), or no scaling (Disabled)."
     )
     stabilization_window_seconds = Int("Seconds for which earlier recommendations are considered, to prevent flapping.")
+    tolerance = Quantity(f"Relative deviation from the target that causes no scaling. {GATED}")
 
 
 class HorizontalPodAutoscalerBehavior(ObjectSchema):
@@ -120,6 +122,15 @@ class HorizontalPodAutoscalerStrategy(Strategy):
                description="Last observed number of replicas."),
         AGE,
     )  # fmt: skip
+
+    def drop_disabled_fields(self, new: Obj, old: Obj | None) -> list[str]:  # noqa: ARG002
+        """Drop the tolerances."""
+        behavior = (new.get("spec") or {}).get("behavior") or {}
+        return [
+            warning
+            for direction, rules in behavior.items()
+            for warning in drop_fields(rules, f"spec.behavior.{direction}", "tolerance")
+        ]
 
     def default(self, obj: Obj) -> None:
         """Default the metrics to CPU utilization, and complete the scaling rules."""

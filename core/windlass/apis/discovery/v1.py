@@ -28,7 +28,7 @@ OPENAPI_PREFIX = "io.k8s.api.discovery.v1"
 MAX_ENDPOINTS = 1000
 MAX_PORTS = 20_000
 MAX_ADDRESSES = 100
-MAX_ZONES = 8
+MAX_HINTS = 8
 SHOWN = 3
 
 
@@ -38,10 +38,17 @@ class ForZone(ObjectSchema):
     name = Str("Name of the zone.", required=True, allow_empty=True, checks=(label_value,))
 
 
+class ForNode(ObjectSchema):
+    """A node that should use an endpoint."""
+
+    name = Str("Name of the node.", required=True, checks=(dns_subdomain,))
+
+
 class EndpointHints(ObjectSchema):
     """Hints for topology-aware routing."""
 
-    for_zones = ListOf("Zones whose traffic should use this endpoint.", ForZone, max_items=MAX_ZONES)
+    for_nodes = ListOf("Nodes whose traffic should use this endpoint.", ForNode, max_items=MAX_HINTS)
+    for_zones = ListOf("Zones whose traffic should use this endpoint.", ForZone, max_items=MAX_HINTS)
 
 
 class EndpointConditions(ObjectSchema):
@@ -137,8 +144,8 @@ class EndpointSliceStrategy(Strategy):
         found += duplicates("ports", (one.get("name", "") for one in ports), "name")
         for index, endpoint in enumerate(endpoints[:MAX_ENDPOINTS]):
             found += _validate_addresses(endpoint, obj.get("addressType", ""), f"endpoints[{index}].addresses")
-            if zones := (endpoint.get("hints") or {}).get("forZones"):
-                found += duplicates(f"endpoints[{index}].hints.forZones", (zone.get("name") for zone in zones), "name")
+            for field, hints in (endpoint.get("hints") or {}).items():
+                found += duplicates(f"endpoints[{index}].hints.{field}", (hint.get("name") for hint in hints), "name")
         return found
 
     def validate_update(self, new: Obj, old: Obj) -> list[FieldError]:

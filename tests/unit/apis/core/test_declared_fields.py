@@ -1,4 +1,4 @@
-"""Holds the declared fields against the schema set of Kubernetes 1.32 that `kubernetes-validate` ships."""
+"""Holds the declared fields against the schema set of Kubernetes that `kubernetes-validate` ships."""
 
 import json
 from pathlib import Path
@@ -12,8 +12,9 @@ from windlass.apis.meta import v1 as meta
 from windlass.apis.policy import v1 as policy
 from windlass.apis.scheme import builtin_scheme
 from windlass.apis.snapshot import v1 as snapshot
+from windlass.version import KUBERNETES_LEVEL
 
-FOLDER = Path(kubernetes_validate.__file__).parent / "kubernetes-json-schema" / "v1.32.0-local"
+FOLDER = Path(kubernetes_validate.__file__).parent / "kubernetes-json-schema" / f"v{KUBERNETES_LEVEL}.0-local"
 DEFINITIONS = json.loads((FOLDER / "_definitions.json").read_text())["$defs"]
 KINDS = [kind for kind in builtin_scheme() if kind.group != snapshot.GROUP]
 """Without those that Kubernetes itself does not publish."""

@@ -115,8 +115,8 @@ CONTAINER_RULES = [
     (
         {"lifecycle": {"preStop": {"sleep": {"seconds": 31}}}},
         (
-            "spec.containers[0].lifecycle.preStop.sleep.seconds: Invalid value: 31: must be greater "
-            "than 0 and less than "
+            "spec.containers[0].lifecycle.preStop.sleep.seconds: Invalid value: 31: must be non-negative "
+            "and less than "
             "terminationGracePeriodSeconds (30)"
         ),
     ),

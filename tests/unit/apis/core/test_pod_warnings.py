@@ -64,7 +64,6 @@ def test_supported_fields_cause_no_warning(make_pod):
             "spec.containers[0].securityContext.seLinuxOptions",
             "host agent",
         ),
-        ({"resourceClaims": [{"name": "c"}]}, {}, "spec.resourceClaims", "host agent"),
         ({"volumes": [{"name": "v", "flocker": {"datasetName": "d"}}]}, {}, "spec.volumes[0].flocker", "host agent"),
         (
             {"initContainers": [{"name": "i", "image": "x", "securityContext": {"seLinuxOptions": {"user": "u"}}}]},

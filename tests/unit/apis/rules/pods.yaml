@@ -73,17 +73,17 @@ Pod:
 - accept: {spec.initContainers: [{name: a, image: a, ports: &port [{containerPort: 80, hostPort: 80}]}, {name: b, image: a, ports: *port}]}
 - reject: {spec.C.ports: *port, spec.containers.1: {name: b, image: a, ports: *port}}
 - reject: {spec.C.lifecycle.preStop.sleep.seconds: 31}
-- reject: {spec.C.restartPolicy: ""}
+- {accept: {spec.C.restartPolicy: Never}, has: {spec.C.restartPolicy: null}}
 - reject: {spec.volumes: [{name: a}], spec.C.volumeMounts: [{name: a, mountPath: /a, readOnly: true, recursiveReadOnly: Enabled, mountPropagation: HostToContainer}]}
 - reject: {spec.volumes: [{name: a, persistentVolumeClaim: {claimName: a}}], spec.C.volumeDevices: [{name: a, devicePath: /a}, {name: a, devicePath: /b}]}
 # feature gates that are off
-- {accept: {spec.hostUsers: false, spec.hostNetwork: true}, has: {spec.hostUsers: null}}
-- {accept: {spec.resourceClaims: [{name: "not valid"}], spec.C.resources.claims: [{name: other}]}, has: {spec.resourceClaims: null, spec.C.resources: {}}}
-- {accept: {spec.resources.limits.cpu: "-1"}, has: {spec.resources: null}}
-- {accept: {spec.C.resizePolicy: [{resourceName: disk}]}, has: {spec.C.resizePolicy: null}}
-- {accept: {spec.securityContext: {seLinuxChangePolicy: a, supplementalGroupsPolicy: a}}, has: {spec.securityContext: {}}}
+- reject: {spec.hostUsers: false, spec.hostNetwork: true}
+- reject: {spec.resourceClaims: [{name: "not valid"}], spec.C.resources.claims: [{name: other}]}
+- reject: {spec.resources.limits.cpu: "-1"}
+- reject: {spec.C.resizePolicy: [{resourceName: disk}]}
+- reject: {spec.securityContext.seLinuxChangePolicy: MountOption}
 - {accept: {spec.volumes: [{name: a, projected: {sources: [{clusterTrustBundle: {path: a}}]}}]}, has: {spec.volumes.0.projected.sources: [{}]}}
-- {from: {}, accept: {spec.C.resizePolicy: [{resourceName: disk}]}}
+- {from: {}, accept: {spec.hostnameOverride: a}, has: {spec.hostnameOverride: null}}
 - {accept: {spec.volumes: [{name: a, image: {reference: a}}], spec.C.volumeMounts: [{name: a, mountPath: /a}]}, has: {spec.volumes: null, spec.C.volumeMounts: null}}
 # volumes
 - reject: {spec.volumes: [{name: a, projected: {sources: [{secret: &item {name: a, items: [{key: a, path: a}]}}, {configMap: *item}]}}]}
@@ -104,7 +104,7 @@ Pod:
 - accept: {spec.volumes: [{name: a, scaleIO: {gateway: a, system: a, volumeName: a}}]}
 # placement
 - accept: {spec.topologySpreadConstraints: [{maxSkew: 1, topologyKey: "not a key", whenUnsatisfiable: DoNotSchedule}]}
-- reject: {spec.topologySpreadConstraints: [{maxSkew: 1, topologyKey: a, whenUnsatisfiable: DoNotSchedule, labelSelector: {matchLabels: {a: b}}, matchLabelKeys: [a]}]}
+- reject: {metadata.labels: {a: b}, spec.topologySpreadConstraints: [{maxSkew: 1, topologyKey: a, whenUnsatisfiable: DoNotSchedule, labelSelector: {matchLabels: {a: b}}, matchLabelKeys: [a]}]}
 - accept: {metadata.labels: {a: b}, spec.affinity.podAffinity.requiredDuringSchedulingIgnoredDuringExecution: [{topologyKey: a, labelSelector: {}, matchLabelKeys: [a, c]}]}
   has: {spec.affinity.podAffinity.requiredDuringSchedulingIgnoredDuringExecution.0.labelSelector: {matchExpressions: [{key: a, operator: In, values: [b]}]}}
 - reject: {metadata.labels: {a: b}, spec.affinity.podAffinity.requiredDuringSchedulingIgnoredDuringExecution: [{topologyKey: a, labelSelector: {matchLabels: {a: b}}, matchLabelKeys: [a]}]}
@@ -132,7 +132,7 @@ Pod:
 - {from: {}, accept: {status.qosClass: null}, has: {status.qosClass: BestEffort}}
 - {from: {}, reject: {status.conditions: [{type: "a b", status: "True"}]}}
 - {from: {}, reject: {status.containerStatuses: [{name: main, user: {linux: {uid: -1}}}]}}
-- {from: {}, reject: {status.containerStatuses: [{name: main, allocatedResourcesStatus: [{name: cpu}]}]}}
+- {from: {}, accept: {status.containerStatuses: [{name: main, allocatedResourcesStatus: [{name: cpu}]}]}, has: {status.containerStatuses.0.allocatedResourcesStatus: null}}
 - {from: {}, reject: {status.nominatedNodeName: A_b}}
 - {from: {spec.restartPolicy: Never, status.containerStatuses: &failed [{name: main, state: {terminated: {exitCode: 1}}}]}, reject: &running {status.containerStatuses.0.state: {running: {}}}}
 - {from: {spec.restartPolicy: OnFailure, status.containerStatuses: *failed}, accept: *running}

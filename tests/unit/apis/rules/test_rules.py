@@ -1,4 +1,4 @@
-"""Cross-field, update and status rules of core, apps and batch. The verdicts are those of kube-apiserver 1.32.3.
+"""Cross-field, update and status rules of core, apps and batch. The verdicts are those of kube-apiserver.
 
 A row of a table is `accept` or `reject` with assignments to the kind's base object in `tests/reference/seeds`. With
 `from`, it is an update of the base with those assignments. `has` lists values of the result. In paths, `C` is the first

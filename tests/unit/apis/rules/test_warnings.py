@@ -9,14 +9,15 @@ from windlass.apis.batch.v1.schedule import Schedule
 POD = {"restartPolicy": "Never", "containers": [{"name": "a", "image": "a"}]}
 
 
-def test_each_dropped_field_is_named_and_implemented_values_stay(served):
+def test_each_dropped_field_is_named(served):
     pods = served("v1", "Pod")
-    container = {"name": "a", "image": "a", "securityContext": {"procMount": "Unmasked"}}
-    spec = {"containers": [container], "hostUsers": False, "securityContext": {"supplementalGroupsPolicy": "Strict"}}
-    pod = pods.decode({"spec": spec}).obj
-    assert [text.partition(":")[0] for text in pods.strategy.drop_disabled_fields(pod, None)] == ["spec.hostUsers"]
-    assert pod["spec"]["securityContext"] == spec["securityContext"]
-    assert pod["spec"]["containers"][0]["securityContext"] == container["securityContext"]
+    container = {"name": "a", "image": "a", "restartPolicy": "Never", "lifecycle": {"stopSignal": "SIGINT"}}
+    pod = pods.decode({"spec": {"containers": [container], "hostnameOverride": "a"}}).obj
+    assert [text.partition(":")[0] for text in pods.strategy.drop_disabled_fields(pod, None)] == [
+        "spec.hostnameOverride",
+        "spec.containers[0].restartPolicy",
+        "spec.containers[0].lifecycle.stopSignal",
+    ]
 
 
 @pytest.mark.parametrize("schedule", ["0 0 31 2 *", ", * * * *"])

@@ -11,6 +11,7 @@ from windlass.apimachinery.table import AGE
 from windlass.apimachinery.types import Obj
 from windlass.apis.apps.v1.workload import validate_collision_count, validate_selector_update, validate_workload
 from windlass.apis.builtin import builtin_kind
+from windlass.apis.core.v1.gated_fields import GATED
 from windlass.apis.core.v1.pods.template import PodTemplateSpec
 from windlass.apis.core.v1.pods.workload import TEMPLATE_COLUMNS, WorkloadStrategy, status_count
 from windlass.apis.meta.v1 import ApiObject, LabelSelector, StatusCondition
@@ -77,6 +78,7 @@ class DeploymentStatus(ObjectSchema):
     observed_generation = Int("The latest `metadata.generation` that the controller has processed.", bits=64)
     ready_replicas = Int("Number of ready pods.")
     replicas = Int("Number of pods, excluding those that have terminated.")
+    terminating_replicas = Int(f"Number of pods that are being deleted. {GATED}")
     unavailable_replicas = Int("Number of additional available pods that the Deployment needs.")
     updated_replicas = Int("Number of pods that use the current template.")
 

@@ -4,6 +4,7 @@ from windlass.apimachinery.schema import Int, MergedList, Nested, ObjectSchema
 from windlass.apimachinery.types import Obj
 from windlass.apis.apps.v1.workload import validate_selector_update, validate_workload
 from windlass.apis.builtin import builtin_kind
+from windlass.apis.core.v1.gated_fields import GATED
 from windlass.apis.core.v1.pods.template import PodTemplateSpec
 from windlass.apis.core.v1.pods.workload import ReplicaStrategy
 from windlass.apis.meta.v1 import ApiObject, LabelSelector, StatusCondition
@@ -35,6 +36,7 @@ class ReplicaSetStatus(ObjectSchema):
     observed_generation = Int("The latest `metadata.generation` that the controller has processed.", bits=64)
     ready_replicas = Int("Number of ready pods.")
     replicas = Int("Number of pods, excluding those that have terminated.", required=True, default=0)
+    terminating_replicas = Int(f"Number of pods that are being deleted. {GATED}")
 
 
 class ReplicaSet(ApiObject):

@@ -105,7 +105,7 @@ class StatefulSetSpec(ObjectSchema):
     selector = Nested(
         "Selects the managed pods. It must match the template's labels. Immutable.", LabelSelector, required=True
     )
-    service_name = Str("Name of the headless Service that provides the pods' DNS names.", required=True, default="")
+    service_name = Str("Name of the headless Service that provides the pods' DNS names.", default="")
     template = Nested("Template for the pods.", PodTemplateSpec, required=True)
     update_strategy = Nested("How pods are replaced when the template changes.", StatefulSetUpdateStrategy, default={})
     volume_claim_templates = ListOf(
@@ -154,7 +154,7 @@ class StatefulSetBehaviour(WorkloadStrategy):
         *(f"spec.template.spec.{name}" for name in PodSpec.wire_fields() if name not in CHECKED_POD_FIELDS),
         "spec.volumeClaimTemplates",
     )
-    """Kubernetes 1.32 checks the templates only when it creates pods and claims from them."""
+    """Kubernetes checks the templates only when it creates pods and claims from them."""
     columns = (
         Column("Ready", _ready, description="Ready and desired number of pods."),
         AGE,

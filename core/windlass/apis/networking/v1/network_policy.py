@@ -77,7 +77,6 @@ class NetworkPolicySpec(ObjectSchema):
     pod_selector = Nested(
         "Selects the pods that the policy applies to. An empty selector matches all pods in the namespace.",
         LabelSelector,
-        required=True,
         default={},
     )
     policy_types = ListOf(

@@ -8,6 +8,7 @@ from windlass.apimachinery.scheme import Column, Strategy
 from windlass.apimachinery.table import AGE
 from windlass.apimachinery.types import Obj
 from windlass.apis.builtin import builtin_kind
+from windlass.apis.core.v1.gated_fields import GATED, drop_fields
 from windlass.apis.meta.v1 import ApiObject
 from windlass.apis.resources import CSIDRIVERS
 from windlass.errors import FieldError
@@ -29,6 +30,7 @@ class CSIDriverSpec(ObjectSchema):
     attach_required = Bool("Whether volumes must be attached to a node before they are mounted.", default=True)
     fs_group_policy = Str("Whether the ownership of a volume is changed to the pod's `fsGroup`.",
                           default="ReadWriteOnceWithFSType", enum=("File", "None", "ReadWriteOnceWithFSType"))  # fmt: skip
+    node_allocatable_update_period_seconds = Int(f"Seconds between updates of a node's volume limit. {GATED}", bits=64)
     pod_info_on_mount = Bool(
         "Whether the driver receives the pod's name, namespace and UID when it mounts a volume.", default=False
     )
@@ -80,6 +82,10 @@ class CSIDriverStrategy(Strategy):
         Column("Modes", _modes, description="Supported volume lifecycle modes."),
         AGE,
     )  # fmt: skip
+
+    def drop_disabled_fields(self, new: Obj, old: Obj | None) -> list[str]:  # noqa: ARG002
+        """Drop the update period of volume limits."""
+        return drop_fields(new.get("spec") or {}, "spec", "nodeAllocatableUpdatePeriodSeconds")
 
     def is_new_generation(self, new: Obj, old: Obj) -> bool:
         """Count changes of the spec. As in Kubernetes, a new driver has no generation."""

@@ -2,11 +2,12 @@
 
 from windlass.apimachinery import checks
 from windlass.apimachinery.field_errors import forbidden, immutable, required
-from windlass.apimachinery.schema import Bool, MapOf, Nested, ObjectSchema, Str, Time
+from windlass.apimachinery.schema import Bool, Int, MapOf, Nested, ObjectSchema, Str, Time
 from windlass.apimachinery.scheme import Column, Strategy
 from windlass.apimachinery.table import AGE
 from windlass.apimachinery.types import Obj
 from windlass.apis.builtin import builtin_kind
+from windlass.apis.core.v1.gated_fields import GATED
 from windlass.apis.core.v1.volumes.persistent_volume import PersistentVolumeSpec
 from windlass.apis.core.v1.volumes.persistent_volume_validation import validate_driver_name, validate_volume_spec
 from windlass.apis.meta.v1 import ApiObject
@@ -50,6 +51,7 @@ class VolumeAttachmentSpec(ObjectSchema):
 class VolumeError(ObjectSchema):
     """An error from attaching or detaching a volume."""
 
+    error_code = Int(f"The driver's gRPC status code. {GATED}")
     message = Str("Details in human-readable form.", checks=(checks.max_bytes(1024),))
     time = Time("Time of the error.")
 
@@ -105,6 +107,11 @@ class VolumeAttachmentStrategy(Strategy):
     def prepare_for_create(self, obj: Obj) -> None:
         """Start detached."""
         obj["status"] = {"attached": False}
+
+    def prepare_for_status(self, new: Obj, old: Obj, now: str) -> None:  # noqa: ARG002
+        """Drop the gated error codes."""
+        for field in ("attachError", "detachError"):
+            ((new.get("status") or {}).get(field) or {}).pop("errorCode", None)
 
     def validate(self, obj: Obj) -> list[FieldError]:
         """Check driver, node and volume."""

@@ -5,6 +5,7 @@ from windlass.apis.core.v1.containers.env import EnvFromSource, EnvVar
 from windlass.apis.core.v1.containers.probe import Lifecycle, Probe
 from windlass.apis.core.v1.containers.resources import ContainerResizePolicy, ResourceRequirements
 from windlass.apis.core.v1.containers.security import SecurityContext
+from windlass.apis.core.v1.gated_fields import GATED
 
 
 class ContainerPort(ObjectSchema):
@@ -41,6 +42,20 @@ class VolumeMount(ObjectSchema):
     sub_path_expr = Str("Like `subPath`, but `$(NAME)` is expanded from the container's environment variables.")
 
 
+class ContainerRestartRuleOnExitCodes(ObjectSchema):
+    """A condition on a container's exit code."""
+
+    operator = Str("In or NotIn.", required=True)
+    values = ListOf("Exit codes to compare with.", Int("One entry."), list_type="set")
+
+
+class ContainerRestartRule(ObjectSchema):
+    """An exception to a container's restart policy."""
+
+    action = Str("What to do if the rule matches: Restart.", required=True)
+    exit_codes = Nested("Exit codes for which the rule matches.", ContainerRestartRuleOnExitCodes)
+
+
 class Container(ObjectSchema):
     """A container in a pod."""
 
@@ -75,7 +90,8 @@ class Container(ObjectSchema):
     )
     resize_policy = ListOf("Whether resizing each resource in place restarts the container.", ContainerResizePolicy)
     resources = Nested("Resource requests and limits, such as CPU and memory.", ResourceRequirements, default={})
-    restart_policy = Str("Set to Always on an init container to run it as a sidecar. Not allowed on other containers.")
+    restart_policy = Str("Set to Always on an init container to run it as a sidecar. Any other use is dropped.")
+    restart_policy_rules = ListOf(f"Exceptions to the restart policy, by exit code. {GATED}", ContainerRestartRule)
     security_context = Nested(
         "Security settings of the container. They override the pod's `securityContext`.", SecurityContext
     )

@@ -1,7 +1,6 @@
 """The `pods/ephemeralcontainers` subresource: ephemeral containers can be added, but not changed or removed."""
 
 from windlass.apimachinery.field_errors import forbidden
-from windlass.apimachinery.meta import deep_copy_json
 from windlass.apimachinery.types import Obj
 from windlass.errors import FieldError
 
@@ -10,18 +9,12 @@ PATH = f"spec.{FIELD}"
 MIRROR = "kubernetes.io/config.mirror"
 
 
-def keep_all_but_ephemeral(new: Obj, old: Obj) -> None:
-    """Replace `new` in place with the old pod, except for its ephemeral containers."""
-    requested = (new.get("spec") or {}).get(FIELD)
-    version = new["metadata"].get("resourceVersion")
-    new.clear()
-    new.update(deep_copy_json(old))
-    if version:
-        new["metadata"]["resourceVersion"] = version
-    if requested:
-        new["spec"][FIELD] = requested
+def copy_ephemeral_containers(requested: Obj, spec: Obj) -> None:
+    """Copy the ephemeral containers from the spec of a request."""
+    if requested.get(FIELD):
+        spec[FIELD] = requested[FIELD]
     else:
-        new["spec"].pop(FIELD, None)
+        spec.pop(FIELD, None)
 
 
 def validate_ephemeral_update(new: Obj, old: Obj) -> list[FieldError]:

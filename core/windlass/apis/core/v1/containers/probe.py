@@ -1,6 +1,7 @@
 """Actions that the agent takes on a container: probes and lifecycle hooks."""
 
 from windlass.apimachinery.schema import Int, IntOrString, ListOf, Nested, ObjectSchema, Str
+from windlass.apis.core.v1.gated_fields import GATED
 
 
 class ExecAction(ObjectSchema):
@@ -43,7 +44,7 @@ class GRPCAction(ObjectSchema):
 class SleepAction(ObjectSchema):
     """Pauses for a fixed time."""
 
-    seconds = Int("Duration of the pause, in seconds.", required=True, bits=64)
+    seconds = Int("Duration of the pause, in seconds. Zero does nothing.", required=True, bits=64, default=0)
 
 
 class Probe(ObjectSchema):
@@ -85,3 +86,4 @@ class Lifecycle(ObjectSchema):
         "Hook that runs before the container receives its stop signal. Its run time counts toward the grace period.",
         LifecycleHandler,
     )
+    stop_signal = Str(f"Signal that stops the container, instead of the image's. {GATED}")

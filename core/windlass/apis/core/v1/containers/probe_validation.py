@@ -62,12 +62,12 @@ def validate_lifecycle(lifecycle: Mapping[str, Any] | None, grace_seconds: int, 
             continue
         found += _validate_handler(handler, LIFECYCLE_HANDLERS, f"{path}.{field}")
         seconds = (handler.get("sleep") or {}).get("seconds")
-        if seconds is not None and not 1 <= seconds <= grace_seconds:
+        if seconds is not None and not 0 <= seconds <= grace_seconds:
             found.append(
                 invalid(
                     f"{path}.{field}.sleep.seconds",
                     seconds,
-                    f"must be greater than 0 and less than terminationGracePeriodSeconds ({grace_seconds})",
+                    f"must be non-negative and less than terminationGracePeriodSeconds ({grace_seconds})",
                 )
             )
     return found

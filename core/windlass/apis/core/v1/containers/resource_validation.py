@@ -3,8 +3,16 @@
 from collections.abc import Mapping
 from typing import Any
 
-from windlass.apimachinery import names
-from windlass.apimachinery.field_errors import duplicate, forbidden, invalid, invalid_each, not_found, required
+from windlass.apimachinery import checks, names
+from windlass.apimachinery.field_errors import (
+    duplicate,
+    duplicates,
+    forbidden,
+    invalid,
+    invalid_each,
+    not_found,
+    required,
+)
 from windlass.apimachinery.quantity import parse_quantity
 from windlass.errors import FieldError
 
@@ -75,14 +83,28 @@ def _validate_against_limit(name: str, request: Any, limit: Any, path: str) -> l
 
 
 def _validate_claims(listed: list[Mapping[str, Any]], known: frozenset[str], path: str) -> list[FieldError]:
-    found, seen = [], set()
+    """Check that each claim of the pod is used as a whole, or by distinct requests."""
+    found: list[FieldError] = []
+    seen: dict[str, set[str]] = {}
     for index, claim in enumerate(listed):
-        key = (claim.get("name"), claim.get("request") or "")
-        if not key[0]:
-            found.append(required(f"{path}[{index}].name"))
-        elif key in seen:
-            found.append(duplicate(f"{path}[{index}]", key[0]))
-        elif key[0] not in known:
-            found.append(not_found(f"{path}[{index}]", key[0]))
-        seen.add(key)
+        item, name, request = f"{path}[{index}]", claim.get("name") or "", claim.get("request") or ""
+        used = seen.setdefault(name, set())
+        if not name:
+            found.append(required(f"{item}.name"))
+        elif used and (not request or used & {"", request}):
+            found.append(duplicate(item, name))
+        elif name not in known:
+            found.append(not_found(item, name))
+        found += checks.dns_label(request, f"{item}.request")
+        used.add(request)
+    return found
+
+
+def validate_resize_policy(policies: list[Mapping[str, Any]], restart_policy: str, path: str) -> list[FieldError]:
+    """Check a container's `resizePolicy`; `restart_policy` is the pod's."""
+    if not policies:
+        return []
+    found = duplicates(path, (policy.get("resourceName") for policy in policies), "resourceName")
+    if restart_policy == "Never" and any(policy.get("restartPolicy") == "RestartContainer" for policy in policies):
+        found.append(invalid(path, "RestartContainer", "must be 'NotRequired' when `restartPolicy` is 'Never'"))
     return found

@@ -62,7 +62,8 @@ class SecurityContext(ObjectSchema):
     capabilities = Nested("Linux capabilities to add or drop.", Capabilities)
     privileged = Bool("Whether to run in privileged mode, which is nearly equivalent to root on the node.")
     proc_mount = Str(
-        "How `/proc` is mounted: Default masks sensitive paths, Unmasked does not.", enum=("Default", "Unmasked")
+        "How `/proc` is mounted: Default masks sensitive paths, Unmasked does not and requires `hostUsers: false`.",
+        enum=("Default", "Unmasked"),
     )
     read_only_root_filesystem = Bool("Whether the container's root filesystem is read-only.")
     run_as_group = Int("Primary GID of the container's process.", bits=64)
@@ -93,7 +94,7 @@ class PodSecurityContext(ObjectSchema):
     run_as_group = Int("Primary GID of the containers' processes.", bits=64)
     run_as_non_root = Bool("If true, the container is not started if it would run as UID 0.")
     run_as_user = Int("UID of the containers' processes. Defaults to each image's user.", bits=64)
-    se_linux_change_policy = Str("How the SELinux label is applied to volumes.", enum=("MountOption", "Recursive"))
+    se_linux_change_policy = Str("How the SELinux label is applied to volumes.", enum=("Recursive",))
     se_linux_options = Nested("SELinux context of the containers.", SELinuxOptions)
     seccomp_profile = Nested("Seccomp profile of the containers.", SeccompProfile)
     supplemental_groups = ListOf("Additional GIDs for the first process of each container.", Int("One entry.", bits=64))

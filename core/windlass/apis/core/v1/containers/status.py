@@ -97,5 +97,6 @@ class ContainerStatus(ObjectSchema):
     restart_count = Int("Number of times that the container has been restarted.", required=True, default=0)
     started = Bool("Whether the container has started and passed its startup probe.")
     state = Nested("Current state of the container.", ContainerState, default={})
+    stop_signal = Str("Signal that stops the container.")
     user = Nested("User and groups of the container's first process.", ContainerUser)
     volume_mounts = MergedList("Status of the container's volume mounts.", VolumeMountStatus, "mountPath")

@@ -9,7 +9,7 @@ from windlass.apimachinery.field_errors import duplicate, forbidden, invalid, in
 from windlass.apis.core.v1.containers.env_validation import validate_env, validate_env_from
 from windlass.apis.core.v1.containers.mount_validation import validate_mounts
 from windlass.apis.core.v1.containers.probe_validation import PORT_RANGE, PROBES, validate_lifecycle, validate_probes
-from windlass.apis.core.v1.containers.resource_validation import validate_resource_requirements
+from windlass.apis.core.v1.containers.resource_validation import validate_resize_policy, validate_resource_requirements
 from windlass.apis.core.v1.containers.security_validation import validate_security_context
 from windlass.errors import FieldError
 
@@ -25,6 +25,8 @@ class PodFacts:
     claims: frozenset[str]
     host_network: bool
     grace_seconds: int
+    restart_policy: str
+    host_users: bool
 
 
 def validate_containers(spec: Mapping[str, Any], facts: PodFacts, path: str) -> list[FieldError]:
@@ -67,7 +69,17 @@ def _validate_container(container: Mapping[str, Any], facts: PodFacts, path: str
         *validate_lifecycle(container.get("lifecycle"), facts.grace_seconds, f"{path}.lifecycle"),
         *validate_resource_requirements(container.get("resources"), facts.claims, f"{path}.resources"),
         *validate_security_context(container.get("securityContext"), f"{path}.securityContext"),
+        *validate_resize_policy(container.get("resizePolicy") or [], facts.restart_policy, f"{path}.resizePolicy"),
+        *_validate_user_namespace(container, facts, path),
     ]
+
+
+def _validate_user_namespace(container: Mapping[str, Any], facts: PodFacts, path: str) -> list[FieldError]:
+    if facts.host_users and (container.get("securityContext") or {}).get("procMount") == "Unmasked":
+        return [invalid(f"{path}.securityContext.procMount", "Unmasked", "`hostUsers` must be false to use `Unmasked`")]
+    if not facts.host_users and container.get("volumeDevices"):
+        return [forbidden(f"{path}.volumeDevices", "when `hostUsers` is false")]
+    return []
 
 
 def _validate_role(field: str, container: Mapping[str, Any], spec: Mapping[str, Any], path: str) -> list[FieldError]:

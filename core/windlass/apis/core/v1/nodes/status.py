@@ -75,6 +75,12 @@ class NodeRuntimeHandler(ObjectSchema):
     name = Str("Name of the handler; empty for the default one.")
 
 
+class NodeSwapStatus(ObjectSchema):
+    """The swap space of a node."""
+
+    capacity = Int("Size in bytes.", bits=64)
+
+
 class NodeSystemInfo(ObjectSchema):
     """Identifiers and software versions of a node."""
 
@@ -87,6 +93,7 @@ class NodeSystemInfo(ObjectSchema):
     machine_id = Str("ID of the machine.", data_key="machineID", required=True, default="")
     operating_system = Str("Operating system.", required=True, default="")
     os_image = Str("Name of the distribution and its release.", required=True, default="")
+    swap = Nested("Swap space of the machine.", NodeSwapStatus)
     system_uuid = Str("UUID that the machine's firmware reports.", data_key="systemUUID", required=True, default="")
 
 

@@ -6,6 +6,7 @@ from typing import Any
 
 from windlass.apimachinery.types import Obj
 from windlass.apis.core.v1.placement.validation import pod_affinity_terms
+from windlass.apis.core.v1.pods.shared_resources import default_shared_resources
 
 _HOST = r"(?:[A-Za-z0-9][A-Za-z0-9.-]*|\[[0-9A-Fa-f:]+\])(?::[0-9]+)?"
 _COMPONENT = r"[a-z0-9]+(?:(?:[._]|__|-+)[a-z0-9]+)*"
@@ -37,6 +38,7 @@ def default_running_pod_spec(spec: Obj) -> None:
         _default_requests(container)
         if spec.get("hostNetwork"):
             _default_host_ports(container)
+    default_shared_resources(spec)
 
 
 def all_containers(spec: Mapping[str, Any]) -> Iterator[Obj]:
@@ -53,10 +55,11 @@ def containers_with_paths(spec: Mapping[str, Any], path: str) -> Iterator[tuple[
                 yield f"{path}.{field}[{index}]", container
 
 
-def merge_affinity_label_keys(pod: Obj) -> None:
-    """Add a new pod's values of `matchLabelKeys` and `mismatchLabelKeys` to the selectors of its affinity terms."""
-    labels = pod["metadata"].get("labels") or {}
-    for _, term in pod_affinity_terms((pod.get("spec") or {}).get("affinity") or {}, ""):
+def merge_label_keys(pod: Obj) -> None:
+    """Add a new pod's values of `matchLabelKeys` and `mismatchLabelKeys` to the selectors that they refine."""
+    labels, spec = pod["metadata"].get("labels") or {}, pod.get("spec") or {}
+    terms = [term for _, term in pod_affinity_terms(spec.get("affinity") or {}, "")]
+    for term in (*terms, *(spec.get("topologySpreadConstraints") or ())):
         for field, operator in (("matchLabelKeys", "In"), ("mismatchLabelKeys", "NotIn")):
             for key in term.get(field) or ():
                 if key in labels and term.get("labelSelector") is not None:

@@ -1,7 +1,7 @@
-"""Drop the pod fields whose feature gates are off in Kubernetes 1.32.
+"""Drop the pod fields whose feature gates are off by default in Kubernetes.
 
 As in Kubernetes, an update keeps a field that the stored object uses. Objects that a workload controller creates keep
-theirs too, because they must equal the stored template. The gated values that Windlass implements are not dropped.
+theirs too, because they must equal the stored template.
 """
 
 from collections.abc import Iterator
@@ -13,8 +13,8 @@ from windlass.apimachinery.quantity import round_amounts, round_to_millis
 from windlass.apimachinery.types import Obj
 from windlass.apis.core.v1.gated_fields import dropped_warning
 from windlass.apis.core.v1.pods.defaults import all_containers, containers_with_paths
+from windlass.apis.core.v1.pods.status_validation import STATUS_FIELDS
 
-IMPLEMENTED = {"procMount": "Unmasked", "supplementalGroupsPolicy": "Strict"}
 WORKLOAD_VERSIONS = ("apps/v1", "batch/v1")
 
 
@@ -24,28 +24,33 @@ def is_from_template(obj: Obj) -> bool:
     return owner.get("apiVersion") in WORKLOAD_VERSIONS or owner.get("kind") == "ReplicationController"
 
 
-def drop_gated_pod_fields(spec: Obj, stored: Obj, path: str, *, is_immutable: bool = False) -> list[str]:
-    """Drop the gated fields of a PodSpec and round its amounts. Return the warnings. `stored` is empty on create.
-
-    An immutable spec cannot gain an implemented value either.
-    """
+def drop_gated_pod_fields(spec: Obj, stored: Obj, path: str) -> list[str]:
+    """Drop the gated fields of a PodSpec and round its amounts. Return the warnings. `stored` is empty on create."""
     if spec == stored or _has_nothing_to_drop(spec):
         return []
     in_use = {field for _, _, field in _gated(stored, path)}
     warnings = []
     for place, holder, field in list(_gated(spec, path)):
-        if field in in_use or (holder[field] == IMPLEMENTED.get(field) and not is_immutable):
+        if field in in_use:
             continue
         warnings.append(dropped_warning(f"{place}.{field}"))
         if field == "image":
             _drop_volume(spec, holder)
-        elif field == "procMount":
-            holder[field] = "Default"
+        elif field == "stopSignal" and len(holder) == 1:
+            _drop_lifecycle(spec, holder)
         else:
             del holder[field]
     if _is_rounded(stored):
         round_amounts(*_amounts(spec))
     return warnings
+
+
+def drop_gated_status_fields(status: Obj) -> None:
+    """Drop the gated fields of a PodStatus."""
+    status.pop("extendedResourceClaimStatus", None)
+    for field in STATUS_FIELDS:
+        for container in status.get(field) or ():
+            container.pop("allocatedResourcesStatus", None)
 
 
 @memoize_by_value
@@ -65,10 +70,16 @@ def _drop_volume(spec: Obj, volume: Obj) -> None:
             holder[field] = kept
 
 
+def _drop_lifecycle(spec: Obj, lifecycle: Obj) -> None:
+    for container in all_containers(spec):
+        if container.get("lifecycle") is lifecycle:
+            del container["lifecycle"]
+
+
 def _amounts(spec: Obj) -> Iterator[Obj]:
     yield spec.get("overhead") or {}
-    for _, container in containers_with_paths(spec, ""):
-        yield from ((container.get("resources") or {}).get(part) or {} for part in ("limits", "requests"))
+    for holder in (spec, *all_containers(spec)):
+        yield from ((holder.get("resources") or {}).get(part) or {} for part in ("limits", "requests"))
     for volume in spec.get("volumes") or ():
         claim = ((volume.get("ephemeral") or {}).get("volumeClaimTemplate") or {}).get("spec") or {}
         yield from (claim.get("resources") or {}).values()
@@ -78,19 +89,21 @@ def _gated(spec: Obj, path: str) -> Iterator[tuple[str, Obj, str]]:
     """Yield the path, the holder and the name of each gated field that is set."""
     for place, holder, fields in _holders(spec, path):
         for field in fields if holder else ():
-            if field in holder and (field, holder[field]) != ("procMount", "Default"):
+            if field in holder:
                 yield place, holder, field
 
 
 def _holders(spec: Obj, path: str) -> Iterator[tuple[str, Any, tuple[str, ...]]]:
-    yield path, spec, ("hostUsers", "resourceClaims", "resources")
-    yield f"{path}.securityContext", spec.get("securityContext"), ("seLinuxChangePolicy", "supplementalGroupsPolicy")
+    yield path, spec, ("hostnameOverride",)
     for place, container in containers_with_paths(spec, path):
-        yield place, container, ("resizePolicy",)
-        yield f"{place}.resources", container.get("resources"), ("claims",)
-        yield f"{place}.securityContext", container.get("securityContext"), ("procMount",)
+        is_sidecar = container.get("restartPolicy") == "Always" and ".initContainers[" in place
+        yield place, container, ("restartPolicyRules",) if is_sidecar else ("restartPolicy", "restartPolicyRules")
+        yield f"{place}.lifecycle", container.get("lifecycle"), ("stopSignal",)
+        for index, variable in enumerate(container.get("env") or ()):
+            if "valueFrom" in variable:
+                yield f"{place}.env[{index}].valueFrom", variable["valueFrom"], ("fileKeyRef",)
     for index, volume in enumerate(spec.get("volumes") or ()):
         place = f"{path}.volumes[{index}]"
         yield place, volume, ("image",)
         for number, source in enumerate((volume.get("projected") or {}).get("sources") or ()):
-            yield f"{place}.projected.sources[{number}]", source, ("clusterTrustBundle",)
+            yield f"{place}.projected.sources[{number}]", source, ("clusterTrustBundle", "podCertificate")

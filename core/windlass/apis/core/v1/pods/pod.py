@@ -3,19 +3,20 @@
 from collections.abc import Iterator, Mapping
 
 from windlass.apimachinery.field_errors import forbidden, immutable, invalid, invalid_each
+from windlass.apimachinery.meta import deep_copy_json
 from windlass.apimachinery.names import validate_dns1123_subdomain
 from windlass.apimachinery.schema import Nested
 from windlass.apimachinery.scheme import Strategy
 from windlass.apimachinery.types import Obj
 from windlass.apis.builtin import builtin_kind
-from windlass.apis.core.v1.containers.ephemeral import keep_all_but_ephemeral, validate_ephemeral_update
+from windlass.apis.core.v1.containers.ephemeral import MIRROR, copy_ephemeral_containers, validate_ephemeral_update
 from windlass.apis.core.v1.pods.defaults import (
     containers_with_paths,
     default_pod_spec,
     default_running_pod_spec,
-    merge_affinity_label_keys,
+    merge_label_keys,
 )
-from windlass.apis.core.v1.pods.feature_gates import drop_gated_pod_fields, is_from_template
+from windlass.apis.core.v1.pods.feature_gates import drop_gated_pod_fields, drop_gated_status_fields, is_from_template
 from windlass.apis.core.v1.pods.portability.annotations import (
     sync_apparmor_annotations,
     validate_annotations_update,
@@ -24,6 +25,7 @@ from windlass.apis.core.v1.pods.portability.annotations import (
 )
 from windlass.apis.core.v1.pods.printer import POD_COLUMNS, TERMINAL_PHASES, pod_ip
 from windlass.apis.core.v1.pods.qos import qos_class
+from windlass.apis.core.v1.pods.resize import copy_resources, validate_resize
 from windlass.apis.core.v1.pods.spec import PodSpec
 from windlass.apis.core.v1.pods.status import PodStatus
 from windlass.apis.core.v1.pods.status_validation import validate_pod_status, validate_state_transitions
@@ -56,6 +58,7 @@ class PodStrategy(Strategy):
     """Behaviour of pods."""
 
     columns = POD_COLUMNS
+    has_generation = True
     default_grace_period_seconds = DEFAULT_GRACE_SECONDS
     unchecked_paths = ("status.conditions.status", "status.podIPs.ip")
 
@@ -63,19 +66,22 @@ class PodStrategy(Strategy):
         """Drop the gated fields of the spec."""
         if old is None and is_from_template(new):
             return []
-        return drop_gated_pod_fields(
-            new.get("spec") or {}, (old or {}).get("spec") or {}, "spec", is_immutable=old is not None
-        )
+        return drop_gated_pod_fields(new.get("spec") or {}, (old or {}).get("spec") or {}, "spec")
 
     def prepare_for_create(self, obj: Obj) -> None:
         """Reset the status, and copy into the spec what the labels and annotations imply."""
-        merge_affinity_label_keys(obj)
+        merge_label_keys(obj)
         sync_apparmor_annotations(obj)
         obj["status"] = {"phase": "Pending"}
         if (obj.get("spec") or {}).get("schedulingGates"):
             obj["status"]["conditions"] = [
                 {**GATED_CONDITION, "lastTransitionTime": obj["metadata"].get("creationTimestamp")}
             ]
+
+    def prepare_for_status(self, new: Obj, old: Obj, now: str) -> None:  # noqa: ARG002
+        """Drop the gated fields, and keep the observed generations that an older client does not send."""
+        drop_gated_status_fields(new.setdefault("status", {}))
+        _keep_observed_generations(new["status"], old.get("status") or {})
 
     def default(self, obj: Obj) -> None:
         """Default the spec, and the status fields that are derived from it."""
@@ -90,7 +96,6 @@ class PodStrategy(Strategy):
             status["podIPs"] = [{"ip": address}]
         elif addresses and addresses[0].get("ip"):
             status["podIP"] = addresses[0]["ip"]
-        status.pop("resourceClaimStatuses", None)  # its feature gate is off
 
     def validate(self, obj: Obj) -> list[FieldError]:
         """Check the spec and the annotations."""
@@ -127,8 +132,8 @@ class PodStrategy(Strategy):
         return [] if new.get("spec") == old.get("spec") else self.warnings(new)
 
     def of_subresource(self, name: str) -> Strategy:
-        """Return the strategy of `pods/ephemeralcontainers`, or this one for any other subresource."""
-        return EPHEMERAL_CONTAINERS if name == "ephemeralcontainers" else self
+        """Return the strategy of a subresource that writes a part of the spec, or this one for any other."""
+        return SPEC_SUBRESOURCES.get(name, self)
 
     def selectable_fields(self, obj: Obj) -> Mapping[str, str]:
         """Return the fields by which agents, schedulers and users select pods."""
@@ -154,6 +159,15 @@ class PodStrategy(Strategy):
         return 1 if period < 0 else int(period)
 
 
+def _keep_observed_generations(status: Obj, before: Obj) -> None:
+    if "observedGeneration" in before:
+        status.setdefault("observedGeneration", before["observedGeneration"])
+    known = {one.get("type"): one.get("observedGeneration") for one in before.get("conditions") or ()}
+    for condition in status.get("conditions") or ():
+        if generation := known.get(condition.get("type")):
+            condition.setdefault("observedGeneration", generation)
+
+
 def _validate_with_metadata(pod: Obj) -> list[FieldError]:
     return [*validate_pod_annotations(pod, "metadata.annotations"), *_validate_pod_only(pod)]
 
@@ -163,6 +177,8 @@ def _validate_pod_only(pod: Obj) -> Iterator[FieldError]:
     spec, name = pod.get("spec") or {}, pod["metadata"].get("name")
     if spec.get("schedulingGates") and spec.get("nodeName"):
         yield forbidden("spec.nodeName", "cannot be set until all schedulingGates have been cleared")
+    if spec.get("resourceClaims") and MIRROR in (pod["metadata"].get("annotations") or {}):
+        yield forbidden("spec.resourceClaims", "static pods do not support resource claims")
     for path, container in containers_with_paths(spec, "spec"):
         if (image := container.get("image") or "") != image.strip():
             yield invalid(f"{path}.image", image, "must not have leading or trailing whitespace")
@@ -176,19 +192,44 @@ def _validate_pod_only(pod: Obj) -> Iterator[FieldError]:
             yield invalid(path, claim, "must not reference a PVC that gets created for an ephemeral volume")
 
 
+def _reset(new: Obj, old: Obj) -> Obj:
+    """Replace `new` in place with the old pod, except for its resourceVersion. Return the spec that it had."""
+    requested, version = new.get("spec") or {}, new["metadata"].get("resourceVersion")
+    new.clear()
+    new.update(deep_copy_json(old))
+    if version:
+        new["metadata"]["resourceVersion"] = version
+    return requested
+
+
 class EphemeralContainersStrategy(PodStrategy):
     """Behaviour of `pods/ephemeralcontainers`: containers are added to a running pod, and nothing else changes."""
 
     def prepare_for_update(self, new: Obj, old: Obj) -> None:
         """Keep everything but the ephemeral containers as it was."""
-        keep_all_but_ephemeral(new, old)
+        copy_ephemeral_containers(_reset(new, old), new["spec"])
 
     def validate_update(self, new: Obj, old: Obj) -> list[FieldError]:
         """Reject changing or removing an ephemeral container."""
         return validate_ephemeral_update(new, old)
 
 
-EPHEMERAL_CONTAINERS = EphemeralContainersStrategy()
+class ResizeStrategy(PodStrategy):
+    """Behaviour of `pods/resize`: the resources of containers change, and nothing else."""
+
+    def prepare_for_update(self, new: Obj, old: Obj) -> None:
+        """Keep everything but the containers' resources as it was."""
+        copy_resources(_reset(new, old), new["spec"])
+
+    def validate_update(self, new: Obj, old: Obj) -> list[FieldError]:
+        """Reject a resize that the node cannot do in place."""
+        return list(validate_resize(new, old))
+
+
+SPEC_SUBRESOURCES: dict[str, Strategy] = {
+    "ephemeralcontainers": EphemeralContainersStrategy(),
+    "resize": ResizeStrategy(),
+}
 KINDS = (
     builtin_kind(
         PODS,
@@ -205,7 +246,7 @@ KINDS = (
             "attach",
             "portforward",
             "proxy",
-            "ephemeralcontainers",
+            *SPEC_SUBRESOURCES,
         ),
     ),
 )

@@ -12,8 +12,9 @@ QOS_RESOURCES = ("cpu", "memory")
 
 @memoize_by_value
 def qos_class(spec: Mapping[str, Any]) -> str:
-    """Return `Guaranteed`, `Burstable` or `BestEffort`, by the cpu and memory of all containers."""
-    containers = [*(spec.get("containers") or []), *(spec.get("initContainers") or [])]
+    """Return `Guaranteed`, `Burstable` or `BestEffort`, by the cpu and memory of the pod, or else of all containers."""
+    is_shared = spec.get("resources") is not None
+    containers = [spec] if is_shared else [*(spec.get("containers") or []), *(spec.get("initContainers") or [])]
     requests = [_amounts(container, "requests") for container in containers]
     limits = [_amounts(container, "limits") for container in containers]
     if not any(amount for amounts in (*requests, *limits) for amount in amounts.values()):

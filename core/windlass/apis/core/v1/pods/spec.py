@@ -4,6 +4,7 @@ from windlass.apimachinery.schema import Bool, Int, ListOf, MapOf, MergedList, N
 from windlass.apis.core.v1.containers.container import Container, EphemeralContainer
 from windlass.apis.core.v1.containers.resources import ResourceRequirements
 from windlass.apis.core.v1.containers.security import PodSecurityContext
+from windlass.apis.core.v1.gated_fields import GATED
 from windlass.apis.core.v1.placement.affinity import Affinity
 from windlass.apis.core.v1.placement.constraints import Toleration, TopologySpreadConstraint
 from windlass.apis.core.v1.references import LocalObjectReference
@@ -89,8 +90,11 @@ class PodSpec(ObjectSchema):
     host_ipc = Bool("Whether the pod uses the node's IPC namespace.", data_key="hostIPC")
     host_network = Bool("Whether the pod uses the node's network namespace instead of getting its own IP address.")
     host_pid = Bool("Whether the pod uses the node's PID namespace.", data_key="hostPID")
-    host_users = Bool("Whether the pod uses the node's user namespace. Defaults to true.")
+    host_users = Bool(
+        "Whether the pod uses the node's user namespace. If false, its root user is unprivileged on the node. Defaults to true."
+    )
     hostname = Str("Host name of the pod. Defaults to the pod's name.")
+    hostname_override = Str(f"Host name that the pod sees, without an effect on its DNS records. {GATED}")
     image_pull_secrets = MergedList(
         "Secrets in the pod's namespace that contain registry credentials for pulling its images.",
         LocalObjectReference,

@@ -4,20 +4,17 @@ from collections.abc import Iterator, Mapping, Sequence
 from typing import Any
 
 from windlass.apimachinery import checks, names
-from windlass.apimachinery.field_errors import forbidden, invalid, invalid_each
+from windlass.apimachinery.field_errors import duplicates, forbidden, invalid, invalid_each
+from windlass.apimachinery.types import Obj
 from windlass.apis.core.v1.containers.security_validation import MAX_ID
 from windlass.errors import FieldError
 
 Pod = Mapping[str, Any]
-STATUS_FIELDS = {
-    "containers": "containerStatuses",
-    "initContainers": "initContainerStatuses",
-    "ephemeralContainers": "ephemeralContainerStatuses",
-}
+STATUS_FIELDS = ("containerStatuses", "initContainerStatuses", "ephemeralContainerStatuses")
 
 
 def validate_pod_status(pod: Pod) -> Iterator[FieldError]:
-    """Check the addresses, the condition types, the nominated node and the containers' devices and users."""
+    """Check the addresses, the condition types, the nominated node, the containers' users and the claims."""
     status = pod.get("status") or {}
     for field in ("podIPs", "hostIPs"):
         yield from _validate_addresses([one.get("ip") or "" for one in status.get(field) or ()], f"status.{field}")
@@ -27,22 +24,29 @@ def validate_pod_status(pod: Pod) -> Iterator[FieldError]:
         name = condition.get("type") or ""
         yield from invalid_each(f"status.conditions[{index}].type", name, names.validate_qualified_name(name))
     yield from checks.dns_subdomain(status.get("nominatedNodeName"), "status.nominatedNodeName")
-    for field, statuses in STATUS_FIELDS.items():
-        for index, one in enumerate(status.get(statuses) or ()):
-            if "user" in one or "allocatedResourcesStatus" in one:
-                container = next((c for c in pod["spec"].get(field) or () if c.get("name") == one.get("name")), None)
-                yield from _validate_container_status(one, container, f"status.{statuses}[{index}]")
+    for field in STATUS_FIELDS:
+        for index, one in enumerate(status.get(field) or ()):
+            if "user" in one:
+                yield from _validate_user(one["user"].get("linux") or {}, f"status.{field}[{index}].user.linux")
+    if claims := status.get("resourceClaimStatuses"):
+        yield from _validate_claims(claims, pod["spec"].get("resourceClaims") or (), "status.resourceClaimStatuses")
 
 
-def _validate_container_status(status: Mapping[str, Any], container: Pod | None, path: str) -> Iterator[FieldError]:
-    user = (status.get("user") or {}).get("linux") or {}
+def _validate_user(user: Mapping[str, Any], path: str) -> Iterator[FieldError]:
     for number in (user.get("uid", 0), user.get("gid", 0), *(user.get("supplementalGroups") or ())):
-        yield from checks.in_range(0, MAX_ID)(number, f"{path}.user.linux")
-    requests = ((container or {}).get("resources") or {}).get("requests") or {}
-    for index, resource in enumerate(status.get("allocatedResourcesStatus") or ()):
-        if "ephemeral" in path or (container is not None and resource.get("name") not in requests):
-            place = f"{path}.allocatedResourcesStatus[{index}].name"
-            yield invalid(place, resource.get("name"), "must match one of the container's resource requests")
+        yield from checks.in_range(0, MAX_ID)(number, path)
+
+
+def _validate_claims(statuses: Sequence[Obj], claims: Sequence[Obj], path: str) -> Iterator[FieldError]:
+    known = {claim.get("name") for claim in claims}
+    yield from duplicates(path, (one.get("name") for one in statuses), "name")
+    for index, one in enumerate(statuses):
+        if (name := one.get("name")) not in known:
+            yield invalid(f"{path}[{index}].name", name, "must match the name of an entry in `spec.resourceClaims`")
+        if (claim := one.get("resourceClaimName")) is not None:
+            yield from invalid_each(
+                f"{path}[{index}].resourceClaimName", claim, names.validate_dns1123_subdomain(claim)
+            )
 
 
 def _validate_addresses(addresses: Sequence[str], path: str) -> Iterator[FieldError]:
@@ -57,7 +61,7 @@ def validate_state_transitions(new: Pod, old: Pod) -> Iterator[FieldError]:
     policy = (old.get("spec") or {}).get("restartPolicy")
     sidecars = {one["name"] for one in old["spec"].get("initContainers") or () if one.get("restartPolicy") == "Always"}
     after, before = new.get("status") or {}, old.get("status") or {}
-    for field in STATUS_FIELDS.values():
+    for field in STATUS_FIELDS:
         effective = "Never" if field == "ephemeralContainerStatuses" else policy
         if effective == "Always":
             continue

@@ -24,11 +24,7 @@ class IgnoredField(NamedTuple):
     harmless: tuple[Any, ...] = ()
 
 
-POD = (
-    IgnoredField("resourceClaims"),
-    IgnoredField("resources"),
-    *(IgnoredField(f"volumes[*].{source}") for source in Volume.wire_fields() if source not in SERVED_VOLUMES),
-)
+POD = tuple(IgnoredField(f"volumes[*].{source}") for source in Volume.wire_fields() if source not in SERVED_VOLUMES)
 
 POD_SECURITY = tuple(
     IgnoredField(f"securityContext.{field}")
@@ -39,17 +35,7 @@ POD_SECURITY = tuple(
     )
 )
 
-CONTAINER = (
-    IgnoredField("resizePolicy"),
-    IgnoredField("resources.claims"),
-    *(
-        IgnoredField(f"securityContext.{field}")
-        for field in (
-            "seLinuxOptions",
-            "windowsOptions",
-        )
-    ),
-)
+CONTAINER = tuple(IgnoredField(f"securityContext.{field}") for field in ("seLinuxOptions", "windowsOptions"))
 
 IN_CONTAINERS = tuple(
     IgnoredField(f"{group}[*].{field.path}", field.part, field.harmless)

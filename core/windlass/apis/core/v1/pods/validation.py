@@ -1,5 +1,6 @@
 """Validation of pod specs and pod templates, for pods and for every kind that creates pods."""
 
+import re
 from collections.abc import Mapping, Sequence
 from typing import Any
 
@@ -12,6 +13,7 @@ from windlass.apis.core.v1.containers.validation import PodFacts, validate_conta
 from windlass.apis.core.v1.placement.validation import validate_placement
 from windlass.apis.core.v1.pods.portability.annotations import validate_pod_annotations, validate_profiles_agree
 from windlass.apis.core.v1.pods.portability.spec import validate_portability
+from windlass.apis.core.v1.pods.shared_resources import validate_shared_resources
 from windlass.apis.core.v1.volumes.validation import validate_volumes
 from windlass.apis.meta.validation import validate_annotations, validate_labels
 from windlass.errors import FieldError
@@ -21,6 +23,8 @@ MAX_SECONDS = 2147483647
 MAX_NAMESERVERS = 3
 MAX_SEARCHES = 32
 MAX_SEARCH_CHARACTERS = 2048
+SEARCH_DOMAIN = re.compile(r"\.|{0}(\.{0})*\.?".format("_?[a-z0-9]([-_a-z0-9]*[a-z0-9])?"))
+SEARCH_DOMAIN_RULE = "must be '.' or a lowercase domain name of at most 253 characters, whose labels may contain '_'"
 SUBDOMAIN_FIELDS = ("serviceAccountName", "nodeName", "priorityClassName", "runtimeClassName")
 LABEL_FIELDS = ("hostname", "subdomain")
 
@@ -48,10 +52,13 @@ def validate_pod_spec(spec: Mapping[str, Any], path: str) -> tuple[FieldError, .
         claims=frozenset(claim.get("name") or "" for claim in spec.get("resourceClaims") or []),
         host_network=bool(spec.get("hostNetwork")),
         grace_seconds=spec.get("terminationGracePeriodSeconds", 30),
+        restart_policy=spec.get("restartPolicy", "Always"),
+        host_users=spec.get("hostUsers", True),
     )
     return (
         *validate_volumes(volumes, f"{path}.volumes"),
         *validate_containers(spec, facts, path),
+        *validate_shared_resources(spec, path),
         *_validate_names(spec, path),
         *_validate_deadline(spec.get("activeDeadlineSeconds"), f"{path}.activeDeadlineSeconds"),
         *_validate_dns(spec, path),
@@ -114,9 +121,8 @@ def _validate_dns_config(config: Mapping[str, Any], path: str) -> list[FieldErro
             )
         )
     for index, search in enumerate(searches):
-        found += invalid_each(
-            f"{path}.searches[{index}]", search, names.validate_dns1123_subdomain(search.removesuffix("."))
-        )
+        if len(search.removesuffix(".")) > names.DNS1123_SUBDOMAIN_MAX or not SEARCH_DOMAIN.fullmatch(search):
+            found.append(invalid(f"{path}.searches[{index}]", search, SEARCH_DOMAIN_RULE))
     return found + [
         required(f"{path}.options[{index}]", "must not be empty")
         for index, option in enumerate(config.get("options") or [])
@@ -160,7 +166,9 @@ def _validate_claims(claims: Sequence[Mapping[str, Any]], path: str) -> list[Fie
         if name in seen:
             found.append(duplicate(f"{item}.name", name))
         seen.add(name)
-        given = [field for field in ("resourceClaimName", "resourceClaimTemplateName") if claim.get(field)]
+        given = [field for field in ("resourceClaimName", "resourceClaimTemplateName") if field in claim]
+        for field in given:
+            found += invalid_each(f"{item}.{field}", claim[field], names.validate_dns1123_subdomain(claim[field]))
         if len(given) != 1:
             what = "at most" if given else "must specify"
             found.append(invalid(item, dict(claim), f"{what} one of `resourceClaimName`, `resourceClaimTemplateName`"))

@@ -115,7 +115,8 @@ class ServiceSpec(ObjectSchema):
     )
     session_affinity_config = Nested("Settings for session affinity.", SessionAffinityConfig)
     traffic_distribution = Str(
-        "Preference among endpoints. `PreferClose` favors those in the client's zone.", enum=("PreferClose",)
+        "Which endpoints to prefer: PreferSameNode, or PreferSameZone (also called PreferClose).",
+        enum=("PreferClose", "PreferSameNode", "PreferSameZone"),
     )
     type = Str(
         "How the Service is exposed: ClusterIP, NodePort, LoadBalancer or ExternalName.",

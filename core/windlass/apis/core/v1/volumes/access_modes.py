@@ -11,6 +11,7 @@ from windlass.errors import FieldError
 ONCE, ONCE_POD = "ReadWriteOnce", "ReadWriteOncePod"
 SHORT_MODES = {ONCE: "RWO", "ReadOnlyMany": "ROX", "ReadWriteMany": "RWX", ONCE_POD: "RWOP"}
 BETA_CLASS = "volume.beta.kubernetes.io/storage-class"
+ATTRIBUTES = "volumeAttributesClassName"
 UNSET = "<unset>"
 
 

@@ -1,6 +1,7 @@
 """Volumes whose content comes from API objects."""
 
 from windlass.apimachinery.schema import Bool, Int, ListOf, Nested, ObjectSchema, Str
+from windlass.apis.core.v1.gated_fields import GATED
 from windlass.apis.core.v1.references import ObjectFieldSelector, ResourceFieldSelector
 from windlass.apis.meta.v1 import LabelSelector
 
@@ -93,12 +94,24 @@ class ServiceAccountTokenProjection(ObjectSchema):
     path = Str("Path of the file, relative to the volume's root.", required=True)
 
 
+class PodCertificateProjection(ObjectSchema):
+    """Projects a private key and a certificate for the pod into files."""
+
+    certificate_chain_path = Str("Path of a file for the certificates alone.")
+    credential_bundle_path = Str("Path of a file for the key and the certificates together.")
+    key_path = Str("Path of a file for the key alone.")
+    key_type = Str("Algorithm of the key, such as ED25519.", required=True)
+    max_expiration_seconds = Int("Longest lifetime to request for the certificate, in seconds.")
+    signer_name = Str("Signer that issues the certificate.", required=True)
+
+
 class VolumeProjection(ObjectSchema):
     """One source of a projected volume. Set exactly one field."""
 
-    cluster_trust_bundle = Nested("Trusted certificates to project.", ClusterTrustBundleProjection)
+    cluster_trust_bundle = Nested(f"Trusted certificates to project. {GATED}", ClusterTrustBundleProjection)
     config_map = Nested("ConfigMap to project.", ConfigMapProjection)
     downward_api = Nested("Fields of the pod to project.", DownwardAPIProjection, data_key="downwardAPI")
+    pod_certificate = Nested(f"Key and certificate to project. {GATED}", PodCertificateProjection)
     secret = Nested("Secret to project.", SecretProjection)
     service_account_token = Nested("Service account token to project.", ServiceAccountTokenProjection)
 

@@ -8,7 +8,6 @@ from windlass.apimachinery.scheme import Column, Strategy
 from windlass.apimachinery.table import AGE
 from windlass.apimachinery.types import Obj
 from windlass.apis.builtin import builtin_kind
-from windlass.apis.core.v1.gated_fields import drop_fields
 from windlass.apis.core.v1.placement.affinity import NodeSelector
 from windlass.apis.core.v1.references import ObjectReference
 from windlass.apis.core.v1.volumes import cloud, network
@@ -138,10 +137,6 @@ class PersistentVolumeStrategy(Strategy):
         Column("VolumeMode", lambda obj, _now: _spec(obj).get("volumeMode") or UNSET, priority=1,
                description="File system or block device."),
     )  # fmt: skip
-
-    def drop_disabled_fields(self, new: Obj, old: Obj | None) -> list[str]:  # noqa: ARG002
-        """Drop the VolumeAttributesClass."""
-        return drop_fields(_spec(new), "spec", "volumeAttributesClassName")
 
     def default(self, obj: Obj) -> None:
         """Round the capacity, and set the phase."""

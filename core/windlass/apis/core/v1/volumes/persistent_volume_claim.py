@@ -91,10 +91,10 @@ class PersistentVolumeClaimStrategy(Strategy):
     unchecked_paths = ("status.conditions", "status.modifyVolumeStatus")
 
     def drop_disabled_fields(self, new: Obj, old: Obj | None) -> list[str]:
-        """Drop the VolumeAttributesClass, and the data sources that Kubernetes ignores."""
+        """Drop the data sources that Kubernetes ignores."""
         spec = _spec(new)
         foreign = ("dataSourceRef",) if (spec.get("dataSourceRef") or {}).get("namespace") else ()
-        warnings = drop_fields(spec, "spec", "volumeAttributesClassName", *foreign)
+        warnings = drop_fields(spec, "spec", *foreign)
         is_alone = "dataSource" in spec and "dataSourceRef" not in spec and "dataSource" not in _spec(old or {})
         if is_alone and not is_claim_or_snapshot(spec["dataSource"]):
             del spec["dataSource"]
@@ -106,8 +106,6 @@ class PersistentVolumeClaimStrategy(Strategy):
         normalize_data_sources(_spec(obj))
         status = obj.setdefault("status", {})
         status.setdefault("phase", "Pending")
-        for field in ("currentVolumeAttributesClassName", "modifyVolumeStatus"):  # their feature gate is off
-            status.pop(field, None)
         round_amounts(
             *(_spec(obj).get("resources") or {}).values(), status.get("capacity"), status.get("allocatedResources")
         )

@@ -7,6 +7,7 @@ from windlass.apimachinery import checks
 from windlass.apimachinery.field_errors import forbidden, immutable, invalid, not_supported, required
 from windlass.apimachinery.quantity import compare
 from windlass.apis.core.v1.volumes.access_modes import (
+    ATTRIBUTES,
     BETA_CLASS,
     validate_class_name,
     validate_modes,
@@ -32,6 +33,7 @@ def validate_claim_spec(spec: Spec, path: str) -> list[FieldError]:
     else:
         found += validate_positive(size, f"{path}.resources[storage]")
     found += validate_class_name(spec.get("storageClassName"), f"{path}.storageClassName")
+    found += validate_class_name(spec.get(ATTRIBUTES), f"{path}.{ATTRIBUTES}")
     for field in ("dataSource", "dataSourceRef"):
         if spec.get(field) is not None:
             found += _validate_data_source(spec[field], f"{path}.{field}")
@@ -90,9 +92,12 @@ def validate_claim_update(new: Mapping[str, Any], old: Mapping[str, Any]) -> lis
         after.pop("storageClassName", None)
     if not (is_classified and former is not None and annotated is None):
         found += immutable(f"metadata.annotations[{BETA_CLASS}]", annotated or "", former or "")
+    applied = (old.get("status") or {}).get("currentVolumeAttributesClassName")
+    if applied is not None and not after.get(ATTRIBUTES) and after.get(ATTRIBUTES) != before.get(ATTRIBUTES):
+        found.append(forbidden(f"spec.{ATTRIBUTES}", "may not be removed once a class has been applied to the volume"))
     if bound:
         for spec in (after, before):
-            spec.pop("volumeAttributesClassName", None)
+            spec.pop(ATTRIBUTES, None)
             spec["resources"] = _without_size(spec.get("resources") or {})
     changed = any(after.get(name) != before.get(name) for name in after.keys() | before.keys())
     return [*found, forbidden("spec", FROZEN)] if changed else found

@@ -7,7 +7,12 @@ from windlass.apimachinery import checks, names
 from windlass.apimachinery.field_errors import forbidden, immutable, invalid, invalid_each, not_supported, required
 from windlass.apis.core.v1.containers.mount_validation import validate_no_backsteps
 from windlass.apis.core.v1.placement.validation import validate_node_selector
-from windlass.apis.core.v1.volumes.access_modes import validate_class_name, validate_modes, validate_positive
+from windlass.apis.core.v1.volumes.access_modes import (
+    ATTRIBUTES,
+    validate_class_name,
+    validate_modes,
+    validate_positive,
+)
 from windlass.apis.core.v1.volumes.source_validation import validate_external_source
 from windlass.apis.core.v1.volumes.validation import validate_source
 from windlass.errors import FieldError
@@ -47,7 +52,16 @@ def validate_volume_spec(spec: Spec, path: str, *, inline: bool = False) -> list
         found.append(
             forbidden(f"{path}.persistentVolumeReclaimPolicy", "may not be 'recycle' for a hostPath mount of '/'")
         )
+    found += _validate_attributes(spec, f"{path}.{ATTRIBUTES}")
     return found + validate_class_name(spec.get("storageClassName"), f"{path}.storageClassName")
+
+
+def _validate_attributes(spec: Spec, path: str) -> list[FieldError]:
+    if ATTRIBUTES not in spec:
+        return []
+    if spec.get("csi") is None:
+        return [forbidden(path, "may only be specified for a CSI volume")]
+    return validate_class_name(spec[ATTRIBUTES], path) if spec[ATTRIBUTES] else [required(path, "may not be empty")]
 
 
 def _validate_capacity(capacity: Spec, path: str) -> list[FieldError]:
@@ -113,7 +127,7 @@ def _validate_csi(source: Spec, path: str) -> list[FieldError]:
 
 
 def validate_volume_update(new: Spec, old: Spec, path: str) -> list[FieldError]:
-    """Reject changes to the source, the volume mode and, once it is set, the node affinity."""
+    """Reject changes to the source, the volume mode and a node affinity that is set, and the removal of attributes."""
     found = []
     if any(_comparable_source(source, new, old) != old.get(source) for source in SOURCES):
         found.append(
@@ -122,6 +136,8 @@ def validate_volume_update(new: Spec, old: Spec, path: str) -> list[FieldError]:
     found += immutable(f"{path}.volumeMode", new.get("volumeMode"), old.get("volumeMode"))
     if old.get("nodeAffinity") is not None and not _only_renames_labels(new.get("nodeAffinity"), old["nodeAffinity"]):
         found += immutable(f"{path}.nodeAffinity", new.get("nodeAffinity"), old.get("nodeAffinity"))
+    if ATTRIBUTES in old and ATTRIBUTES not in new:
+        found.append(forbidden(f"{path}.{ATTRIBUTES}", "update from non-nil value to nil is forbidden"))
     return found
 
 

@@ -11,9 +11,10 @@ from windlass.errors import FieldError
 
 LINUX_ONLY = (
     "allowPrivilegeEscalation", "appArmorProfile", "capabilities", "fsGroup", "fsGroupChangePolicy", "privileged",
-    "procMount", "readOnlyRootFilesystem", "runAsGroup", "runAsUser", "seLinuxOptions", "seccompProfile",
-    "supplementalGroups", "supplementalGroupsPolicy", "sysctls",
+    "procMount", "readOnlyRootFilesystem", "runAsGroup", "runAsUser", "seLinuxChangePolicy", "seLinuxOptions",
+    "seccompProfile", "supplementalGroups", "supplementalGroupsPolicy", "sysctls",
 )  # fmt: skip
+LINUX_ONLY_IN_SPEC = ("hostIPC", "hostPID", "hostUsers", "resources", "shareProcessNamespace")
 MAX_CREDENTIAL_SPEC = 64 * 1024
 MAX_DOMAIN = 255
 MAX_USER = 104
@@ -34,8 +35,8 @@ def validate_operating_system(spec: Spec, path: str) -> Iterator[FieldError]:
             if context.get(field) not in (None, []):
                 yield forbidden(f"{place}.securityContext.{field}", f"cannot be set for a {system} pod")
         yield from _validate_options(context.get("windowsOptions") or {}, f"{place}.securityContext.windowsOptions")
-    for field in ("hostPID", "hostIPC", "shareProcessNamespace") if system == "windows" else ():
-        if spec.get(field) or (field == "shareProcessNamespace" and field in spec):
+    for field in LINUX_ONLY_IN_SPEC if system == "windows" else ():
+        if field in spec:
             yield forbidden(f"{path}.{field}", "cannot be set for a windows pod")
     yield from _validate_host_process(spec, path)
 

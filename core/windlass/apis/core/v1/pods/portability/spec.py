@@ -21,7 +21,7 @@ BYTE_DIVISORS = ("1", "1k", "1M", "1G", "1T", "1P", "1E", "1Ki", "1Mi", "1Gi", "
 IPC_SYSCTLS = ("kernel.sem", "kernel.shm", "kernel.msg", "fs.mqueue.")
 NOT_EMPTY = (
     "fsGroupChangePolicy", "mountPropagation", "nodeAffinityPolicy", "nodeTaintsPolicy", "preemptionPolicy", "procMount",
-    "recursiveReadOnly", "restartPolicy", "runtimeClassName", "supplementalGroupsPolicy",
+    "recursiveReadOnly", "restartPolicy", "runtimeClassName", "seLinuxChangePolicy", "supplementalGroupsPolicy",
 )  # fmt: skip
 MAX_APPARMOR_PROFILE = 4095
 MAX_CSI_DRIVER = 63
@@ -37,10 +37,8 @@ def validate_portability(spec: Spec, path: str) -> Errors:
         yield from _validate_mounts(container, place, is_ephemeral=".ephemeralContainers[" in place)
         yield from _validate_apparmor(container, place)
         yield from _validate_not_empty(container, place)
-        for part in ("limits", "requests"):
-            yield from _validate_amounts(
-                (container.get("resources") or {}).get(part) or {}, f"{place}.resources.{part}"
-            )
+        yield from _validate_resources(container, place)
+    yield from _validate_resources(spec, path)
     overhead = spec.get("overhead") or {}
     yield from _validate_amounts(overhead, f"{path}.overhead")
     if any(name.startswith(HUGE_PAGES) for name in overhead) and not overhead.keys() & {"cpu", "memory"}:
@@ -119,6 +117,11 @@ def _validate_not_empty(holder: Spec, path: str) -> Errors:
             yield invalid(f"{path}.securityContext.{field}.localhostProfile", "", "requires the type Localhost")
 
 
+def _validate_resources(holder: Spec, path: str) -> Errors:
+    for part in ("limits", "requests"):
+        yield from _validate_amounts((holder.get("resources") or {}).get(part) or {}, f"{path}.resources.{part}")
+
+
 def _validate_amounts(amounts: Mapping[str, str], path: str) -> Errors:
     for name, amount in amounts.items():
         if "/" in name and NATIVE_DOMAIN not in name and not is_extended(name):
@@ -185,18 +188,18 @@ def _validate_ipc_sysctls(spec: Spec, path: str) -> Errors:
 
 
 def _validate_label_keys(spec: Spec, path: str) -> Errors:
-    """Reject `matchLabelKeys` that the selector already uses. A Pod's affinity terms have each key merged in once."""
+    """Reject `matchLabelKeys` that the selector already uses. A Pod's selectors have each key merged in once."""
     spread = enumerate(spec.get("topologySpreadConstraints") or ())
-    terms = [(f"{path}.topologySpreadConstraints[{index}]", term, 0) for index, term in spread]
-    terms += [(place, term, 1) for place, term in pod_affinity_terms(spec.get("affinity") or {}, f"{path}.affinity")]
-    for place, term, allowed in terms:
+    terms = [(f"{path}.topologySpreadConstraints[{index}]", term) for index, term in spread]
+    terms += pod_affinity_terms(spec.get("affinity") or {}, f"{path}.affinity")
+    for place, term in terms:
         selector = term.get("labelSelector") or {}
         used = [
             *(selector.get("matchLabels") or ()),
             *(one.get("key") for one in selector.get("matchExpressions") or ()),
         ]
         for index, key in enumerate(term.get("matchLabelKeys") or ()):
-            if used.count(key) > allowed:
+            if used.count(key) > 1:
                 yield invalid(
                     f"{place}.matchLabelKeys[{index}]", key, "exists in both matchLabelKeys and labelSelector"
                 )

@@ -157,6 +157,7 @@ class HostAgent:
             self.context.volumes = self._volume_manager(settings.volumes)
         self._protected_ips: Container[str] = ()
         self._nodes: Informer | None = None
+        self._proxier: ServiceProxier | None = None
         self.pods = PodManager(self.context)
         usage = self.context.volumes.usage if self.context.volumes else no_volumes
         self.maintenance = NodeMaintenance(
@@ -353,6 +354,8 @@ class HostAgent:
     def _on_node(self, _event_type: str, _old: Obj | None, new: Obj | None) -> None:
         if new is not None and new["metadata"]["name"] == self.settings.node_name:
             self.context.note_node(new)
+            if self._proxier is not None:
+                self._proxier.note_node(new)
 
     def _start_proxy(self, group: asyncio.TaskGroup, node: Obj, pods: Informer, lease: NodeLease) -> None:
         """Start the EndpointSlice informer, and the proxy for Services and host ports."""
@@ -373,10 +376,11 @@ class HostAgent:
         )
         informers = context.services, context.endpoint_slices, pods
         reachability = self._start_probing(group, context.endpoint_slices)
-        proxier = ServiceProxier(
+        proxier = self._proxier = ServiceProxier(
             driver, informers, lambda: config, recorder=self._recorder, clock=self._clock, degraded=context.degraded,
             dns_addresses=dns_addresses(network) if self.settings.dns else (), reachability=reachability,
         )  # fmt: skip
+        proxier.note_node(context.node or node)
         group.create_task(proxier.run(), name="proxier")
         start_balancing(group, context, driver, proxier, lease, reachability=reachability)
 

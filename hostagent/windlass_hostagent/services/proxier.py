@@ -35,6 +35,7 @@ if TYPE_CHECKING:
 
 SERVICE_LABEL = "kubernetes.io/service-name"
 PROXY_NAME_LABEL = "service.kubernetes.io/service-proxy-name"
+ZONE_LABEL = "topology.kubernetes.io/zone"
 COALESCE_SECONDS = 0.05
 CHECK_SECONDS = 15.0
 FAILING = "ServicesNotApplied"
@@ -76,6 +77,7 @@ class ServiceProxier:
         self._configure = configure
         self._recorder = recorder
         self._clock = clock
+        self._zone = ""
         self._dirty: set[ServiceKey] = set()
         self.set_up = asyncio.Event()
         """Set once the driver has been set up."""
@@ -99,6 +101,13 @@ class ServiceProxier:
     def statistics(self) -> dict[str, int]:
         """Return the number of syncs, changes, failures and pending keys."""
         return {**self._counts, "waiting": len(self._dirty)}
+
+    def note_node(self, node: ObjView) -> None:
+        """Record this node's zone, to which the endpoints' hints refer."""
+        zone = (node["metadata"].get("labels") or {}).get(ZONE_LABEL, "")
+        if zone != self._zone:
+            self._zone = zone
+            self._mark_services_of(self._slices.list())
 
     def _on_service(self, _event_type: str, old: Obj | None, new: Obj | None) -> None:
         self._mark(namespaced_name(new or old or {}))
@@ -197,7 +206,7 @@ class ServiceProxier:
             slices = self._reachability.usable(slices)
         if not slices and self._dns_addresses:
             slices = local_slices(found, self._dns_addresses, self._configure().node_name)
-        return ServiceState(found, slices) if _is_ours(found) else None
+        return ServiceState(found, slices, self._zone) if _is_ours(found) else None
 
     def _find(self, key: ServiceKey) -> Obj | None:
         namespace, name = key

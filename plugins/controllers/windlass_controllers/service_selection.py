@@ -52,7 +52,12 @@ class ServiceSelection:
         if self._nodes.get("", name) is not None and name not in self._missing_nodes:
             return []
         self._missing_nodes = {one for one in self._missing_nodes - {name} if self._pods.count(NODE_INDEX, one)}
-        return [key for pod in self._pods.by_index(NODE_INDEX, name) for key in self.services_of(pod)]
+        return self.services_with_pods_on(node)
+
+    def services_with_pods_on(self, node: Obj) -> list[str]:
+        """Return the keys of the Services with pods on a Node."""
+        pods = self._pods.by_index(NODE_INDEX, node["metadata"]["name"])
+        return [key for pod in pods for key in self.services_of(pod)]
 
     async def pods_of(self, service: Mapping[str, Any]) -> list[Obj]:
         """Return the pods of a Service that `selects_pods`, except those of a deleted Node.

@@ -46,6 +46,38 @@ def test_a_service_without_an_address_has_no_frontend(spec):
     assert frontends(ServiceState(service(**spec))) == []
 
 
+def hinted(address, node, zone, **more):
+    return endpoint(address, node, **more) | {"hints": {"forNodes": [{"name": node}], "forZones": [{"name": zone}]}}
+
+
+THREE = "10.201.7.4"
+NEAR, FAR = hinted(TWO, "node-2", "a"), hinted(THREE, "node-3", "b")
+
+
+@pytest.mark.parametrize(
+    ("endpoints", "zone", "used"),
+    [
+        ([hinted(ONE, NODE, "a"), NEAR, FAR], "a", [ONE]),
+        ([hinted(ONE, NODE, "a", ready=False, terminating=True), NEAR, FAR], "a", [TWO]),
+        ([NEAR, FAR], "c", [TWO, THREE]),
+        ([NEAR, FAR], "", [TWO, THREE]),
+        ([endpoint(ONE), NEAR, FAR], "a", [ONE, TWO, THREE]),
+        ([endpoint(ONE, ready=False), NEAR, FAR], "b", [THREE]),
+        ([endpoint(ONE, ready=False, terminating=True)], "a", [ONE]),
+    ],
+)
+def test_hints_prefer_the_node_then_the_zone_then_any_endpoint(endpoints, zone, used):
+    (frontend,) = frontends(replace(state(*endpoints), zone=zone))
+    assert [one.address for one in frontend.endpoints] == used
+
+
+def test_a_local_traffic_policy_ignores_hints():
+    lent = endpoint(ONE) | {"hints": {"forZones": [{"name": "b"}]}}
+    whole = state(lent, NEAR, externalIPs=["203.0.113.1"], externalTrafficPolicy="Local")
+    inside, outside = frontends(replace(whole, zone="a"))
+    assert (inside.endpoints, outside.endpoints) == ((Endpoint(TWO, 8080),), (Endpoint(ONE, 8080),))
+
+
 def test_named_ports_take_the_slices_of_their_name():
     ports = [{"name": "a", "port": 80}, {"name": "b", "port": 81, "protocol": "UDP"}]
     slices = [

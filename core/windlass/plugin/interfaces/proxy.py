@@ -41,10 +41,15 @@ class NodeProxyConfig:
 
 @dataclass(frozen=True, slots=True)
 class ServiceState:
-    """A Service and its EndpointSlices, in wire form. Never mutate them."""
+    """A Service and its EndpointSlices, in wire form. Never mutate them.
+
+    `zone` is this node's zone, or ''. A proxy should prefer the ready endpoints whose `hints` name its node, or else its
+    zone, provided that every ready endpoint has a hint of that sort. A traffic policy `Local` takes precedence.
+    """
 
     service: Mapping[str, Any]
     slices: Sequence[Mapping[str, Any]] = ()
+    zone: str = ""
 
 
 @dataclass(frozen=True, slots=True)

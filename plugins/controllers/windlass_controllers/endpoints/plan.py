@@ -5,11 +5,17 @@ truncated, and an annotation records that.
 """
 
 import heapq
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Mapping, Sequence
 from typing import Any
 
 from windlass import Obj
-from windlass_controllers.endpointslice.desired import PortSet, desired_endpoints, families_of
+from windlass_controllers.endpointslice.desired import (
+    PortSet,
+    desired_endpoints,
+    families_of,
+    trigger_time,
+    with_trigger_time,
+)
 
 MAX_ADDRESSES = 1000
 TRUNCATED = "endpoints.kubernetes.io/over-capacity"
@@ -54,7 +60,7 @@ def plan_subsets(
     return subsets, len(found) > limit
 
 
-def desired_object(service: Mapping[str, Any], pods: Iterable[Mapping[str, Any]], existing: Obj | None) -> Obj:
+def desired_object(service: Mapping[str, Any], pods: Sequence[Mapping[str, Any]], existing: Obj | None) -> Obj:
     """Return the desired Endpoints object, based on the existing one."""
     subsets, cut = plan_subsets(service, pods)
     metadata = dict(existing["metadata"]) if existing else {
@@ -70,7 +76,21 @@ def desired_object(service: Mapping[str, Any], pods: Iterable[Mapping[str, Any]]
         annotations[TRUNCATED] = "truncated"
     if annotations or "annotations" in metadata:
         metadata["annotations"] = annotations
-    return {"apiVersion": "v1", "kind": "Endpoints", "metadata": metadata, "subsets": subsets}
+    wanted = {"apiVersion": "v1", "kind": "Endpoints", "metadata": metadata, "subsets": subsets}
+    if not is_same(wanted, existing):
+        time = trigger_time(service, pods, None if existing is None else _readiness(existing))
+        wanted["metadata"] = with_trigger_time(metadata, time)
+    return wanted
+
+
+def _readiness(endpoints: Obj) -> dict[str, bool]:
+    """Return whether each listed pod is among the ready addresses, by UID."""
+    return {
+        (address.get("targetRef") or {}).get("uid", ""): side == "addresses"
+        for subset in endpoints.get("subsets") or ()
+        for side in ("addresses", "notReadyAddresses")
+        for address in subset.get(side) or ()
+    }
 
 
 def is_same(new: Mapping[str, Any], old: Mapping[str, Any] | None) -> bool:

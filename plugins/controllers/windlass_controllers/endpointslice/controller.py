@@ -10,12 +10,14 @@ from windlass.client import own_key, split_key
 from windlass.objects import is_being_deleted
 from windlass.plugin.interfaces.controller import ControllerContext
 from windlass_controllers.batches import compute
-from windlass_controllers.endpointslice.desired import ZONE, desired_endpoints, families_of
+from windlass_controllers.endpointslice.desired import desired_endpoints, families_of, trigger_time, with_trigger_time
+from windlass_controllers.endpointslice.hints import add_hints, is_automatic, weight_of, zone_of
 from windlass_controllers.endpointslice.plan import (
     MANAGED_BY,
     MANAGER,
     SERVICE_NAME,
     SlicePlan,
+    identity,
     plan_slices,
     service_owner,
 )
@@ -24,6 +26,7 @@ from windlass_controllers.keyed import KeyedController
 from windlass_controllers.service_selection import ServiceSelection, selects_pods
 
 SERVICE_INDEX = "service"
+AUTOMATIC = "topology-mode-auto"
 ZONE_COST = 4
 """The cost of looking up a pod's zone, for `slices`."""
 
@@ -50,12 +53,30 @@ class EndpointSliceController(KeyedController):
         self._nodes = informers.informer(NODES)
         self._slices = informers.informer(ENDPOINTSLICES)
         self._slices.add_index(SERVICE_INDEX, slices_of(MANAGER))
+        self._services.add_index(AUTOMATIC, lambda service: [AUTOMATIC] if is_automatic(service) else [])
         self._selection = ServiceSelection(self._services, self._pods, self._nodes)
         self._writer = SliceWriter(context.client, self._slices, context.clock)
         self.loop.feed(self._services, own_key)
         self.loop.feed(self._pods, self._selection.services_of, among=self._selection.selecting_services)
         self.loop.feed(self._nodes, self._selection.services_on, among=self._selection.selecting_services)
         self.loop.feed(self._slices, slices_of(MANAGER))
+
+    async def run(self) -> None:
+        """Reconcile until cancelled."""
+        stop = self._nodes.on_event(self._on_node)
+        try:
+            await super().run()
+        finally:
+            stop()
+
+    def _on_node(self, _event_type: str, old: Obj | None, new: Obj | None) -> None:
+        """Enqueue the Services whose endpoints have another zone now, or whose hints depend on the zones' sizes."""
+        keys = self._selection.services_with_pods_on(new) if old and new and zone_of(old) != zone_of(new) else []
+        automatic = self._services.by_index(AUTOMATIC, AUTOMATIC)
+        if automatic and (old and weight_of(old)) != (new and weight_of(new)):
+            keys += [key for service in automatic for key in own_key(service)]
+        for key in keys:
+            self.loop.queue.add(key)
 
     async def reconcile(self, key: str) -> float | None:
         """Reconcile one Service's slices."""
@@ -74,12 +95,27 @@ class EndpointSliceController(KeyedController):
         zones: dict[str, str] = {}
         async for pod in each(pods, ZONE_COST):
             if node := self._nodes.get("", pod["spec"].get("nodeName") or ""):
-                zones[node["metadata"]["name"]] = (node["metadata"].get("labels") or {}).get(ZONE, "")
-        plan = await compute(_plan, service, pods, zones, existing)
-        del pods, existing  # so that the informers free replaced objects one by one
+                zones[node["metadata"]["name"]] = zone_of(node)
+        nodes = self._nodes.list() if is_automatic(service) else []
+        plan, why_no_hints = await compute(_plan, service, pods, zones, nodes, existing)
+        del pods, nodes, existing  # so that the informers free replaced objects one by one
+        if why_no_hints:
+            self._recorder.event(service, "Warning", "TopologyAwareHintsDisabled", why_no_hints)
         await self._writer.write(key, namespace, plan)
         return None
 
 
-def _plan(service: Obj, pods: list[Obj], zones: Mapping[str, str], existing: list[Obj]) -> SlicePlan:
-    return plan_slices(service_owner(service), desired_endpoints(service, pods, zones), existing, families_of(service))
+def _plan(
+    service: Obj, pods: list[Obj], zones: Mapping[str, str], nodes: list[Obj], existing: list[Obj]
+) -> tuple[SlicePlan, str]:
+    """Return the writes, and why the topology mode Auto sets no hints."""
+    desired = desired_endpoints(service, pods, zones)
+    why_no_hints = add_hints(service, desired, nodes)
+    plan = plan_slices(service_owner(service), desired, existing, families_of(service))
+    if written := (*plan.create, *plan.update):
+        endpoints = (endpoint for one in existing for endpoint in one.get("endpoints") or ())
+        listed = {identity(one): bool((one.get("conditions") or {}).get("serving")) for one in endpoints}
+        time = trigger_time(service, pods, listed if existing else None)
+        for one in written:
+            one["metadata"] = with_trigger_time(one["metadata"], time)
+    return plan, why_no_hints

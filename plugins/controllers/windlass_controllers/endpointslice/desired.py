@@ -5,11 +5,13 @@ from typing import Any, NamedTuple
 
 from windlass import Obj
 from windlass.apimachinery.meta import is_ready
-from windlass.objects import is_being_deleted, validate_qualified_name
+from windlass.objects import find_condition, is_being_deleted, validate_qualified_name
 from windlass_controllers.pods import phase_of
 
 FAMILIES = ("IPv4", "IPv6")
 ZONE = "topology.kubernetes.io/zone"
+TRIGGER_TIME = "endpoints.kubernetes.io/last-change-trigger-time"
+"""An annotation from which proxies measure how long a change took to reach them."""
 
 
 class PortSet(NamedTuple):
@@ -28,6 +30,10 @@ class PortSet(NamedTuple):
                 port["appProtocol"] = application
             result.append(port)
         return result
+
+
+Desired = Mapping[tuple[str, PortSet], Sequence[Obj]]
+"""Endpoints by address family and ports."""
 
 
 def families_of(service: Mapping[str, Any]) -> Sequence[str]:
@@ -76,11 +82,11 @@ def endpoint_of(service: Mapping[str, Any], pod: Mapping[str, Any], addresses: S
     spec, metadata = pod["spec"], pod["metadata"]
     publish = bool((service.get("spec") or {}).get("publishNotReadyAddresses"))
     terminating = is_being_deleted(pod)
-    serving = is_ready(pod) or publish
+    serving = is_ready(pod)
     endpoint: Obj = {
         "addresses": list(addresses),
         "conditions": {
-            "ready": publish or (is_ready(pod) and not terminating),
+            "ready": publish or (serving and not terminating),
             "serving": serving,
             "terminating": terminating,
         },
@@ -115,3 +121,26 @@ def desired_endpoints(
                 key = family, ports_of(service, pod)
                 found.setdefault(key, []).append(endpoint_of(service, pod, addresses, zone))
     return found
+
+
+def trigger_time(
+    service: Mapping[str, Any], pods: Iterable[Mapping[str, Any]], listed: Mapping[str, bool] | None
+) -> str:
+    """Return the time of the change that a write publishes, or '' if it is unknown, as for a deleted pod.
+
+    `listed` is whether each pod is published as ready so far, by UID. It is None before the first write.
+    """
+    if listed is None:
+        return str(service["metadata"].get("creationTimestamp") or "")
+    changed = (
+        find_condition(pod["status"].get("conditions"), "Ready") or {}
+        for pod in pods
+        if phase_of(pod) == "Running" and listed.get(pod["metadata"]["uid"]) != is_ready(pod)
+    )
+    return min((one["lastTransitionTime"] for one in changed if one.get("lastTransitionTime")), default="")
+
+
+def with_trigger_time(metadata: Mapping[str, Any], time: str) -> Obj:
+    """Return metadata with this trigger time, or without one if it is ''."""
+    annotations = {key: text for key, text in (metadata.get("annotations") or {}).items() if key != TRIGGER_TIME}
+    return {**metadata, "annotations": annotations | ({TRIGGER_TIME: time} if time else {})}

@@ -10,7 +10,7 @@ from typing import Any
 
 from windlass import Obj
 from windlass.objects import new_controller_ref
-from windlass_controllers.endpointslice.desired import PortSet
+from windlass_controllers.endpointslice.desired import Desired, PortSet
 
 MAX_ENDPOINTS = 100  # kube-controller-manager's default
 SERVICE_NAME = "kubernetes.io/service-name"
@@ -48,23 +48,28 @@ def ports_key(obj: Mapping[str, Any]) -> PortSet:
 
 @dataclass(frozen=True, slots=True)
 class SliceOwner:
-    """The owner of the planned slices. They are deleted with `obj`, and have the labels `labels`."""
+    """The owner of the planned slices. They are deleted with `obj`, and have `labels`, and `annotations` unless it is None."""
 
     obj: Mapping[str, Any]
     labels: Mapping[str, str]
+    annotations: Mapping[str, str] | None = None
+
+    def marked(self, metadata: Mapping[str, Any]) -> Obj:
+        """Return a slice's metadata with the owner's labels and annotations."""
+        marked = {**metadata, "labels": dict(self.labels)}
+        if self.annotations:
+            marked["annotations"] = dict(self.annotations)
+        elif self.annotations is not None:
+            marked.pop("annotations", None)
+        return marked
 
     def new_slice(self, family: str, ports: PortSet, endpoints: Sequence[Obj]) -> Obj:
         """Build a slice."""
-        metadata = self.obj["metadata"]
+        place = {"generateName": f"{self.obj['metadata']['name']}-", "namespace": self.obj["metadata"]["namespace"]}
         return {
             "apiVersion": "discovery.k8s.io/v1",
             "kind": "EndpointSlice",
-            "metadata": {
-                "generateName": f"{metadata['name']}-",
-                "namespace": metadata["namespace"],
-                "labels": dict(self.labels),
-                "ownerReferences": [new_controller_ref(self.obj)],
-            },
+            "metadata": self.marked(place) | {"ownerReferences": [new_controller_ref(self.obj)]},
             "addressType": family,
             "endpoints": list(endpoints),
             "ports": ports.as_wire(),
@@ -80,12 +85,7 @@ def service_owner(service: Mapping[str, Any]) -> SliceOwner:
     return SliceOwner(service, labels)
 
 
-def plan_slices(
-    owner: SliceOwner,
-    desired: Mapping[tuple[str, PortSet], Sequence[Obj]],
-    existing: Sequence[Obj],
-    families: Sequence[str],
-) -> SlicePlan:
+def plan_slices(owner: SliceOwner, desired: Desired, existing: Sequence[Obj], families: Sequence[str]) -> SlicePlan:
     """Return the writes. `existing` are the slices that this controller created for the owner.
 
     Each address family in `families` has at least one slice, which may be empty.
@@ -105,12 +105,11 @@ def _plan_group(
     owner: SliceOwner, key: tuple[str, PortSet], wanted: list[Obj], slices: list[Obj], plan: SlicePlan
 ) -> None:
     unplaced = {identity(e): e for e in wanted}
-    labels = dict(owner.labels)
     kept: list[tuple[Obj, list[Obj], bool]] = []
     for one in sorted(slices, key=lambda s: str(s["metadata"].get("name"))):
         before = one.get("endpoints") or []
         now = [unplaced.pop(identity(e)) for e in before if identity(e) in unplaced]
-        kept.append((one, now, now != before or one["metadata"].get("labels") != labels))
+        kept.append((one, now, now != before or one["metadata"] != owner.marked(one["metadata"])))
     left = list(unplaced.values())
     for _, now, written in sorted(kept, key=lambda k: (not k[2], -len(k[1]))):
         if left and (written or len(left) <= MAX_ENDPOINTS - len(now)):
@@ -120,7 +119,7 @@ def _plan_group(
         if not now:
             plan.delete.append(one)
         elif written or now != (one.get("endpoints") or []):
-            metadata = {**one["metadata"], "labels": labels}
+            metadata = owner.marked(one["metadata"])
             plan.update.append({**one, "metadata": metadata, "endpoints": now, "ports": key[1].as_wire()})
     for start in range(0, len(left), MAX_ENDPOINTS):
         plan.create.append(owner.new_slice(key[0], key[1], left[start : start + MAX_ENDPOINTS]))
@@ -131,12 +130,11 @@ def _keep_placeholder(owner: SliceOwner, family: str, existing: Sequence[Obj], p
     remaining = [one for one in existing if one not in plan.delete]
     if remaining or any(one["addressType"] == family for one in plan.create):
         return
-    labels = dict(owner.labels)
     if not existing:
         plan.create.append(owner.new_slice(family, PortSet(()), []))
         return
     kept = min(existing, key=lambda s: str(s["metadata"].get("name")))
     plan.delete.remove(kept)
-    if kept.get("endpoints") or kept.get("ports") or kept["metadata"].get("labels") != labels:
-        metadata = {**kept["metadata"], "labels": labels}
+    metadata = owner.marked(kept["metadata"])
+    if kept.get("endpoints") or kept.get("ports") or kept["metadata"] != metadata:
         plan.update.append({**kept, "metadata": metadata, "endpoints": [], "ports": []})

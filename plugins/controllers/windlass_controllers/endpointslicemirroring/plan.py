@@ -4,12 +4,13 @@ from collections.abc import Mapping
 from typing import Any
 
 from windlass import Obj
-from windlass_controllers.endpointslice.desired import PortSet
+from windlass_controllers.endpointslice.desired import TRIGGER_TIME, PortSet
 from windlass_controllers.endpointslice.plan import MANAGED_BY, SERVICE_NAME, SliceOwner, ports_key
 
 MANAGER = "endpointslicemirroring-controller.k8s.io"
 SKIP = "endpointslice.kubernetes.io/skip-mirror"
 LEADER = "control-plane.alpha.kubernetes.io/leader"
+NOT_COPIED = (TRIGGER_TIME, "kubectl.kubernetes.io/last-applied-configuration")
 MAX_ADDRESSES = 1000
 
 
@@ -25,7 +26,8 @@ def mirror_owner(endpoints: Mapping[str, Any]) -> SliceOwner:
     """Return Endpoints as the owner of their slices."""
     metadata = endpoints["metadata"]
     labels = {**(metadata.get("labels") or {}), SERVICE_NAME: metadata["name"], MANAGED_BY: MANAGER}
-    return SliceOwner(endpoints, labels)
+    annotations = {key: text for key, text in (metadata.get("annotations") or {}).items() if key not in NOT_COPIED}
+    return SliceOwner(endpoints, labels, annotations)
 
 
 def _endpoint(address: Mapping[str, Any], *, ready: bool) -> Obj:

@@ -66,6 +66,7 @@ class _Candidate(NamedTuple):
     local: bool
     ready: bool
     serving: bool
+    hints: ObjView
 
 
 def age_of(state: Served, key: ServiceKey) -> tuple[str, ServiceKey]:
@@ -119,7 +120,9 @@ def plan_service(state: ServiceState, node: NodeProxyConfig) -> tuple[list[Front
     for port in spec.get("ports") or ():
         for family in sorted({family_of(ip) for ip in inside}):
             candidates = _candidates(state, port, family, node, checker)
-            builder = _FrontendBuilder(spec, port, family, candidates)
+            builder = _FrontendBuilder(
+                spec, port, family, candidates, _preferred(candidates, node.node_name, state.zone)
+            )
             found += builder.cluster(_of_family(inside, family))
             found += builder.external(_of_family(outside, family), ())
             found += builder.external(_of_family(balanced, family), sources)
@@ -150,9 +153,16 @@ def _balancer_ips(service: ObjView) -> list[str]:
 
 
 class _FrontendBuilder:
-    """Builds the frontends of one port in one IP family."""
+    """Builds the frontends of one port in one IP family. The traffic policy `Cluster` uses the `preferred` candidates."""
 
-    def __init__(self, spec: ObjView, port: ObjView, family: int, candidates: Sequence[_Candidate]) -> None:
+    def __init__(
+        self,
+        spec: ObjView,
+        port: ObjView,
+        family: int,
+        candidates: Sequence[_Candidate],
+        preferred: Sequence[_Candidate],
+    ) -> None:
         self._port, self._family = port, family
         self._protocol = str(port.get("protocol") or "TCP").lower()
         config = (spec.get("sessionAffinityConfig") or {}).get("clientIP") or {}
@@ -160,10 +170,10 @@ class _FrontendBuilder:
         self._affinity = int(config.get("timeoutSeconds") or DEFAULT_AFFINITY_SECONDS) if sticky else 0
         self._local_inside = spec.get("internalTrafficPolicy") == "Local"
         self._local_outside = spec.get("externalTrafficPolicy") == "Local"
-        self._candidates = candidates
+        self._candidates, self._preferred = candidates, preferred
 
     def _build(self, address: str, port: int, *, local: bool, masquerade: bool = False) -> Frontend:
-        chosen = usable(self._candidates, local=local)
+        chosen = usable(self._candidates if local else self._preferred, local=local)
         elsewhere = local and not chosen and bool(usable(self._candidates, local=False))
         return Frontend(
             self._family, address, self._protocol, port, tuple(sorted({one.endpoint for one in chosen})),
@@ -195,6 +205,19 @@ def usable(candidates: Sequence[_Candidate], *, local: bool) -> list[_Candidate]
     return [one for one in allowed if one.ready] or [one for one in allowed if one.serving]
 
 
+def _preferred(candidates: Sequence[_Candidate], node_name: str, zone: str) -> Sequence[_Candidate]:
+    """Return the ready endpoints that are hinted for this node, or else for its zone, or else all endpoints.
+
+    Hints that only some endpoints have are ignored, because the others would get no traffic.
+    """
+    ready = [one for one in candidates if one.ready]
+    for field, name in (("forNodes", node_name), ("forZones", zone)):
+        is_complete = all(one.hints.get(field) for one in ready)
+        if is_complete and (hinted := [one for one in ready if {"name": name} in one.hints[field]]):
+            return hinted
+    return candidates
+
+
 def _candidates(
     state: ServiceState, port: ObjView, family: int, node: NodeProxyConfig, checker: "_Checker"
 ) -> list[_Candidate]:
@@ -222,8 +245,8 @@ def _of_entry(entry: ObjView, numbers: Sequence[int], node_name: str, checker: "
     address = canonical_ip((entry.get("addresses") or ("",))[0])
     if not numbers or not (ready or serving) or not checker.may_be_endpoint(address):
         return []
-    node = entry.get("nodeName") or ""
-    return [_Candidate(Endpoint(address, number), node, node == node_name, ready, serving) for number in numbers]
+    node, hints = entry.get("nodeName") or "", entry.get("hints") or {}
+    return [_Candidate(Endpoint(address, number), node, node == node_name, ready, serving, hints) for number in numbers]
 
 
 class _Checker:

@@ -56,6 +56,22 @@ async def test_pods_are_added_to_and_removed_from_endpoints(cluster):
     await cluster.eventually(one_left)
 
 
+async def test_hints_follow_the_zone_of_a_node(cluster):
+    cluster.run_controllers(EndpointSliceController)
+    spec = {**SERVICE["spec"], "trafficDistribution": "PreferClose"}
+    await cluster.client.create(SERVICES, {**SERVICE, "spec": spec}, "default")
+    await cluster.client.create(PODS, pod("a"), "default")
+    await give_address(cluster, "a", "10.0.0.1")
+    await cluster.eventually(lambda: ready(cluster))
+    await cluster.client.patch(NODES, "n1", {"metadata": {"labels": {"topology.kubernetes.io/zone": "a"}}})
+
+    async def is_hinted():
+        (found,) = await cluster.items(ENDPOINTSLICES)
+        return found["endpoints"][0].get("hints") == {"forZones": [{"name": "a"}]}
+
+    await cluster.eventually(is_hinted)
+
+
 async def test_the_endpoints_of_a_deleted_node_are_removed_while_its_pods_remain(cluster):
     cluster.run_controllers(EndpointSliceController, EndpointsController)
     node = {"apiVersion": "v1", "kind": "Node", "metadata": {"name": "n2"}}

@@ -9,7 +9,8 @@ from hypothesis import strategies as st
 from tests.support.pods import build_pod, ready_condition
 from tests.support.sizes import examples
 from windlass_controllers.endpoints.plan import TRUNCATED, desired_object, is_same, plan_subsets
-from windlass_controllers.endpointslice.desired import PortSet, desired_endpoints
+from windlass_controllers.endpointslice.desired import ZONE, PortSet, desired_endpoints, trigger_time
+from windlass_controllers.endpointslice.hints import add_hints
 from windlass_controllers.endpointslice.plan import (
     HEADLESS,
     MAX_ENDPOINTS,
@@ -56,8 +57,8 @@ def conditions(service, pod):
         ({"ready": False}, False, (False, False, False)),
         ({"ending": True}, False, (False, True, True)),
         ({"ending": True, "ready": False}, False, (False, False, True)),
-        ({"ready": False}, True, (True, True, False)),
-        ({"ending": True, "ready": False}, True, (True, True, True)),
+        ({"ready": False}, True, (True, False, False)),
+        ({"ending": True, "ready": False}, True, (True, False, True)),
     ],
 )
 def test_conditions(changes, publish, expected):
@@ -188,3 +189,62 @@ def test_endpoints_object():
     assert not is_same(desired_object(service(), [], made), made)
     many_pods = desired_object(service(), many(1001), None)
     assert many_pods["metadata"]["annotations"] == {TRUNCATED: "truncated"}
+
+
+def hints(wanted, pods, zones, nodes=()):
+    """Return why there are no hints, and each endpoint's hints as `zone/node`."""
+    desired = desired_endpoints(wanted, pods, zones)
+    problem = add_hints(wanted, desired, nodes)
+    found = [one.get("hints", {}).values() for one in desired["IPv4", HTTP]]
+    return problem, ["/".join(names[0]["name"] for names in one) for one in found]
+
+
+@pytest.mark.parametrize(
+    ("distribution", "expected"),
+    [
+        (None, ["", "", ""]),
+        ("PreferClose", ["a", "", ""]),
+        ("PreferSameZone", ["a", "", ""]),
+        ("PreferSameNode", ["a/n1", "n2", ""]),
+    ],
+)
+def test_ready_endpoints_are_hinted_for_where_they_are(distribution, expected):
+    pods = [pod("zoned"), pod("unzoned", node="n2"), pod("unready", ready=False)]
+    assert hints(service(trafficDistribution=distribution), pods, {"n1": "a"}) == ("", expected)
+
+
+@pytest.mark.parametrize(
+    ("cpus", "placed", "expected", "problem"),
+    [
+        ({"a": 1, "b": 1}, "aabb", "aabb", ""),
+        ({"a": 1, "b": 1}, "aaaa", "aabb", ""),
+        ({"a": 3, "b": 1}, "aabb", "aaba", ""),
+        ({"a": 1, "b": 1}, "aab", "", "3 ready endpoints are too few"),
+        ({"a": 1}, "aa", "", "at least two zones"),
+        ({"a": 1, "b": 1, "": 1}, "ab", "", "every node needs the label"),
+    ],
+)
+def test_the_topology_mode_auto_divides_endpoints_by_the_zones_cpus(cpus, placed, expected, problem):
+    automatic = service(trafficDistribution="PreferSameNode")
+    automatic["metadata"]["annotations"] = {"service.kubernetes.io/topology-mode": "Auto"}
+    nodes = [
+        {
+            "metadata": {"labels": {ZONE: zone}},
+            "status": {"conditions": [ready_condition()], "allocatable": {"cpu": str(cpu)}},
+        }
+        for zone, cpu in cpus.items()
+    ]
+    pods = [pod(f"p{index}", f"10.0.0.{index}", node=zone) for index, zone in enumerate(placed)]
+    reported, found = hints(automatic, pods, {zone: zone for zone in cpus}, nodes)
+    assert "".join(found) == expected
+    assert problem in reported if problem else not reported
+
+
+def test_the_trigger_time_is_that_of_the_earliest_unpublished_change():
+    web, pods = service(), [pod(name) for name in "abc"]
+    web["metadata"]["creationTimestamp"] = "created"
+    for second, one in enumerate(pods):
+        one["status"]["conditions"][0]["lastTransitionTime"] = f"2026-01-01T00:00:0{second}Z"
+    assert trigger_time(web, pods, None) == "created"
+    assert trigger_time(web, pods, {"a": True, "b": False}) == "2026-01-01T00:00:01Z"
+    assert trigger_time(web, pods, dict.fromkeys("abcd", True)) == ""

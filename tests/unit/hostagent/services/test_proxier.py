@@ -86,6 +86,12 @@ async def test_all_at_the_start_then_what_changes(setup):
     assert setup.proxier.statistics()["syncs"] == 1
 
 
+async def test_a_new_zone_of_the_node_reaches_the_driver(setup):
+    setup.proxier.note_node({"metadata": {"labels": {"topology.kubernetes.io/zone": "a"}}})
+    await setup.until(lambda: len(setup.proxy.calls) == 2)
+    assert setup.proxy.services[WEB].zone == "a"
+
+
 async def test_a_failed_step_is_followed_by_a_whole_sync(setup):
     setup.proxy.failures = [NetworkDriverError("no"), NetworkDriverError("still no")]
     setup.web(TWO)

@@ -44,7 +44,6 @@ KNOWN = (
     Known("Custom resource values", "Gadget", r"spec\.(open|mixed)=", field=r"^spec\.(open|mixed)\."),
     Known("Status codes", CUSTOM, r"^create kind=|spec\.embedded", verdicts.OTHER_STATUS),
     Known("Status codes", "Pod", r"^(empty|enum) spec\.preemptionPolicy=", verdicts.OTHER_STATUS),
-    Known("Field selectors", "Namespace|Node|CertificateSigningRequest|Gadget", r"^list .*metadata\.namespace"),
     Known("Namespace deletion", "Namespace", r'"orphanDependents": false', field=r"^metadata\.finalizers"),
     Known("Field ownership", "CertificateSigningRequest", r"^apply", field=r"^metadata\.managedFields"),
 )  # fmt: skip

@@ -82,6 +82,7 @@ async def test_compacted_continue_token_gives_410_with_a_fresh_one(api, make):
     api.clock.move(SNAPSHOT_SECONDS + 1)
     await api.ok("POST", CMS, make.config_map("zzz"))
     await api.get(f"{CMS}/zzz")
+    api.cache.expire_history(api.cache.revision)
     gone = await api.call("GET", f"{CMS}?limit=4&continue={first['metadata']['continue']}")
     assert (gone.status, gone.json["reason"]) == (410, "Expired")
     second = await api.get(f"{CMS}?limit=4&continue={gone.json['metadata']['continue']}")
@@ -92,6 +93,41 @@ async def test_compacted_continue_token_gives_410_with_a_fresh_one(api, make):
     third = await api.get(f"{CMS}?limit=9&continue={second['metadata']['continue']}")
     assert names(third) == ["c008", "c009", "c010", "c011", "zzz"]
     assert third["metadata"]["resourceVersion"] == second["metadata"]["resourceVersion"]
+
+
+async def test_a_list_at_an_older_version_shows_that_moment(api, make):
+    await fill(api, make, 4)
+    then = await api.get(CMS)
+    version = f"resourceVersion={then['metadata']['resourceVersion']}"
+    await api.ok("DELETE", f"{CMS}/c001")
+    for name in ("c001", "c0015"):
+        await api.ok("POST", CMS, make.config_map(name))
+    await api.ok("PUT", f"{CMS}/c002", make.config_map("c002"))
+    await api.get(CMS)
+    for query in ("resourceVersionMatch=Exact", "resourceVersionMatch=Exact&labelSelector=all", "limit=9"):
+        assert await api.get(f"{CMS}?{version}&{query}") == then
+    assert names(await api.get(f"{CMS}?{version}&limit=9&fieldSelector=metadata.name!=c002")) == [
+        "c000",
+        "c001",
+        "c003",
+    ]
+    assert names(await api.get(f"{CMS}?{version}&limit=9&fieldSelector=metadata.name=c0015")) == ["c0015"]
+    assert names(await api.get(f"/api/v1/namespaces/other/configmaps?{version}&limit=9")) == []
+    for query in (version, f"{version}&limit=9&resourceVersionMatch=NotOlderThan", "resourceVersion=0&limit=1"):
+        assert len(names(await api.get(f"{CMS}?{query}"))) == 5
+
+
+async def test_a_list_continues_without_its_snapshot(api, make):
+    """As it must on another API server."""
+    await fill(api, make, 3)
+    first = await api.get(f"{CMS}?limit=1")
+    await api.ok("DELETE", f"{CMS}/c002")
+    api.clock.move(SNAPSHOT_SECONDS + 1)
+    rest = await api.get(f"{CMS}?continue={first['metadata']['continue']}")
+    assert (names(rest), rest["metadata"]["resourceVersion"]) == (
+        ["c001", "c002"],
+        first["metadata"]["resourceVersion"],
+    )
 
 
 async def test_remaining_count_is_left_out_under_a_selector(api, make):
@@ -133,12 +169,13 @@ async def test_bad_resource_version_match(api, query):
 
 
 async def test_resource_versions(api, make, monkeypatch):
-    """0 is whatever is here, N is not older, the future is 504, an exact past is 410."""
+    """0 is whatever is here, N is not older, the future is 504, an expired past is 410."""
     await fill(api, make, 2)
     current = int((await api.get(CMS))["metadata"]["resourceVersion"])
     assert len((await api.get(f"{CMS}?resourceVersion=0"))["items"]) == 2
     assert len((await api.get(f"{CMS}?resourceVersion={current}&resourceVersionMatch=NotOlderThan"))["items"]) == 2
     assert len((await api.get(f"{CMS}?resourceVersion={current}&resourceVersionMatch=Exact"))["items"]) == 2
+    api.cache.expire_history(current)
     past = await api.call("GET", f"{CMS}?resourceVersion={current - 1}&resourceVersionMatch=Exact")
     assert (past.status, past.json["reason"]) == (410, "Expired")
     monkeypatch.setattr("windlass.registry.generic.reading.FUTURE_TIMEOUT_SECONDS", 0.01)
@@ -253,6 +290,7 @@ async def test_an_inconsistent_continuation_does_not_affect_another_list(api, ma
     api.clock.move(SNAPSHOT_SECONDS + 1)
     await api.ok("POST", CMS, make.config_map("zzz"))
     other = await api.get(f"{CMS}?limit=2")
+    api.cache.expire_history(api.cache.revision)
     gone = await api.call("GET", f"{CMS}?limit=2&continue={old['metadata']['continue']}")
     assert names(await api.get(f"{CMS}?limit=2&continue={gone.json['metadata']['continue']}")) == ["c006", "c007"]
     assert names(await api.get(f"{CMS}?limit=2&continue={other['metadata']['continue']}")) == ["c002", "c003"]
@@ -269,6 +307,7 @@ async def test_finished_lists_are_evicted_before_one_that_is_still_read(api, mak
         await api.ok("POST", CMS, make.config_map(f"new{number}"))
         assert (await next_page(finished[-1])).status == 200
     await api.get(CMS)
+    api.cache.expire_history(api.cache.revision)
     assert (await next_page(finished[1])).status == 410
     assert (await next_page(finished[-1])).status == 200
     assert names((await next_page(slow)).json) == ["c001"]

@@ -1,8 +1,9 @@
 """Paginated lists: continue tokens, and the snapshots that keep the pages consistent.
 
 The store keeps no old versions, so the first page retains references to the remaining (immutable) cached objects for a
-while. A token whose snapshot has expired gets 410 with a new token, which continues from the same key in the current
-data. Kubernetes does the same after a compaction.
+while. Without that snapshot, as on another API server, the list is rebuilt from the watch cache's history. Once that
+has expired too, a token gets 410 with a new token, which continues from the same key in the current data. Kubernetes
+does the same after a compaction.
 """
 
 import base64

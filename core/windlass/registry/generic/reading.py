@@ -1,17 +1,17 @@
 """Get and list from the watch cache, with Kubernetes' resourceVersion semantics.
 
 Unset: a consistent read, behind a barrier. 0: any cached version. N: not older than N, waiting for it if necessary.
-Exactly N: only while N is current, because old versions are not kept; otherwise 410.
+Exactly N, which a `limit` implies: the later changes in the cache's history are undone; 410 if it no longer has them.
 """
 
 import bisect
 from collections.abc import Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING
 
 from windlass.apimachinery.scheme import KindDefinition
 from windlass.apimachinery.selectors import FieldSelector, LabelSelector, parse_field_selector, parse_label_selector
-from windlass.errors import BadRequestError, FieldError, StoreUnavailableError
+from windlass.errors import BadRequestError, CompactedError, FieldError, StoreUnavailableError
 from windlass.registry.backend import Backend
 from windlass.registry.errors import expired, invalid_option, too_large_resource_version
 from windlass.registry.generic.continuation import INCONSISTENT, Snapshots, Token, decode_token
@@ -24,6 +24,11 @@ if TYPE_CHECKING:
 FUTURE_TIMEOUT_SECONDS = 3.0
 """How long a read waits for a resourceVersion that the cache has not reached, as in Kubernetes."""
 MAX_SELECTOR_LENGTH = 64 * 1024
+WITHOUT_NAMESPACE_FIELD = frozenset(
+    {"namespaces", "nodes", "certificatesigningrequests.certificates.k8s.io", "resourceslices.resource.k8s.io"}
+)
+"""Kubernetes accepts a selector on `metadata.namespace` for all other built-in kinds, even cluster-scoped ones."""
+TOO_OLD = "The resourceVersion for the provided list is too old"
 COMPACTED = (
     "The provided continue parameter is too old to display a consistent list result. You can start a new list without "
     "the continue parameter, or use the continue token in this response to retrieve the remainder of the results. "
@@ -69,7 +74,7 @@ def parse_selection(kind: KindDefinition, namespace: str, options: ListOptions) 
     if fields is not None:
         known = {
             "metadata.name",
-            "metadata.namespace",
+            *(["metadata.namespace"] if _selects_by_namespace(kind) else []),
             *kind.strategy.selectable_fields({"metadata": {}, "spec": {}, "status": {}}),
         }
         for name, _, _ in fields.requirements:
@@ -80,6 +85,10 @@ def parse_selection(kind: KindDefinition, namespace: str, options: ListOptions) 
                     f"only {', '.join(sorted(known))}"
                 )
     return Selection(namespace, labels, fields)
+
+
+def _selects_by_namespace(kind: KindDefinition) -> bool:
+    return kind.namespaced or not (kind.custom or kind.resource.qualified in WITHOUT_NAMESPACE_FIELD)
 
 
 async def wait_for_version(backend: Backend, resource_version: str) -> None:
@@ -95,6 +104,19 @@ async def wait_for_version(backend: Backend, resource_version: str) -> None:
             raise too_large_resource_version(revision, backend.cache.revision) from None
     elif not backend.cache.is_synced:  # any version is acceptable, but not a partly loaded cache
         await backend.cache.read_barrier(backend.barrier_timeout_seconds)
+
+
+def _exact_revision(selection: Selection, options: ListOptions) -> int | None:
+    """Return the revision that a list must show, or None if the current one will do.
+
+    Clients that are older than `resourceVersionMatch` ask for an exact one with a limit, except in a list of one name.
+    """
+    if not options.resource_version:
+        return None
+    requirements = selection.fields.requirements if selection.fields else ()
+    is_named = any((name, operator) == ("metadata.name", "=") for name, operator, _ in requirements)
+    match = options.resource_version_match or ("Exact" if options.limit and not is_named else "")
+    return parse_revision(options.resource_version) if match == "Exact" else None
 
 
 class Lister:
@@ -113,19 +135,27 @@ class Lister:
         if options.continue_:
             return await self._continue(selection, options, decode_token(options.continue_))
         await wait_for_version(self._backend, options.resource_version)
-        if options.resource_version_match == "Exact":
-            self._check_exact(parse_revision(options.resource_version))
-        return await self._first(selection, options, after="")
+        if options.resource_version == "0":  # as in Kubernetes, whose informers then get everything at once
+            options = replace(options, limit=0)
+        try:
+            return await self._first(selection, options, _exact_revision(selection, options), after="")
+        except CompactedError:
+            raise expired(f"{TOO_OLD}: {options.resource_version}, current: {self._backend.cache.revision}") from None
 
-    async def _first(self, selection: Selection, options: ListOptions, *, after: str) -> Listing:
-        """List the current objects after `after`, and keep a snapshot if they exceed one page.
+    async def _first(self, selection: Selection, options: ListOptions, revision: int | None, *, after: str) -> Listing:
+        """List the objects after `after` at a revision, or the current ones. Raises CompactedError.
 
-        The snapshot has the whole list, so all clients that read it at this revision share it.
+        If they exceed one page, keep a snapshot. It has the whole list, so all clients that read it at this revision
+        share it.
         """
-        revision = self._backend.cache.revision
-        items = await self._backend.cache.kind_cache(self._kind).snapshot(
-            selection.namespace, selection.labels, selection.fields
-        )()
+        cache, selectors = self._backend.cache, (selection.namespace, selection.labels, selection.fields)
+        if revision is None or revision == cache.revision:
+            revision = cache.revision
+            items = await cache.kind_cache(self._kind).snapshot(*selectors)()
+        elif cache.expired_revision <= revision < cache.revision:
+            items = await cache.kind_cache(self._kind).select_at(revision, *selectors)
+        else:
+            raise CompactedError(f"revision {revision} is not in the history")
         start = bisect.bisect_right(items, after, key=position_of) if after else 0
         if not options.limit or len(items) - start <= options.limit:
             return Listing(items[start:] if start else items, revision)
@@ -133,18 +163,18 @@ class Lister:
         return self._page(items, start, revision, options)
 
     async def _continue(self, selection: Selection, options: ListOptions, token: Token) -> Listing:
-        if token.revision == INCONSISTENT:
-            await wait_for_version(self._backend, "")
-            return await self._first(selection, options, after=token.start)
         key = self._key(selection, options, token.revision)
         if (items := self._snapshots.find(key)) is not None:
             page = self._page(items, bisect.bisect_right(items, token.start, key=position_of), token.revision, options)
             if not page.continue_:
                 self._snapshots.finish(key)
             return page
-        if not self._unchanged_since(token.revision):
-            raise expired(COMPACTED, Token(INCONSISTENT, token.start).encode())
-        return await self._first(selection, options, after=token.start)
+        await wait_for_version(self._backend, "")  # the token may be from an API server that is ahead of this one
+        revision = None if token.revision == INCONSISTENT else token.revision
+        try:
+            return await self._first(selection, options, revision, after=token.start)
+        except CompactedError:
+            raise expired(COMPACTED, Token(INCONSISTENT, token.start).encode()) from None
 
     def _page(self, items: "Sequence[CachedObject]", start: int, revision: int, options: ListOptions) -> Listing:
         end = start + options.limit if options.limit else len(items)
@@ -164,17 +194,6 @@ class Lister:
             options.field_selector,
             revision,
         )
-
-    def _unchanged_since(self, revision: int) -> bool:
-        """Return whether the cache is still at that revision."""
-        return revision == self._backend.cache.revision
-
-    def _check_exact(self, revision: int) -> None:
-        if not self._unchanged_since(revision):
-            raise expired(
-                f"The resourceVersion for the provided list is too old: {revision}, current: {self._backend.cache.revision}; "
-                "only the current version can be listed"
-            )
 
     def _check(self, options: ListOptions) -> None:
         match, version = options.resource_version_match, options.resource_version

@@ -1,16 +1,17 @@
 """The cached objects of one stored kind, with their selector indexes, recent history and watchers."""
 
 import bisect
+import heapq
 from collections import Counter, deque
 from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
 from collections.abc import Set as AbstractSet
-from itertools import islice
+from itertools import islice, takewhile
 
-from windlass.aio.fairness import slices
+from windlass.aio.fairness import each, slices
 from windlass.apimachinery.selectors import FieldSelector, LabelSelector
 from windlass.errors import CompactedError
 from windlass.store.cache.cached import CacheChange, CachedObject, ChangeEvents
-from windlass.store.cache.ordered import OrderedObjects, Snapshot
+from windlass.store.cache.ordered import OrderedObjects, Snapshot, position_of
 from windlass.store.cache.watcher import Watcher
 
 HISTORY_CHANGES = 8192
@@ -121,6 +122,27 @@ class KindCache:
             return Snapshot([_matching(part, labels, fields) async for part in slices(candidates, 1 + requirements)])
 
         return select
+
+    async def select_at(
+        self, revision: int, namespace: str, labels: LabelSelector | None, fields: FieldSelector | None
+    ) -> Sequence[CachedObject]:
+        """Select, in slices, from the objects as they were at a revision. Raises CompactedError if history begins later."""
+        if revision < self._history_start:
+            raise CompactedError(f"history begins after revision {self._history_start}")
+        later = list(takewhile(lambda change: change.revision > revision, reversed(self._history)))
+        current = await self.snapshot(namespace, labels, fields)()
+        if not later:
+            return current
+        # The changes are in reverse order, so each object ends up with its state before the first of them.
+        undone = {position_of(change.old or change.new): change.old async for change in each(later, 1)}
+        earlier = [old for old in undone.values() if old is not None and namespace in ("", old.namespace)]
+        cost = 1 + _requirements(labels, fields)
+        restored = [old async for part in slices(earlier, cost) for old in _matching(part, labels, fields)]
+        unchanged = [cached async for cached in each(current, 1) if cached.position not in undone]
+        merged = heapq.merge(unchanged, sorted(restored, key=position_of), key=position_of)
+        return Snapshot(
+            [[*islice(merged, len(part))] async for part in slices(range(len(unchanged) + len(restored)), 2)]
+        )
 
     async def build_indexes(self, fields: FieldSelector | None) -> None:
         """Index in slices the fields that a selector needs. Otherwise the first selection does it in one step."""

@@ -67,6 +67,8 @@ class WatchCache:
         self._kinds: dict[str, list[KindDefinition]] = {}
         self._drafts: dict[str, Draft] = {}
         self.revision = 0
+        self.expired_revision = 0
+        """Lists at earlier revisions are rejected, even where a quiet kind still has the history."""
         self._newest = 0
         self._last_dropped = 0
         """The newest change in any cache that was dropped."""
@@ -148,6 +150,7 @@ class WatchCache:
 
     def expire_history(self, revision: int) -> None:
         """Discard the history up to a revision, and the empty caches of kinds that are not served any more."""
+        self.expired_revision = revision
         served = {kind.storage_prefix for kind in self._scheme}
         for prefix, cache in list(self._caches.items()):
             cache.expire_history(revision)

@@ -2,7 +2,7 @@
 
 import re
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from functools import lru_cache
 from typing import Any
 
@@ -23,6 +23,8 @@ class Requirement:
     key: str
     operator: str
     values: frozenset[str] = frozenset()
+    is_expression: bool = field(default=False, compare=False, repr=False)
+    """It comes from `matchExpressions`, and so is printed as a set even with one value."""
 
     def matches(self, labels: Mapping[str, str]) -> bool:
         """Return whether labels meet the condition."""
@@ -53,7 +55,7 @@ class Requirement:
                 return f"!{self.key}"
             case "gt" | "lt":
                 return f"{self.key}{'>' if self.operator == 'gt' else '<'}{listed[0]}"
-        if len(listed) == 1:
+        if len(listed) == 1 and not self.is_expression:
             return f"{self.key}{'=' if self.operator == 'in' else '!='}{listed[0]}"
         return f"{self.key} {self.operator} ({','.join(listed)})"
 
@@ -205,7 +207,7 @@ def _from_expression(expression: Mapping[str, Any]) -> Requirement:
         raise BadRequestError(f'"{expression.get("operator", "")}" is not a valid label selector operator')
     if (operator in ("in", "notin")) != bool(values):
         raise BadRequestError(f"the values of {operator!r} for {expression.get('key', '')!r} do not fit the operator")
-    return Requirement(str(expression.get("key", "")), operator, values)
+    return Requirement(str(expression.get("key", "")), operator, values, is_expression=True)
 
 
 def from_labels(labels: Mapping[str, str]) -> LabelSelector:
@@ -217,7 +219,8 @@ def format_label_selector(obj: Mapping[str, Any] | None) -> str:
     """Print a `metav1.LabelSelector` object, or a plain map of labels, in the query form; None is empty."""
     if obj is None:
         return ""
-    return str(from_label_selector(obj) if obj.keys() <= {"matchLabels", "matchExpressions"} else from_labels(obj))
+    selector = from_label_selector(obj) if obj.keys() <= {"matchLabels", "matchExpressions"} else from_labels(obj)
+    return ",".join(map(str, sorted(selector.requirements, key=lambda one: one.key)))
 
 
 def describe_label_selector(obj: Mapping[str, Any] | None) -> str:

@@ -1,6 +1,7 @@
 """`meta.k8s.io/v1` Tables: what `kubectl get` prints."""
 
 from collections.abc import Mapping, Sequence
+from dataclasses import replace
 from datetime import datetime
 from typing import Any
 
@@ -28,6 +29,13 @@ NAME = Column(
     description="Name of the object, unique in its namespace and kind.",
 )
 AGE = Column("Age", age, description="Time since the object was created.")
+CREATED_AT = Column(
+    "Created At",
+    lambda obj, _now: obj["metadata"].get("creationTimestamp") or "",
+    type="date",
+    description="When the object was created.",
+)
+POD_ENDINGS = {"Succeeded": "The pod has completed successfully.", "Failed": "The pod failed."}
 
 
 def columns_of(kind: KindDefinition) -> Sequence[Column]:
@@ -38,7 +46,15 @@ def columns_of(kind: KindDefinition) -> Sequence[Column]:
     own = kind.strategy.columns
     if any(column.format == "name" for column in own):
         return own
-    return (NAME, *own) if own else (NAME, AGE)
+    return (NAME, *own) if own else (NAME, replace(AGE, type="date") if kind.custom else AGE)
+
+
+def row_conditions(kind: KindDefinition, obj: Mapping[str, Any]) -> dict[str, Any]:
+    """Return the `conditions` member of an object's row. Only a pod that has terminated has one."""
+    phase = (obj.get("status") or {}).get("phase") if kind.kind == "Pod" and not kind.group else None
+    if phase not in POD_ENDINGS:
+        return {}
+    return {"conditions": [{"type": "Completed", "status": "True", "reason": phase, "message": POD_ENDINGS[phase]}]}
 
 
 def column_definitions(kind: KindDefinition) -> list[dict[str, Any]]:

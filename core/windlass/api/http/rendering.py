@@ -198,7 +198,8 @@ class Renderer:
         values, now = [column.value for column in table.columns_of(self.kind)], self._clock.now()
 
         def row(obj: Any) -> dict[str, Any]:
-            return {"cells": [value(obj, now) for value in values], "object": self._row_object(obj)}
+            cells = [value(obj, now) for value in values]
+            return {"cells": cells, **table.row_conditions(self.kind, obj), "object": self._row_object(obj)}
 
         return row
 

@@ -1,6 +1,6 @@
 """autoscaling/v2: HorizontalPodAutoscalers."""
 
-from collections.abc import Callable, Mapping
+from collections.abc import Mapping
 from datetime import datetime
 
 from windlass.apimachinery.checks import non_negative
@@ -102,8 +102,8 @@ def _reference(obj: Obj, _now: datetime) -> str:
     return f"{target.get('kind', '')}/{target.get('name', '')}"
 
 
-def _bound(name: str) -> Callable[[Obj, datetime], str]:
-    return lambda obj, _now: str((obj.get("spec") or {}).get(name, "<unset>"))
+def _minimum(obj: Obj, _now: datetime) -> str:
+    return str((obj.get("spec") or {}).get("minReplicas", "<unset>"))
 
 
 class HorizontalPodAutoscalerStrategy(Strategy):
@@ -116,9 +116,10 @@ class HorizontalPodAutoscalerStrategy(Strategy):
     columns = (
         Column("Reference", _reference, description="Workload that is scaled."),
         Column("Targets", lambda obj, _now: targets(obj), description="Current and target values of the metrics."),
-        Column("MinPods", _bound("minReplicas"), description="Minimum number of replicas."),
-        Column("MaxPods", _bound("maxReplicas"), description="Maximum number of replicas."),
-        Column("Replicas", lambda obj, _now: (obj.get("status") or {}).get("currentReplicas") or 0, type="integer",
+        Column("MinPods", _minimum, description="Minimum number of replicas."),
+        Column("MaxPods", lambda obj, _now: (obj.get("spec") or {}).get("maxReplicas", 0),
+               description="Maximum number of replicas."),
+        Column("Replicas", lambda obj, _now: (obj.get("status") or {}).get("currentReplicas") or 0,
                description="Last observed number of replicas."),
         AGE,
     )  # fmt: skip

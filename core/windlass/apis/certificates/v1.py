@@ -4,6 +4,7 @@ from collections.abc import Mapping
 from datetime import datetime
 from typing import Any
 
+from windlass.apimachinery.durations import human
 from windlass.apimachinery.field_errors import forbidden, invalid
 from windlass.apimachinery.names import validate_path_segment
 from windlass.apimachinery.schema import Bytes, Int, ListOf, MapOf, Nested, ObjectSchema, Str, Time
@@ -161,10 +162,7 @@ APPROVAL = ApprovalStrategy()
 
 
 def _duration(seconds: int | None) -> str:
-    if seconds is None:
-        return "<none>"
-    days, rest = divmod(seconds, 86400)
-    return f"{days}d" if days and not rest else f"{seconds // 3600}h" if seconds % 3600 == 0 else f"{seconds // 60}m"
+    return "<none>" if seconds is None else human(seconds)
 
 
 KINDS = (

@@ -105,7 +105,7 @@ def _abbreviated(items: list[str]) -> str:
 
 
 def _ports(obj: Obj, _now: datetime) -> str:
-    return _abbreviated([str(one.get("port", "*")) for one in obj.get("ports") or ()])
+    return _abbreviated([str(one.get("port", one.get("name", "*"))) for one in obj.get("ports") or ()])
 
 
 def _endpoints(obj: Obj, _now: datetime) -> str:

@@ -263,7 +263,7 @@ class FlowSchemaStrategy(FlowControlStrategy):
     columns = (
         Column("PriorityLevel", lambda obj, _now: (_spec(obj).get("priorityLevelConfiguration") or {}).get("name", ""),
                description="Priority level of the requests."),
-        Column("MatchingPrecedence", lambda obj, _now: _spec(obj).get("matchingPrecedence", 0), type="integer",
+        Column("MatchingPrecedence", lambda obj, _now: _spec(obj).get("matchingPrecedence", 0),
                description="Matching precedence; the lowest wins."),
         Column("DistinguisherMethod", lambda obj, _now: (_spec(obj).get("distinguisherMethod") or {}).get("type", "<none>"),
                description="How requests are divided into flows."),

@@ -8,7 +8,7 @@ from windlass.apimachinery import names
 from windlass.apimachinery.field_errors import invalid, invalid_each, not_supported, required
 from windlass.apimachinery.schema import ListOf, Nested, ObjectSchema, Str
 from windlass.apimachinery.scheme import Column, Strategy
-from windlass.apimachinery.table import AGE
+from windlass.apimachinery.table import AGE, CREATED_AT
 from windlass.apimachinery.types import Obj
 from windlass.apis.builtin import builtin_kind
 from windlass.apis.meta.v1 import ApiObject, LabelSelector
@@ -117,10 +117,7 @@ class RbacStrategy(Strategy):
 class RoleStrategy(RbacStrategy):
     """Behaviour of roles."""
 
-    columns = (
-        Column("Created At", lambda obj, _now: obj["metadata"].get("creationTimestamp"), type="date",
-               description="Creation time of the role."),
-    )  # fmt: skip
+    columns = (CREATED_AT,)
 
     def validate(self, obj: Obj) -> list[FieldError]:
         """Check each rule, and that an aggregation rule has selectors."""

@@ -182,7 +182,6 @@ def test_columns_of_a_replicaset(served):
     replicasets = served("apps/v1", "ReplicaSet")
     made = replicasets.create(spec=spec(replicas=3))
     assert replicasets.row(made) == {"Name": "x", "Desired": 3, "Current": 0, "Ready": 0, "Age": "60m"}
-    assert replicasets.strategy.selectable_fields(made) == {"status.replicas": "0"}
 
 
 def test_a_controller_revision_keeps_its_data(served):

@@ -139,12 +139,14 @@ def test_selectable_fields(make_pod):
     )
     assert STRATEGY.selectable_fields(pod) == {
         "spec.nodeName": "n1",
+        "spec.host": "n1",
         "spec.restartPolicy": "Always",
         "spec.schedulerName": "default-scheduler",
         "spec.serviceAccountName": "robot",
         "spec.hostNetwork": "true",
         "status.phase": "Running",
         "status.podIP": "10.0.0.1",
+        "status.podIPs": "",
         "status.nominatedNodeName": "",
     }
 

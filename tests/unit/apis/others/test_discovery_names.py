@@ -36,4 +36,4 @@ def test_wide_columns_come_with_wide_output_only(kind):
     names = [column.name for column in columns_of(kind)]
     assert len(names) == len(set(names))
     assert {column.priority for column in columns_of(kind)} <= {0, 1}
-    assert sum(column.format == "name" for column in columns_of(kind)) == 1
+    assert next(column.name for column in columns_of(kind) if column.format == "name") == "Name"

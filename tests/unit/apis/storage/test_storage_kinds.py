@@ -105,8 +105,7 @@ def test_a_node(served):
 def test_a_capacity(served):
     capacities = served(GROUP, "CSIStorageCapacity")
     made = capacities.create(storageClassName="fast", capacity="1024Mi")
-    assert capacities.row(made) == {"Name": "x", "StorageClassName": "fast", "Capacity": "1Gi"}
-    assert capacities.row(capacities.create(storageClassName="fast"))["Capacity"] == "<unset>"
+    assert capacities.row(made) == {"Name": "x", "Created At": "2026-01-01T11:00:00Z"}
     found = capacities.problems(storageClassName="A_", capacity="-1")
     assert [line.split(": ")[0] for line in found] == ["storageClassName", "capacity"]
     changed = capacities.update_problems(made, storageClassName="slow", nodeTopology={"matchLabels": {"a": "b"}})

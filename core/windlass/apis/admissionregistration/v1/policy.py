@@ -10,6 +10,7 @@ from windlass.apimachinery.field_errors import duplicates, invalid, invalid_each
 from windlass.apimachinery.names import validate_dns1035_label
 from windlass.apimachinery.schema import Int, ListOf, MergedList, Nested, ObjectSchema, Str
 from windlass.apimachinery.scheme import Column, Strategy
+from windlass.apimachinery.selectors import describe_label_selector
 from windlass.apimachinery.table import AGE
 from windlass.apimachinery.types import Obj
 from windlass.apis.admissionregistration.v1.matching import (
@@ -237,7 +238,7 @@ def _param_ref(obj: Obj, _now: datetime) -> Any:
     reference = (obj.get("spec") or {}).get("paramRef") or {}
     if reference.get("name"):
         return f"{reference.get('namespace') or '*'}/{reference['name']}"
-    return "<unset>"
+    return describe_label_selector(reference["selector"]) if "selector" in reference else "<unset>"
 
 
 class BindingStrategy(Strategy):

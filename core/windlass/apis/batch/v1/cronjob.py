@@ -7,6 +7,7 @@ from windlass.apimachinery.field_errors import invalid, not_supported, required
 from windlass.apimachinery.names import max_length_message
 from windlass.apimachinery.schema import Bool, Int, ListOf, Nested, ObjectSchema, Str, Time
 from windlass.apimachinery.scheme import Column
+from windlass.apimachinery.selectors import describe_label_selector
 from windlass.apimachinery.table import AGE, since
 from windlass.apimachinery.types import Obj
 from windlass.apis.apps.v1.workload import NONE
@@ -86,13 +87,15 @@ class CronJobStrategy(WorkloadStrategy):
     columns = (
         Column("Schedule", lambda obj, _now: _spec(obj).get("schedule", ""), description="When."),
         Column("Timezone", lambda obj, _now: _spec(obj).get("timeZone") or NONE, description="Time zone of the schedule."),
-        Column("Suspend", lambda obj, _now: bool(_spec(obj).get("suspend")), type="boolean",
+        Column("Suspend", lambda obj, _now: str(bool(_spec(obj).get("suspend"))), type="boolean",
                description="Whether the CronJob is suspended."),
         Column("Active", lambda obj, _now: len((obj.get("status") or {}).get("active") or ()), type="integer",
                description="Number of running Jobs."),
         Column("Last Schedule", _last, description="Time since a Job was last scheduled."),
         AGE,
         *container_columns(template_path),
+        Column("Selector", lambda obj, _now: describe_label_selector(value_at(obj, "spec.jobTemplate.spec.selector")),
+               priority=1, description="Label selector of the Jobs' pods."),
     )  # fmt: skip
 
     def prepare_for_create(self, obj: Obj) -> None:

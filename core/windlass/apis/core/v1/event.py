@@ -54,25 +54,25 @@ class Event(ApiObject):
 def last_seen(event: Mapping[str, Any]) -> str | None:
     """Return an event's latest timestamp."""
     series = (event.get("series") or {}).get("lastObservedTime")
-    times = (series, event.get("lastTimestamp"), event.get("eventTime"), event["metadata"].get("creationTimestamp"))
-    return next((str(time) for time in times if time), None)
+    return series or event.get("lastTimestamp") or first_seen(event)
 
 
 def first_seen(event: Mapping[str, Any]) -> str | None:
     """Return an event's earliest timestamp."""
-    times = (event.get("firstTimestamp"), event.get("eventTime"), event["metadata"].get("creationTimestamp"))
-    return next((str(time) for time in times if time), None)
+    return event.get("firstTimestamp") or event.get("eventTime")
 
 
 def _object(event: Mapping[str, Any], _now: datetime) -> str:
     involved = event.get("involvedObject") or {}
-    return f"{str(involved.get('kind', '')).lower()}/{involved.get('name', '')}"
+    kind = str(involved.get("kind", "")).lower()
+    return f"{kind}/{involved['name']}" if involved.get("name") else kind
 
 
 def _source(event: Mapping[str, Any], _now: datetime) -> str:
     source = event.get("source") or {}
-    parts = [source.get("component") or event.get("reportingComponent") or "", source.get("host") or ""]
-    return ", ".join(part for part in parts if part)
+    component = source.get("component") or event.get("reportingComponent") or ""
+    instance = source.get("host") or event.get("reportingInstance")
+    return f"{component}, {instance}" if instance else component
 
 
 def _count(event: Mapping[str, Any], _now: datetime) -> int:
@@ -93,7 +93,7 @@ class EventStrategy(Strategy):
         Column("Message", lambda obj, _now: (obj.get("message") or "").strip(), description="What happened."),
         Column("First Seen", lambda obj, now: since(first_seen(obj), now), priority=1,
                description="Time since the first occurrence."),
-        Column("Count", _count, type="integer", priority=1, description="How often."),
+        Column("Count", _count, priority=1, description="How often."),
         Column("Name", lambda obj, _now: obj["metadata"].get("name", ""), format="name", priority=1,
                description="Name of the event."),
     )  # fmt: skip

@@ -82,6 +82,10 @@ class ReplicationControllerStrategy(ReplicaStrategy):
             *validate_pod_template(template, "spec.template"),
         ]
 
+    def selectable_fields(self, obj: Obj) -> dict[str, str]:
+        """Select by number of pods."""
+        return {"status.replicas": str((obj.get("status") or {}).get("replicas") or 0)}
+
 
 KINDS = (
     builtin_kind(

@@ -129,13 +129,16 @@ class Ingress(ApiObject):
 
 
 def _hosts(obj: Obj, _now: datetime) -> str:
-    hosts = [rule["host"] for rule in (obj.get("spec") or {}).get("rules") or () if rule.get("host")]
-    return ",".join(hosts[:3]) + (f" + {len(hosts) - 3} more..." if len(hosts) > 3 else "") if hosts else "*"
+    """Show three hosts. As in Kubernetes, the number that follows includes the rules without a host."""
+    rules = (obj.get("spec") or {}).get("rules") or ()
+    hosts = [rule["host"] for rule in rules if rule.get("host")]
+    has_more = sum(bool(rule.get("host")) for rule in rules[:-1]) >= 3
+    return ",".join(hosts[:3]) + (f" + {len(rules) - 3} more..." if has_more else "") or "*"
 
 
 def _address(obj: Obj, _now: datetime) -> str:
     found = ((obj.get("status") or {}).get("loadBalancer") or {}).get("ingress") or ()
-    return ",".join(one.get("ip") or one.get("hostname") or "" for one in found)
+    return ",".join(sorted({one.get("ip") or one.get("hostname") or "" for one in found} - {""}))
 
 
 class IngressStrategy(Strategy):

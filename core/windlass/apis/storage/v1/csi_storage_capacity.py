@@ -1,9 +1,10 @@
 """CSIStorageCapacities."""
 
 from windlass.apimachinery.field_errors import immutable, invalid, required
-from windlass.apimachinery.quantity import canonical, parse_quantity
+from windlass.apimachinery.quantity import parse_quantity
 from windlass.apimachinery.schema import Nested, Quantity, Str
-from windlass.apimachinery.scheme import Column, Strategy
+from windlass.apimachinery.scheme import Strategy
+from windlass.apimachinery.table import CREATED_AT
 from windlass.apimachinery.types import Obj
 from windlass.apis.builtin import builtin_kind
 from windlass.apis.core.v1.volumes.access_modes import validate_class_name
@@ -21,19 +22,11 @@ class CSIStorageCapacity(ApiObject):
     storage_class_name = Str("StorageClass that the capacity belongs to.", required=True)
 
 
-def _capacity(obj: Obj) -> str:
-    value = obj.get("capacity")
-    return "<unset>" if value is None else canonical(str(value))
-
-
 class CSIStorageCapacityStrategy(Strategy):
     """Behaviour of storage capacities."""
 
     allow_unconditional_update = False
-    columns = (
-        Column("StorageClassName", lambda obj, _now: obj.get("storageClassName") or "", description="The class."),
-        Column("Capacity", lambda obj, _now: _capacity(obj), description="Free capacity."),
-    )
+    columns = (CREATED_AT,)
 
     def validate(self, obj: Obj) -> list[FieldError]:
         """Check class and amounts."""

@@ -70,7 +70,7 @@ class StorageClassStrategy(Strategy):
                description="Reclaim policy of the volumes."),
         Column("VolumeBindingMode", lambda obj, _now: obj.get("volumeBindingMode") or "Immediate",
                description="When claims are bound."),
-        Column("AllowVolumeExpansion", lambda obj, _now: bool(obj.get("allowVolumeExpansion")), type="boolean",
+        Column("AllowVolumeExpansion", lambda obj, _now: bool(obj.get("allowVolumeExpansion")),
                description="Whether claims can be expanded."),
         AGE,
     )  # fmt: skip

@@ -4,7 +4,7 @@ from windlass.apimachinery import checks
 from windlass.apimachinery.field_errors import forbidden, immutable, required
 from windlass.apimachinery.schema import Bool, Int, MapOf, Nested, ObjectSchema, Str, Time
 from windlass.apimachinery.scheme import Column, Strategy
-from windlass.apimachinery.table import AGE
+from windlass.apimachinery.table import AGE, NAME
 from windlass.apimachinery.types import Obj
 from windlass.apis.builtin import builtin_kind
 from windlass.apis.core.v1.gated_fields import GATED
@@ -95,7 +95,9 @@ class VolumeAttachmentStrategy(Strategy):
 
     allow_unconditional_update = False
     columns = (
-        Column("Attacher", lambda obj, _now: _spec(obj).get("attacher") or "", description="Driver that attaches."),
+        NAME,
+        Column("Attacher", lambda obj, _now: _spec(obj).get("attacher") or "", format="name",
+               description="Driver that attaches."),
         Column("PV", lambda obj, _now: (_spec(obj).get("source") or {}).get("persistentVolumeName") or "",
                description="The volume."),
         Column("Node", lambda obj, _now: _spec(obj).get("nodeName") or "", description="The node."),

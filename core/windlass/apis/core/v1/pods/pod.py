@@ -140,12 +140,14 @@ class PodStrategy(Strategy):
         spec, status = obj.get("spec") or {}, obj.get("status") or {}
         return {
             "spec.nodeName": spec.get("nodeName") or "",
+            "spec.host": spec.get("nodeName") or "",  # its former name
             "spec.restartPolicy": spec.get("restartPolicy") or "",
             "spec.schedulerName": spec.get("schedulerName") or "",
             "spec.serviceAccountName": spec.get("serviceAccountName") or "",
             "spec.hostNetwork": "true" if spec.get("hostNetwork") else "false",
             "status.phase": status.get("phase") or "",
             "status.podIP": pod_ip(obj),
+            "status.podIPs": "",  # Kubernetes accepts it, but gives it no value
             "status.nominatedNodeName": status.get("nominatedNodeName") or "",
         }
 

@@ -149,7 +149,3 @@ class ReplicaStrategy(WorkloadStrategy):
     def prepare_for_create(self, obj: Obj) -> None:
         """Reset the status to zero pods."""
         obj["status"] = {"replicas": 0}
-
-    def selectable_fields(self, obj: Obj) -> dict[str, str]:
-        """Select by number of pods."""
-        return {"status.replicas": str((obj.get("status") or {}).get("replicas") or 0)}

@@ -8,7 +8,8 @@ from windlass.apimachinery.field_errors import duplicate, forbidden, invalid, in
 from windlass.apimachinery.meta import new_uid
 from windlass.apimachinery.quantity import parse_quantity, round_amounts
 from windlass.apimachinery.schema import ListOf, MapOf, Nested, ObjectSchema, Quantity, Str
-from windlass.apimachinery.scheme import Column, Strategy
+from windlass.apimachinery.scheme import Strategy
+from windlass.apimachinery.table import CREATED_AT
 from windlass.apimachinery.types import Obj
 from windlass.apis.builtin import builtin_kind
 from windlass.apis.core.v1.containers.resource_validation import CONTAINER_RESOURCES, may_be_overcommitted
@@ -131,8 +132,7 @@ class LimitRangeStrategy(Strategy):
     """Behaviour of limit ranges."""
 
     allow_create_on_update = True
-    columns = (Column("Created At", lambda obj, _now: obj["metadata"].get("creationTimestamp") or "",
-                      description="When the limit range was created."),)  # fmt: skip
+    columns = (CREATED_AT,)
 
     def prepare_for_create(self, obj: Obj) -> None:
         """Give a LimitRange without a name a random one."""

@@ -89,13 +89,17 @@ class Endpoints(ApiObject):
 
 def _cell(obj: Mapping[str, Any], _now: datetime) -> str:
     pairs = [
-        f"{address.get('ip')}:{number.get('port')}" if number else str(address.get("ip"))
+        _host_port(str(address.get("ip")), number.get("port")) if number else str(address.get("ip"))
         for subset in obj.get("subsets") or ()
         for number in subset.get("ports") or (None,)
         for address in subset.get("addresses") or ()
     ]
     more = f" + {len(pairs) - SHOWN} more..." if len(pairs) > SHOWN else ""
-    return ",".join(pairs[:SHOWN]) + more if pairs else NONE
+    return ",".join(pairs[:SHOWN]) + more if obj.get("subsets") else NONE
+
+
+def _host_port(ip: str, number: int | None) -> str:
+    return f"[{ip}]:{number}" if ":" in ip else f"{ip}:{number}"
 
 
 class EndpointsStrategy(Strategy):

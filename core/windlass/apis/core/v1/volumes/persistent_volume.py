@@ -171,8 +171,8 @@ class PersistentVolumeStrategy(Strategy):
         return [RECYCLE_WARNING] if recycles else []
 
     def selectable_fields(self, obj: Obj) -> dict[str, str]:
-        """Select by the legacy key `name`, and by the provisioning node, which may watch only its own volumes."""
-        return {"name": obj["metadata"].get("name") or "", MADE_BY_NODE: annotations(obj).get(MADE_BY_NODE, "")}
+        """Select by the provisioning node, which may watch only its own volumes."""
+        return {MADE_BY_NODE: annotations(obj).get(MADE_BY_NODE, "")}
 
 
 KINDS = (

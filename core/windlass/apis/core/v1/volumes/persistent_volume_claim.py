@@ -127,8 +127,8 @@ class PersistentVolumeClaimStrategy(Strategy):
         return validate_claim_update(new, old)
 
     def selectable_fields(self, obj: Obj) -> dict[str, str]:
-        """Select by the legacy key `name`, and by the selected node, which may watch only its own claims."""
-        return {"name": obj["metadata"].get("name") or "", SELECTED_NODE: annotations(obj).get(SELECTED_NODE, "")}
+        """Select by the selected node, which may watch only its own claims."""
+        return {SELECTED_NODE: annotations(obj).get(SELECTED_NODE, "")}
 
 
 KINDS = (

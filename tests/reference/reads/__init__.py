@@ -1,0 +1,1 @@
+"""Compares what reads return: tables, field selectors, and lists at a resourceVersion."""

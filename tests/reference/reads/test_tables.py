@@ -1,0 +1,44 @@
+"""Every kind prints the columns and cells of kube-apiserver, plain and wide."""
+
+import re
+
+import pytest
+
+from tests.reference.cases import Case
+from tests.reference.reads.samples import compared, states, variants
+from tests.reference.seeds import kinds
+
+pytestmark = pytest.mark.asyncio(loop_scope="package")
+GENERATED = re.compile(
+    r"^\d\d?s$|^20\d\d-\d\d-\d\dT[:0-9]+Z$|^10\.(9[6-9]|1\d\d)\.\d+\.\d+$|(?<=:)3\d{4}(?=/)|[0-9a-f]{8}-[-0-9a-f]{27}"
+)
+"""The age and creation time of a new object, cluster IPs, node ports and UIDs."""
+GO_STRUCT = "&LabelSelector{"
+"""kube-apiserver prints the selector of a binding's parameters as a Go value. docs/limitations.md lists this difference."""
+
+
+def printed(answer):
+    """Return each column's definition and cell, by name."""
+    code, table = answer
+    assert code == 200, table
+    (row,) = table["rows"]
+    found = {"conditions": row.get("conditions"), "columns": [one["name"] for one in table["columnDefinitions"]]}
+    for column, cell in zip(table["columnDefinitions"], row["cells"], strict=True):
+        found[f"column {column['name']}"] = column["type"], column["format"], column["priority"]
+        found[f"cell {column['name']}"] = GENERATED.sub("*", cell) if isinstance(cell, str) else cell
+    return found
+
+
+@pytest.mark.parametrize("name", kinds())
+async def test_table(sessions, name):
+    objects = (*states(kinds()[name]), *variants(kinds()[name]))
+    cases = [Case(name, "table", obj, "GET", stored=True, query="includeObject=None") for obj in objects]
+    differences = set()
+    for _, *answers in await compared(sessions, name, cases):
+        expected, actual = map(printed, answers)
+        differences |= {
+            f"{key}: {actual.get(key)!r}, not {expected.get(key)!r}"
+            for key in expected | actual
+            if expected.get(key) != actual.get(key) and not str(expected.get(key)).startswith(GO_STRUCT)
+        }
+    assert not differences, "\n".join(sorted(differences))

@@ -9,6 +9,7 @@ from pathlib import Path
 from windlass.logs import get_logger
 from windlass.plugin.interfaces.runtime import ContainerResources
 from windlass_runtime.linux import cgroups
+from windlass_runtime.usage import group_usage
 
 log = get_logger(__name__)
 
@@ -47,7 +48,7 @@ class PodCgroups:
         self._writing = threading.Lock()
 
     def create(self, parent: str, resources: ContainerResources) -> None:
-        """Create a pod's cgroup with its limits."""
+        """Create a pod's cgroup with its limits, or change those of an existing one."""
         cgroups.create(group_of(parent), asdict(resources), None, self._root)
         self._write_weights()
 
@@ -65,6 +66,13 @@ class PodCgroups:
                 ):
                     self._managed_elsewhere.add(parent)
                     log.warning("cgroup_has_another_manager", cgroup=parent, hint="choose another with --cgroup-root")
+
+
+def check_memory_limit(parent: str, limit_bytes: int, root: Path = cgroups.ROOT) -> None:
+    """Raise OSError if a pod uses more than a limit. Version 2 would accept it, and kill the pod's processes. Blocking."""
+    used = group_usage(group_of(parent), root).working_set_bytes
+    if 0 < limit_bytes < used:
+        raise OSError(f"the pod uses {used} bytes of memory, which is more than the new limit of {limit_bytes}")
 
 
 def remove(parent: str, root: Path = cgroups.ROOT) -> None:

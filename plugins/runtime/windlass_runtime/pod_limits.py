@@ -16,7 +16,7 @@ log = get_logger(__name__)
 
 
 class PodLimits:
-    """Creates and removes pods' cgroups."""
+    """Creates, changes and removes pods' cgroups."""
 
     def __init__(self, slices: Slices, *, systemd: bool) -> None:
         self._systemd = systemd
@@ -37,6 +37,18 @@ class PodLimits:
         except (OSError, RuntimeDriverError) as error:
             message = f"cannot set the limits of cgroup {parent}: {error}"
             raise RuntimeDriverError(message, reason="CreatePodSandboxError") from error
+
+    async def update(self, parent: str, resources: ContainerResources) -> None:
+        """Change the limits of a pod's cgroup. Raises RuntimeDriverError."""
+        try:
+            await asyncio.to_thread(pod_cgroups.check_memory_limit, parent, resources.memory_limit_bytes)
+            if parent.endswith(".slice"):
+                with suppress(NoSystemBusError):  # then `create` has written the files too
+                    await self._slices.update(parent, resources)
+                    return
+            await asyncio.to_thread(self._files.create, parent, resources)
+        except OSError as error:
+            raise RuntimeDriverError(f"cannot change the limits of cgroup {parent}: {error}") from error
 
     def _create_files(self, parent: str, resources: ContainerResources) -> None:
         self._files.create(parent, resources)

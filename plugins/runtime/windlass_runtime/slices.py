@@ -145,6 +145,11 @@ class Slices:
             await systemd.start(unit, self._properties(resources))
             await self._apply_weights(systemd)
 
+    async def update(self, unit: str, resources: ContainerResources) -> None:
+        """Change the limits of a pod's slice."""
+        async with self._systemd() as systemd:
+            await systemd.update(unit, self._properties(resources))
+
     async def set_weights(self, cpu_millis: Mapping[str, int]) -> None:
         """Set the CPU weights of slices above the pods' slices. One that does not exist gets it with its first pod."""
         self._weights = cpu_millis

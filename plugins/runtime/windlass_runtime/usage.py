@@ -8,6 +8,7 @@ from pathlib import Path
 from stat import S_ISDIR
 
 from windlass.plugin.hostfs import trees
+from windlass_runtime.linux import cgroups
 
 CGROUPS = Path("/sys/fs/cgroup")
 PROC = Path("/proc")
@@ -102,6 +103,12 @@ def read_groups(groups: Mapping[str, str], root: Path = CGROUPS) -> Usage | None
     if "memory" in groups:
         return _v1(groups, root)
     return _v2(groups[""], root) if "" in groups else None
+
+
+def group_usage(group: str, root: Path = CGROUPS) -> Usage:
+    """Return a cgroup's usage; zeros if it was removed."""
+    controllers = ("",) if cgroups.is_unified(root) else ("memory", "cpuacct", "pids")
+    return read_groups(dict.fromkeys(controllers, f"/{group}"), root) or Usage()
 
 
 def tree_bytes(folder: Path) -> int:

@@ -58,6 +58,7 @@ class SandboxConfig:
     - `cgroup_parent`: the pod's cgroup. If it is empty, the runtime chooses one.
     - `resources`: the limits of that cgroup, which apply to all containers together.
     - `privileged`: one of the pod's containers is privileged.
+    - `first_host_id`: if it is not 0, the pod has a user namespace, whose user and group 0 have this ID on the node.
     """
 
     name: str
@@ -77,6 +78,7 @@ class SandboxConfig:
     sysctls: Mapping[str, str] = field(default_factory=dict)
     resources: ContainerResources = field(default_factory=ContainerResources)
     privileged: bool = False
+    first_host_id: int = 0
 
 
 @dataclass(frozen=True, slots=True)
@@ -171,7 +173,8 @@ class ContainerStatus:
     """The status of a container. Times are Unix seconds, or 0 if not yet reached.
 
     `reason` is, for example, OOMKilled, Error or Completed. `log_path` is set by a runtime that does not write to
-    `ContainerConfig.log_path`.
+    `ContainerConfig.log_path`. `user` is the numeric `uid:gid` that the container starts with, and `groups` are all of
+    its groups. Both are empty if the runtime does not know them.
     """
 
     id: str
@@ -190,6 +193,8 @@ class ContainerStatus:
     labels: Mapping[str, str]
     pid: int = 0
     log_path: str = ""
+    user: str = ""
+    groups: Sequence[int] = ()
 
 
 @dataclass(frozen=True, slots=True)

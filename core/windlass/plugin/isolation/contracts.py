@@ -28,6 +28,7 @@ from windlass.plugin.interfaces.runtime import (
     HostCleaning,
     RuntimeDriver,
 )
+from windlass.plugin.interfaces.runtime_features import FeatureReporting, Resizing
 from windlass.plugin.interfaces.volume import (
     NodeVolumeDriver,
     NodeVolumeExpander,
@@ -65,6 +66,8 @@ KINDS: Mapping[str, DriverKind] = {
             CpuWeighting,
             ConnectionSimulating,
             PullReporting,
+            FeatureReporting,
+            Resizing,
             DegradationReporting,
         ),
         RuntimeDriverError,

@@ -9,7 +9,7 @@
             await driver.close()
 
 Set `image` to a local image, and the flags of `RuntimeSubject` to the driver's capabilities. Tests that need a flag
-that is False are skipped with a reason.
+that is False are skipped with a reason, and so are those of a feature that the driver does not report.
 """
 
 import asyncio
@@ -24,12 +24,13 @@ from windlass.plugin.interfaces.runtime import (
     RuntimeDriver,
     RuntimeEvent,
 )
+from windlass.testing.conformance.runtime_features import RuntimeFeaturesConformance
 from windlass.testing.conformance.runtime_images import RuntimeImagesConformance
 from windlass.testing.conformance.runtime_streams import RuntimeStreamsConformance
 from windlass.testing.conformance.runtime_subject import LABELS, WAIT_SECONDS
 
 
-class RuntimeConformance(RuntimeStreamsConformance, RuntimeImagesConformance):
+class RuntimeConformance(RuntimeStreamsConformance, RuntimeImagesConformance, RuntimeFeaturesConformance):
     """The tests that every runtime must pass. Each test creates and removes its own pods."""
 
     async def test_status_names_the_runtime(self, driver: RuntimeDriver) -> None:

@@ -26,6 +26,7 @@ _METHODS: dict[str, dict[str, tuple[Any, Any]]] = {
         "ListPodSandbox": (messages.ListPodSandboxRequest, messages.ListPodSandboxResponse),
         "CreateContainer": (messages.CreateContainerRequest, messages.Id),
         "StartContainer": (messages.Id, messages.Empty),
+        "UpdateContainerResources": (messages.UpdateContainerResourcesRequest, messages.Empty),
         "StopContainer": (messages.StopContainerRequest, messages.Empty),
         "RemoveContainer": (messages.Id, messages.Empty),
         "ContainerStatus": (messages.Id, messages.ContainerStatusResponse),

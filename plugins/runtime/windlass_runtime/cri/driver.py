@@ -17,6 +17,7 @@ from windlass.clock import SystemClock
 from windlass.plugin.hostnet.namespaces import entered
 from windlass.plugin.interfaces.runtime import (
     ContainerConfig,
+    ContainerResources,
     ContainerState,
     ContainerStats,
     ContainerStatus,
@@ -30,6 +31,7 @@ from windlass.plugin.interfaces.runtime import (
     SandboxConfig,
     SandboxStatus,
 )
+from windlass.plugin.interfaces.runtime_features import RuntimeFeatures
 from windlass_runtime.cri import cni, containerd, messages, translate
 from windlass_runtime.cri.client import CHANGE_SECONDS, CriClient, CriError
 from windlass_runtime.cri.images import Images
@@ -165,6 +167,10 @@ class CriDriver:
         problems = [one.message for one in conditions if one.type == "RuntimeReady" and not one.status]
         return replace(self._identity, ready=not problems, message="; ".join(problems))
 
+    async def runtime_features(self) -> Mapping[str, RuntimeFeatures]:
+        """Return the features that the runtime reports. It would ignore a field that is newer than itself."""
+        return translate.features_of(await self._client.call("Status"))
+
     async def run_pod_sandbox(self, config: SandboxConfig) -> str:
         """Create the pod's cgroup, and run the sandbox in it."""
         config = replace(config, cgroup_parent=self._limits.parent_of(config), log_directory=str(self._logs.directory))
@@ -211,6 +217,12 @@ class CriDriver:
         if config.cgroup_parent:
             await self._limits.remove(config.cgroup_parent)
         return ""
+
+    async def update_pod_sandbox_resources(self, sandbox_id: str, resources: ContainerResources) -> None:
+        """Change the limits of the pod's cgroup, if it has one."""
+        for listed in await self._inventory.listed_sandboxes(id=sandbox_id):
+            if parent := translate.sandbox_config(listed).cgroup_parent:
+                await self._limits.update(parent, resources)
 
     async def stop_pod_sandbox(self, sandbox_id: str) -> None:
         """Kill the containers and the sandbox. They are kept for inspection."""
@@ -276,15 +288,15 @@ class CriDriver:
         }
 
     async def _check_features(self, config: ContainerConfig, handler: str) -> None:
-        """Reject a restriction that the runtime would ignore, as it does every field that is newer than itself."""
+        """Reject a restriction that the runtime would ignore. The agent's list of features may be ten seconds old."""
         is_recursive = any(mount.recursive_readonly for mount in config.mounts)
         if not (is_recursive or config.strict_groups):
             return
-        status, runtime = await self._client.call("Status"), f"{self._identity.name} {self._identity.version}"
-        if config.strict_groups and not status.features.supplemental_groups_policy:
+        handlers, runtime = await self.runtime_features(), f"{self._identity.name} {self._identity.version}"
+        features = handlers.get(handler, handlers[""])
+        if config.strict_groups and not features.strict_groups:
             raise RuntimeDriverError(f"{runtime} does not support supplementalGroupsPolicy: Strict")
-        able = {one.name for one in status.runtime_handlers if one.features.recursive_read_only_mounts}
-        if is_recursive and handler not in able:
+        if is_recursive and not features.recursive_readonly_mounts:
             raise RuntimeDriverError(f"{runtime} does not support recursive read-only mounts")
 
     async def start_container(self, container_id: str) -> None:
@@ -298,6 +310,13 @@ class CriDriver:
                     if found is None or not found.started_at:
                         raise
         await self.container_status(container_id)
+
+    async def update_container_resources(self, container_id: str, resources: ContainerResources) -> None:
+        """Change a container's limits."""
+        fields = translate.resource_fields(resources)
+        await self._client.call_if_exists(
+            "UpdateContainerResources", CHANGE_SECONDS, container_id=container_id, linux=fields
+        )
 
     async def stop_container(self, container_id: str, timeout_seconds: float) -> None:
         """Have the runtime send the image's stop signal, and SIGKILL after the timeout in whole seconds."""

@@ -111,7 +111,7 @@ class Inventory:
         if known is not None and known.state is state:
             return known
         try:
-            verbose = state is ContainerState.RUNNING
+            verbose = state is ContainerState.RUNNING or not (known and known.user)
             response = await self._client.call_if_exists(
                 "ContainerStatus", STATUS_SECONDS, id=listed.id, verbose=verbose
             )
@@ -125,7 +125,9 @@ class Inventory:
             return await self._container(listed)
         pid = translate.details_of(response).get("pid") or 0
         pid = pid if processes.belongs_to(pid, listed.id) else 0
-        status = self._containers[listed.id] = translate.container_status(listed, response.status, pid)
+        user, groups = (known.user, known.groups) if known and known.user else translate.user_of(response)
+        status = replace(translate.container_status(listed, response.status, pid), user=user, groups=groups)
+        self._containers[listed.id] = status
 
         async def is_running() -> bool:
             return any(one.state is not ContainerState.EXITED for one in await self.containers(id=status.id))

@@ -44,6 +44,7 @@ class RuntimeStatus(Message):
 
 class RuntimeHandlerFeatures(Message):
     recursive_read_only_mounts = Field(BOOL, number=1)
+    user_namespaces = Field(BOOL, number=2)
 
 
 class RuntimeHandler(Message):
@@ -76,11 +77,24 @@ class Id(Message):
     verbose = Field(BOOL, number=2)
 
 
+class IDMapping(Message):
+    host_id = Field(UINT32, number=1)
+    container_id = Field(UINT32, number=2)
+    length = Field(UINT32, number=3)
+
+
+class UserNamespace(Message):
+    mode = Field(INT32, number=1)
+    uids = RepeatedField(IDMapping, number=2)
+    gids = RepeatedField(IDMapping, number=3)
+
+
 class NamespaceOption(Message):
     network = Field(INT32, number=1)
     pid = Field(INT32, number=2)
     ipc = Field(INT32, number=3)
     target_id = Field(STRING, number=4)
+    userns_options = Field(UserNamespace, number=5)
 
 
 class SecurityProfile(Message):
@@ -187,6 +201,8 @@ class Mount(Message):
     host_path = Field(STRING, number=2)
     readonly = Field(BOOL, number=3)
     propagation = Field(INT32, number=5)
+    uid_mappings = RepeatedField(IDMapping, number=6)
+    gid_mappings = RepeatedField(IDMapping, number=7)
     recursive_read_only = Field(BOOL, number=8)
 
 
@@ -252,6 +268,11 @@ class CreateContainerRequest(Message):
     sandbox_config = Field(PodSandboxConfig, number=3)
 
 
+class UpdateContainerResourcesRequest(Message):
+    container_id = Field(STRING, number=1)
+    linux = Field(LinuxContainerResources, number=2)
+
+
 class StopContainerRequest(Message):
     container_id = Field(STRING, number=1)
     timeout = Field(INT64, number=2)
@@ -284,6 +305,16 @@ class ListContainersResponse(Message):
     containers = RepeatedField(Container, number=1)
 
 
+class LinuxContainerUser(Message):
+    uid = Field(INT64, number=1)
+    gid = Field(INT64, number=2)
+    supplemental_groups = RepeatedField(INT64, number=3)
+
+
+class ContainerUser(Message):
+    linux = Field(LinuxContainerUser, number=1)
+
+
 class ContainerStatus(Message):
     state = Field(INT32, number=3)
     started_at = Field(INT64, number=5)
@@ -292,6 +323,7 @@ class ContainerStatus(Message):
     reason = Field(STRING, number=10)
     message = Field(STRING, number=11)
     log_path = Field(STRING, number=15)
+    user = Field(ContainerUser, number=18)
 
 
 class ContainerStatusResponse(Message):

@@ -1,7 +1,7 @@
 """Translates configurations to the fields of CRI's requests, and responses to statuses. Pure."""
 
 import json
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from typing import Any
 
 from windlass.plugin.interfaces.runtime import (
@@ -12,6 +12,7 @@ from windlass.plugin.interfaces.runtime import (
     SandboxConfig,
     SandboxStatus,
 )
+from windlass.plugin.interfaces.runtime_features import IDS_PER_POD, RuntimeFeatures
 from windlass_runtime import pod_cgroups
 from windlass_runtime.cri import cni, messages
 from windlass_runtime.linux import cgroups, rootfs
@@ -20,7 +21,16 @@ NODE = "windlass.dev/node"
 """The label that selects a node's own sandboxes and containers."""
 RECORD = "windlass.dev/record"
 """The annotation with the part of a configuration that later calls need, because CRI does not return it."""
-SANDBOX_RECORD = ("hostname", "cgroup_parent", "host_network", "host_pid", "host_ipc", "share_process_namespace", "privileged")  # fmt: skip
+SANDBOX_RECORD = (
+    "hostname",
+    "cgroup_parent",
+    "host_network",
+    "host_pid",
+    "host_ipc",
+    "share_process_namespace",
+    "privileged",
+    "first_host_id",
+)
 CONTAINER_RECORD = ("image", "tty", "stdin_once")
 NANOSECONDS = 1e9
 MIN_CPU_QUOTA_MICROS = 1000
@@ -47,13 +57,19 @@ def record_of(listed: Any) -> Fields:
     return dict(json.loads(listed.annotations.get(RECORD, "{}")))
 
 
+def _id_mappings(sandbox: SandboxConfig) -> list[Fields]:
+    return [{"host_id": sandbox.first_host_id, "length": IDS_PER_POD}] if sandbox.first_host_id else []
+
+
 def _namespaces(sandbox: SandboxConfig, target_id: str = "") -> Fields:
+    ids = _id_mappings(sandbox)
     pid = messages.NAMESPACE_POD if sandbox.share_process_namespace else messages.NAMESPACE_CONTAINER
     return {
         "network": messages.NAMESPACE_NODE if sandbox.host_network else messages.NAMESPACE_POD,
         "ipc": messages.NAMESPACE_NODE if sandbox.host_ipc else messages.NAMESPACE_POD,
         "pid": messages.NAMESPACE_NODE if sandbox.host_pid else messages.NAMESPACE_TARGET if target_id else pid,
         "target_id": target_id,
+        "userns_options": {"mode": messages.NAMESPACE_POD, "uids": ids, "gids": ids} if ids else None,
     }
 
 
@@ -65,7 +81,8 @@ def _profile(name: str) -> Fields | None:
     return {"profile_type": messages.PROFILE_RUNTIME_DEFAULT} if name else None
 
 
-def _resources(resources: ContainerResources) -> Fields:
+def resource_fields(resources: ContainerResources) -> Fields:
+    """Build a `LinuxContainerResources`."""
     quota = resources.cpu_limit_millis * cgroups.PERIOD_MICROS // 1000
     return {
         "cpu_shares": cgroups.cpu_shares(resources.cpu_request_millis),
@@ -90,7 +107,9 @@ def sandbox_fields(config: SandboxConfig, node_name: str) -> Fields:
         "linux": {
             "cgroup_parent": config.cgroup_parent and f"/{pod_cgroups.group_of(config.cgroup_parent)}",
             "sysctls": config.sysctls,
-            "resources": _resources(config.resources),  # the size of a virtual machine, for a handler that starts one
+            "resources": resource_fields(
+                config.resources
+            ),  # the size of a virtual machine, for a handler that starts one
             "security_context": {
                 "namespace_options": _namespaces(config),
                 "privileged": config.privileged,
@@ -157,6 +176,8 @@ def container_fields(config: ContainerConfig, sandbox: SandboxConfig, node_name:
                 "readonly": mount.readonly,
                 "recursive_read_only": mount.recursive_readonly,
                 "propagation": _PROPAGATIONS[mount.propagation],
+                "uid_mappings": _id_mappings(sandbox),
+                "gid_mappings": _id_mappings(sandbox),
             }
             for mount in config.mounts
         ],
@@ -170,7 +191,25 @@ def container_fields(config: ContainerConfig, sandbox: SandboxConfig, node_name:
         "stdin": config.stdin,
         "stdin_once": config.stdin_once,
         "tty": config.tty,
-        "linux": {"resources": _resources(config.resources), "security_context": _security_context(config, sandbox)},
+        "linux": {
+            "resources": resource_fields(config.resources),
+            "security_context": _security_context(config, sandbox),
+        },
+    }
+
+
+def features_of(response: Any) -> dict[str, RuntimeFeatures]:
+    """Return the features in a `StatusResponse`, by handler. containerd 1.x lists no handlers."""
+    listed = {one.name: one.features for one in response.runtime_handlers}
+    return {
+        name: RuntimeFeatures(
+            user_namespaces=features.user_namespaces,
+            recursive_readonly_mounts=features.recursive_read_only_mounts,
+            strict_groups=response.features.supplemental_groups_policy,
+            pod_limits=True,
+            resizing=True,
+        )
+        for name, features in {"": messages.RuntimeHandlerFeatures.pb()(), **listed}.items()
     }
 
 
@@ -203,6 +242,15 @@ def sandbox_status(listed: Any, status: Any, details: Mapping[str, Any]) -> Sand
 def container_state(state: int) -> ContainerState:
     """Translate a `ContainerState`."""
     return _STATES.get(state, ContainerState.UNKNOWN)
+
+
+def user_of(response: Any) -> tuple[str, Sequence[int]]:
+    """Return the user and the groups in a `ContainerStatusResponse`. containerd 1.x has them only in the details."""
+    if response.status.user.HasField("linux"):
+        user = response.status.user.linux
+        return f"{user.uid}:{user.gid}", tuple(user.supplemental_groups)
+    found = ((details_of(response).get("runtimeSpec") or {}).get("process") or {}).get("user")
+    return (f"{found['uid']}:{found['gid']}", tuple(found.get("additionalGids") or ())) if found else ("", ())
 
 
 def container_status(listed: Any, status: Any, pid: int) -> ContainerStatus:

@@ -19,6 +19,7 @@ from windlass.clock import SystemClock
 from windlass.logs import get_logger
 from windlass.plugin.interfaces.runtime import (
     ContainerConfig,
+    ContainerResources,
     ContainerStats,
     ContainerStatus,
     ContainerStream,
@@ -31,6 +32,7 @@ from windlass.plugin.interfaces.runtime import (
     SandboxConfig,
     SandboxStatus,
 )
+from windlass.plugin.interfaces.runtime_features import RuntimeFeatures
 from windlass_runtime.docker import mount_check, signals, translate
 from windlass_runtime.docker.engine import DEFAULT_ENDPOINT, DockerApiError, DockerEngine, NotFound
 from windlass_runtime.docker.images import PULL_PROGRESS_SECONDS, Images
@@ -78,6 +80,7 @@ class DockerDriver:
         self._users = Users(engine, self._scratch)
         self._root_dir = ""
         self._version = ""
+        self._features = RuntimeFeatures()
         self._limits = DockerLimits({}, Slices())
         self._slots = Slots(CONCURRENT_STARTS, START_HOLD_SECONDS)
         self._prepared = False
@@ -88,6 +91,7 @@ class DockerDriver:
         self._root_dir = str(info.get("DockerRootDir") or "")
         self._limits = DockerLimits(info, Slices())
         self._version = str(info.get("ServerVersion") or "unknown")
+        self._features = translate.features_of(info, is_root=os.geteuid() == 0)
         await self._images.ensure_sandbox_image()
         await self._scratch.collect()
         self._prepared = True
@@ -120,6 +124,10 @@ class DockerDriver:
             version=self._version,
             image_filesystem=self._root_dir,
         )
+
+    async def runtime_features(self) -> Mapping[str, RuntimeFeatures]:
+        """Return the features that the daemon had at the start."""
+        return {"": self._features}
 
     async def _create(self, name: str, body: dict[str, Any], reason: str) -> str:
         """Create a container, or return the one of that name that an earlier call created."""
@@ -186,6 +194,12 @@ class DockerDriver:
         if found is not None and not found.ready:
             await self.remove_pod_sandbox(sandbox_id)
 
+    async def update_pod_sandbox_resources(self, sandbox_id: str, resources: ContainerResources) -> None:
+        """Change the limits of the pod's cgroup, if it has one."""
+        attrs = await self._inventory.inspect(sandbox_id)
+        if attrs and (parent := attrs["HostConfig"].get("CgroupParent")):
+            await self._limits.update(parent, resources)
+
     async def stop_pod_sandbox(self, sandbox_id: str) -> None:
         """Kill the containers and the sandbox. They are kept for inspection."""
         running = [c.id for c in await self.list_containers(sandbox_id) if c.state in ("running", "unknown")]
@@ -223,7 +237,7 @@ class DockerDriver:
             sandbox, replace(self._place, seccomp=await read_profile(config.seccomp_profile))
         )
         config = replace(config, mounts=[await with_possible_propagation(one) for one in config.mounts])
-        body = translate.container_body(await self._users.apply_group_policy(config), place)
+        body = translate.container_body(await self._users.resolve(config), place)
         async with self._slots.take():
             try:
                 container_id = await self._create(name, body, "CreateContainerError")
@@ -239,6 +253,12 @@ class DockerDriver:
         """Start a container. Docker ignores the request if it is running."""
         async with self._slots.take():
             await self._start(container_id, "RunContainerError")
+
+    async def update_container_resources(self, container_id: str, resources: ContainerResources) -> None:
+        """Change a container's limits."""
+        self._limits.check(resources, "RuntimeError")
+        with suppress(NotFound):
+            await self._engine.request("POST", f"/containers/{container_id}/update", body=translate.limits(resources))
 
     async def _kill(self, attrs: Mapping[str, Any], signal: str) -> None:
         """Send a signal, unless the container has exited or was removed."""

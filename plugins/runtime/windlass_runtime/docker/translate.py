@@ -16,6 +16,7 @@ from windlass.plugin.interfaces.runtime import (
     SandboxConfig,
     SandboxStatus,
 )
+from windlass.plugin.interfaces.runtime_features import RuntimeFeatures
 from windlass_runtime import pause
 from windlass_runtime.linux import capabilities, rootfs
 from windlass_runtime.linux.cgroups import cpu_shares
@@ -26,7 +27,9 @@ NAME = "windlass.dev/name"
 ATTEMPT = "windlass.dev/attempt"
 NODE = "windlass.dev/node"
 SHARED_PID = "windlass.dev/shared-pid"
-OURS = (TYPE, SANDBOX_ID, NAME, ATTEMPT, SHARED_PID)
+USER, GROUPS = "windlass.dev/user", "windlass.dev/groups"
+"""The numeric IDs of a container's process. Docker resolves them at each start, and does not report them."""
+OURS = (TYPE, SANDBOX_ID, NAME, ATTEMPT, SHARED_PID, USER, GROUPS)
 
 CPU_PERIOD_MICROS = 100_000
 MIN_CPU_QUOTA = 1_000
@@ -219,6 +222,19 @@ def host_config(config: ContainerConfig, place: Place) -> dict[str, Any]:
     return host
 
 
+def features_of(info: Mapping[str, Any], *, is_root: bool) -> RuntimeFeatures:
+    """Return a daemon's features from its `GET /info`. Its user namespaces are no use: all containers would share one."""
+
+    def version(key: str) -> tuple[int, ...]:
+        return tuple(map(int, re.findall(r"\d+", str(info.get(key)))))
+
+    # An older daemon ignores the option.
+    is_recursive = version("ServerVersion") >= (25,) and version("KernelVersion") >= (5, 12)
+    return RuntimeFeatures(
+        recursive_readonly_mounts=is_recursive, strict_groups=True, pod_limits=is_root, resizing=True
+    )
+
+
 def limits(resources: ContainerResources) -> dict[str, Any]:
     """Translate cgroup limits."""
     host: dict[str, Any] = {"CpuShares": cpu_shares(resources.cpu_request_millis)}
@@ -356,4 +372,6 @@ def container_status(attrs: Mapping[str, Any]) -> ContainerStatus:
         labels=user_labels(labels),
         pid=int(raw.get("Pid") or 0),
         log_path=str(attrs.get("LogPath") or ""),
+        user=labels.get(USER, ""),
+        groups=tuple(map(int, labels.get(GROUPS, "").split())),
     )

@@ -1,14 +1,15 @@
-"""A container's user and groups, where Docker would choose them differently from containerd.
+"""A container's user and groups, as containerd would choose them.
 
 Docker adds the groups that the image's /etc/group lists for the user only if no primary group is given. In Kubernetes that
-depends on `supplementalGroupsPolicy` alone. Where the two rules disagree, the image's files are read here. So they are
-for a user's name, because Docker would notice an unknown one only at the start.
+depends on `supplementalGroupsPolicy` alone. Docker also notices an unknown user only at the start, and never reports the
+IDs that it has chosen. So the image's files are read here.
 """
 
 import asyncio
 import io
 import tarfile
 import tempfile
+from collections import defaultdict
 from contextlib import aclosing
 from dataclasses import replace
 from pathlib import Path, PurePosixPath
@@ -16,6 +17,7 @@ from urllib.parse import quote
 
 from windlass import RuntimeDriverError
 from windlass.plugin.interfaces.runtime import ContainerConfig
+from windlass_runtime.docker import translate
 from windlass_runtime.docker.engine import DockerEngine, NotFound
 from windlass_runtime.docker.scratch import Scratch
 from windlass_runtime.linux import identity
@@ -33,32 +35,34 @@ class Users:
         self._engine = engine
         self._scratch = scratch
         self._known: dict[tuple[str, str], identity.Identity] = {}
+        self._reading: defaultdict[str, asyncio.Lock] = defaultdict(asyncio.Lock)
 
-    async def apply_group_policy(self, config: ContainerConfig) -> ContainerConfig:
-        """Return a configuration from which Docker derives the right groups. Raises RuntimeDriverError."""
-        rules_agree = (":" in config.user) == config.strict_groups
-        if rules_agree and not identity.is_named(config.user):
-            return config
+    async def resolve(self, config: ContainerConfig) -> ContainerConfig:
+        """Return a configuration from which Docker derives the right groups, with labels of the IDs. Raises RuntimeDriverError."""
         try:
             image = await self._engine.request("GET", f"/images/{quote(config.image)}/json")
             found = await self._resolve(image["Id"], config.user or (image.get("Config") or {}).get("User") or "")
+        except NotFound:
+            return config  # the creation reports the missing image
         except (OSError, RuntimeDriverError, tarfile.TarError) as error:
             message = f'cannot resolve the user in image "{config.image}": {str(error) or "no response"}'
             raise RuntimeDriverError(message, reason="CreateContainerError") from error
-        if rules_agree:
-            return config
-        if config.strict_groups:
-            return replace(config, user=f"{found.uid}:{found.gid}")
-        return replace(config, supplemental_groups=sorted({*config.supplemental_groups, *found.groups} - {found.gid}))
+        groups = sorted({found.gid, *config.supplemental_groups, *(() if config.strict_groups else found.groups)})
+        user = f"{found.uid}:{found.gid}"
+        labels = {**config.labels, translate.USER: user, translate.GROUPS: " ".join(map(str, groups))}
+        others = [group for group in groups if group != found.gid]
+        return replace(config, labels=labels, user=user, supplemental_groups=others)
 
     async def _resolve(self, image_id: str, user: str) -> identity.Identity:
-        found = self._known.get((image_id, user))
-        if found is None:
-            found = await asyncio.to_thread(_resolve_in, await self._read_files(image_id), user)
-            if len(self._known) >= CACHED:
-                self._known.clear()
-            self._known[image_id, user] = found
-        return found
+        async with self._reading[image_id]:  # the pods of a burst share one read
+            found = self._known.get((image_id, user))
+            if found is None:
+                found = await asyncio.to_thread(_resolve_in, await self._read_files(image_id), user)
+                if len(self._known) >= CACHED:
+                    self._known.clear()
+                    self._reading.clear()
+                self._known[image_id, user] = found
+            return found
 
     async def _read_files(self, image_id: str) -> dict[str, bytes]:
         async with self._scratch.container(image_id) as container_id, asyncio.timeout(READ_SECONDS):

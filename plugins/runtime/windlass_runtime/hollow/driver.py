@@ -17,6 +17,7 @@ from windlass.aio import wait_event
 from windlass.clock import SystemClock, rfc3339_micro
 from windlass.plugin.interfaces.runtime import (
     ContainerConfig,
+    ContainerResources,
     ContainerState,
     ContainerStats,
     ContainerStatus,
@@ -30,6 +31,7 @@ from windlass.plugin.interfaces.runtime import (
     SandboxConfig,
     SandboxStatus,
 )
+from windlass.plugin.interfaces.runtime_features import RuntimeFeatures
 from windlass_runtime.archive import ImageArchive, normal_name
 from windlass_runtime.hollow.addresses import AddressBlock
 from windlass_runtime.hollow.faults import (
@@ -45,6 +47,10 @@ from windlass_runtime.hollow.faults import (
 )
 from windlass_runtime.hollow.streams import HollowStream, after
 from windlass_runtime.ids import digest
+
+FEATURES = RuntimeFeatures(
+    user_namespaces=True, recursive_readonly_mounts=True, strict_groups=True, pod_limits=True, resizing=True
+)
 
 
 @dataclass(slots=True)
@@ -110,6 +116,19 @@ class HollowDriver:
         """Return ready, unless a failure is configured."""
         await self._act("status")
         return RuntimeStatus(ready=True, name="hollow", version="1")
+
+    async def runtime_features(self) -> Mapping[str, RuntimeFeatures]:
+        """Return all features, so that any pod can be simulated."""
+        return {"": FEATURES}
+
+    async def update_pod_sandbox_resources(self, sandbox_id: str, resources: ContainerResources) -> None:  # noqa: ARG002 - no cgroups here
+        """Apply the configured delay and failure."""
+        await self._act("update_pod_sandbox_resources", self._sandbox_annotations.get(sandbox_id))
+
+    async def update_container_resources(self, container_id: str, resources: ContainerResources) -> None:  # noqa: ARG002 - as above
+        """Apply the configured delay and failure."""
+        if container := self._containers.get(container_id):
+            await self._act("update_container_resources", container.annotations)
 
     async def run_pod_sandbox(self, config: SandboxConfig) -> str:
         """Record a sandbox with an address of its own."""

@@ -111,7 +111,7 @@ def folder(group: str, controller: str, root: Path = ROOT) -> Path:
 
 
 def create(group: str, resources: Mapping[str, int], devices: Sequence[str] | None, root: Path = ROOT) -> None:
-    """Create the groups and set the limits. `devices` None allows all devices.
+    """Create the groups if they are missing, and set the limits. `devices` None sets no rules for devices.
 
     Raises OSError if a limit cannot be enforced. A missing controller that no limit needs is not an error.
     """
@@ -132,9 +132,27 @@ def _create_v1(group: str, resources: Mapping[str, int], devices: Sequence[str] 
             _require(values, available=(), hint=f"mount it at {root / controller}")
             continue
         directory = _make_tree(root / controller / group)
-        _write_values(directory, values)
+        try:
+            _write_values(directory, values)
+        except OSError:
+            _make_way(directory, values)
+            _write_values(directory, values)
         if controller == "devices" and devices is not None:
             _confine_devices(directory, devices)
+
+
+def _make_way(directory: Path, values: Mapping[str, str]) -> None:
+    """Remove what makes version 1 reject a new limit of an existing group.
+
+    The memory limit cannot exceed that of memory plus swap. The CPU quota cannot be less than a child's, even if that is
+    a container that has exited.
+    """
+    with contextlib.suppress(OSError):
+        _write_values(directory, {file: value for file, value in values.items() if file in OPTIONAL})
+    for quota in directory.glob("*/cpu.cfs_quota_us"):
+        if not any(members(quota.parent)):
+            with contextlib.suppress(OSError):
+                quota.write_text("-1")
 
 
 def _create_v2(group: str, resources: Mapping[str, int], devices: Sequence[str] | None, root: Path) -> None:

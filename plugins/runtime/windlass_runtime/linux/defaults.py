@@ -25,8 +25,7 @@ LIMITS = {
     resource.RLIMIT_STACK: (8 << 20, UNLIMITED),
 }
 """Soft and hard limits. CPU, memory and processes are limited by cgroups instead."""
-NETWORK_SYSCTLS = {"net.ipv4.ip_unprivileged_port_start": "0", "net.ipv4.ping_group_range": "0 2147483647"}
-"""Every user may listen on any port and send pings, as with Docker and containerd 2."""
+LAST_GROUP = 2**31 - 1
 IGNORED_SIGNALS = (signal.SIGCHLD, signal.SIGINT, signal.SIGPIPE, signal.SIGXFSZ)
 """The signals that the launcher ignores: SIGCHLD so that the kernel reaps its children, and the last two as Python does."""
 SIOCSIFFLAGS, IFF_UP = 0x8914, 1
@@ -57,12 +56,15 @@ def enable_loopback() -> None:
         fcntl.ioctl(control, SIOCSIFFLAGS, struct.pack("16sH22x", b"lo", IFF_UP))
 
 
-def apply_to_network() -> None:
-    """Prepare a new network namespace, which this process is in. Raises OSError."""
+def apply_to_network(last_group: int = LAST_GROUP) -> None:
+    """Prepare a new network namespace, which this process is in. Raises OSError.
+
+    Every user may listen on any port and send pings, as with Docker and containerd 2.
+    """
     enable_loopback()
-    for name, value in NETWORK_SYSCTLS.items():
-        with contextlib.suppress(OSError):  # in a user namespace, the range has groups that do not exist
-            set_sysctl(name, value)
+    with contextlib.suppress(OSError):  # an agent that is itself in a user namespace does not have all groups
+        set_sysctl("net.ipv4.ip_unprivileged_port_start", "0")
+        set_sysctl("net.ipv4.ping_group_range", f"0 {last_group}")
 
 
 def set_sysctl(name: str, value: str) -> None:

@@ -39,12 +39,6 @@ def _matches(name: str, entry: Sequence[str]) -> bool:
     return name == entry[2 if name.isdigit() else 0]
 
 
-def is_named(user: str) -> bool:
-    """Return whether `user[:group]` has a user's name, which only the image's files can resolve. Pure."""
-    name = user.partition(":")[0]
-    return bool(name) and not name.isdigit()
-
-
 def resolve(
     user: str,
     supplemental: Sequence[int],

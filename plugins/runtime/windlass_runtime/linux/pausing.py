@@ -9,7 +9,7 @@ directory.
 import os
 from pathlib import Path
 
-from windlass_runtime.linux import capabilities
+from windlass_runtime.linux import capabilities, user_namespaces
 from windlass_runtime.linux import syscalls as sys_
 
 FOLDER, NAME = "sandbox-root", "pause"
@@ -24,18 +24,25 @@ def install(state_dir: Path, program: bytes, *, isolated: bool) -> None:
     path.chmod(0o100 if isolated else 0o700)
 
 
-def run(state_dir: Path, *, isolated: bool) -> None:
-    """Execute the program. Never returns; raises OSError."""
+def mount_root(state_dir: Path, user_namespace: int | None) -> int:
+    """Return a descriptor of the program's root. It is mounted nowhere, so no `..` leads out. Raises OSError."""
+    root = sys_.clone_mount(str(state_dir / FOLDER))
+    sys_.set_mount(root, readonly=True)
+    if user_namespace is not None:
+        user_namespaces.map_mount(root, user_namespace)
+    return root
+
+
+def run(state_dir: Path, root: int | None) -> None:
+    """Execute the program, and confine it if it has a `root`. Never returns; raises OSError."""
     folder = state_dir / FOLDER
-    if isolated:
-        _confine(folder)
+    if root is not None:
+        _confine(root)
         folder = Path("/")
     os.execv(folder / NAME, [f"/{NAME}"])  # noqa: S606 - our own program, no shell
 
 
-def _confine(folder: Path) -> None:
-    root = sys_.clone_mount(str(folder))  # mounted nowhere, so no `..` leads out
-    sys_.set_mount(root, readonly=True)
+def _confine(root: int) -> None:
     os.fchdir(root)
     os.chroot(".")
     capabilities.confine(())

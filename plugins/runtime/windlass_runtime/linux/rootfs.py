@@ -9,7 +9,7 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Any
 
-from windlass_runtime.linux import cgroups, defaults
+from windlass_runtime.linux import cgroups, defaults, user_namespaces
 from windlass_runtime.linux import syscalls as sys_
 
 DEVICES = ("null", "zero", "full", "random", "urandom", "tty")
@@ -28,15 +28,22 @@ VISIBLE_CONTROLLERS = frozenset({*cgroups.V1_CONTROLLERS, "cpuset"})
 """Java ignores all of a container's limits unless `cpuset` is mounted too."""
 
 
-def enter(directory: Path, config: Mapping[str, Any]) -> None:
-    """Build the container's root file system and pivot into it. Raises OSError that names the mount that failed."""
+def enter(directory: Path, config: Mapping[str, Any], user_namespace: int | None = None) -> None:
+    """Build the container's root file system and pivot into it. Raises OSError that names the mount that failed.
+
+    With a `user_namespace`, the files have the owners in that namespace that they would have on the host without it.
+    """
     sys_.unshare(sys_.CLONE_NEWNS)
     # Copied while the host's mounts still propagate.
-    mounts = [(mount, _copy_of_host_path(mount)) for mount in config.get("mounts") or ()]
+    mounts = [(mount, _copy_of_host_path(mount, user_namespace)) for mount in config.get("mounts") or ()]
     sys_.mount("none", "/", flags=sys_.MS_REC | sys_.MS_PRIVATE)
     root = directory / "root"
     root.mkdir(exist_ok=True)
-    _overlay(directory, root, config["lower"], Path(config.get("layers_dir") or "/"))
+    lower, layers = config["lower"], Path(config.get("layers_dir") or "/")
+    if user_namespace is not None:
+        user_namespaces.create_files_as(config["first_host_id"])
+        lower, layers = _map_layers(lower, layers, directory / "layers", user_namespace), directory / "layers"
+    _overlay(directory, root, lower, layers, in_memory=config["lower"] == "/")
     top = os.open(root, os.O_PATH | os.O_DIRECTORY | os.O_CLOEXEC)
     mounts += [({"container_path": path}, _copy_of_image_path(top, path)) for path in config.get("image_volumes") or ()]
     _kernel_file_systems(root, config)
@@ -55,11 +62,29 @@ def enter(directory: Path, config: Mapping[str, Any]) -> None:
         sys_.mount("none", "/", flags=sys_.MS_REMOUNT | sys_.MS_BIND | sys_.MS_RDONLY)
 
 
-def _copy_of_host_path(mount: Mapping[str, Any]) -> int:
+def _copy_of_host_path(mount: Mapping[str, Any], user_namespace: int | None) -> int:
     if mount.get("propagation") == "rshared" and "shared" not in propagation_of(mount["host_path"]):
         raise OSError(f"path {mount['host_path']} is mounted on a file system that is not shared")
     with sys_.describing(f"cannot mount {mount['host_path']} at {mount['container_path']}"):
-        return sys_.clone_mount(mount["host_path"])
+        copy = sys_.clone_mount(mount["host_path"])
+        if user_namespace is not None:
+            user_namespaces.map_mount(copy, user_namespace)
+        return copy
+
+
+def _map_layers(lower: str, layers: Path, target: Path, user_namespace: int) -> str:
+    """Mount each layer in `target` with mapped IDs, which an overlay itself cannot have. Return their `lowerdir`."""
+    sources = {str(number): layers / layer for number, layer in enumerate(lower.split(":"))}
+    for name, source in sources.items():
+        with sys_.describing(f"cannot mount the image's layer {source}"):
+            (target / name).mkdir(parents=True, exist_ok=True)
+            copy = sys_.clone_mount(str(source), recursive=False)
+            user_namespaces.map_mount(copy, user_namespace)
+            place = os.open(target / name, os.O_PATH | os.O_CLOEXEC)
+            sys_.attach_mount(copy, place, name)
+        os.close(copy)
+        os.close(place)
+    return ":".join(sources)
 
 
 def _copy_of_image_path(root: int, path: str) -> int:
@@ -84,14 +109,14 @@ def propagation_of(path: str, table: Path = Path("/proc/self/mountinfo")) -> set
     return tags
 
 
-def _overlay(directory: Path, root: Path, lower: str, layers: Path) -> None:
-    """Mount a writable layer over the image. Over the host's root it is a tmpfs, because layers must not overlap.
+def _overlay(directory: Path, root: Path, lower: str, layers: Path, *, in_memory: bool) -> None:
+    """Mount a writable layer over the image. Over the host's root it must be `in_memory`, because layers must not overlap.
 
     Layers are named relative to their directory, because the kernel accepts only one page of options.
     """
     scratch = directory / "scratch"
     scratch.mkdir(exist_ok=True)
-    if lower == "/":
+    if in_memory:
         sys_.mount("tmpfs", str(scratch), "tmpfs", data=SCRATCH_SIZE)
     for name in ("upper", "work"):
         (scratch / name).mkdir(exist_ok=True)
@@ -126,7 +151,7 @@ def _kernel_file_systems(root: Path, config: Mapping[str, Any]) -> None:
         str(dev / "pts"),
         "devpts",
         sys_.MS_NOSUID | sys_.MS_NOEXEC,
-        f"newinstance,ptmxmode=0666,mode=0620,gid={TTY_GROUP}",
+        f"newinstance,ptmxmode=0666,mode=0620,gid={config.get('first_host_id', 0) + TTY_GROUP}",
     )
     (dev / "shm").mkdir(mode=0o1777)
     if config.get("shm"):

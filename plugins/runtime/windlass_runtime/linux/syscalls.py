@@ -3,6 +3,7 @@
 import contextlib
 import ctypes
 import os
+import re
 import struct
 from collections.abc import Iterator
 
@@ -10,16 +11,18 @@ CLONE_NEWNS = 0x00020000
 CLONE_NEWCGROUP = 0x02000000
 CLONE_NEWUTS = 0x04000000
 CLONE_NEWIPC = 0x08000000
+CLONE_NEWUSER = 0x10000000
 CLONE_NEWPID = 0x20000000
 CLONE_NEWNET = 0x40000000
 MS_RDONLY, MS_NOSUID, MS_NODEV, MS_NOEXEC, MS_REMOUNT, MS_BIND, MS_REC = 1, 2, 4, 8, 32, 4096, 16384
 MS_PRIVATE, MS_SLAVE, MS_SHARED = 1 << 18, 1 << 19, 1 << 20
 MNT_DETACH = 2
 PR_SET_PDEATHSIG, PR_SET_KEEPCAPS, PR_CAPBSET_READ, PR_CAPBSET_DROP, PR_SET_NO_NEW_PRIVS = 1, 8, 23, 24, 38
+PR_SET_DUMPABLE = 4
 IN_MODIFY, IN_CREATE, IN_MOVED_TO = 0x2, 0x100, 0x80
 _AT_FDCWD, _AT_EMPTY_PATH, _AT_RECURSIVE, _OPEN_TREE_CLONE, _RESOLVE_IN_ROOT = -100, 0x1000, 0x8000, 1, 0x10
 _MOVE_FROM_FD, _MOVE_TO_FD = 0x4, 0x40
-_MOUNT_ATTR_RDONLY = 1
+_MOUNT_ATTR_RDONLY, _MOUNT_ATTR_IDMAP = 1, 0x100000
 _SECCOMP_SET_MODE_FILTER = 1
 _KEYCTL_JOIN_SESSION_KEYRING = 1
 _OWN_CAPABILITIES = struct.pack("=II", 0x20080522, 0)
@@ -72,6 +75,11 @@ def describing(failure: str) -> Iterator[None]:
         raise OSError(error.errno, f"{failure}: {cause}") from error
 
 
+def kernel_version() -> tuple[int, ...]:
+    """Return the kernel's major and minor version."""
+    return tuple(map(int, re.findall(r"\d+", os.uname().release)[:2]))
+
+
 def unshare(flags: int) -> None:
     """Leave the given namespaces for new ones. Raises OSError."""
     _check(_libc.unshare(flags), "unshare")
@@ -87,7 +95,7 @@ def setns(path: str) -> None:
 
 
 def enter(pidfd: int, flags: int) -> None:
-    """Enter several namespaces of the process behind a pidfd. Raises OSError."""
+    """Enter several namespaces of the process behind a pidfd, or the one of a namespace's descriptor. Raises OSError."""
     _check(_libc.setns(pidfd, flags), "setns")
 
 
@@ -104,9 +112,9 @@ def unmount(target: str) -> None:
     _check(_libc.umount2(target.encode(), MNT_DETACH), f"umount {target}")
 
 
-def clone_mount(path: str) -> int:
-    """Return a descriptor of a detached, recursive clone of the mount at a path."""
-    flags = _OPEN_TREE_CLONE | _AT_RECURSIVE | os.O_CLOEXEC
+def clone_mount(path: str, *, recursive: bool = True) -> int:
+    """Return a descriptor of a detached clone of the mount at a path."""
+    flags = _OPEN_TREE_CLONE | (_AT_RECURSIVE if recursive else 0) | os.O_CLOEXEC
     return _call("open_tree", _AT_FDCWD, os.fsencode(path), ctypes.c_uint(flags), what=path)
 
 
@@ -124,6 +132,18 @@ def set_mount(mounted: int, *, readonly: bool = False, recursive: bool = False, 
     if propagation:
         attributes = struct.pack("=QQQQ", 0, 0, propagation, 0)
         _call("mount_setattr", mounted, b"", _AT_EMPTY_PATH | _AT_RECURSIVE, attributes, ctypes.c_size_t(32))
+
+
+def map_mount(mounted: int, namespace: int) -> None:
+    """Give a cloned mount, but not its submounts, the ID mapping of a user namespace. Raises OSError."""
+    attributes = struct.pack("=QQQQ", _MOUNT_ATTR_IDMAP, 0, 0, namespace)
+    _call("mount_setattr", mounted, b"", _AT_EMPTY_PATH, attributes, ctypes.c_size_t(32))
+
+
+def set_file_system_ids(number: int) -> None:
+    """Access and create files with this user and group ID."""
+    _libc.setfsgid(number)
+    _libc.setfsuid(number)
 
 
 def open_in_root(root: int, path: str) -> int:

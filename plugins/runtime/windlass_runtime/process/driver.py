@@ -10,6 +10,7 @@ import os
 import platform
 import signal
 from collections.abc import AsyncIterator, Mapping, Sequence
+from dataclasses import asdict
 from functools import partial
 from pathlib import Path
 from typing import Any
@@ -20,6 +21,7 @@ from windlass.clock import SystemClock
 from windlass.plugin.interfaces.pulls import PullProgress
 from windlass.plugin.interfaces.runtime import (
     ContainerConfig,
+    ContainerResources,
     ContainerState,
     ContainerStats,
     ContainerStatus,
@@ -32,9 +34,10 @@ from windlass.plugin.interfaces.runtime import (
     SandboxConfig,
     SandboxStatus,
 )
+from windlass.plugin.interfaces.runtime_features import RuntimeFeatures
 from windlass_runtime import pause, pod_cgroups
 from windlass_runtime.ids import digest
-from windlass_runtime.linux import capabilities, cgroups, pausing, waiter
+from windlass_runtime.linux import capabilities, cgroups, pausing, user_namespaces, waiter
 from windlass_runtime.process.commands import Commands
 from windlass_runtime.process.events import DirectoryWatch, EventHub, ProcessWatch
 from windlass_runtime.process.files import read_json
@@ -133,6 +136,19 @@ class ProcessDriver:
         place = str(self._records.root)
         return RuntimeStatus(ready=True, name="process", version="1", message=message, image_filesystem=place)
 
+    async def runtime_features(self) -> Mapping[str, RuntimeFeatures]:
+        """Return the features, all of which need root."""
+        if not self._settings.isolated:
+            return {"": RuntimeFeatures()}
+        features = RuntimeFeatures(
+            user_namespaces=user_namespaces.are_available(),
+            recursive_readonly_mounts=True,
+            strict_groups=True,
+            pod_limits=True,
+            resizing=True,
+        )
+        return {"": features}
+
     async def run_pod_sandbox(self, config: SandboxConfig) -> str:
         """Create the sandbox's namespaces, and the pause process that keeps them alive."""
         sandbox_id = digest(config.namespace, config.name, config.uid, config.attempt)
@@ -159,6 +175,16 @@ class ProcessDriver:
         except OSError as error:
             message = f"cannot set the limits of cgroup {config.cgroup_parent}: {error}"
             raise RuntimeDriverError(message, reason="CreatePodSandboxError") from error
+
+    async def update_pod_sandbox_resources(self, sandbox_id: str, resources: ContainerResources) -> None:
+        """Change the limits of the pod's cgroup, if it has one."""
+        record = read_json(self._records.sandbox_dir(sandbox_id) / "config.json") or {}
+        if parent := record.get("cgroup_parent"):
+            try:
+                await asyncio.to_thread(pod_cgroups.check_memory_limit, parent, resources.memory_limit_bytes)
+                await asyncio.to_thread(self._pod_cgroups.create, parent, resources)
+            except OSError as error:
+                raise RuntimeDriverError(f"cannot change the limits of cgroup {parent}: {error}") from error
 
     async def set_cpu_weights(self, cpu_millis: Mapping[str, int]) -> None:
         """Set the CPU weights of the cgroups above the pods' cgroups."""
@@ -287,6 +313,14 @@ class ProcessDriver:
         self._watch.watch(container_id, int(run["shim"]), lambda: self._hub.emit("stopped", sandbox_id, container_id))
         if "pipes" in run:
             await self._monitor.serve(container_id)
+
+    async def update_container_resources(self, container_id: str, resources: ContainerResources) -> None:
+        """Change the limits of a running container's cgroup."""
+        if config := read_json(self._records.container_dir(container_id) / "config.json"):
+            try:
+                await asyncio.to_thread(cgroups.create, config["cgroup"], asdict(resources), None)
+            except OSError as error:
+                raise RuntimeDriverError(str(error)) from error
 
     async def stop_container(self, container_id: str, timeout_seconds: float) -> None:
         """Send the image's stop signal to the container's first process, and SIGKILL after the timeout."""

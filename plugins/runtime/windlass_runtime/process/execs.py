@@ -9,7 +9,7 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Any
 
-from windlass_runtime.linux import cgroups
+from windlass_runtime.linux import cgroups, user_namespaces
 from windlass_runtime.linux import syscalls as sys_
 from windlass_runtime.process.files import read_json, start_time
 from windlass_runtime.process.spawning import spawn
@@ -45,6 +45,8 @@ def run_exec(
             Path("/proc/self/oom_score_adj").write_text(str(config["oom_score_adj"]))
         if config["namespaces"]:
             sys_.enter(container, INSIDE)
+        if config.get("first_host_id"):
+            user_namespaces.join(container, config["first_host_id"], streams)
 
     child = spawn(config, request["command"], streams, enter=enter)
     os.close(container)

@@ -95,6 +95,8 @@ class Records:
             message=outcome.get("message", ""),
             labels=config["labels"],
             pid=int(run["pid"]) if run and living else 0,
+            user=config["user"] if config.get("is_resolved") else "",
+            groups=config["supplemental_groups"] if config.get("is_resolved") else (),
         )
 
     def sandboxes(self) -> Iterator[SandboxStatus]:

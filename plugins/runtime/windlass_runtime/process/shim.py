@@ -20,7 +20,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
-from windlass_runtime.linux import become, cgroups, defaults, pausing, rootfs, waiter
+from windlass_runtime.linux import become, cgroups, defaults, pausing, rootfs, user_namespaces, waiter
 from windlass_runtime.linux import syscalls as sys_
 from windlass_runtime.process import frames
 from windlass_runtime.process.console import Console, send_exit
@@ -50,19 +50,9 @@ class Streams:
 
 def run_sandbox(directory: Path, config: Config) -> None:
     """Become the sandbox's process: new namespaces, then the pause program. Raises OSError."""
-    isolated = config["namespaces"]
-    if isolated:
-        sys_.unshare(config["unshare"])
-        if config.get("hostname") and config["unshare"] & sys_.CLONE_NEWUTS:
-            socket.sethostname(config["hostname"])
-        if config["unshare"] & sys_.CLONE_NEWNET:
-            defaults.apply_to_network()
-        for name, value in config["sysctls"].items():
-            defaults.set_sysctl(name, value)
-        if config.get("shm") and not os.path.ismount(config["shm"]):
-            Path(config["shm"]).mkdir(exist_ok=True)
-            flags = sys_.MS_NOSUID | sys_.MS_NODEV | sys_.MS_NOEXEC
-            sys_.mount("shm", config["shm"], "tmpfs", flags, "mode=1777,size=64m")
+    isolated, state_dir = config["namespaces"], directory.parents[1]
+    os.chdir(directory)  # from a user namespace, the directories above it may be closed
+    root = _unshare(state_dir, config) if isolated else None
     ready, go = os.pipe()
     # After unshare, only children are in the new PID namespace. The first one is its process 1.
     child = os.fork() if isolated and config["unshare"] & sys_.CLONE_NEWPID else 0
@@ -72,12 +62,47 @@ def run_sandbox(directory: Path, config: Config) -> None:
         if pid == 1:
             os.read(ready, 1)
         else:
-            write_json(directory / "run.json", {"pid": pid, "start": start_time(pid), "boot": boot_id()})
+            _record_sandbox(pid)
+        if isolated:
+            _configure_namespaces(config)
         become.reset_signals()
         signal.signal(signal.SIGCHLD, signal.SIG_IGN)  # orphans of the pod leave no zombies
-        pausing.run(directory.parents[1], isolated=isolated)
-    write_json(directory / "run.json", {"pid": child, "start": start_time(child), "boot": boot_id()})
+        pausing.run(state_dir, root)
+    _record_sandbox(child)
     os.close(go)
+
+
+def _unshare(state_dir: Path, config: Config) -> int:
+    """Make the sandbox's mounts, which takes the host's privileges, and enter new namespaces. Return pause's root."""
+    first_id = config.get("first_host_id", 0)
+    if config.get("shm") and not os.path.ismount(config["shm"]):
+        Path(config["shm"]).mkdir(exist_ok=True)
+        flags = sys_.MS_NOSUID | sys_.MS_NODEV | sys_.MS_NOEXEC
+        sys_.mount("shm", config["shm"], "tmpfs", flags, f"mode=1777,size=64m,uid={first_id},gid={first_id}")
+    users = user_namespaces.create(first_id) if first_id else None
+    root = pausing.mount_root(state_dir, users)
+    if users is not None:
+        user_namespaces.enter(users)
+    sys_.unshare(config["unshare"])
+    return root
+
+
+def _record_sandbox(pid: int) -> None:
+    write_json(Path("run.json"), {"pid": pid, "start": start_time(pid), "boot": boot_id()})
+
+
+def _configure_namespaces(config: Config) -> None:
+    """Set the host name and the sysctls. In a user namespace only its root may, which cannot write the records."""
+    last_group = defaults.LAST_GROUP
+    if config.get("first_host_id"):
+        user_namespaces.become_root()
+        last_group = user_namespaces.IDS - 1
+    if config.get("hostname") and config["unshare"] & sys_.CLONE_NEWUTS:
+        socket.sethostname(config["hostname"])
+    if config["unshare"] & sys_.CLONE_NEWNET:
+        defaults.apply_to_network(last_group)
+    for name, value in config["sysctls"].items():
+        defaults.set_sysctl(name, value)
 
 
 def _join_namespaces(config: Config) -> None:
@@ -108,8 +133,12 @@ def _spawn(directory: Path, config: Config, lock: int) -> tuple[Child, Streams]:
             cgroups.join(config["cgroup"])
         Path("/proc/self/oom_score_adj").write_text(str(config["oom_score_adj"]))
         os.close(lock)
+        users = user_namespaces.of_process(config["sandbox_pid"]) if config.get("first_host_id") else None
         if config["namespaces"]:
-            rootfs.enter(directory, config)
+            rootfs.enter(directory, config, users)
+        if users is not None:
+            user_namespaces.join(users, config["first_host_id"], theirs)
+            sys_.unshare(sys_.CLONE_NEWNS)  # a copy that the pod owns: it may add mounts, but not undo ours
 
     if not config["working_dir"].startswith("/"):
         raise OSError(f"the working directory {config['working_dir']} must be an absolute path")

@@ -8,18 +8,11 @@ from pathlib import Path
 from typing import Any
 
 from windlass.plugin.interfaces.runtime import ContainerStats, ContainerStatus
-from windlass_runtime.linux import cgroups
 from windlass_runtime.process.crilog import rotated
-from windlass_runtime.usage import Usage, read_groups, tree_bytes
+from windlass_runtime.usage import Usage, group_usage, tree_bytes
 
 DISK_SECONDS = 15.0
 """How long a measurement of disk usage is reused: it walks every written file."""
-
-
-def group_usage(group: str, root: Path = cgroups.ROOT) -> Usage:
-    """Return a cgroup's usage; zeros if it was removed."""
-    controllers = ("",) if cgroups.is_unified(root) else ("memory", "cpuacct", "pids")
-    return read_groups(dict.fromkeys(controllers, f"/{group}"), root) or Usage()
 
 
 def session_usage(leader: int, proc: Path = Path("/proc")) -> Usage:

@@ -11,6 +11,7 @@ from typing import Any
 from windlass import RuntimeDriverError
 from windlass.objects.pods import TOKEN_MOUNT_PATH
 from windlass.plugin.interfaces.runtime import ContainerConfig, SandboxConfig
+from windlass.plugin.interfaces.runtime_features import IDS_PER_POD
 from windlass_runtime.linux import capabilities, cgroups, identity, seccomp
 from windlass_runtime.linux import syscalls as sys_
 from windlass_runtime.oom import lowest_oom_score_adj
@@ -43,6 +44,10 @@ def sandbox_record(config: SandboxConfig, *, isolated: bool) -> Record:
         check_sysctl(name, config)
     if config.sysctls and not isolated:
         raise RuntimeDriverError("the process runtime requires root to set sysctls", reason="CreatePodSandboxError")
+    if config.first_host_id and not isolated:
+        raise RuntimeDriverError(
+            "the process runtime requires root for user namespaces", reason="CreatePodSandboxError"
+        )
     return {
         "labels": dict(config.labels),
         "attempt": config.attempt,
@@ -55,6 +60,7 @@ def sandbox_record(config: SandboxConfig, *, isolated: bool) -> Record:
         "host_ipc": config.host_ipc,
         "share_process_namespace": config.share_process_namespace,
         "cgroup_parent": config.cgroup_parent,
+        "first_host_id": config.first_host_id,
     }
 
 
@@ -150,6 +156,7 @@ def container_record(
         "resources": _limits(config, settings),
         "oom_score_adj": max(config.resources.oom_score_adj, lowest_oom_score_adj()),
         "host_pid": bool(sandbox.get("host_pid")),
+        "first_host_id": sandbox.get("first_host_id", 0),
         "shm": host_shm if sandbox.get("host_ipc") else sandbox.get("shm") or "",
         "log_max_bytes": settings.log_max_bytes,
         "log_max_files": settings.log_max_files,
@@ -168,7 +175,11 @@ def numeric_user(record: Record, passwd_layer: Path | None, group_layer: Path | 
         found = identity.resolve(user, groups, passwd_layer, group_root=group_layer, strict=strict)
     except OSError as error:
         raise RuntimeDriverError(str(error), reason=FAILED) from error
-    return {"user": f"{found.uid}:{found.gid}", "supplemental_groups": list(found.groups), "strict_groups": True}
+    if record["first_host_id"] and (highest := max(found.uid, *found.groups)) >= IDS_PER_POD:
+        message = f"with hostUsers: false, user and group IDs must be less than {IDS_PER_POD}, but one is {highest}"
+        raise RuntimeDriverError(message, reason=FAILED)
+    resolved = {"user": f"{found.uid}:{found.gid}", "supplemental_groups": list(found.groups)}
+    return {**resolved, "strict_groups": True, "is_resolved": True}
 
 
 def stop_signal(text: str) -> int:

@@ -1,0 +1,61 @@
+"""The features that not every container runtime has.
+
+A runtime cannot obey a field that is newer than itself, so the agent uses each of these features only if the runtime
+reports it. Otherwise the pod does not start, or is not resized, and its status or an Event gives the reason.
+"""
+
+from collections.abc import Mapping
+from dataclasses import dataclass
+from typing import Protocol, runtime_checkable
+
+from windlass.plugin.interfaces.runtime import ContainerResources
+
+IDS_PER_POD = 65_536
+"""The number of user IDs, and of group IDs, in a pod's user namespace."""
+
+
+@dataclass(frozen=True, slots=True)
+class RuntimeFeatures:
+    """What one handler of a runtime supports.
+
+    - `user_namespaces`: `SandboxConfig.first_host_id`. The IDs of the image and of all mounts are mapped too, so that
+      their files have the same owners as without a user namespace.
+    - `recursive_readonly_mounts`: `Mount.recursive_readonly`.
+    - `strict_groups`: `ContainerConfig.strict_groups`.
+    - `pod_limits`: `SandboxConfig.resources` limits all containers of a pod together.
+    - `resizing`: the methods of `Resizing`.
+    """
+
+    user_namespaces: bool = False
+    recursive_readonly_mounts: bool = False
+    strict_groups: bool = False
+    pod_limits: bool = False
+    resizing: bool = False
+
+
+@runtime_checkable
+class FeatureReporting(Protocol):
+    """Optional for a runtime: its features. Without this method, it is only given recursive read-only mounts."""
+
+    async def runtime_features(self) -> Mapping[str, RuntimeFeatures]:
+        """Return the features by handler. The empty name is the default handler, and stands for those that are not listed.
+
+        The agent calls this after `start`, and then every ten seconds.
+        """
+        ...
+
+
+@runtime_checkable
+class Resizing(Protocol):
+    """Optional for a runtime that reports the feature `resizing`: new CPU and memory values without a restart.
+
+    The agent raises the pod's limits before its containers', and lowers them afterwards. It never removes a limit.
+    """
+
+    async def update_container_resources(self, container_id: str, resources: ContainerResources) -> None:
+        """Change the CPU request and the CPU and memory limits of a running container. Ignore an unknown ID."""
+        ...
+
+    async def update_pod_sandbox_resources(self, sandbox_id: str, resources: ContainerResources) -> None:
+        """Change the values of a pod's cgroup. Raise RuntimeDriverError if the pod uses more than the new memory limit."""
+        ...

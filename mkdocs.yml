@@ -36,6 +36,8 @@ nav:
       - storage.md
       - csi.md
       - scheduling.md
+      - resizing.md
+      - user_namespaces.md
       - images.md
       - registries.md
       - containerd.md

@@ -243,6 +243,7 @@ class HostAgent:
                 await self._runtime.start()
                 if isinstance(self._runtime, HostChecking) and (problem := await self._runtime.check_host()):
                     raise ConfigError(problem)
+                await self.context.features.refresh(self._runtime)
                 return await self._runtime.status()
             except RuntimeDriverError as error:
                 log.warning("runtime_not_started", runtime=self.context.runtime_name, error=str(error))
@@ -441,6 +442,7 @@ class HostAgent:
         try:
             async with asyncio.timeout(RUNTIME_TIMEOUT_SECONDS):
                 status = await self._runtime.status()
+                await self.context.features.refresh(self._runtime)
             if not status.ready:
                 problems.append(f"container runtime is not ready: {status.message}")
         except (RuntimeDriverError, TimeoutError) as error:

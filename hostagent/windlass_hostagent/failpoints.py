@@ -32,7 +32,8 @@ NAMES = (
     "agent.after_unmount_volumes",
     "agent.after_delete_pod",
 )
-"""All failpoints, in the order in which a pod passes them."""
+"""The failpoints of every pod, in the order in which it passes them."""
+RESIZE_NAMES = ("agent.after_allocate_resize", "agent.after_resize_container")
 
 _armed: dict[str, tuple[str, int]] = {}
 _hits: dict[str, int] = {}
@@ -45,7 +46,7 @@ def arm(text: str) -> None:
     for part in filter(None, text.split(",")):
         name, _, action = part.partition("=")
         action, _, count = action.partition("@")
-        if name not in NAMES or action not in ACTIONS or not (count or "1").isdigit():
+        if name not in (*NAMES, *RESIZE_NAMES) or action not in ACTIONS or not (count or "1").isdigit():
             raise ConfigError(f"{VARIABLE}: invalid failpoint {part!r}")
         _armed[name] = (action, int(count or 1))
 

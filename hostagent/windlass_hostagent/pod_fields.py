@@ -20,6 +20,11 @@ def declared_containers(spec: ObjView) -> list[Obj]:
     return [*(spec.get("initContainers") or ()), *(spec.get("containers") or ())]
 
 
+def desired_resources(pod: ObjView) -> dict[str, Obj]:
+    """Return the resources in a pod's spec, by container."""
+    return {one["name"]: one.get("resources") or {} for one in declared_containers(pod["spec"])}
+
+
 def used_volumes(pod: ObjView) -> list[Obj]:
     """Return the volumes that some container mounts or uses as a device."""
     spec = pod["spec"]

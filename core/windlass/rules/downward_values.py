@@ -56,7 +56,7 @@ def field_value(path: str, pod: ObjView, ips: Sequence[str] = (), host_ips: Sequ
 
 
 def resource_value(ref: ObjView, pod: ObjView, container: ObjView | None, allocatable: Mapping[str, str]) -> str:
-    """Return a limit or request in units of the divisor, rounded up. An unset limit is the node's allocatable amount.
+    """Return a limit or request in units of the divisor, rounded up. An unset limit is the pod's, or the node's allocatable amount.
 
     `container` is used if the reference names no container. Raises KeyError for an unknown container.
     """
@@ -70,7 +70,9 @@ def resource_value(ref: ObjView, pod: ObjView, container: ObjView | None, alloca
     quantity = (resources.get(bound) or {}).get(resource)
     if quantity is None and bound == "requests":
         quantity = (resources.get("limits") or {}).get(resource)
-    if quantity is None:
-        quantity = allocatable.get(resource, "0") if bound == "limits" else "0"
+    if bound == "limits":
+        shared = ((pod["spec"].get("resources") or {}).get("limits") or {}).get(resource)
+        limits = quantity, shared, allocatable.get(resource)
+        quantity = next((one for one in limits if one is not None and parse_quantity(str(one))), None)
     divisor = parse_quantity(str(ref.get("divisor") or "1")) or parse_quantity("1")
-    return str(math.ceil(parse_quantity(str(quantity)) / divisor))
+    return str(math.ceil(parse_quantity(str(quantity or 0)) / divisor))

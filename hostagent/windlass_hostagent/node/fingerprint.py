@@ -37,12 +37,14 @@ def _os_name() -> str:
 def read_node_info(runtime: str) -> Mapping[str, Any]:
     """Build `status.nodeInfo`. `runtime` as in `docker://28.2.2`."""
     machine_id = read_or_empty("/etc/machine-id").strip()
+    swap_bytes = parse_meminfo(Path("/proc/meminfo").read_text()).get("SwapTotal", 0) * 1024
     return {
+        **({"swap": {"capacity": swap_bytes}} if swap_bytes else {}),
         "architecture": {"x86_64": "amd64", "aarch64": "arm64"}.get(platform.machine(), platform.machine()),
         "bootID": read_or_empty("/proc/sys/kernel/random/boot_id").strip(),
         "containerRuntimeVersion": runtime,
         "kernelVersion": platform.release(),
-        "kubeProxyVersion": KUBERNETES_VERSION,
+        "kubeProxyVersion": "",  # required, but deprecated
         "kubeletVersion": KUBERNETES_VERSION,
         "machineID": machine_id,
         "operatingSystem": "linux",

@@ -71,12 +71,13 @@ def without_heartbeat(conditions: Sequence[Obj]) -> list[Obj]:
 
 
 def resource_status(context: AgentContext) -> Obj:
-    """Build the capacity and the allocatable resources, which change with the node's devices."""
-    return {"capacity": context.capacity.resources(), "allocatable": dict(context.allocatable)}
+    """Build the resources, which change with the node's devices, and the features, which change with its runtime."""
+    resources = {"capacity": context.capacity.resources(), "allocatable": dict(context.allocatable)}
+    return resources | context.features.node_status()
 
 
 def static_status(context: AgentContext, port: int, node_info: Mapping[str, Any]) -> Obj:
-    """Build the status to register. Only its resources change while the agent runs."""
+    """Build the status to register. Only its resources and features change while the agent runs."""
     addresses = [{"type": "InternalIP", "address": ip} for ip in context.host_ips]
     return {
         **resource_status(context),

@@ -9,4 +9,5 @@
    not run again.
 4. `devices/manager.py` records a pod's devices on disk before its container is created. `pods/listeners.py` derives
    container events from what the workers observe, and delivers them in one thread per listener.
+5. A worker sees its pod with the resources that the node has allocated, which `pods/resize/` changes.
 """

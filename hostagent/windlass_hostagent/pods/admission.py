@@ -9,11 +9,13 @@ from typing import Protocol
 from windlass import Obj
 from windlass.apis.core.v1.containers.resource_validation import is_extended
 from windlass.plugin.interfaces.cluster_view import HostPort, Taint, Toleration
+from windlass.plugin.interfaces.runtime_features import RuntimeFeatures
 from windlass.rules.node_selection import matches_node
 from windlass.rules.pod_resources import pod_requests, resource_amount
 from windlass_hostagent.pod_fields import declared_containers
-from windlass_hostagent.pods.config.security import UNCONFINED, apparmor_of, effective
+from windlass_hostagent.pods.config.security import UNCONFINED, apparmor_of, effective, has_strict_groups
 from windlass_hostagent.pods.config.sysctls import forbidden
+from windlass_hostagent.pods.features import UNREPORTED
 from windlass_hostagent.pods.options import PodOptions
 from windlass_hostagent.pods.termination_reason import TerminationReason
 from windlass_hostagent.static.manifest import is_static
@@ -36,7 +38,7 @@ class Admitted(Protocol):
 
     @property
     def requests(self) -> Mapping[str, int]:
-        """The sum of its requests, which never changes."""
+        """The sum of its allocated requests."""
         ...
 
     @property
@@ -113,8 +115,8 @@ def _tolerates_no_execute(pod: Obj, node: Obj) -> bool:
     return all(any(one.tolerates(taint) for one in tolerations) for taint in taints if taint.effect == "NoExecute")
 
 
-def unsupported(pod: Obj, options: PodOptions) -> TerminationReason | None:
-    """Return why this node can never run a pod: a forbidden sysctl, another operating system, or missing AppArmor."""
+def unsupported(pod: Obj, options: PodOptions, features: RuntimeFeatures = UNREPORTED) -> TerminationReason | None:
+    """Return why this node can never run a pod, for the reasons that make a kubelet fail it."""
     spec = pod["spec"]
     if (pod["metadata"].get("labels") or {}).get(OS_LABEL, "linux") != "linux":
         message = f"Failed to admit pod as the `{OS_LABEL}` label doesn't match node label"
@@ -125,6 +127,9 @@ def unsupported(pod: Obj, options: PodOptions) -> TerminationReason | None:
     problem = forbidden(pod, options.allowed_unsafe_sysctls)
     if problem:
         return TerminationReason("SysctlForbidden", problem)
+    if has_strict_groups(pod) and not features.strict_groups:
+        message = "Pod was rejected: this node's runtime does not support supplementalGroupsPolicy: Strict"
+        return TerminationReason("SupplementalGroupsPolicyNotSupported", message)
     if not options.apparmor:
         for container in declared_containers(spec):
             if apparmor_of(effective(pod, container)) not in ("", UNCONFINED):

@@ -11,10 +11,12 @@ from windlass.plugin.interfaces.network import NetworkDriver
 from windlass.plugin.interfaces.runtime import Image, RegistryAuth, RuntimeDriver
 from windlass_hostagent.degraded import Degradations
 from windlass_hostagent.devices.manager import DeviceManager
+from windlass_hostagent.pods.features import NodeFeatures
 from windlass_hostagent.pods.listeners import ContainerListeners
 from windlass_hostagent.pods.log_files import PodLogFiles
 from windlass_hostagent.pods.observation import NodeFacts
 from windlass_hostagent.pods.options import PodOptions
+from windlass_hostagent.pods.resize_queue import ResizeQueue
 
 if TYPE_CHECKING:
     from windlass.client import Client, EventRecorder, Informer
@@ -123,11 +125,13 @@ class AgentContext:
     degraded: Degradations = field(default_factory=Degradations)
     devices: DeviceManager = field(default_factory=DeviceManager)
     listeners: ContainerListeners = field(default_factory=ContainerListeners)
+    features: NodeFeatures = field(default_factory=NodeFeatures)
+    resizes: ResizeQueue = field(default_factory=ResizeQueue)
 
     @property
     def facts(self) -> NodeFacts:
         """The fields of this node that appear in pod statuses."""
-        return NodeFacts(self.host_ips, self.runtime_name)
+        return NodeFacts(self.host_ips, self.runtime_name, self.features.of().recursive_readonly_mounts)
 
     @property
     def log_files(self) -> PodLogFiles:

@@ -47,7 +47,7 @@ class PodHistory:
 
     def __init__(self, path: Path | None) -> None:
         self.forced: set[str] = set()
-        """The ids of containers that were stopped for a new image. They restart under every policy."""
+        """The ids of containers that were stopped for a new image or a resize. They restart under every policy."""
         self.interrupted: set[str] = set()
         """The ids of containers that were stopped for a failed probe or a lost sandbox. Exit code 0 is no success then."""
         self.cause: TerminationReason | None = None

@@ -59,12 +59,13 @@ class PodManager:
         """Whether the node rejects new pods because it is shutting down."""
         context.on_sandbox = self._note_sandbox
         context.on_static_status = self._show_static
+        context.resizes.in_use = lambda: (worker.requests for worker in self._workers.values() if worker.is_active)
 
     def _note_sandbox(self, sandbox_id: str, uid: str) -> None:
         self._by_sandbox[sandbox_id] = uid
 
     def pods(self) -> list[Obj]:
-        """Return the pods of this node as the workers know them."""
+        """Return the pods of this node as the workers know them, with their allocated resources."""
         return [w.pod for w in self._workers.values()]
 
     def status(self, namespace: str, name: str) -> Obj:
@@ -185,7 +186,7 @@ class PodManager:
             return None
         if self.closed():
             return TerminationReason("NodeShutdown", "Pod was rejected as the node is shutting down.")
-        never = unsupported(pod, self._context.options)
+        never = unsupported(pod, self._context.options, self._context.features.of())
         return never or rejection_of(pod, self._workers.values(), self._context.allocatable, self._context.node)
 
     async def _work(self, uid: str, worker: PodWorker, earlier: asyncio.Task[None] | None) -> None:
@@ -229,12 +230,13 @@ class PodManager:
             group.create_task(self._collect())
 
     async def _list_sandboxes(self) -> None:
-        """Find the sandboxes that an earlier agent left, and retry until the runtime responds.
+        """Find the runtime's features and the sandboxes that an earlier agent left, and retry until the runtime responds.
 
         Each worker lists its own containers, so a container that cannot be inspected delays only its pod.
         """
         while True:
             try:
+                await self._context.features.refresh(self._context.runtime)
                 for sandbox in await self._context.runtime.list_pod_sandboxes():
                     self._sandboxes[sandbox.labels.get(LABEL_UID, "")].append(sandbox)
             except RuntimeDriverError as error:

@@ -17,6 +17,8 @@ LABEL_GRACE = "io.kubernetes.pod.terminationGracePeriod"
 LABEL_NODE = "windlass.dev/node"
 LABEL_HASH = "windlass.dev/container-hash"
 """The digest of the container's definition at its creation. A different digest requires a new container."""
+LABEL_RECURSIVE = "windlass.dev/recursive-read-only"
+"""`Enabled` or `Disabled`: what became of the container's mounts that ask to be recursively read-only."""
 KILLED = 137
 """The exit code after SIGKILL."""
 LOST, LOST_MESSAGE = "ContainerStatusUnknown", "The container could not be located when the pod was terminated"
@@ -51,10 +53,14 @@ _AGE = attrgetter("attempt", "created_at")
 
 @dataclass(frozen=True, slots=True)
 class NodeFacts:
-    """The node's fields in a pod's status. `scheme` is the prefix of container ids."""
+    """The node's fields in a pod's status. `scheme` is the prefix of container ids.
+
+    `has_recursive_mounts` is whether a container that is yet to be created can get recursive read-only mounts.
+    """
 
     host_ips: Sequence[str]
     scheme: str
+    has_recursive_mounts: bool = True
 
 
 def has_started(container: ContainerStatus) -> bool:
@@ -77,6 +83,10 @@ class PodObservation(NamedTuple):
     `containers` includes those that the runtime has lost. `health` is by container id, and omits containers without probes.
     `ended` has exit times on the planner's clock. `forced` and `interrupted` are those of `PodHistory`. `unusable` has
     the ids of sandboxes that no longer exist, or in which a start has failed or never happened.
+
+    `actual_resources` has those of the running containers that differ from the allocated ones, by container id. `resized`
+    has the ids of those that must restart to get the allocated ones. `generation` is that of the newest spec that the
+    worker has acted on.
     """
 
     sandboxes: Sequence[SandboxStatus] = ()
@@ -88,6 +98,10 @@ class PodObservation(NamedTuple):
     forced: frozenset[str] = frozenset()
     interrupted: frozenset[str] = frozenset()
     unusable: frozenset[str] = frozenset()
+    actual_resources: Mapping[str, Any] = NOTHING
+    resized: frozenset[str] = frozenset()
+    resize_conditions: Sequence[Any] = ()
+    generation: int = 0
 
     @property
     def sandbox(self) -> SandboxStatus | None:

@@ -153,11 +153,13 @@ class _Planner:
             self.restart(container, last)
 
     def check_running(self, container: Obj, running: ContainerStatus, policy: str) -> None:
-        """Stop a running container if its definition has changed or its probe has failed."""
+        """Stop a running container if its definition has changed, its resize needs a restart, or its probe has failed."""
         name, again = container["name"], ", will be restarted"
         health = self.observed.health_of(running)
         if is_outdated(container, running):
             self.kill.append(ContainerKill(running, f"Container {name} definition changed{again}", forced=True))
+        elif running.id in self.observed.resized:
+            self.kill.append(ContainerKill(running, f"Container {name} resize requires restart", forced=True))
         elif health.failed:
             message = f"Container {name} failed {health.failed} probe" + ("" if policy == "Never" else again)
             self.kill.append(ContainerKill(running, message, health.grace_seconds))

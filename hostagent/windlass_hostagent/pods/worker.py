@@ -7,7 +7,6 @@ killed one stopped. Times are from the monotonic clock.
 
 import asyncio
 from collections.abc import Coroutine, Mapping, Sequence
-from functools import cached_property
 from typing import Any
 
 from windlass import ApiError, NetworkDriverError, Obj, RuntimeDriverError, VolumeDriverError
@@ -15,20 +14,21 @@ from windlass.aio import Deadline, Interrupt, every, first, wait_event, yield_to
 from windlass.clock import parse_rfc3339, rfc3339
 from windlass.logs import get_logger
 from windlass.plugin.interfaces.runtime import SandboxStatus
-from windlass.rules.pod_resources import pod_requests
 from windlass_hostagent.failpoints import fail_point
-from windlass_hostagent.pod_fields import is_terminal, restart_policy
+from windlass_hostagent.pod_fields import declared_containers, is_terminal, restart_policy
 from windlass_hostagent.pods.context import AgentContext
 from windlass_hostagent.pods.history import PodHistory, history_path
-from windlass_hostagent.pods.observation import PodObservation
+from windlass_hostagent.pods.observation import PodObservation, Waiting
 from windlass_hostagent.pods.observer import Observer
 from windlass_hostagent.pods.plan import ContainerKill, ContainerStart, PodPlan, active_seconds_left, status_entries
 from windlass_hostagent.pods.probes.table import ProbeTable
+from windlass_hostagent.pods.resize.resizer import Resizer
 from windlass_hostagent.pods.starter import Starter
 from windlass_hostagent.pods.status.announcer import Announcer
 from windlass_hostagent.pods.status.pod import Ending, build_status
 from windlass_hostagent.pods.status.reporter import StatusReporter
 from windlass_hostagent.pods.steps import network, sandbox, teardown, volumes
+from windlass_hostagent.pods.steps.containers import CONFIG_ERROR
 from windlass_hostagent.pods.steps.node_files import SIMULATED
 from windlass_hostagent.pods.steps.termination import MIN_GRACE_SECONDS, Terminator, deletion_grace, pod_grace
 from windlass_hostagent.pods.steps.termination_message import remove_attempt, remove_pod_files
@@ -67,6 +67,9 @@ class PodWorker:
         self._observed = PodObservation(sandboxes=sandboxes)
         self._terminator = Terminator(context)
         self._starter = Starter(context, self._history, self._terminator)
+        self._resizer = Resizer(context, pod, self._request_sync)
+        self._generation: int = pod["metadata"].get("generation", 0)
+        self._refusal = ""
         self._mounted = volumes.READY
         self._cause = self._history.cause
         self._stopping: Deadline | None = None
@@ -82,8 +85,8 @@ class PodWorker:
 
     @property
     def pod(self) -> Obj:
-        """The newest known version of the pod."""
-        return self._reporter.pod
+        """The newest known version of the pod, with its allocated resources."""
+        return self._resizer.allocated(self._reporter.pod)
 
     @property
     def status(self) -> Obj:
@@ -95,10 +98,10 @@ class PodWorker:
         """Whether the pod is no longer in the API."""
         return self._reporter.is_gone
 
-    @cached_property
+    @property
     def requests(self) -> Mapping[str, int]:
-        """The pod's resource requests, which count when later pods are admitted."""
-        return pod_requests(self.pod["spec"])
+        """The pod's allocated requests, which count when later pods are admitted."""
+        return self._resizer.requests
 
     @property
     def is_active(self) -> bool:
@@ -115,6 +118,8 @@ class PodWorker:
         self._reporter.update(pod)
 
     def _on_change(self) -> None:
+        if self._context.volumes is not None:
+            self._context.volumes.note(self.pod)
         if self._deleted():
             self._terminate_within(deletion_grace(self.pod))
         self._request_sync()
@@ -160,6 +165,8 @@ class PodWorker:
                 self._retry = RETRY_SECONDS
             except Exception as error:  # noqa: BLE001 - one pod's failure must not stop the agent
                 wait = self._back_off(error)
+            if self.done or not self.is_active:
+                self._context.resizes.leave(self._uid)
             if not (self.done or self._needs_sync or self._wake.is_set()):
                 await wait_event(self._wake, self._context.clock, wait)
 
@@ -208,6 +215,7 @@ class PodWorker:
             await self._delete()
             return None
         await self._observe()
+        await self._resize()
         plan = self._plan()
         if self._must_finish(plan):
             await self._finish(plan)
@@ -234,6 +242,16 @@ class PodWorker:
         await self._interrupt.run(self._reporter.report())
         return self._next_sync_seconds(plan)
 
+    async def _resize(self) -> None:
+        """Accept the newest spec, and apply new resources as far as that takes no restart."""
+        desired = self._reporter.pod
+        self._generation = desired["metadata"].get("generation", 0)
+        if not self.is_active or self._stopping is not None:
+            return
+        if self._resizer.admit(desired, self._observed):
+            self._reporter.announce()
+        await self._resizer.apply(desired, self._observed)
+
     def _must_finish(self, plan: PodPlan) -> bool:
         """Return whether the pod has completed or must fail. What happened first determines its phase."""
         self._is_complete = self._is_complete or plan.finished or is_terminal(self.pod)
@@ -249,10 +267,11 @@ class PodWorker:
     def _next_sync_seconds(self, plan: PodPlan) -> float | None:
         """Return the seconds until a back-off, a retry or the active deadline is due."""
         retry = self._starter.retry_seconds() if self._mounted.ready else self._mounted.retry_seconds
-        return min((t for t in (plan.wake_seconds, retry, self._active_seconds_left()) if t is not None), default=None)
+        times = plan.wake_seconds, retry, self._resizer.retry_seconds, self._active_seconds_left()
+        return min((t for t in times if t is not None), default=None)
 
     def _plan(self) -> PodPlan:
-        return self._starter.plan(self.pod, self._observed)
+        return self._starter.plan(self.pod, self._resizer.observe(self._reporter.pod, self._observed))
 
     async def _observe(self) -> None:
         """Read the pod's sandboxes and containers from the runtime."""
@@ -284,7 +303,12 @@ class PodWorker:
         for sandbox_id in plan.stale_sandboxes:
             self._observer.forget(sandbox_id)
         fail_point("agent.before_run_sandbox")
-        sandbox_id = await sandbox.run_sandbox(self._context, self.pod, plan.sandbox_attempt)
+        try:
+            self._refusal = ""
+            sandbox_id = await sandbox.run_sandbox(self._context, self.pod, plan.sandbox_attempt)
+        except sandbox.UnsupportedError as error:
+            self._refusal = str(error)
+            raise
         self._observer.track(sandbox_id, plan.sandbox_attempt)
         fail_point("agent.after_run_sandbox")
         await self._observe()
@@ -350,12 +374,16 @@ class PodWorker:
             remove_attempt(self._context, self._uid, old.name, old.attempt)
 
     def _build_status(self, pod: Obj) -> Obj:
-        observed = self._observed._replace(health=self._probes.health(self._uid))
+        observed = self._resizer.observe(pod, self._observed)
+        observed = observed._replace(health=self._probes.health(self._uid), generation=self._generation)
         if not self._deleted():
-            observed = observed._replace(waiting=self._starter.waiting)
+            names = [one["name"] for one in declared_containers(pod["spec"])] if self._refusal else ()
+            refused = dict.fromkeys(names, Waiting(CONFIG_ERROR, self._refusal))
+            observed = observed._replace(waiting=refused or self._starter.waiting)
         if not (observed.containers or self._starter.waiting):
             observed = observed._replace(ips=())  # the kubelet reports them after it has tried to start a container
         now = rfc3339(self._context.clock.now())
+        pod = self._resizer.allocated(pod)
         return build_status(pod, observed, self._context.facts, now, began=self._began, ending=self._ending)
 
     async def _reporting_readiness(self, stopping: Coroutine[Any, Any, None]) -> None:
@@ -384,6 +412,7 @@ class PodWorker:
             self._stopping = Deadline(self._context.clock, grace_seconds)
         self._stopping.shorten(grace_seconds)
         self._probes.quiet(self._uid)
+        self._resizer.withdraw()
         while running := self._observed.running():
             await self._reporting_readiness(self._terminator.stop_all(self.pod, running, self._stopping, ip=self._ip))
             await self._observe()
@@ -423,6 +452,7 @@ class PodWorker:
     async def _delete(self) -> None:
         """Stop the containers within the grace period, report the status, remove everything, and delete the Pod."""
         self._reporter.cancel_announcement()
+        self._generation = self.pod["metadata"].get("generation", 0)
         await self._observe()
         await self._stop_all(MIN_GRACE_SECONDS if self.is_gone else deletion_grace(self.pod))
         await self._report_final_status()
@@ -432,6 +462,7 @@ class PodWorker:
         await volumes.unmount(self._context, self.pod)
         fail_point("agent.after_unmount_volumes")
         self._history.remove()
+        self._resizer.remove()
         remove_pod_files(self._context, self._uid)
         await self._reporter.delete_pod()
         self._reporter.detach()

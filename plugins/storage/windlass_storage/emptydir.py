@@ -52,8 +52,10 @@ def memory_size(pod: Obj, limit: int, node_bytes: int) -> int:
 
 
 def pod_memory_limit(pod: Obj) -> int:
-    """Return the pod's total memory limit, or 0 if any container has none. Pure."""
+    """Return the pod's own memory limit, or else its containers' total, or 0 if any of them has none. Pure."""
     spec = pod["spec"]
+    if shared := _memory_limit(spec):
+        return shared
     limits = [_memory_limit(container) for container in spec.get("containers") or ()]
     init_limits = [_memory_limit(container) for container in spec.get("initContainers") or ()]
     if not all(limits) or not all(init_limits):

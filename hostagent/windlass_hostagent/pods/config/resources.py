@@ -4,10 +4,9 @@ from collections.abc import Iterable
 
 from windlass import Obj
 from windlass.apimachinery.memoize import memoize_by_value
-from windlass.apimachinery.quantity import cpu_millis, int_value
 from windlass.apis.core.v1.pods.qos import pod_qos_class
 from windlass.plugin.interfaces.runtime import ContainerResources
-from windlass.rules.pod_resources import pod_limits, pod_requests
+from windlass.rules.pod_resources import container_limits, container_requests, pod_limits, pod_requests
 from windlass_hostagent.pod_fields import declared_containers, is_terminal
 
 OOM_GUARANTEED = -997
@@ -34,25 +33,38 @@ def oom_score_adj(pod: Obj, memory_request: int, memory_capacity: int) -> int:
 
 
 def container_resources(pod: Obj, container: Obj, memory_capacity: int) -> ContainerResources:
-    """Translate one container's resources for the runtime."""
-    resources = container.get("resources") or {}
-    limits = resources.get("limits") or {}
-    requests = resources.get("requests") or {}
-    cpu_limit = cpu_millis(limits["cpu"]) if "cpu" in limits else 0
-    cpu_request = cpu_millis(requests["cpu"]) if "cpu" in requests else cpu_limit
-    memory_limit = int_value(limits["memory"]) if "memory" in limits else 0
-    memory_request = int_value(requests["memory"]) if "memory" in requests else memory_limit
+    """Translate one container's resources for the runtime. Where it has no limit, it gets the pod-level one."""
+    own, shared = container_limits(container), container_limits(pod["spec"])
+    cpu_limit, memory_limit = (own.get(name) or shared.get(name, 0) for name in ("cpu", "memory"))
     return ContainerResources(
-        cpu_request_millis=cpu_request or MIN_CPU_MILLIS,
+        cpu_request_millis=container_requests(container).get("cpu", cpu_limit) or MIN_CPU_MILLIS,
         cpu_limit_millis=cpu_limit,
         memory_limit_bytes=memory_limit,
         pids_limit=0,
-        oom_score_adj=oom_score_adj(pod, memory_request, memory_capacity),
+        oom_score_adj=oom_score_adj(pod, _protected_memory(pod["spec"], container), memory_capacity),
     )
 
 
+def _protected_memory(spec: Obj, container: Obj) -> int:
+    """Return the memory request by which a container is ranked for the OOM killer.
+
+    It includes an equal share of what only the pod requests. A sidecar is not killed before every regular container.
+    """
+
+    def requested(one: Obj) -> int:
+        return (container_limits(one) | container_requests(one)).get("memory", 0)
+
+    memory = requested(container)
+    if container.get("restartPolicy") == "Always":
+        memory = max(memory, min(map(requested, spec["containers"])))
+    if total := container_requests(spec).get("memory"):
+        claimed = pod_requests({**spec, "resources": None, "overhead": None}).get("memory", 0)
+        memory += (total - claimed) // len(declared_containers(spec))
+    return memory
+
+
 def pod_resources(pod: Obj, max_pids: int = 0) -> ContainerResources:
-    """Return the limits of a pod's cgroup. A resource is unlimited if any container has no limit for it."""
+    """Return the limits of a pod's cgroup. Without a pod-level limit, a resource is limited only if it is in every container."""
     return _pod_resources(pod["spec"], max_pids)
 
 
@@ -60,7 +72,7 @@ def pod_resources(pod: Obj, max_pids: int = 0) -> ContainerResources:
 def _pod_resources(spec: Obj, max_pids: int) -> ContainerResources:
     requests, limits = pod_requests(spec), pod_limits(spec)
     bounded = {
-        name: all(name in ((c.get("resources") or {}).get("limits") or {}) for c in declared_containers(spec))
+        name: container_limits(spec).get(name) or all(container_limits(c).get(name) for c in declared_containers(spec))
         for name in ("cpu", "memory")
     }
     return ContainerResources(

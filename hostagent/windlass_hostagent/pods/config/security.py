@@ -90,6 +90,11 @@ def groups_of(pod: ObjView) -> tuple[int, ...]:
     return tuple(dict.fromkeys(groups))
 
 
+def has_strict_groups(pod: ObjView) -> bool:
+    """Return whether a pod's containers must not get the groups that their images list."""
+    return (pod["spec"].get("securityContext") or {}).get("supplementalGroupsPolicy") == "Strict"
+
+
 def seccomp_of(context: ObjView, defaults: SecurityDefaults) -> str:
     """Return the seccomp profile for ContainerConfig."""
     profile = context.get("seccompProfile") or {}
@@ -127,7 +132,7 @@ def container_security(
         seccomp_profile=seccomp_of(context, defaults or SecurityDefaults()),
         apparmor_profile=apparmor_of(context),
         unmasked_proc=context.get("procMount") == "Unmasked",
-        strict_groups=(pod["spec"].get("securityContext") or {}).get("supplementalGroupsPolicy") == "Strict",
+        strict_groups=has_strict_groups(pod),
     )
 
 

@@ -5,7 +5,9 @@ from collections.abc import Mapping, Sequence
 from windlass import Obj
 from windlass_hostagent.pod_fields import TERMINAL_PHASES
 
-OWNED = frozenset({"PodScheduled", "PodReadyToStartContainers", "Initialized", "ContainersReady", "Ready"})
+RESIZE_PENDING, RESIZE_IN_PROGRESS = RESIZING = "PodResizePending", "PodResizeInProgress"
+"""These exist only while they are true."""
+OWNED = frozenset({"PodScheduled", "PodReadyToStartContainers", "Initialized", "ContainersReady", "Ready", *RESIZING})
 
 
 def condition(

@@ -6,7 +6,16 @@ from datetime import UTC, datetime
 from windlass import Obj
 from windlass.clock import rfc3339
 from windlass.plugin.interfaces.runtime import ContainerState, ContainerStatus
-from windlass_hostagent.pods.observation import HEALTHY, KILLED, LOST, LOST_MESSAGE, PodObservation, Waiting
+from windlass_hostagent.pods.observation import (
+    HEALTHY,
+    KILLED,
+    LABEL_RECURSIVE,
+    LOST,
+    LOST_MESSAGE,
+    NodeFacts,
+    PodObservation,
+    Waiting,
+)
 from windlass_hostagent.pods.restart import should_restart
 
 EPOCH = "1970-01-01T00:00:00Z"
@@ -63,10 +72,10 @@ def _shown_waiting(waiting: Waiting | None, last: ContainerStatus | None, policy
 
 
 def build_container_status(
-    container: Obj, observed: PodObservation, *, policy: str, default: Waiting, scheme: str
+    container: Obj, observed: PodObservation, *, policy: str, default: Waiting, node: NodeFacts
 ) -> Obj:
     """Build one entry. `policy` is the restart policy to show, and `default` the state of a container that has no other."""
-    name = container["name"]
+    name, scheme = container["name"], node.scheme
     history = observed.history(name)
     last = history[0] if history else None
     state, past = _state(last, _shown_waiting(observed.waiting.get(name), last, policy), default, scheme)
@@ -86,15 +95,33 @@ def build_container_status(
     }
     if last is not None:
         entry["containerID"] = container_id(scheme, last)
+        entry |= _resources(container, observed.actual_resources.get(last.id)) | _user(last)
     if mounts := container.get("volumeMounts"):
-        entry["volumeMounts"] = [_mount_status(mount) for mount in mounts]
+        recursion = last and last.labels.get(LABEL_RECURSIVE)
+        is_possible = recursion == "Enabled" if recursion else node.has_recursive_mounts
+        entry["volumeMounts"] = [_mount_status(mount, can_recurse=is_possible) for mount in mounts]
     return entry
 
 
-def _mount_status(mount: Obj) -> Obj:
+def _resources(container: Obj, actual: Obj | None) -> Obj:
+    """Build the fields about resources. The API server accepts a resize only if a running container has them."""
+    allocated = container.get("resources") or {}
+    fields = {"resources": allocated if actual is None else actual}
+    return {**fields, "allocatedResources": allocated["requests"]} if allocated.get("requests") else fields
+
+
+def _user(status: ContainerStatus) -> Obj:
+    uid, _, gid = status.user.partition(":")
+    if not (uid.isdecimal() and gid.isdecimal()):
+        return {}
+    groups = {"supplementalGroups": list(status.groups)} if status.groups else {}
+    return {"user": {"linux": {"uid": int(uid), "gid": int(gid), **groups}}}
+
+
+def _mount_status(mount: Obj, *, can_recurse: bool) -> Obj:
     status = {"name": mount["name"], "mountPath": mount["mountPath"]}
     if mount.get("readOnly"):
-        is_recursive = mount.get("recursiveReadOnly") in ("Enabled", "IfPossible")
+        is_recursive = can_recurse and mount.get("recursiveReadOnly") in ("Enabled", "IfPossible")
         status |= {"readOnly": True, "recursiveReadOnly": "Enabled" if is_recursive else "Disabled"}
     return status
 

@@ -24,13 +24,15 @@ class Ending:
 def build_status(
     pod: Obj, observed: PodObservation, node: NodeFacts, now: str, *, began: str, ending: Ending | None = None
 ) -> Obj:
-    """Build the complete status of a pod on this node. `began` is the start time for its first status.
+    """Build the complete status of a pod with its allocated resources. `began` is the start time for its first status.
 
     The phase is terminal if and only if there is an `ending`, because controllers then replace the pod.
     """
     spec, before = pod["spec"], pod.get("status") or {}
     cause = ending.cause if ending else None
     status: Obj = {"startTime": before.get("startTime") or began, "qosClass": pod_qos_class(pod)}
+    generation = {"observedGeneration": observed.generation} if observed.generation else {}
+    status |= generation
     if cause and cause.is_rejection:
         if before.get("conditions"):
             status["conditions"] = [one for one in before["conditions"] if one["type"] not in conditions.OWNED]
@@ -42,6 +44,7 @@ def build_status(
     incomplete = _incomplete(pod, observed, init, apps)
     is_networked = ending is None and observed.sandbox is not None and bool(observed.ips)
     built = [
+        *(() if ending else observed.resize_conditions),
         *(dict(one) for one in (cause.conditions if cause else ())),
         conditions.condition("PodReadyToStartContainers", is_networked),
         conditions.initialized_condition(phase, incomplete),
@@ -53,7 +56,7 @@ def build_status(
     status.update(
         # The kubelet, too, fails a pending pod only after it has built the conditions.
         phase="Failed" if ending and phase == "Pending" else phase,
-        conditions=conditions.merge(built, before.get("conditions") or (), now),
+        conditions=_merge_conditions([generation | one for one in built], before.get("conditions") or (), now),
         containerStatuses=sorted_by_name(apps),
         hostIP=node.host_ips[0],
         hostIPs=[{"ip": ip} for ip in node.host_ips],
@@ -67,13 +70,18 @@ def build_status(
     return status
 
 
+def _merge_conditions(built: Sequence[Obj], existing: Sequence[Obj], now: str) -> list[Obj]:
+    over = set(conditions.RESIZING).difference(one["type"] for one in built)
+    return conditions.merge(built, [one for one in existing if one["type"] not in over], now)
+
+
 def _container_statuses(pod: Obj, observed: PodObservation, node: NodeFacts) -> tuple[list[Obj], list[Obj], list[Obj]]:
     """Build the entries of the init, regular and ephemeral containers, in the order of the spec."""
     spec = pod["spec"]
     default = Waiting("PodInitializing" if spec.get("initContainers") else "ContainerCreating")
     policy = restart_policy(pod)
     init_policy = "OnFailure" if policy == "Always" else policy
-    build = partial(build_container_status, observed=observed, default=default, scheme=node.scheme)
+    build = partial(build_container_status, observed=observed, default=default, node=node)
     init = [build(container, policy=init_policy) for container in spec.get("initContainers") or ()]
     apps = [build(container, policy=policy) for container in spec["containers"]]
     ephemeral = [build(container, policy=policy) for container in spec.get("ephemeralContainers") or ()]

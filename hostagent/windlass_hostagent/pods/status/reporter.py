@@ -40,7 +40,6 @@ class StatusReporter:
         self.is_gone = False
         """Whether the pod is no longer in the API, so that there is nothing to report to."""
         self._uid: str = pod["metadata"]["uid"]
-        self._context = context
         self._announcer = announcer
         self._build = build
         self._on_change = on_change
@@ -57,13 +56,8 @@ class StatusReporter:
         if version and version == self.pod["metadata"].get("resourceVersion"):
             return
         if is_newer(pod, self.pod):
-            self._take(pod)
+            self.pod = pod
         self._on_change()
-
-    def _take(self, pod: Obj) -> None:
-        self.pod = pod
-        if self._context.volumes is not None:
-            self._context.volumes.note(pod)
 
     def announce(self) -> None:
         """Report soon, unless `report` or `cancel_announcement` is called first."""
@@ -85,7 +79,7 @@ class StatusReporter:
                 fail_point("agent.after_write_status")
                 if is_newer(written, self.pod):
                     has_changed = desired_state_differs(written, self.pod)
-                    self._take(written)
+                    self.pod = written
                     if has_changed:
                         self._on_change()
         finally:

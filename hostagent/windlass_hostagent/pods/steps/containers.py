@@ -13,11 +13,11 @@ from windlass_hostagent.pods.config.resources import container_resources
 from windlass_hostagent.pods.config.security import SecurityError, container_security
 from windlass_hostagent.pods.config.service_env import service_env
 from windlass_hostagent.pods.context import AgentContext
-from windlass_hostagent.pods.observation import LABEL_CONTAINER, LABEL_GRACE, LABEL_HASH
+from windlass_hostagent.pods.observation import LABEL_CONTAINER, LABEL_GRACE, LABEL_HASH, LABEL_RECURSIVE
 from windlass_hostagent.pods.plan import ContainerStart, definition_hash, is_sidecar
 from windlass_hostagent.pods.steps.images import ensure_image
 from windlass_hostagent.pods.steps.node_files import node_files
-from windlass_hostagent.pods.steps.sandbox import pod_labels
+from windlass_hostagent.pods.steps.sandbox import pod_labels, runtime_handler_of
 from windlass_hostagent.pods.steps.termination import pod_grace
 from windlass_hostagent.pods.steps.termination_message import prepare_message_log
 from windlass_hostagent.pods.steps.volumes import container_devices, container_mounts
@@ -99,6 +99,23 @@ def container_config(
     )
 
 
+async def _with_possible_recursion(
+    context: AgentContext, pod: Obj, container: Obj, config: ContainerConfig
+) -> ContainerConfig:
+    """Resolve `recursiveReadOnly`, and label the container with the result. Raises RuntimeDriverError."""
+    if context.features.of(await runtime_handler_of(context, pod)).recursive_readonly_mounts:
+        return replace(config, labels={**config.labels, LABEL_RECURSIVE: "Enabled"})
+    for mount in container.get("volumeMounts") or ():
+        if mount.get("recursiveReadOnly") == "Enabled":
+            raise RuntimeDriverError(
+                f'volume "{mount["name"]}" has recursiveReadOnly: Enabled, but the runtime {context.runtime_name} does '
+                "not support recursive read-only mounts on this node; use IfPossible, or another node",
+                reason=CONFIG_ERROR,
+            )
+    mounts = [replace(mount, recursive_readonly=False) for mount in config.mounts]
+    return replace(config, mounts=mounts, labels={**config.labels, LABEL_RECURSIVE: "Disabled"})
+
+
 async def create_container(
     context: AgentContext, pod: Obj, start: ContainerStart, sandbox_id: str, ips: Sequence[str]
 ) -> str:
@@ -115,6 +132,8 @@ async def create_container(
         mounts = [*files, *mounts, *message_log]
         mounts += [one for one in given.mounts if all(one.container_path != own.container_path for own in mounts)]
         config = container_config(context, pod, start, {**given.env, **env}, mounts, image.user if image else "")
+        if any(mount.recursive_readonly for mount in mounts):
+            config = await _with_possible_recursion(context, pod, start.spec, config)
         if devices := [*container_devices(context, pod, start.spec), *given.devices]:
             config = replace(config, devices=devices)
         if log_path := context.log_files.prepare(pod, name, start.attempt):

@@ -39,7 +39,7 @@ async def run_hook(context: AgentContext, hook: Obj, container: Obj, container_i
                 await get(http_target(hook["httpGet"], container, ip))
         except (ProbeError, OSError, TimeoutError) as error:
             raise HookError(str(error) or type(error).__name__) from error
-    elif hook.get("sleep"):
+    elif hook.get("sleep") is not None:
         await context.clock.sleep(float(hook["sleep"].get("seconds") or 0))
     else:
         raise HookError("only exec, httpGet and sleep hooks can run")

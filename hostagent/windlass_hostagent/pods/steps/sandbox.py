@@ -2,9 +2,11 @@
 
 from collections.abc import Sequence
 from contextlib import suppress
+from dataclasses import replace
 
 from windlass import ApiError, NetworkDriverError, Obj, RuntimeDriverError
 from windlass.plugin.interfaces.runtime import EarlyAttaching, SandboxConfig, SandboxStatus
+from windlass.rules.pod_resources import container_limits
 from windlass_hostagent.pod_fields import declared_containers
 from windlass_hostagent.pods.config.hostname import HostnameError, kernel_name
 from windlass_hostagent.pods.config.resources import cgroup_parent, pod_resources
@@ -12,8 +14,12 @@ from windlass_hostagent.pods.config.sysctls import sysctls_of
 from windlass_hostagent.pods.context import AgentContext
 from windlass_hostagent.pods.observation import LABEL_NAME, LABEL_NAMESPACE, LABEL_NODE, LABEL_UID
 from windlass_hostagent.pods.options import PodOptions
-from windlass_hostagent.pods.steps import network
+from windlass_hostagent.pods.steps import host_ids, network
 from windlass_hostagent.pods.steps.node_files import SIMULATED, remove_node_files, resolver
+
+
+class UnsupportedError(RuntimeDriverError):
+    """A pod has a field that this node cannot obey. It stays Pending, and its containers show the message."""
 
 
 def pod_labels(pod: Obj, node_name: str) -> dict[str, str]:
@@ -70,15 +76,43 @@ async def runtime_handler_of(context: AgentContext, pod: Obj) -> str:
     return str(found["handler"])
 
 
+def _check_support(context: AgentContext, spec: Obj, handler: str) -> None:
+    """Raise UnsupportedError unless the node can obey a pod's spec."""
+    features = context.features.of(handler)
+    runtime = f"the runtime {context.runtime_name}" + (f" with the handler {handler}" if handler else "")
+    if spec.get("resourceClaims"):
+        raise UnsupportedError(
+            "Windlass does not allocate devices for resourceClaims; request them as extended resources instead"
+        )
+    if spec.get("hostUsers") is False and not features.user_namespaces:
+        raise UnsupportedError(
+            f"{runtime} does not support user namespaces on this node; remove hostUsers: false, or use a node "
+            "whose status.runtimeHandlers has userNamespaces"
+        )
+    if any(container_limits(spec).values()) and not features.pod_limits:
+        raise UnsupportedError(
+            f"{runtime} cannot enforce pod-level limits on this node; move spec.resources.limits to the containers"
+        )
+
+
+def _first_host_id(context: AgentContext, pod: Obj) -> int:
+    """Return where the IDs of a pod's user namespace start on the node; 0 if it has none. Raises OSError."""
+    if pod["spec"].get("hostUsers") is not False:
+        return 0
+    uid = pod["metadata"]["uid"]
+    if context.runtime_name == SIMULATED:
+        return host_ids.preferred_id(uid)
+    return host_ids.reserve(context.data_dir / "pods", uid)
+
+
 async def _config(context: AgentContext, pod: Obj, attempt: int) -> SandboxConfig:
     """Resolve the sandbox's configuration. Raises RuntimeDriverError."""
-    if pod["spec"].get("hostUsers") is False:
-        message = f"the runtime {context.runtime_name} does not support user namespaces"
-        raise RuntimeDriverError(message, reason="CreatePodSandboxError")
     handler = await runtime_handler_of(context, pod)
+    _check_support(context, pod["spec"], handler)
     try:
-        return sandbox_config(pod, attempt, context.node_name, context.options, handler)
-    except HostnameError as error:
+        config = sandbox_config(pod, attempt, context.node_name, context.options, handler)
+        return replace(config, first_host_id=_first_host_id(context, pod))
+    except (HostnameError, OSError) as error:
         raise RuntimeDriverError(str(error), reason="CreatePodSandboxError") from error
 
 

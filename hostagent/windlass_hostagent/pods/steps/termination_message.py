@@ -12,6 +12,7 @@ from windlass.logs import get_logger
 from windlass.plugin.interfaces.runtime import ContainerStatus, Mount
 from windlass_hostagent.pods.context import AgentContext
 from windlass_hostagent.pods.plan import spec_containers
+from windlass_hostagent.pods.steps import host_ids
 from windlass_hostagent.pods.steps.node_files import SIMULATED, remove_node_files
 
 DEFAULT_PATH = "/dev/termination-log"
@@ -105,6 +106,7 @@ def remove_pod_files(context: AgentContext, uid: str) -> None:
     folder = context.data_dir / "pods" / uid
     shutil.rmtree(folder / "containers", ignore_errors=True)
     remove_node_files(context, uid)
+    host_ids.release(folder.parent, uid)
     context.log_files.remove(uid)
     with suppress(OSError):  # volumes may still be there: their own teardown removes them
         folder.rmdir()

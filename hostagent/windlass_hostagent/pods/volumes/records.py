@@ -7,6 +7,7 @@ from pathlib import Path
 
 from windlass import Obj
 from windlass.plugin.interfaces.volume import NodeVolumeDriver, Published, VolumeUsage
+from windlass_hostagent.pod_fields import desired_resources
 
 FIRST_RETRY_SECONDS = 0.5
 MAX_RETRY_SECONDS = 122.0
@@ -108,7 +109,7 @@ class PodVolumes:
     refreshing: bool = False
 
     def take(self, pod: Obj) -> bool:
-        """Accept a newer version of the pod. Return whether volumes that show its labels or annotations became stale."""
+        """Accept a newer version of the pod. Return whether volumes that show its metadata or resources became stale."""
         old, self.pod = self.pod, pod
         if _shown(old) == _shown(pod):
             return False
@@ -128,6 +129,6 @@ class PodVolumes:
         return min(times, default=None)
 
 
-def _shown(pod: Obj) -> tuple[Obj, Obj]:
+def _shown(pod: Obj) -> tuple[Obj, Obj, Obj]:
     meta = pod["metadata"]
-    return meta.get("labels") or {}, meta.get("annotations") or {}
+    return meta.get("labels") or {}, meta.get("annotations") or {}, desired_resources(pod)

@@ -1,0 +1,40 @@
+"""What the node's runtime supports, as it last reported."""
+
+from collections.abc import Mapping
+
+from windlass import Obj
+from windlass.plugin.interfaces.runtime import RuntimeDriver
+from windlass.plugin.interfaces.runtime_features import FeatureReporting, RuntimeFeatures
+
+UNREPORTED = RuntimeFeatures(recursive_readonly_mounts=True)
+"""The features of a runtime that reports none: those that its Protocol required before there were optional ones."""
+
+
+class NodeFeatures:
+    """The features of each handler."""
+
+    def __init__(self) -> None:
+        self._handlers: Mapping[str, RuntimeFeatures] = {}
+
+    async def refresh(self, runtime: RuntimeDriver) -> None:
+        """Query the runtime. Raises RuntimeDriverError."""
+        if isinstance(runtime, FeatureReporting):
+            self._handlers = await runtime.runtime_features()
+
+    def of(self, handler: str = "") -> RuntimeFeatures:
+        """Return the features of a handler, or of the default one."""
+        return self._handlers.get(handler) or self._handlers.get("", UNREPORTED)
+
+    def node_status(self) -> Obj:
+        """Build the fields of the Node's status that show the features."""
+        handlers = [
+            {
+                "name": name,
+                "features": {
+                    "recursiveReadOnlyMounts": self.of(name).recursive_readonly_mounts,
+                    "userNamespaces": self.of(name).user_namespaces,
+                },
+            }
+            for name in sorted({"", *self._handlers})
+        ]
+        return {"runtimeHandlers": handlers, "features": {"supplementalGroupsPolicy": self.of().strict_groups}}

@@ -1,0 +1,209 @@
+"""Takes one pod's resize from its spec to the runtime. The pod's worker makes all calls, one at a time."""
+
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import replace
+
+from windlass import Obj, RuntimeDriverError
+from windlass.plugin.interfaces.runtime import ContainerResources, ContainerState, ContainerStatus
+from windlass.plugin.interfaces.runtime_features import Resizing
+from windlass.rules.pod_resources import container_limits, container_requests, pod_requests
+from windlass_hostagent.failpoints import fail_point
+from windlass_hostagent.pod_fields import desired_resources
+from windlass_hostagent.pods.config.resources import container_resources, pod_resources
+from windlass_hostagent.pods.context import AgentContext
+from windlass_hostagent.pods.observation import PodObservation
+from windlass_hostagent.pods.plan import spec_of
+from windlass_hostagent.pods.resize import allocation
+from windlass_hostagent.pods.resize.allocation import Allocation, with_resources
+from windlass_hostagent.pods.resize_queue import INFEASIBLE, Pending
+from windlass_hostagent.pods.status.conditions import RESIZE_IN_PROGRESS, RESIZE_PENDING, condition
+from windlass_hostagent.pods.steps.node_files import SIMULATED
+
+RETRY_SECONDS, MAX_RETRY_SECONDS = 1.0, 10.0
+
+
+def needs_restart(container: Obj, actual: Obj) -> bool:
+    """Return whether a container's `resizePolicy` asks for a restart to get from its `actual` resources to its own. Pure."""
+    old = {"resources": actual}
+    return any(
+        amounts(container).get(policy["resourceName"]) != amounts(old).get(policy["resourceName"])
+        for policy in container.get("resizePolicy") or ()
+        if policy["restartPolicy"] == "RestartContainer"
+        for amounts in (container_requests, container_limits)
+    )
+
+
+def widest(old: ContainerResources, new: ContainerResources) -> ContainerResources:
+    """Return `old` with limits that allow for both. Pure."""
+
+    def higher(first: int, second: int) -> int:
+        return max(first, second) if first and second else 0
+
+    return replace(
+        old,
+        cpu_limit_millis=higher(old.cpu_limit_millis, new.cpu_limit_millis),
+        memory_limit_bytes=higher(old.memory_limit_bytes, new.memory_limit_bytes),
+    )
+
+
+class Resizer:
+    """One pod's allocation. `wake` triggers a sync of its worker."""
+
+    def __init__(self, context: AgentContext, pod: Obj, wake: Callable[[], None]) -> None:
+        self._context = context
+        self._uid: str = pod["metadata"]["uid"]
+        self._wake = wake
+        # A pod without any resources cannot be resized, because that would change its QoS class.
+        has_file = context.runtime_name != SIMULATED and any(desired_resources(pod).values())
+        self._path = context.data_dir / "pods" / self._uid / allocation.FILE if has_file else None
+        stored = allocation.load(self._path) if self._path else None
+        self._is_saved = stored is not None
+        self._allocation = stored or allocation.reported_allocation(pod)
+        self._view = pod, with_resources(pod, self._allocation.resources)
+        self._pending: Pending | None = None
+        self._error = ""
+        self.retry_seconds: float | None = None
+        """When `apply` has more to do; None if no resize is in progress."""
+        self.requests: Mapping[str, int] = pod_requests(self._view[1]["spec"])
+        """The sum of the allocated requests."""
+
+    def allocated(self, pod: Obj) -> Obj:
+        """Return a version of the pod with its allocated resources in place of the desired ones."""
+        if pod is not self._view[0]:
+            self._view = pod, with_resources(pod, self._allocation.resources)
+        return self._view[1]
+
+    def observe(self, pod: Obj, observed: PodObservation) -> PodObservation:
+        """Add the state of the resize to an observation."""
+        if self._pending is None and self._allocation.generation is None:
+            return observed
+        outdated = self._allocation.outdated
+        pod, running = self.allocated(pod), [one for one in observed.running() if one.id in outdated]
+        return observed._replace(
+            actual_resources={one.id: outdated[one.id] for one in running},
+            resized=frozenset(one.id for one in running if needs_restart(spec_of(pod, one.name), outdated[one.id])),
+            resize_conditions=self._conditions(),
+        )
+
+    def _conditions(self) -> list[Obj]:
+        found = [condition(RESIZE_PENDING, True, *self._pending)] if self._pending else []
+        if (generation := self._allocation.generation) is not None:
+            built = condition(RESIZE_IN_PROGRESS, True, "Error" if self._error else "", self._error)
+            found.append({**built, "observedGeneration": generation} if generation else built)
+        return found
+
+    def admit(self, pod: Obj, observed: PodObservation) -> bool:
+        """Allocate the resources of the pod's spec if they are new and fit. Return whether that began a resize."""
+        if not self._is_saved:
+            self._save()  # before the pod's first cgroup exists
+        if self.allocated(pod) is pod:
+            self.withdraw()
+            return False
+        if pending := self._obstacle(pod, observed):
+            if self._pending is None or self._pending.reason != pending.reason:
+                message = f"Pod resize {pending.reason.lower()}: {pending.message}"
+                self._context.event(pod, "Warning", f"Resize{pending.reason}", message)
+            self._pending = pending
+            return False
+        self._allocate(pod, observed)
+        return True
+
+    def withdraw(self) -> None:
+        """Drop a pending resize."""
+        if self._pending is not None:
+            self._pending = None
+            self._context.resizes.leave(self._uid)
+
+    def _obstacle(self, pod: Obj, observed: PodObservation) -> Pending | None:
+        context = self._context
+        if observed.sandboxes and self._runtime() is None:
+            message = f"the runtime {context.runtime_name} cannot resize pods on this node; recreate the pod instead"
+            return Pending(INFEASIBLE, message)
+        return context.resizes.request(pod, self.requests, context.allocatable, self._wake)
+
+    def _runtime(self) -> Resizing | None:
+        runtime = self._context.runtime
+        return runtime if isinstance(runtime, Resizing) and self._context.features.of().resizing else None
+
+    def _allocate(self, pod: Obj, observed: PodObservation) -> None:
+        old, new = self._allocation, desired_resources(pod)
+        live = (one for one in observed.containers if one.state is not ContainerState.EXITED)
+        changed = {one.id: old.resources[one.name] for one in live if old.resources.get(one.name) != new.get(one.name)}
+        generation = pod["metadata"].get("generation", 0) if observed.sandboxes else None
+        self._allocation = Allocation(new, changed | old.outdated, generation)
+        self._view, self.requests = (pod, pod), pod_requests(pod["spec"])
+        self._pending, self._error, self.retry_seconds = None, "", None
+        self._save()
+        fail_point("agent.after_allocate_resize")
+        self._context.resizes.leave(self._uid)
+
+    def _save(self) -> None:
+        self._is_saved = True
+        if self._path is not None:
+            allocation.save(self._path, self._allocation)
+
+    async def apply(self, pod: Obj, observed: PodObservation) -> None:
+        """Apply the allocation as far as that takes no restart. A failure is shown in the pod's conditions."""
+        if self._allocation.generation is None:
+            return
+        self.retry_seconds = min(2 * self.retry_seconds, MAX_RETRY_SECONDS) if self.retry_seconds else RETRY_SECONDS
+        if observed.sandbox is None:
+            return  # the pod's cgroup may outlast its sandbox, so it is changed under the next one
+        try:
+            is_complete = await self._update(self.allocated(pod), self.observe(pod, observed), observed.sandbox.id)
+        except RuntimeDriverError as error:
+            if not self._error:
+                self._context.event(pod, "Warning", "ResizeError", f"Pod resize failed: {error}")
+            self._error = str(error)
+            return
+        self._error = ""
+        if is_complete:
+            self._allocation, self.retry_seconds = Allocation(self._allocation.resources), None
+            self._save()
+            self._context.event(pod, "Normal", "ResizeCompleted", "Pod resize completed")
+
+    async def _update(self, pod: Obj, observed: PodObservation, sandbox_id: str) -> bool:
+        """Raise the pod's limits, change its containers, and lower the pod's limits. Return whether all of that is done."""
+        context, runtime, outdated = self._context, self._runtime(), self._allocation.outdated
+        if runtime is None:
+            raise RuntimeDriverError(f"the runtime {context.runtime_name} can no longer resize pods")
+        live = [one for one in observed.containers if one.id in outdated and one.state is not ContainerState.EXITED]
+        actual = with_resources(pod, self._allocation.resources | {one.name: outdated[one.id] for one in live})
+        updates = {
+            one.id: container_resources(pod, spec_of(pod, one.name), context.capacity.memory_bytes)
+            for one in live
+            if one.state is ContainerState.RUNNING and one.id not in observed.resized
+        }
+        old, new = (pod_resources(one, context.options.max_pids) for one in (actual, pod))
+        if widest(old, new) != old:
+            await runtime.update_pod_sandbox_resources(sandbox_id, widest(old, new))
+        await self._check_memory(actual, live, updates)
+        for container_id, resources in updates.items():
+            await runtime.update_container_resources(container_id, resources)
+            fail_point("agent.after_resize_container")
+            del outdated[container_id]
+            self._save()
+        if len(updates) < len(live):
+            return False
+        await runtime.update_pod_sandbox_resources(sandbox_id, new)
+        return True
+
+    async def _check_memory(
+        self, actual: Obj, live: Sequence[ContainerStatus], updates: Mapping[str, ContainerResources]
+    ) -> None:
+        """Raise RuntimeDriverError if a container uses more than its new limit, for which the kernel would kill it."""
+        old = {one.id: container_limits(spec_of(actual, one.name)).get("memory") for one in live}
+        limits = {key: new.memory_limit_bytes for key, new in updates.items() if new.memory_limit_bytes}
+        lowered = {key: limit for key, limit in limits.items() if limit < (old[key] or float("inf"))}
+        for stats in await self._context.runtime.container_stats() if lowered else ():
+            if (limit := lowered.get(stats.container_id)) and stats.memory_working_set_bytes >= limit:
+                raise RuntimeDriverError(
+                    f'cannot decrease memory limits: container "{stats.name}" uses {stats.memory_working_set_bytes} '
+                    f"bytes, and its new limit is {limit}"
+                )
+
+    def remove(self) -> None:
+        """Remove the file, and forget the worker, with which this forms a reference cycle. Safe to repeat."""
+        self._wake = lambda: None
+        if self._path is not None:
+            self._path.unlink(missing_ok=True)

@@ -18,7 +18,7 @@ WRITTEN_BY_CONTAINER = ("Completed", "Error")
 def facts(pod):
     """Return the words that a step can wait for, such as `Running`, `Ready`, `!Ready`, `ended` or `main.restarts=1`."""
     status = pod["status"]
-    found = {status["phase"]}
+    found = {status["phase"], f"observed={status.get('observedGeneration')}"}
     if status["phase"] in ("Succeeded", "Failed"):
         found.add("ended")
     found |= {("" if one["status"] == "True" else "!") + one["type"] for one in status.get("conditions") or ()}

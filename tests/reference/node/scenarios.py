@@ -9,6 +9,7 @@
     steps       see `Steps`; by default, wait until the pod has ended and observe its status and logs
     variants    one scenario for each entry, which is merged into the rest
     each        one scenario for each combination of these values, which replace <KEY>
+    needs       features in the Node's status, such as `userNamespaces`; a runtime without them skips the scenario
     unstable    regular expressions for the differences that two runs on the real node have
 
 Every container has the busybox of `images.py`, and shares an emptyDir at /work. Keys that start with a dot hold YAML anchors.
@@ -35,6 +36,7 @@ class Scenario:
     objects: list
     steps: list
     unstable: list
+    needs: list
 
     @property
     def digest(self):
@@ -73,7 +75,9 @@ def _merged(first, second):
 def _scenario(name, fields):
     pods = [pod(*one) for one in (*fields.get("peers", {}).items(), (POD, fields))]
     objects = [*manifests(fields.get("objects", {})), *pods]
-    return Scenario(name, objects, fields.get("steps", DEFAULT_STEPS), fields.get("unstable", []))
+    return Scenario(
+        name, objects, fields.get("steps", DEFAULT_STEPS), fields.get("unstable", []), fields.get("needs", [])
+    )
 
 
 def manifests(objects):

@@ -6,6 +6,7 @@ does not happen within `settle_seconds`. A recording has nothing to wait for: it
 """
 
 import asyncio
+import json
 import re
 from contextlib import suppress
 
@@ -36,6 +37,17 @@ async def run_all(kubeconfig, node, selected, recorded, *, jobs, settle_seconds)
     finally:
         await transport.close()
     return {name: task.result() for name, task in running.items()}
+
+
+async def features(kubeconfig):
+    """Return the names of the features that the node reports for its default handler."""
+    transport = load_kubeconfig(kubeconfig)
+    try:
+        status = (await Namespace(transport).call("GET", f"/api/v1/nodes/{NODE}"))["status"]
+    finally:
+        await transport.close()
+    default = next((one["features"] for one in status.get("runtimeHandlers", ()) if not one.get("name")), {})
+    return {name for name, is_supported in (default | status.get("features", {})).items() if is_supported}
 
 
 def stable_differences(scenario, expected, actual):
@@ -127,6 +139,13 @@ class Steps:
     async def patch(self, patches):
         for path, patch in patches.items():
             await self._namespace.call("PATCH", path, patch)
+
+    async def resize(self, resources):
+        """Change containers' resources, by name. ALLOCATABLE stands for all of the node's CPU."""
+        cpu = (await self._namespace.call("GET", f"/api/v1/nodes/{NODE}"))["status"]["allocatable"]["cpu"]
+        resources = json.loads(json.dumps(resources).replace("ALLOCATABLE", cpu))
+        containers = [{"name": name, "resources": values} for name, values in resources.items()]
+        await self.patch({f"pods/{POD}/resize": {"spec": {"containers": containers}}})
 
     async def debug(self, fields):
         """Add the ephemeral container `debug`."""

@@ -347,10 +347,3 @@ def test_a_kind_that_is_not_served_is_named(kubectl):
     body = {"apiVersion": "example.com/v1", "kind": "Unicorn", "metadata": {"name": "s"}, "spec": {}}
     refused = kubectl("apply", "-f", "-", text=json.dumps(body), check=False)
     assert 'no matches for kind "Unicorn" in version "example.com/v1"' in refused
-
-
-def test_what_is_not_served_yet_says_so(kubectl):
-    kubectl("run", "x", "--image=busybox:local")
-    resize = '{"spec":{"containers":[{"name":"x","resources":{"requests":{"cpu":"1m"}}}]}}'
-    refused = kubectl("patch", "pod", "x", "--subresource=resize", "-p", resize, check=False)
-    assert "pods/resize is not supported by this version of Windlass" in refused

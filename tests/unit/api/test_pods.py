@@ -18,6 +18,17 @@ BINDING = {
 }
 
 
+async def test_only_the_resize_subresource_changes_resources(api, make):
+    manifest = make.pod()
+    manifest["spec"]["containers"][0]["resources"] = {"requests": {"cpu": "1"}}
+    spec = (await api.ok("POST", PODS, manifest))["spec"]
+    spec["containers"][0]["resources"] = {"requests": {"cpu": "2"}}
+    assert (await api.call("PUT", f"{PODS}/web", {**manifest, "spec": spec})).status == 422
+    await api.patch(f"{PODS}/web/resize", {"spec": {**spec, "activeDeadlineSeconds": 5}})
+    resized = await api.get(f"{PODS}/web/resize")
+    assert (resized["spec"], resized["metadata"]["generation"]) == (spec, 2)
+
+
 async def test_binding_sets_the_node_once(api, make):
     made = await api.ok("POST", PODS, make.pod())
     wrong = {**BINDING, "metadata": {"name": "web", "uid": "other"}}

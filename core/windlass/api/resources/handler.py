@@ -50,7 +50,6 @@ RETURNED_WHEN_DELETED = frozenset(
     | {f"{plural}.storage.k8s.io" for plural in ("csidrivers", "csinodes", "storageclasses", "volumeattachments")}
 )  # fmt: skip
 """The resources whose deletion returns the object instead of a Status."""
-UNSUPPORTED = frozenset({("pods", "resize")})
 PRETTY = ("1", "t", "T", "true", "True", "TRUE")
 FIELD_VALIDATION = ("Strict", "Warn", "Ignore")
 Handle = Callable[[ApiRequest, Registry], Awaitable[Response]]
@@ -286,8 +285,6 @@ def _indent(response: Response) -> None:
 
 def check_path(path: ParsedPath, kind: KindDefinition) -> None:
     """Raise 404 if the path's scope or subresource does not exist for the kind."""
-    if not path.group and (path.plural, path.subresource) in UNSUPPORTED:
-        raise NotFoundError(f"{path.plural}/{path.subresource} is not supported by this version of Windlass")
     misplaced = bool(path.namespace) != kind.namespaced and (path.name or not kind.namespaced)
     if misplaced or (path.subresource and not _serves(kind, path.subresource)):
         raise NotFoundError(PAGE_NOT_FOUND)

@@ -80,7 +80,8 @@ def _check_support(context: AgentContext, spec: Obj, handler: str) -> None:
     """Raise UnsupportedError unless the node can obey a pod's spec."""
     features = context.features.of(handler)
     runtime = f"the runtime {context.runtime_name}" + (f" with the handler {handler}" if handler else "")
-    if spec.get("resourceClaims"):
+    # A claim that no container uses gives it no device. Earlier releases stored and ran such pods.
+    if any((one.get("resources") or {}).get("claims") for one in declared_containers(spec)):
         raise UnsupportedError(
             "Windlass does not allocate devices for resourceClaims; request them as extended resources instead"
         )

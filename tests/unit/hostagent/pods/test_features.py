@@ -18,6 +18,7 @@ from windlass_runtime.cri import translate as cri
 from windlass_runtime.docker import translate as docker
 
 LIMITS = {"requests": {"cpu": "200m", "memory": "512Mi"}, "limits": {"cpu": "1", "memory": "1Gi"}}
+CLAIMING = {"name": "main", "image": "app:1", "resources": {"claims": [{"name": "gpu"}]}}
 
 
 async def run(node, pod):
@@ -40,7 +41,10 @@ def released(boxes):
     [
         ({"hostUsers": False}, "does not support user namespaces"),
         ({"resources": LIMITS}, "cannot enforce pod-level limits"),
-        ({"resourceClaims": [{"name": "gpu", "resourceClaimName": "gpu"}]}, "does not allocate devices"),
+        (
+            {"resourceClaims": [{"name": "gpu", "resourceClaimName": "gpu"}], "containers": [CLAIMING]},
+            "does not allocate devices",
+        ),
     ],
 )
 async def test_a_pod_that_cannot_be_obeyed_stays_pending(released, spec, words):

@@ -2,7 +2,7 @@
 
 The labels are `pod-security.kubernetes.io/enforce|audit|warn: privileged|baseline|restricted`, each with an optional
 `-version: latest|v1.N`. The plugin's configuration provides the defaults. Workload templates only cause warnings; their
-pods are rejected. Every version selects the current rules.
+pods are rejected. A version selects the rules of that release of Kubernetes.
 """
 
 import re
@@ -14,7 +14,7 @@ from windlass import AdmissionRequest
 from windlass.errors import ErrorDetails, FieldError, ForbiddenError, InvalidError
 from windlass.kinds import invalid
 from windlass.logs import get_logger
-from windlass_admission.pod_security.standards import LEVELS, containers, violations
+from windlass_admission.pod_security.standards import LATEST, LEVELS, containers, violations
 
 PREFIX = "pod-security.kubernetes.io/"
 MODES = ("enforce", "audit", "warn")
@@ -43,7 +43,8 @@ class Policy:
         if self.level == "privileged":
             return ""
         annotations = (pod.get("metadata") or {}).get("annotations") or {}
-        return ", ".join(violations(pod.get("spec") or {}, annotations, self.level))
+        minor = LATEST if self.version == "latest" else int(self.version.removeprefix("v1."))
+        return ", ".join(violations(pod.get("spec") or {}, annotations, self.level, minor))
 
 
 PRIVILEGED = Policy()

@@ -1,11 +1,12 @@
 """The `baseline` and `restricted` Pod Security Standards, as pure checks of a pod spec.
 
-Source: kubernetes.io/docs/concepts/security/pod-security-standards (version 1.32, for Linux and Windows pods alike).
+Source: kubernetes.io/docs/concepts/security/pod-security-standards. Linux and Windows pods are checked alike.
 """
 
+import sys
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
-from functools import lru_cache
+from functools import lru_cache, partial
 from typing import Any, TypeAlias
 
 from windlass.plugin.interfaces.runtime import is_host_image
@@ -14,42 +15,52 @@ Spec: TypeAlias = Mapping[str, Any]
 Check: TypeAlias = Callable[[Spec, Mapping[str, str]], str]
 
 LEVELS = ("privileged", "baseline", "restricted")
+LATEST = sys.maxsize
+"""The minor version that selects the newest rules."""
 DEFAULT_CAPABILITIES = frozenset({
     "AUDIT_WRITE", "CHOWN", "DAC_OVERRIDE", "FOWNER", "FSETID", "KILL", "MKNOD", "NET_BIND_SERVICE", "SETFCAP", "SETGID",
     "SETPCAP", "SETUID", "SYS_CHROOT",
 })  # fmt: skip
-SAFE_SYSCTLS = frozenset({
-    "kernel.shm_rmid_forced", "net.ipv4.ip_local_port_range", "net.ipv4.ip_local_reserved_ports",
-    "net.ipv4.ip_unprivileged_port_start", "net.ipv4.ping_group_range", "net.ipv4.tcp_fin_timeout",
-    "net.ipv4.tcp_keepalive_intvl", "net.ipv4.tcp_keepalive_probes", "net.ipv4.tcp_keepalive_time",
-    "net.ipv4.tcp_syncookies",
-})  # fmt: skip
-SELINUX_TYPES = frozenset({"", "container_t", "container_init_t", "container_kvm_t", "container_engine_t"})
+SAFE_SYSCTLS = {
+    0: ("kernel.shm_rmid_forced", "net.ipv4.ip_local_port_range", "net.ipv4.ip_unprivileged_port_start",
+        "net.ipv4.ping_group_range", "net.ipv4.tcp_syncookies"),
+    27: ("net.ipv4.ip_local_reserved_ports",),
+    29: ("net.ipv4.tcp_fin_timeout", "net.ipv4.tcp_keepalive_intvl", "net.ipv4.tcp_keepalive_probes",
+         "net.ipv4.tcp_keepalive_time"),
+    32: ("net.ipv4.tcp_rmem", "net.ipv4.tcp_wmem"),
+}  # fmt: skip
+"""By the minor version that first allows them."""
+SELINUX_TYPES = frozenset({"", "container_t", "container_init_t", "container_kvm_t"})
 RESTRICTED_VOLUMES = frozenset({
-    "configMap", "csi", "downwardAPI", "emptyDir", "ephemeral", "persistentVolumeClaim", "projected", "secret",
+    "configMap", "csi", "downwardAPI", "emptyDir", "ephemeral", "image", "persistentVolumeClaim", "projected", "secret",
 })  # fmt: skip
+SECCOMP_ANNOTATIONS = ("seccomp.security.alpha.kubernetes.io/pod", "container.seccomp.security.alpha.kubernetes.io/")
 APPARMOR_ANNOTATION = "container.apparmor.security.beta.kubernetes.io/"
 
 
 @dataclass(frozen=True, slots=True)
 class Rule:
-    """One control. `check` returns a pod's violation, or '' if there is none. A rule may replace a weaker one."""
+    """One control. `check` returns a pod's violation, or '' if there is none.
+
+    A rule applies from the minor version `since`. It replaces earlier rules of the same name, and a weaker one that it names.
+    """
 
     name: str
     level: str
     check: Check
     replaces: str = ""
+    since: int = 0
 
 
-def violations(spec: Spec, annotations: Mapping[str, str], level: str) -> list[str]:
-    """Return a pod's violations of a level: `baseline` before `restricted`, each ordered by rule name."""
-    return [found for rule in _rules_of(level) if (found := rule.check(spec, annotations))]
+def violations(spec: Spec, annotations: Mapping[str, str], level: str, minor: int = LATEST) -> list[str]:
+    """Return a pod's violations of a level in version 1.`minor`: `baseline` before `restricted`, each ordered by rule name."""
+    return [found for rule in _rules_of(level, minor) if (found := rule.check(spec, annotations))]
 
 
 @lru_cache
-def _rules_of(level: str) -> Sequence[Rule]:
+def _rules_of(level: str, minor: int) -> Sequence[Rule]:
     rank = LEVELS.index(level)
-    rules = [rule for rule in RULES if LEVELS.index(rule.level) <= rank]
+    rules = {rule.name: rule for rule in RULES if LEVELS.index(rule.level) <= rank and rule.since <= minor}.values()
     replaced = {rule.replaces for rule in rules}
     return sorted((r for r in rules if r.name not in replaced), key=lambda r: (LEVELS.index(r.level), r.name))
 
@@ -158,6 +169,23 @@ def _host_ports(spec: Spec, _: Mapping[str, str]) -> str:
     return f"hostPort ({_named('container', names)} {verb} {noun} {', '.join(map(str, used))})"
 
 
+def _action_hosts(container: Mapping[str, Any]) -> set[str]:
+    probes = (container.get(field) for field in ("livenessProbe", "readinessProbe", "startupProbe"))
+    hooks = ((container.get("lifecycle") or {}).get(field) for field in ("postStart", "preStop"))
+    actions = (one.get(kind) or {} for one in (*probes, *hooks) if one for kind in ("httpGet", "tcpSocket"))
+    return {action["host"] for action in actions if action.get("host")}
+
+
+def _probe_hosts(spec: Spec, _: Mapping[str, str]) -> str:
+    """Check for probes and hooks that make the node connect to an address of the pod author's choice."""
+    names = sorted(_offenders(spec, lambda c: bool(_action_hosts(c))))
+    if not names:
+        return ""
+    hosts = sorted({host for container in containers(spec) for host in _action_hosts(container)})
+    verb = "use" if len(names) > 1 else "uses"
+    return f"probe or lifecycle host ({_named('container', names)} {verb} {_named('probe or lifecycle host', hosts)})"
+
+
 def _apparmor(spec: Spec, annotations: Mapping[str, str]) -> str:
     forbidden = {
         f'{key}="{value}"'
@@ -172,20 +200,20 @@ def _apparmor(spec: Spec, annotations: Mapping[str, str]) -> str:
     return f"forbidden AppArmor {noun} ({'; '.join(problems)})" if problems else ""
 
 
-def _selinux(spec: Spec, _: Mapping[str, str]) -> str:
+def _selinux(allowed: frozenset[str], spec: Spec, _: Mapping[str, str]) -> str:
     def options(of: Mapping[str, Any]) -> Mapping[str, Any]:
         found: Mapping[str, Any] = _context(of).get("seLinuxOptions") or {}
         return found
 
     def offends(of: Mapping[str, Any]) -> bool:
         chosen = options(of)
-        return chosen.get("type", "") not in SELINUX_TYPES or bool(chosen.get("user")) or bool(chosen.get("role"))
+        return chosen.get("type", "") not in allowed or bool(chosen.get("user")) or bool(chosen.get("role"))
 
     who = _pod_and(spec, offends)
     if not who:
         return ""
     chosen = [options(of) for of in (spec, *containers(spec))]
-    types = sorted({found["type"] for found in chosen if found.get("type", "") not in SELINUX_TYPES})
+    types = sorted({found["type"] for found in chosen if found.get("type", "") not in allowed})
     problems = [f"type{'s' if len(types) > 1 else ''} " + ", ".join(f'"{t}"' for t in types)] if types else []
     problems += [f"{field} may not be set" for field in ("user", "role") if any(found.get(field) for found in chosen)]
     return f"seLinuxOptions ({who} set forbidden securityContext.seLinuxOptions: {'; '.join(problems)})"
@@ -202,6 +230,15 @@ def _seccomp_type(of: Mapping[str, Any]) -> str:
     return str((_context(of).get("seccompProfile") or {}).get("type", ""))
 
 
+def _seccomp_annotations(_: Spec, annotations: Mapping[str, str]) -> str:
+    found = sorted(
+        f'{key}="{value}"'
+        for key, value in annotations.items()
+        if key.startswith(SECCOMP_ANNOTATIONS) and value == "unconfined"
+    )
+    return f"seccompProfile (forbidden annotation{'s' if len(found) > 1 else ''} {', '.join(found)})" if found else ""
+
+
 def _seccomp_baseline(spec: Spec, _: Mapping[str, str]) -> str:
     who = _pod_and(spec, lambda of: _seccomp_type(of) == "Unconfined")
     return f'seccompProfile ({who} must not set securityContext.seccompProfile.type to "Unconfined")' if who else ""
@@ -216,8 +253,9 @@ def _seccomp_restricted(spec: Spec, annotations: Mapping[str, str]) -> str:
     return f"seccompProfile (pod or {_named('container', names)} must set {wanted})" if names else ""
 
 
-def _sysctls(spec: Spec, _: Mapping[str, str]) -> str:
-    names = sorted({sysctl["name"] for sysctl in _context(spec).get("sysctls") or ()} - SAFE_SYSCTLS)
+def _sysctls(minor: int, spec: Spec, _: Mapping[str, str]) -> str:
+    safe = {name for since, names in SAFE_SYSCTLS.items() if since <= minor for name in names}
+    names = sorted({sysctl["name"] for sysctl in _context(spec).get("sysctls") or ()} - safe)
     return f"forbidden sysctls ({', '.join(names)})" if names else ""
 
 
@@ -250,16 +288,19 @@ RULES = (
     Rule("hostNamespaces", "baseline", _host_namespaces),
     Rule("hostPathVolumes", "baseline", _host_path),
     Rule("hostPorts", "baseline", _host_ports),
+    Rule("hostProbesAndHostLifecycle", "baseline", _probe_hosts, since=34),
     Rule("privileged", "baseline", _privileged),
     Rule("procMount", "baseline", _proc_mount),
-    Rule("seLinuxOptions", "baseline", _selinux),
-    Rule("seccompProfile_baseline", "baseline", _seccomp_baseline),
-    Rule("sysctls", "baseline", _sysctls),
+    Rule("seLinuxOptions", "baseline", partial(_selinux, SELINUX_TYPES)),
+    Rule("seLinuxOptions", "baseline", partial(_selinux, SELINUX_TYPES | {"container_engine_t"}), since=31),
+    Rule("seccompProfile_baseline", "baseline", _seccomp_annotations),
+    Rule("seccompProfile_baseline", "baseline", _seccomp_baseline, since=19),
+    *(Rule("sysctls", "baseline", partial(_sysctls, minor), since=minor) for minor in SAFE_SYSCTLS),
     Rule("windowsHostProcess", "baseline", _host_process),
-    Rule("allowPrivilegeEscalation", "restricted", _escalation),
-    Rule("capabilities_restricted", "restricted", _capabilities_restricted, "capabilities_baseline"),
+    Rule("allowPrivilegeEscalation", "restricted", _escalation, since=8),
+    Rule("capabilities_restricted", "restricted", _capabilities_restricted, "capabilities_baseline", since=22),
     Rule("restrictedVolumes", "restricted", _restricted_volumes, "hostPathVolumes"),
     Rule("runAsNonRoot", "restricted", _non_root),
-    Rule("runAsUser", "restricted", _root_user),
-    Rule("seccompProfile_restricted", "restricted", _seccomp_restricted, "seccompProfile_baseline"),
+    Rule("runAsUser", "restricted", _root_user, since=23),
+    Rule("seccompProfile_restricted", "restricted", _seccomp_restricted, "seccompProfile_baseline", since=19),
 )

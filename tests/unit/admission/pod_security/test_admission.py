@@ -182,3 +182,11 @@ def test_an_image_change_cannot_gain_access_to_the_host_file_system():
     validate(before, labels(enforce="baseline"))
     with pytest.raises(ForbiddenError, match="host image"):
         validate(after, labels(enforce="baseline"), operation="UPDATE", old=before)
+
+
+def test_a_pinned_version_does_not_get_later_rules():
+    probed = {"spec": {"containers": [{"name": "main", "startupProbe": {"tcpSocket": {"host": "a", "port": 80}}}]}}
+    assert validate(probed, labels(enforce="baseline", enforce_version="v1.33")) == []
+    for version in ("v1.34", "v1.99", "latest"):
+        with pytest.raises(ForbiddenError, match="probe or lifecycle host"):
+            validate(probed, labels(enforce="baseline", enforce_version=version))

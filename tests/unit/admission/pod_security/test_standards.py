@@ -31,6 +31,10 @@ BASELINE = [
         """host image (container "main" must not use the node's file system as an image)""",
     ),
     (pod(hostNetwork=True, hostPID=True), "host namespaces (hostNetwork=true, hostPID=true)"),
+    (
+        container(readinessProbe={"tcpSocket": {"host": "b"}}, lifecycle={"preStop": {"httpGet": {"host": "a"}}}),
+        'probe or lifecycle host (container "main" uses probe or lifecycle hosts "a", "b")',
+    ),
     (pod(hostIPC=True), "host namespaces (hostIPC=true)"),
     (
         secured(privileged=True),
@@ -153,3 +157,26 @@ def test_every_container_type_is_checked(sort):
     assert violations(spec, {}, "baseline") == [
         'privileged (container "side" must not set securityContext.privileged=true)'
     ]
+
+
+def sysctl(name):
+    return pod(securityContext={"sysctls": [{"name": name}]})
+
+
+@pytest.mark.parametrize(
+    ("spec", "level", "allowed_in", "forbidden_in"),
+    [
+        (container(livenessProbe={"httpGet": {"host": "a"}}), "baseline", 33, 34),
+        (sysctl("net.ipv4.ip_local_reserved_ports"), "baseline", 27, 26),
+        (sysctl("net.ipv4.tcp_keepalive_time"), "baseline", 29, 28),
+        (sysctl("net.ipv4.tcp_rmem"), "baseline", 32, 31),
+        (secured(seLinuxOptions={"type": "container_engine_t"}), "baseline", 31, 30),
+        (secured(seccompProfile={"type": "Unconfined"}), "baseline", 18, 19),
+        (secured(runAsNonRoot=True), "restricted", 7, 8),
+        ({**SAFE, "containers": secured(allowPrivilegeEscalation=False)["containers"]}, "restricted", 21, 22),
+        ({**SAFE, "securityContext": {**SAFE["securityContext"], "runAsUser": 0}}, "restricted", 22, 23),
+    ],
+)
+def test_a_version_selects_its_own_rules(spec, level, allowed_in, forbidden_in):
+    assert violations(spec, {}, level, allowed_in) == []
+    assert len(violations(spec, {}, level, forbidden_in)) == 1

@@ -43,9 +43,9 @@ def upkeep(api, aggregation):
 
 
 def test_the_user_is_forwarded_in_headers():
-    user = UserInfo("ann", ("a", "b"), extra={"example.org/the key%": ["1", "2"]})
+    user = UserInfo("ann", ("a", "b"), "7", extra={"example.org/the key%": ["1", "2"]})
     assert identity_headers(user) == [
-        ("X-Remote-User", "ann"), ("X-Remote-Group", "a"), ("X-Remote-Group", "b"),
+        ("X-Remote-User", "ann"), ("X-Remote-Uid", "7"), ("X-Remote-Group", "a"), ("X-Remote-Group", "b"),
         ("X-Remote-Extra-example.org%2Fthe%20key%25", "1"), ("X-Remote-Extra-example.org%2Fthe%20key%25", "2"),
     ]  # fmt: skip
 

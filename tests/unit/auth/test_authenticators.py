@@ -16,6 +16,13 @@ def test_cn_is_the_user_and_each_o_a_group():
     assert (user.name, tuple(user.groups)) == ("eve", ("a", "b", "system:authenticated"))
 
 
+def test_the_subject_may_have_one_uid():
+    name, uid = ("commonName", "eve"), ("1.3.6.1.4.1.57683.2", "7")
+    assert CertificateAuthenticator().authenticate(Credentials(certificate(name, uid))).uid == "7"
+    with pytest.raises(UnauthorizedError, match="at most one UID"):
+        CertificateAuthenticator().authenticate(Credentials(certificate(name, uid, uid)))
+
+
 def test_no_certificate_is_no_opinion_and_a_nameless_one_is_rejected():
     assert CertificateAuthenticator().authenticate(Credentials()) is None
     with pytest.raises(UnauthorizedError, match="no common name"):

@@ -14,10 +14,11 @@ from windlass.errors import UnavailableError
 from windlass.plugin.interfaces.authn import UserInfo
 
 CLIENT_CA, PROXY_CA = "client-ca-file", "requestheader-client-ca-file"
-USER, GROUP, EXTRA = "X-Remote-User", "X-Remote-Group", "X-Remote-Extra-"
+USER, UID, GROUP, EXTRA = "X-Remote-User", "X-Remote-Uid", "X-Remote-Group", "X-Remote-Extra-"
 SETTINGS = {
     "requestheader-allowed-names": ["front-proxy-client"],
     "requestheader-username-headers": [USER],
+    "requestheader-uid-headers": [UID],
     "requestheader-group-headers": [GROUP],
     "requestheader-extra-headers-prefix": [EXTRA],
 }
@@ -30,7 +31,8 @@ def identity_headers(user: UserInfo) -> Headers:
     extra = [
         (EXTRA + quote(key, safe=NAME_CHARACTERS), value) for key, values in user.extra.items() for value in values
     ]
-    return [(USER, user.name), *((GROUP, group) for group in user.groups), *extra]
+    uid = [(UID, user.uid)] if user.uid else []
+    return [(USER, user.name), *uid, *((GROUP, group) for group in user.groups), *extra]
 
 
 def tls_context(spec: Mapping[str, Any], directory: str) -> ssl.SSLContext:

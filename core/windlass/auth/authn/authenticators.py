@@ -13,6 +13,8 @@ from windlass.plugin.interfaces.authn import Credentials, UserInfo
 
 MAX_TOKEN_BYTES = 16 * 1024
 AUTHENTICATED = "system:authenticated"
+UID_ATTRIBUTE = "1.3.6.1.4.1.57683.2"
+"""The attribute that Kubernetes has registered for a user's UID in a certificate's subject."""
 
 
 class CertificateAuthenticator:
@@ -40,15 +42,21 @@ class CertificateAuthenticator:
 
 
 def _user_of(subject: Sequence[Sequence[tuple[str, str]]]) -> UserInfo:
-    name, groups = "", []
+    name, groups, uids = "", [], []
     for attribute in (pair for relative in subject for pair in relative):
         if attribute[0] == "commonName":
             name = attribute[1]
         elif attribute[0] == "organizationName":
             groups.append(attribute[1])
+        elif attribute[0] == UID_ATTRIBUTE:
+            uids.append(attribute[1])
     if not name:
         raise UnauthorizedError("the client certificate has no common name (CN) to use as the user name")
-    return UserInfo(name, (*groups, AUTHENTICATED))
+    if len(uids) > 1 or "" in uids:
+        raise UnauthorizedError(
+            f"the client certificate's subject must have at most one UID ({UID_ATTRIBUTE}), not empty"
+        )
+    return UserInfo(name, (*groups, AUTHENTICATED), *uids)
 
 
 class TokenFileAuthenticator:

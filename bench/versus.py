@@ -1,4 +1,4 @@
-"""Compare Windlass with a Kubernetes 1.32 control plane: the same requests, in turns, in one run.
+"""Compare Windlass with a Kubernetes control plane: the same requests, in turns, in one run.
 
 Prints a Markdown table of medians. A ratio above 1 means that Windlass is ahead. Kubernetes' programs and etcd are looked
 up in $KUBE_BIN, where `.ci/setup reference` installs them, and on the PATH.

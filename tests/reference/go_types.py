@@ -120,7 +120,8 @@ def rows_of(binary, address, table):
             continue  # protobuf has it in the envelope
         name, *options = tags.get("json", tags["go"]).split(",")
         number = int(tags["protobuf"].split(",")[1])
-        yield [number, name, type_of(binary, field_type, table), "omitempty" in options]
+        row = [number, name, type_of(binary, field_type, table), "omitempty" in options]
+        yield [*row, True] if "omitzero" in options else row
 
 
 def generate(path):

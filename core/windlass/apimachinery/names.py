@@ -172,7 +172,7 @@ def _is_not_path(text: str) -> list[str]:
 
 
 def validate_env_var_name(text: str) -> list[str]:
-    """Check the name of an environment variable, with the relaxed rule that 1.32 has on by default."""
+    """Check the name of an environment variable: any printable ASCII but `=`."""
     if not text:
         return ["environment variable name must be non-empty"]
     return [] if _ENV_NAME_RE.fullmatch(text) else [regex_message(_ENV_NAME_MESSAGE, f"^{_ENV_NAME}$")]

@@ -84,6 +84,9 @@ class Strategy:
     allow_unconditional_update: bool = True
     """False if an update must have a resourceVersion."""
 
+    deprecation: str = ""
+    """A warning for every request to a deprecated kind or version."""
+
     unchecked_paths: tuple[str, ...] = ()
     """Dotted paths, without list indexes, of the fields in which only a wrong JSON type rejects a write."""
 
@@ -147,6 +150,10 @@ class Strategy:
 
     def unsettled(self, found: list[FieldError], new: Obj, old: Obj) -> list[FieldError]:  # noqa: ARG002
         """Return those errors of `new` for which the update is rejected."""
+        return found
+
+    def inheritable(self, found: list[FieldError], obj: Obj) -> list[FieldError]:  # noqa: ARG002
+        """Return those errors of a stored controller that the objects created from its templates may have too."""
         return found
 
     def validate_update(self, new: Obj, old: Obj) -> list[FieldError]:  # noqa: ARG002

@@ -29,6 +29,7 @@
   - {subresource: token, body: {spec: {boundObjectRef: {kind: Secret, name: missing}}}}
   - {subresource: token, body: {metadata: {name: other}, spec: {}}}
   - {subresource: token, body: {metadata: {namespace: other}, spec: {}}}
+  - {subresource: token, body: {metadata: {uid: other}, spec: {}}}
 - base: {apiVersion: v1, kind: Namespace, spec: {finalizers: [example.com/hold]}, status: {phase: Active}}
   include: [{set: condition, at: status}]
 - base: {apiVersion: v1, kind: Endpoints, subsets: [{addresses: [{ip: 10.0.0.1, hostname: a, nodeName: node1, targetRef: {kind: Pod, name: a}}], notReadyAddresses: [{ip: 10.0.0.2}], ports: [{name: http, port: 80, protocol: TCP, appProtocol: http}]}]}
@@ -53,12 +54,21 @@
   variants:
   - {status.images: [{names: [busybox], sizeBytes: 5}], status.volumesInUse: [a], status.volumesAttached: [{name: a, devicePath: /dev/a}]}
   - {status.runtimeHandlers: [{name: runc, features: {recursiveReadOnlyMounts: true}}]}
+  - {status.nodeInfo.swap: {capacity: 1024}, status.features: {supplementalGroupsPolicy: true}}
   - {spec.configSource: {configMap: {name: a, namespace: b, kubeletConfigKey: c}}}
   - {status.config: {active: &config {configMap: {name: a, namespace: b, kubeletConfigKey: c, uid: d, resourceVersion: "1"}}, assigned: *config, lastKnownGood: *config}}
 - base: {apiVersion: v1, kind: PersistentVolumeClaim, spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Gi}}}}
   include: [{set: claim, at: spec}, {set: condition, at: status}]
   variants:
   - {status: {phase: Bound, accessModes: [ReadWriteOnce], capacity: {storage: 1Gi}, allocatedResources: {storage: 1Gi}, allocatedResourceStatuses: {storage: NodeResizePending}}}
+  - {status: {currentVolumeAttributesClassName: silver, modifyVolumeStatus: {status: InProgress, targetVolumeAttributesClassName: gold}}}
+  updates:
+  - [{status.phase: Bound}, {spec.volumeAttributesClassName: gold}]
+  - [&pending {spec.volumeAttributesClassName: gold, status.phase: Bound}, {spec.volumeAttributesClassName: null}]
+  - [*pending, {spec.volumeAttributesClassName: ""}]
+  - [&applied {<<: *pending, status.currentVolumeAttributesClassName: gold}, {spec.volumeAttributesClassName: null}]
+  - [*applied, {spec.volumeAttributesClassName: ""}]
+  - [*applied, {spec.volumeAttributesClassName: silver}]
 - base: {apiVersion: v1, kind: PersistentVolume, spec: {accessModes: [ReadWriteOnce], capacity: {storage: 1Gi}, hostPath: {path: /data}}, status: {phase: Available, reason: Fine, message: text}}
   include:
   - {set: common-volume, at: spec, with: {spec.hostPath: null}}
@@ -66,6 +76,7 @@
   variants:
   - {spec.storageClassName: fast, spec.persistentVolumeReclaimPolicy: Delete, spec.volumeMode: Filesystem, spec.claimRef: {name: a, namespace: b}}
   - {spec.hostPath: null, spec.mountOptions: [ro], spec.csi: {driver: csi.example.com, volumeHandle: a, volumeAttributes: {a: b}, controllerExpandSecretRef: &secret {name: a, namespace: b}, controllerPublishSecretRef: *secret, nodeExpandSecretRef: *secret, nodePublishSecretRef: *secret, nodeStageSecretRef: *secret}}
+  - {spec.hostPath: null, spec.csi.driver: csi.example.com, spec.csi.volumeHandle: a, spec.volumeAttributesClassName: gold}
   - {spec.hostPath: null, spec.local: {path: /data}, spec.nodeAffinity: {required: {nodeSelectorTerms: [{matchExpressions: [{key: a, operator: Exists}]}]}}}
   - {spec.hostPath: null, spec.cinder: {volumeID: vol, secretRef: *secret}}
   - {spec.hostPath: null, spec.storageos: {volumeName: vol, secretRef: *secret}}
@@ -79,6 +90,9 @@
   - {spec.type: LoadBalancer, spec.externalTrafficPolicy: Local, spec.healthCheckNodePort: 30008}
   - {spec.type: ExternalName, spec.externalName: example.com}
   - {spec.sessionAffinity: ClientIP, spec.sessionAffinityConfig: {clientIP: {timeoutSeconds: 60}}, spec.externalIPs: [192.0.2.1], spec.trafficDistribution: PreferClose}
+  examples:
+  - {spec.trafficDistribution: PreferSameNode}
+  - {spec.trafficDistribution: PreferSameZone}
 - base: {apiVersion: v1, kind: Pod, spec: {automountServiceAccountToken: false, restartPolicy: Always, containers: [{name: main, image: busybox}]}}
   requests:
   - {subresource: eviction, body: {apiVersion: policy/v1, kind: Eviction, metadata: {name: sample}}}
@@ -102,6 +116,41 @@
   - {status.containerStatuses: [{name: main, image: busybox, imageID: id, ready: true, restartCount: 1, state: {running: {startedAt: "2020-01-01T00:00:00Z"}}, lastState: {terminated: {exitCode: 1}}, volumeMounts: [{name: a, mountPath: /a}]}]}
   - {status.initContainerStatuses: [{name: init, image: busybox, imageID: id, ready: false, restartCount: 1, state: {waiting: {reason: Pulling}}}]}
   - {status.ephemeralContainerStatuses: [{name: debug, image: busybox, imageID: id, ready: false, restartCount: 0, state: {terminated: {exitCode: 1}}}]}
+  - {status.observedGeneration: 1, status.conditions: [{type: PodResizePending, status: "True", observedGeneration: 1}]}
+  - {status.containerStatuses.0.name: main, status.containerStatuses.0.resources: &sized {limits: {cpu: "2", memory: 2Gi}, requests: {cpu: "1", memory: 1Gi}}, status.containerStatuses.0.allocatedResources: {cpu: "1"}, status.containerStatuses.0.user: {linux: {uid: 1, gid: 1, supplementalGroups: [2]}}}
+  - {spec.resourceClaims: [{name: gpu, resourceClaimTemplateName: gpu}], status.resourceClaimStatuses: [{name: gpu, resourceClaimName: gpu-1}]}
+  examples:
+  - {metadata.labels.tier: a, spec.topologySpreadConstraints: [&spread {maxSkew: 1, topologyKey: zone, whenUnsatisfiable: DoNotSchedule, labelSelector: {}, matchLabelKeys: [tier, other]}]}
+  - {metadata.labels.tier: a, spec.topologySpreadConstraints: [{<<: *spread, labelSelector: {matchLabels: {tier: a}}}]}
+  - {metadata.annotations: {container.apparmor.security.beta.kubernetes.io/main: runtime/default}}
+  - {metadata.annotations: &mirror {kubernetes.io/config.mirror: a}, spec.nodeName: node1, spec.resourceClaims: [{name: gpu, resourceClaimName: gpu}]}
+  updates:
+  - [{status.observedGeneration: 1, status.conditions: [{type: Ready, observedGeneration: 1}]}, {status: {conditions: [{type: Ready}, {type: Other}]}}]
+  - [&burstable {spec.containers.0.resources: *sized}, &grown {spec.containers.0.resources.limits.cpu: "3"}]
+  - [*burstable, *grown, resize]
+  - [*burstable, {spec.containers.0.resources.limits.memory: 1Gi}, resize]
+  - [*burstable, {spec.containers.0.resources.limits.cpu: 500m}, resize]
+  - [*burstable, {spec.containers.0.resources.limits.cpu: "2.0001"}, resize]
+  - [*burstable, {spec.containers.0.resources.limits.cpu: null}, resize]
+  - [*burstable, {spec.containers.0.resources.requests.cpu: null}, resize]
+  - [*burstable, {spec.containers.0.resources.requests: null}, resize]
+  - [*burstable, {spec.containers.0.resources.limits.ephemeral-storage: 1Gi}, resize]
+  - [*burstable, {spec.containers.0.resizePolicy: [{resourceName: cpu, restartPolicy: RestartContainer}]}, resize]
+  - [*burstable, {spec.containers.0.image: other, spec.activeDeadlineSeconds: 5, metadata.labels.a: b, status.phase: Failed}, resize]
+  - [*burstable, {spec.containers.0.name: other}, resize]
+  - [*burstable, {spec.containers.1: {name: other, image: busybox}}, resize]
+  - [*burstable, {spec.containers: null}, resize]
+  - [*burstable, {spec.resources.limits.cpu: "4"}, resize]
+  - [*burstable, {metadata.resourceVersion: "1"}, resize]
+  - [{}, {spec.containers.0.resources.requests.cpu: "1"}, resize]
+  - [{spec.containers.0.resources.requests.cpu: "1"}, {spec.containers.0.resources.limits.memory: 1Gi}, resize]
+  - [{<<: *burstable, spec.resources.limits.cpu: "4"}, *grown, resize]
+  - [{<<: *burstable, spec.os.name: windows}, *grown, resize]
+  - [{<<: *burstable, metadata.annotations: *mirror, spec.nodeName: node1}, *grown, resize]
+  - [{<<: *burstable, status.containerStatuses: [{name: main, state: {running: {}}}]}, *grown, resize]
+  - [{<<: *burstable, status.containerStatuses: [{name: main, state: {running: {}}, resources: {}}]}, *grown, resize]
+  - [{spec.initContainers: [{name: init, image: busybox, resources: *sized}]}, &init {spec.initContainers.0.resources.limits.cpu: "3"}, resize]
+  - [{spec.initContainers: [{name: init, image: busybox, resources: *sized, restartPolicy: Always}]}, *init, resize]
 - base: {apiVersion: v1, kind: PodTemplate, template: &template {metadata: {labels: {app: web}}, spec: {restartPolicy: Always, containers: [{name: main, image: busybox}]}}}
   include: [{set: template, at: template, sample: 25}]
 - base: {apiVersion: v1, kind: ReplicationController, spec: {replicas: 2, minReadySeconds: 5, selector: {app: web}, template: *template}, status: {replicas: 2, readyReplicas: 2, availableReplicas: 2, fullyLabeledReplicas: 2, observedGeneration: 1}}

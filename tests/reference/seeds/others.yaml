@@ -28,11 +28,17 @@
   - {spec.metrics: [{type: ContainerResource, containerResource: {name: example.com/gpu, container: main, target: *average}}]}
   - {spec.metrics: [{type: Resource, resource: {name: cpu, target: *average}, pods: {metric: {name: a}, target: *average}}]}
   - {spec.behavior: {scaleUp: {stabilizationWindowSeconds: 3601}}}
+  - {spec.scaleTargetRef: {apiVersion: v1, kind: ReplicationController, name: web}}
+  - {spec.scaleTargetRef: {kind: ReplicationController, name: web}}
+  - {spec.scaleTargetRef.apiVersion: apps/}
+  - {spec.scaleTargetRef.apiVersion: a/b/c}
+  - {<<: *object, spec.metrics.0.object.describedObject.apiVersion: a/b/c}
 - base: {apiVersion: coordination.k8s.io/v1, kind: Lease, spec: {holderIdentity: one, leaseDurationSeconds: 15, leaseTransitions: 2, acquireTime: &micro "2020-01-01T00:00:00.000000Z", renewTime: *micro}}
 - base: {apiVersion: discovery.k8s.io/v1, kind: EndpointSlice, addressType: IPv4, endpoints: [{addresses: [10.0.0.1], hostname: a, nodeName: node1, zone: a, conditions: {ready: true}, hints: {forZones: [{name: a}]}, targetRef: {kind: Pod, name: a}}], ports: [{name: http, port: 80, protocol: TCP, appProtocol: http}]}
   variants:
   - {addressType: IPv6, endpoints.0.addresses: ["fd00::1"]}
   - {addressType: FQDN, endpoints.0.addresses: [a.example.com]}
+  - {endpoints.0.hints.forNodes: [{name: node1}]}
   examples:
   - {endpoints.0.addresses: [127.0.0.1]}
   - {endpoints.0.addresses: [169.254.0.1]}

@@ -67,6 +67,16 @@ container:
   - {securityContext: {allowPrivilegeEscalation: false, capabilities: {add: [SYS_ADMIN]}}}
   - {securityContext: {allowPrivilegeEscalation: false, capabilities: {add: [CAP_SYS_ADMIN]}}}
   - {/hostNetwork: true, ports: [{containerPort: 80}]}
+  - {/hostUsers: false, securityContext.procMount: Unmasked}
+  - {/hostUsers: false, /volumes: [{name: data, persistentVolumeClaim: {claimName: data}}], volumeDevices: [{name: data, devicePath: /dev/data}]}
+  - {/restartPolicy: Never, resizePolicy: [{resourceName: memory, restartPolicy: RestartContainer}]}
+  - {/resourceClaims: &gpu [{name: gpu, resourceClaimName: gpu}], resources.claims: [{name: gpu, request: a}, {name: gpu, request: b}]}
+  - {/resourceClaims: *gpu, resources.claims: [{name: gpu, request: a}, {name: gpu}]}
+  - {/resourceClaims: *gpu, resources.claims: [{name: gpu}, {name: gpu, request: a}]}
+  - {restartPolicy: Never, restartPolicyRules: [{action: Restart, exitCodes: {operator: In, values: [2]}}]}
+  - {/os.name: linux, lifecycle.stopSignal: SIGINT}
+  - {env: [{name: A, valueFrom: {fileKeyRef: {volumeName: data, path: a, key: a}}}]}
+  - {env: [{name: A, valueFrom: {fieldRef: {fieldPath: metadata.name}, fileKeyRef: {key: a}}}]}
 long-running-container:
   include:
   - {set: probe, at: livenessProbe, with: {livenessProbe.exec.command: ["true"]}}
@@ -107,6 +117,7 @@ claim:
   - {dataSource: {kind: PersistentVolumeClaim, name: source}}
   - {dataSource: {apiGroup: snapshot.storage.k8s.io, kind: VolumeSnapshot, name: source}}
   - {dataSourceRef: {apiGroup: example.com, kind: Source, name: source}}
+  - {volumeAttributesClassName: gold}
 volume:
   include:
   - {set: common-volume}
@@ -165,6 +176,28 @@ pod:
   - {topologySpreadConstraints: [{maxSkew: 1, topologyKey: zone, whenUnsatisfiable: DoNotSchedule, minDomains: 2, nodeAffinityPolicy: Honor, nodeTaintsPolicy: Honor, labelSelector: {matchLabels: {app: web}}, matchLabelKeys: [tier]}]}
   - {affinity.nodeAffinity: {preferredDuringSchedulingIgnoredDuringExecution: [{weight: 5, preference: {}}], requiredDuringSchedulingIgnoredDuringExecution: {nodeSelectorTerms: [{}]}}}
   - {resourceClaims: [{name: gpu, resourceClaimTemplateName: gpu}]}
+  - {hostUsers: false, securityContext: {supplementalGroupsPolicy: Strict, seLinuxChangePolicy: Recursive}}
+  - {resources: {limits: {cpu: "2", memory: 2Gi}, requests: {cpu: "1", memory: 1Gi}}, containers.0.resources: {limits: {cpu: "1"}, requests: {cpu: 500m, memory: 512Mi}}}
+  examples:
+  - {resources.limits: {cpu: "2", memory: 1Gi}}
+  - {resources.limits.cpu: "2", containers.0.resources.limits: &small {cpu: "1", memory: 1Gi}}
+  - {resources.limits.cpu: 500m, containers.0.resources.limits: *small}
+  - {resources.requests.cpu: 500m, containers.0.resources.limits: *small}
+  - {resources: {}, containers.0.resources.limits: *small}
+  - {resources.limits.cpu: "1", initContainers: [{name: init, image: busybox, resources: {requests: {cpu: 500m}, limits: {cpu: "2"}}}]}
+  - {resources.requests.cpu: "1", containers.0.resources.requests.cpu: "1", initContainers: [{name: init, image: busybox, restartPolicy: Always, resources: {requests: {cpu: 1m}}}]}
+  - {resources.limits.ephemeral-storage: 1Gi}
+  - {resources.limits: {cpu: "1", hugepages-2Mi: 3Mi}}
+  - {resources.requests.cpu: "1", containers.0.resources.limits: &pages {cpu: "1", hugepages-2Mi: 4Mi}}
+  - {resources.limits: {cpu: "1", hugepages-2Mi: 2Mi}, containers.0.resources.limits: *pages}
+  - {os.name: windows, resources.limits.cpu: "1"}
+  - {os.name: windows, hostUsers: true}
+  - {os.name: windows, securityContext.seLinuxChangePolicy: Recursive}
+  - {hostUsers: false, hostPID: true}
+  - {dnsConfig.searches: [., _a.b_c.example.com.]}
+  - {dnsConfig.searches: [a_.example.com]}
+  - {dnsConfig.searches: [..]}
+  - {volumes: [{name: data, projected: {sources: [{podCertificate: {signerName: example.com/a, keyType: ED25519, keyPath: a}}]}}]}
 template:
   include: [{set: pod, at: spec}]
   variants:

@@ -29,6 +29,10 @@
   - *claims
   - {spec.updateStrategy: {type: RollingUpdate, rollingUpdate: {partition: 1}}, spec.podManagementPolicy: Parallel, spec.ordinals: {start: 1}}
   - {spec.updateStrategy: {type: OnDelete}, spec.persistentVolumeClaimRetentionPolicy: {whenDeleted: Delete, whenScaled: Retain}}
+  examples:
+  - {<<: *claims, spec.template.spec.containers.0.volumeMounts: [{name: data, mountPath: /data}]}
+  - {<<: *claims, spec.template.spec.volumes: [{name: data, hostPath: {path: ../a}}]}
+  - {<<: *claims, spec.volumeClaimTemplates.0.metadata.labels: {a: Not valid!}}
 - base: {apiVersion: apps/v1, kind: ControllerRevision, revision: 2, data: {a: b}}
 - base: {apiVersion: batch/v1, kind: Job, spec: {template: &job {metadata: {labels: {app: web}}, spec: {restartPolicy: Never, containers: [{name: main, image: busybox}]}}}}
   include: [*templates, {set: job, at: spec}, *conditions, {set: selector, at: spec.selector, with: {spec.manualSelector: true}}]

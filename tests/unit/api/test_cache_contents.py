@@ -16,7 +16,7 @@ SCALER = {
     "spec": {
         "maxReplicas": 3,
         "targetCPUUtilizationPercentage": 50,
-        "scaleTargetRef": {"kind": "Deployment", "name": "web"},
+        "scaleTargetRef": {"apiVersion": "apps/v1", "kind": "Deployment", "name": "web"},
     },
 }
 

@@ -92,16 +92,15 @@ async def test_webhooks_change_objects(api, webhook, make):
     assert (await api.ok("POST", CONFIGS, make.config_map("two")))["data"] == {"key": "value"}
 
 
-async def test_a_webhook_sees_and_patches_nulls(api, webhook, make):
+async def test_a_webhook_sees_and_patches_nulls(api, webhook):
     webhook.answers["/a"] = webhook.change(
-        {"op": "remove", "path": "/template/metadata/creationTimestamp"},
-        {"op": "add", "path": "/template/metadata/labels", "value": {"seen": "yes"}},
+        {"op": "remove", "path": "/lastTimestamp"}, {"op": "add", "path": "/reason", "value": "Seen"}
     )
-    await webhook.declare(api, "Mutating", "/a", "a", rules=[{**RULE, "resources": ["podtemplates"]}])
-    template = {"metadata": {"name": "web"}, "template": {"spec": make.pod()["spec"]}}
-    made = await api.ok("POST", "/api/v1/namespaces/default/podtemplates", template)
-    assert webhook.asked[0][1]["object"]["template"]["metadata"] == {"creationTimestamp": None}
-    assert made["template"]["metadata"] == {"creationTimestamp": None, "labels": {"seen": "yes"}}
+    await webhook.declare(api, "Mutating", "/a", "a", rules=[{**RULE, "resources": ["events"]}])
+    event = {"metadata": {"name": "web"}, "involvedObject": {"namespace": "default"}}
+    made = await api.ok("POST", "/api/v1/namespaces/default/events", event)
+    assert webhook.asked[0][1]["object"]["lastTimestamp"] is None
+    assert (made["lastTimestamp"], made["reason"]) == (None, "Seen")
 
 
 async def test_what_a_webhook_adds_is_defaulted(api, webhook, make):

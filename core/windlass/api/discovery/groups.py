@@ -182,7 +182,7 @@ def _aggregated_version(version: str, members: list[KindDefinition] | RemoteVers
 def _aggregated(groups: dict[str, Versions], form: str) -> bytes:
     items = [
         {
-            "metadata": {"name": group, "creationTimestamp": None},
+            "metadata": {"name": group},
             "versions": [_aggregated_version(version, members) for version, members in versions.items()],
         }
         for group, versions in groups.items()

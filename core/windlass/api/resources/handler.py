@@ -14,7 +14,7 @@ from windlass.api.http.negotiation import media_type_of, negotiate
 from windlass.api.http.paths import PAGE_NOT_FOUND, ParsedPath
 from windlass.api.http.rendering import Renderer, indented
 from windlass.api.http.request import ApiRequest
-from windlass.api.http.response import JSON, ApiResponse, Response, json_response, warning_headers
+from windlass.api.http.response import JSON, ApiResponse, Response, Upgraded, json_response, warning_headers
 from windlass.api.http.streams import respond
 from windlass.api.proxy.container_logs import LogHandler
 from windlass.api.proxy.sockets import SocketsHandler
@@ -155,7 +155,8 @@ class ResourceHandler:
         )
         if handle is None or (request.context.verb == "deletecollection" and path.plural == "namespaces"):
             raise MethodNotAllowedError(NOT_ALLOWED)
-        return handle(request, registry)
+        deprecation = registry.kind.strategy.deprecation
+        return _warned(handle(request, registry), deprecation) if deprecation else handle(request, registry)
 
     def _renderer(self, request: ApiRequest, kind: KindDefinition) -> Renderer:
         representation = negotiate(request.header(b"accept"))
@@ -295,6 +296,13 @@ def _serves(kind: KindDefinition, subresource: str) -> bool:
         ("Namespace", "finalize"),
         ("Pod", "sockets"),
     )
+
+
+async def _warned(handling: Awaitable[Response], warning: str) -> Response:
+    response = await handling
+    if not isinstance(response, Upgraded):
+        response.headers = [*warning_headers([warning]), *response.headers]
+    return response
 
 
 def _target(request: ApiRequest, registry: Registry) -> Target:

@@ -114,10 +114,9 @@ def _selects(selection: Selection, name: str) -> bool:
 
 def _status(name: str, error: str) -> Obj:
     result = {"status": "False", "error": error} if error else {"status": "True", "message": "ok"}
-    metadata = {"name": name, "creationTimestamp": None}
     return {
         "kind": "ComponentStatus",
         "apiVersion": "v1",
-        "metadata": metadata,
+        "metadata": {"name": name},
         "conditions": [{"type": "Healthy", **result}],
     }

@@ -26,7 +26,7 @@ from windlass.clock import rfc3339
 from windlass.errors import BadRequestError, ConflictError, FieldError, ForbiddenError, NotFoundError, UnauthorizedError
 from windlass.plugin.interfaces.authn import Credentials, ObjectReader, UserInfo
 from windlass.registry.backend import Backend
-from windlass.registry.errors import invalid
+from windlass.registry.errors import conflict, invalid
 from windlass.registry.generic.admit import admission_request, admitted, validate
 from windlass.registry.generic.decoding import decode_body
 from windlass.registry.options import RequestContext, Target
@@ -68,17 +68,19 @@ class TokenRequestHandler:
         if errors:
             raise invalid(TOKEN_REQUESTS, path.name, errors)
         account = (await registry.get(path.namespace, path.name)).obj
+        if (uid := sent.get("uid")) and uid != account["metadata"]["uid"]:
+            raise conflict(
+                TOKEN_REQUESTS,
+                path.name,
+                f"the UID {uid} is not that of the service account, which may have been recreated",
+            )
         token_request = await self._admitted(
             registry.backend, context, Target(registry.kind, path.namespace, path.name, "token"), token_request
         )
         spec = token_request["spec"]
         _check_node(request.context.user, spec.get("boundObjectRef") or {}, path.namespace, self._reader)
         bound = self._bound(spec, account)
-        metadata = {
-            "name": path.name,
-            "namespace": path.namespace,
-            "creationTimestamp": account["metadata"]["creationTimestamp"],
-        }
+        metadata = {key: account["metadata"][key] for key in ("name", "namespace", "uid", "creationTimestamp")}
         status = self._issue(account, spec, bound)
         issued = {**token_request, "metadata": metadata, "status": status}
         return json_response(with_nulls(issued), 201, context.warnings)

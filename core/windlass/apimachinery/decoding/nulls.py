@@ -3,6 +3,9 @@
 Python clients index the raw JSON, as in `event["lastTimestamp"]`, so these fields must be present on the wire. In memory
 they are absent like every other unset field, so that validators, controllers and plugins see one form. Nulls are added
 where a built-in object is encoded, and dropped where one is parsed.
+
+A field with `omitzero`, such as `creationTimestamp`, gets no null, but loses one: earlier releases have stored it in
+templates, and a null that reached a controller would change the template's hash and restart its pods.
 """
 
 from collections.abc import Mapping
@@ -24,12 +27,14 @@ class NullFields(NamedTuple):
     """The fields of a struct that are null when unset, and the fields that contain more of them."""
 
     names: tuple[str, ...]
+    written: tuple[str, ...]
+    """Those of `names` that are still encoded as null."""
     nested: Mapping[str, "NullFields"]
 
     def added(self, value: Obj) -> Obj:
         """Return the value with its nulls. Only the parts that gain one are copied."""
         result = value
-        for name in self.names:
+        for name in self.written:
             if name not in value:
                 result = {**result, name: None}
         for name, fields in self.nested.items():
@@ -59,7 +64,7 @@ class NullFields(NamedTuple):
                 self.drop(item)
 
 
-_NONE = NullFields((), {})
+_NONE = NullFields((), (), {})
 
 
 def null_fields(obj: Mapping[str, Any]) -> NullFields:
@@ -86,15 +91,17 @@ def _of_kind(api_version: str, kind: str) -> NullFields:
     if struct := struct_of_kind(api_version, kind):
         return _of_struct(struct)
     item = struct_of_kind(api_version, kind.removesuffix("List"))
-    return NullFields((), {"items": _of_struct(item)}) if item else _NONE
+    return NullFields((), (), {"items": _of_struct(item)}) if item else _NONE
 
 
 @lru_cache(maxsize=_KNOWN_KINDS)
 def _of_struct(struct: str) -> NullFields:
     fields = {} if struct in _RECURSIVE else json_fields(struct)
     nested = {name: _of_struct(field.type.lstrip("*[")) for name, field in fields.items()}
+    names = tuple(name for name, field in fields.items() if _is_null_if_unset(field))
     return NullFields(
-        tuple(name for name, field in fields.items() if _is_null_if_unset(field)),
+        names,
+        tuple(name for name in names if not fields[name].omitzero),
         {name: found for name, found in nested.items() if found != _NONE},
     )
 

@@ -2,9 +2,10 @@
 
 import ipaddress
 import re
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from datetime import date
 from itertools import cycle
+from typing import Any
 
 from windlass.apimachinery import durations
 from windlass.apimachinery.structural.patterns import is_match
@@ -129,3 +130,11 @@ def is_of_format(name: str, text: str) -> bool:
     """Return whether a string is valid in a format. Any string is valid in an unknown format."""
     check = FORMATS.get(name.replace("-", ""))
     return check is None or check(text)
+
+
+def unknown_formats(schema: Mapping[str, Any]) -> set[str]:
+    """Return the formats of a structural schema's strings that mean nothing. `password` is known, and allows any text."""
+    name = schema.get("format") if schema.get("type") == "string" else None
+    own = {name} if name and name != "password" and name.replace("-", "") not in FORMATS else set()
+    children = (*(schema.get("properties") or {}).values(), schema.get("items"), schema.get("additionalProperties"))
+    return own.union(*(unknown_formats(child) for child in children if isinstance(child, dict)))

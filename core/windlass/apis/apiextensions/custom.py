@@ -193,7 +193,7 @@ class CustomStrategy(Strategy):
         self._rules: Ruled | None = None
         self._compares = False
         self._fields = {one["jsonPath"][1:]: one["jsonPath"] for one in version.get("selectableFields") or ()}
-        self._warnings = _deprecation(spec, version) if version.get("deprecated") else []
+        self.deprecation = _deprecation(spec, version) if version.get("deprecated") else ""
         self.columns: Sequence[Column] = [_column(one) for one in version.get("additionalPrinterColumns") or ()]
         scale = subresources.get("scale")
         if scale is not None:
@@ -258,10 +258,6 @@ class CustomStrategy(Strategy):
             return []
         return rules.evaluate_rules(self._rules, obj, old, changes=changes)
 
-    def warnings(self, obj: Obj) -> list[str]:  # noqa: ARG002
-        """Warn of a deprecated version."""
-        return self._warnings
-
     def selectable_fields(self, obj: Obj) -> Mapping[str, str]:
         """Return the definition's selectable fields."""
         return {name: _text(jsonpath.first(path, obj)) for name, path in self._fields.items()}
@@ -305,9 +301,9 @@ def _without_type_fields(schema: Schema) -> Schema:
     return {**schema, "properties": properties, "required": wanted}
 
 
-def _deprecation(spec: Obj, version: Obj) -> list[str]:
+def _deprecation(spec: Obj, version: Obj) -> str:
     default_text = f"{spec['group']}/{version['name']} {spec['names']['kind']} is deprecated"
-    return [version.get("deprecationWarning") or default_text]
+    return version.get("deprecationWarning") or default_text
 
 
 def _text(value: Any) -> str:

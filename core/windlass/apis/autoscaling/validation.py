@@ -26,6 +26,7 @@ def validate_spec(spec: Part) -> list[FieldError]:
     if least is not None and most < least:
         found.append(invalid("spec.maxReplicas", most, "must be greater than or equal to `minReplicas`"))
     found += _reference(spec.get("scaleTargetRef") or {}, "spec.scaleTargetRef")
+    found += _target_group(spec.get("scaleTargetRef") or {}, "spec.scaleTargetRef.apiVersion")
     for index, metric in enumerate(spec.get("metrics") or ()):
         found += _metric(metric, f"spec.metrics[{index}]")
     for direction, rules in (spec.get("behavior") or {}).items():
@@ -42,7 +43,17 @@ def _reference(reference: Part, path: str) -> list[FieldError]:
             if value
             else [required(f"{path}.{name}")]
         )
+    if (version := reference.get("apiVersion") or "").count("/") > 1:
+        found.append(invalid(f"{path}.apiVersion", version, "must be a version or group/version"))
     return found
+
+
+def _target_group(target: Part, path: str) -> list[FieldError]:
+    """ReplicationController is the only kind of the core group that can be scaled."""
+    version = target.get("apiVersion") or ""
+    if version.rpartition("/")[0] or target.get("kind") == "ReplicationController":
+        return []
+    return [invalid(path, version, "apiVersion must specify API group, as in apps/v1")]
 
 
 def _metric(metric: Part, path: str) -> list[FieldError]:

@@ -17,6 +17,7 @@ from windlass.apimachinery.schema import Bool, Int, ListOf, MapOf, Nested, Objec
 from windlass.apimachinery.scheme import Column, Strategy
 from windlass.apimachinery.table import AGE
 from windlass.apimachinery.types import Obj
+from windlass.apis.address_warnings import ambiguity
 from windlass.apis.builtin import builtin_kind
 from windlass.apis.core.v1.references import ObjectReference
 from windlass.apis.core.v1.services.endpoints import endpoint_ip
@@ -152,6 +153,10 @@ class EndpointSliceStrategy(Strategy):
         """Reject a change of the address type."""
         return immutable("addressType", new.get("addressType"), old.get("addressType"))
 
+    def warnings(self, obj: Obj) -> list[str]:
+        """Warn about the deprecated address type."""
+        return ["addressType: FQDN endpoints are deprecated"] if obj.get("addressType") == "FQDN" else []
+
 
 def _validate_addresses(endpoint: Obj, family: str, path: str) -> list[FieldError]:
     addresses = endpoint.get("addresses") or []
@@ -169,6 +174,8 @@ def _validate_address(address: str, family: str, path: str) -> Sequence[FieldErr
         return invalid_each(path, address, validate_domain_name(address.removesuffix(".")))
     if validate_ip_address(address) or (":" in address) != (family == "IPv6"):
         return [invalid(path, address, f"must be a valid {family} address")]
+    if problem := ambiguity(address):
+        return [invalid(path, address, problem)]
     return endpoint_ip(address, path)
 
 

@@ -89,7 +89,8 @@ def _checked(kind: KindDefinition, errors: list[FieldError]) -> list[FieldError]
 
 def _inherited(backend: Backend, kind: KindDefinition, obj: Obj, old: Obj | None) -> list[_Violation]:
     if old is not None:
-        return _violations(kind, old)
+        stored, errors = _stored_errors(kind, old)
+        return [_violation(error, stored) for error in errors]
     reference = get_controller_of(obj) or {}
     owner_kind = backend.scheme.by_kind(reference.get("apiVersion", ""), reference.get("kind", ""))
     if owner_kind is None or owner_kind.custom:
@@ -98,20 +99,21 @@ def _inherited(backend: Backend, kind: KindDefinition, obj: Obj, old: Obj | None
     owner = backend.reader.get(owner_kind.resource.qualified, namespace, reference.get("name", ""))
     if owner is None or owner["metadata"]["uid"] != reference.get("uid"):
         return []
+    stored, errors = _stored_errors(owner_kind, dict(owner))
     # A template's path is the created object's with a prefix, such as `spec.template.`.
     return [
         violation._replace(path=violation.path.split(".", depth)[-1])
-        for violation in _violations(owner_kind, dict(owner))
+        for violation in (_violation(error, stored) for error in owner_kind.strategy.inheritable(errors, stored))
         for depth in range(violation.path.count(".") + 1)
     ]
 
 
-def _violations(kind: KindDefinition, stored: Obj) -> list[_Violation]:
+def _stored_errors(kind: KindDefinition, stored: Obj) -> tuple[Obj, list[FieldError]]:
     obj, errors = _decoded(kind, stored)
     if not kind.custom:  # their strategy ratchets by their own schema
         kind.strategy.default(obj)
         errors += [*kind.strategy.validate(obj), *kind.strategy.validate_status(obj)]
-    return [_violation(error, obj) for error in errors]
+    return obj, errors
 
 
 def _without(errors: list[FieldError], obj: Obj, inherited: list[_Violation]) -> list[FieldError]:

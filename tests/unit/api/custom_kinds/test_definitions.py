@@ -158,6 +158,7 @@ async def test_versions_differ_in_their_name_alone(api, custom):
     answer = await api.call("POST", before, {**custom.certificate(), "apiVersion": "certs.example.org/v1beta1"})
     assert answer.warnings == ['299 - "certs.example.org/v1beta1 Certificate is deprecated"']
     assert answer.json["apiVersion"] == "certs.example.org/v1beta1"
+    assert (await api.call("GET", before)).warnings == answer.warnings
     assert (await api.get(f"{custom.collection}/web"))["apiVersion"] == "certs.example.org/v1"
     assert {item["apiVersion"] for item in (await api.get(before))["items"]} == {"certs.example.org/v1beta1"}
     async with api.watch(f"{before}?watch=1") as events:

@@ -205,7 +205,7 @@ CLAIM = {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage":
 
 
 def test_claim_templates_are_volumes_of_the_pods(served):
-    """Their errors are warnings, the pods may mount them, and a namesake of the template gives way to them."""
+    """The pods may mount them, and a namesake of the template gives way to them."""
     sets = served("apps/v1", "StatefulSet")
     container = {"name": "c", "image": "i", "volumeMounts": [{"name": "data", "mountPath": "/v"}]}
     claim = {"metadata": {"name": "data"}, "spec": CLAIM}
@@ -214,17 +214,15 @@ def test_claim_templates_are_volumes_of_the_pods(served):
         template = {"metadata": {"labels": {"a": "b"}}, "spec": {"containers": [container], **pod}}
         spec = {"serviceName": "s", "selector": {"matchLabels": {"a": "b"}}, "template": template,
                 "volumeClaimTemplates": list(templates)}  # fmt: skip
-        warnings = sets.strategy.warnings(sets.create(spec=spec))
-        return [text.removesuffix("; the StatefulSet may fail to create its pods") for text in warnings]
+        return [f"{error.field}: {error.message}" for error in sets.strategy.validate(sets.decode({"spec": spec}).obj)]
 
     assert problems(claim) == problems(claim, volumes=[{"name": "data", "emptyDir": {}}]) == []
     path = "spec.template.spec.containers[0].volumeMounts[0].name"
     assert problems() == [f'{path}: Not found: "data"']
-    found = problems(claim, claim, {**claim, "metadata": {"name": "A b"}})
+    found = problems(claim, {"metadata": {"name": "A b"}, "spec": {**CLAIM, "accessModes": []}})
     assert [line.split(": ")[0] for line in found] == [
         "spec.template.spec.volumes[1].name",
-        "spec.volumeClaimTemplates[1].metadata.name",
-        "spec.volumeClaimTemplates[2].metadata.name",
+        "spec.volumeClaimTemplates[1].spec.accessModes",
     ]
 
 

@@ -52,7 +52,7 @@ RULES = {"selectPolicy": "Max", "policies": [{"type": "Pods", "value": 1, "perio
         ({"minReplicas": 6}, "spec.maxReplicas: Invalid value: 5: must be greater than or equal to `minReplicas`"),
         ({"scaleTargetRef": {"kind": "Deployment", "name": ""}}, "spec.scaleTargetRef.name: Required value"),
         (
-            {"scaleTargetRef": {"kind": "a/b", "name": "x"}},
+            {"scaleTargetRef": {**TARGET, "kind": "a/b"}},
             "spec.scaleTargetRef.kind: Invalid value: \"a/b\": may not contain '/'",
         ),
         (

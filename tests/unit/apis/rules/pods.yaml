@@ -30,7 +30,7 @@ Pod:
   has: {spec.C.securityContext: null}
 - accept: {metadata.annotations: *apparmor, spec.securityContext.appArmorProfile: {type: RuntimeDefault}}
 - accept: {spec.securityContext.appArmorProfile: {type: Localhost, localhostProfile: app}}
-  has: {metadata.annotations: *apparmor}
+  has: {metadata.annotations: null}
 - reject: {metadata.annotations: *apparmor, spec.C.securityContext.appArmorProfile: {type: Unconfined}}
 - reject: {metadata.annotations: {container.apparmor.security.beta.kubernetes.io/other: unconfined}}
 - reject: {metadata.annotations: {container.apparmor.security.beta.kubernetes.io/main: strict}}

@@ -38,3 +38,34 @@ def test_a_schedule_that_is_never_due(served, schedule):
 )
 def test_schedules_that_run(schedule, due):
     assert f"{Schedule(schedule).next_after(datetime(2026, 1, 1, tzinfo=UTC)):%dT%H:%M}" == due
+
+
+BLOCK = {"ipBlock": {"cidr": "10.0.0.1/8", "except": ["10.1.0.0/16"]}}
+SCHEMA = {"type": "object", "properties": {name: {"type": "string", "format": name} for name in ("date-time", "url")}}
+
+
+@pytest.mark.parametrize(
+    ("kind", "spec", "expected"),
+    [
+        ("v1 Service", {"externalIPs": ["10.0.0.1", "FD00::1"]}, 'spec.externalIPs[1]: IPv6 address "FD00::1" should'),
+        ("v1 Service", {"loadBalancerIP": "::ffff:10.0.0.1"}, "spec.loadBalancerIP: non-standard IP address"),
+        ("v1 Service", {"clusterIP": "None", "sessionAffinity": "ClientIP"}, "spec.sessionAffinity is ignored"),
+        ("v1 Node", {"podCIDRs": ["fd00:0::/64"]}, "spec.podCIDRs[0]: IPv6 CIDR value"),
+        ("v1 Pod", {**POD, "hostAliases": [{"ip": "0::1"}]}, "spec.hostAliases[0].ip: IPv6 address"),
+        ("v1 Pod", {**POD, "resourceClaims": [{"name": "a"}]}, "spec.resourceClaims: Windlass does not allocate"),
+        ("apps/v1 StatefulSet", {"revisionHistoryLimit": -1}, "spec.revisionHistoryLimit: a negative value"),
+        (
+            "networking.k8s.io/v1 NetworkPolicy",
+            {"egress": [{"to": [BLOCK]}]},
+            'spec.egress[0].to[0].ipBlock.cidr: CIDR value "10.0.0.1/8" is ambiguous',
+        ),
+        (
+            "apiextensions.k8s.io/v1 CustomResourceDefinition",
+            {"versions": [{"schema": {"openAPIV3Schema": SCHEMA}}]},
+            'unrecognized format "url"',
+        ),
+    ],
+)
+def test_likely_mistakes(served, kind, spec, expected):
+    (warning,) = served(*kind.split()).strategy.warnings({"metadata": {}, "spec": spec})
+    assert warning.startswith(expected)

@@ -29,17 +29,18 @@ DaemonSet:
 - {from: {}, accept: {status.numberReady: 5}}
 StatefulSet:
 - reject: {metadata.name: a.b}
-- accept: {spec.serviceName: "Not a name", spec.revisionHistoryLimit: -1}
+- accept: {spec.serviceName: null, spec.revisionHistoryLimit: -1}
+- reject: {spec.serviceName: "Not a name"}
 - {accept: {spec.updateStrategy.type: RollingUpdate}, has: {spec.updateStrategy.rollingUpdate: null}}
 - {accept: {}, has: {spec.updateStrategy: {type: RollingUpdate, rollingUpdate: {partition: 0}}}}
 - {accept: {spec.updateStrategy.rollingUpdate.maxUnavailable: 0}, has: {spec.updateStrategy.rollingUpdate: {partition: 0}}}
 - {from: {spec.updateStrategy.type: RollingUpdate}, accept: {spec.updateStrategy.type: OnDelete}}
-- accept: {spec.template.spec.containers: [{name: A, imagePullPolicy: a, ports: [{}], volumeMounts: [{name: a}]}]}
-- accept: {spec.volumeClaimTemplates: [{spec: {volumeMode: a}}]}
+- reject: {spec.template.spec.containers: [{name: A, imagePullPolicy: a, ports: [{}], volumeMounts: [{name: a}]}]}
+- reject: {spec.volumeClaimTemplates: [{spec: {volumeMode: a}}]}
 - reject: {spec.template.spec.restartPolicy: Never}
 - reject: {spec.template.metadata.annotations: {controller.kubernetes.io/pod-deletion-cost: a}}
 - {from: {}, reject: {spec.serviceName: other}}
-- {from: {}, reject: {spec.revisionHistoryLimit: 1}}
+- {from: {}, accept: {spec.revisionHistoryLimit: 1}}
 - {from: {}, reject: {status: {replicas: 1, currentReplicas: 2}}}
 ControllerRevision:
 - reject: {data: null}
@@ -96,7 +97,7 @@ Job:
 CronJob:
 - {accept: {}, has: {spec.jobTemplate.spec.backoffLimit: null, spec.jobTemplate.spec.suspend: null}}
 - {from: {}, accept: {spec.jobTemplate.spec.podFailurePolicy.rules: [{action: Ignore, onPodConditions: [{type: DisruptionTarget, status: "True"}]}]}}
-- reject: {spec.jobTemplate.spec.podFailurePolicy.rules: [{action: Ignore, onPodConditions: [{type: DisruptionTarget}]}]}
+- accept: {spec.jobTemplate.spec.podFailurePolicy.rules: [{action: Ignore, onPodConditions: [{type: DisruptionTarget}]}]}
 - reject: {spec.jobTemplate.spec.manualSelector: true}
 - accept: {spec.jobTemplate.metadata.labels: {"not a key": a}}
 - accept: {spec.schedule: "0 0 31 2 *"}

@@ -44,9 +44,8 @@ def patch(cluster, resource, name, body, **options):
 def test_they_cannot_be_created_but_can_be_labelled_and_deleted(upgraded):
     for manifest in MANIFESTS:
         resource, name = resource_of(manifest), manifest["metadata"]["name"]
-        if name != "db":  # Kubernetes would accept the StatefulSet, and reject its pods
-            with pytest.raises(InvalidError):
-                upgraded.apply({**manifest, "metadata": {"name": f"{name}2"}})
+        with pytest.raises(InvalidError):
+            upgraded.apply({**manifest, "metadata": {"name": f"{name}2"}})
         patch(upgraded, resource, name, {"metadata": {"labels": {"a": "b"}, "finalizers": ["example.com/hold"]}})
         upgraded.delete(resource.plural, name)
         patch(upgraded, resource, name, {"metadata": {"finalizers": None}})

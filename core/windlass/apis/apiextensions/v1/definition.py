@@ -7,6 +7,7 @@ from typing import Any
 from windlass.apimachinery.field_errors import immutable, invalid
 from windlass.apimachinery.meta import is_condition_true, set_condition
 from windlass.apimachinery.scheme import Column, Strategy
+from windlass.apimachinery.structural.formats import unknown_formats
 from windlass.apimachinery.types import Obj
 from windlass.apis.apiextensions.v1.declaration import CustomResourceDefinition
 from windlass.apis.apiextensions.v1.validation import validate_accepted_names, validate_definition
@@ -118,6 +119,11 @@ class DefinitionStrategy(Strategy):
                 path = "spec.conversion.webhook.clientConfig.caBundle"
                 found.append(invalid(path, "<CA bundle>", "must be empty or contain PEM-encoded certificates"))
         return found
+
+    def warnings(self, obj: Obj) -> list[str]:
+        """Warn about string formats that are not checked."""
+        schemas = ((one.get("schema") or {}).get("openAPIV3Schema") or {} for one in obj["spec"]["versions"])
+        return [f'unrecognized format "{name}"' for name in sorted(set().union(*map(unknown_formats, schemas)))]
 
 
 DEFINITIONS = builtin_kind(

@@ -1,25 +1,22 @@
 """StatefulSets."""
 
-from collections.abc import Sequence
 from datetime import datetime
 
 from windlass.apimachinery import names
-from windlass.apimachinery.decoding.decode import decode
-from windlass.apimachinery.field_errors import duplicate, forbidden, invalid, invalid_each, required
+from windlass.apimachinery.checks import dns_label
+from windlass.apimachinery.field_errors import forbidden, invalid
 from windlass.apimachinery.quantity import round_amounts
 from windlass.apimachinery.schema import Int, IntOrString, ListOf, MergedList, Nested, ObjectSchema, Str
 from windlass.apimachinery.scheme import Column, ScalePaths
 from windlass.apimachinery.table import AGE
 from windlass.apimachinery.types import Obj
 from windlass.apis.apps.v1.deployment import is_zero, validate_bound
-from windlass.apis.apps.v1.workload import validate_collision_count, validate_selection
+from windlass.apis.apps.v1.workload import validate_collision_count, validate_workload
 from windlass.apis.builtin import builtin_kind
 from windlass.apis.core.v1.gated_fields import drop_fields
 from windlass.apis.core.v1.pods.portability.annotations import validate_pod_annotations
 from windlass.apis.core.v1.pods.portability.spec import validate_portability
-from windlass.apis.core.v1.pods.spec import PodSpec
 from windlass.apis.core.v1.pods.template import PodTemplateSpec
-from windlass.apis.core.v1.pods.validation import validate_pod_template
 from windlass.apis.core.v1.pods.workload import TEMPLATE_COLUMNS, WorkloadStrategy, value_at
 from windlass.apis.core.v1.volumes.persistent_volume_claim import PersistentVolumeClaim
 from windlass.apis.core.v1.volumes.persistent_volume_claim_validation import validate_claim_spec
@@ -32,14 +29,14 @@ MUTABLE = (
     "ordinals",
     "template",
     "updateStrategy",
+    "revisionHistoryLimit",
     "persistentVolumeClaimRetentionPolicy",
     "minReadySeconds",
 )
-MAX_WARNINGS = 10
-CHECKED_POD_FIELDS = ("activeDeadlineSeconds", "restartPolicy")
+UNLIMITED_HISTORY = "spec.revisionHistoryLimit: a negative value retains all revisions; use 0 or more"
 FROZEN = (
     "updates to statefulset spec for fields other than 'replicas', 'ordinals', 'template', 'updateStrategy', "
-    "'persistentVolumeClaimRetentionPolicy' and 'minReadySeconds' are forbidden"
+    "'revisionHistoryLimit', 'persistentVolumeClaimRetentionPolicy' and 'minReadySeconds' are forbidden"
 )
 
 
@@ -105,7 +102,9 @@ class StatefulSetSpec(ObjectSchema):
     selector = Nested(
         "Selects the managed pods. It must match the template's labels. Immutable.", LabelSelector, required=True
     )
-    service_name = Str("Name of the headless Service that provides the pods' DNS names.", default="")
+    service_name = Str(
+        "Name of the headless Service that provides the pods' DNS names.", default="", checks=(dns_label,)
+    )
     template = Nested("Template for the pods.", PodTemplateSpec, required=True)
     update_strategy = Nested("How pods are replaced when the template changes.", StatefulSetUpdateStrategy, default={})
     volume_claim_templates = ListOf(
@@ -151,10 +150,8 @@ class StatefulSetBehaviour(WorkloadStrategy):
     scale = ScalePaths()
     unchecked_paths = (
         *WorkloadStrategy.unchecked_paths,
-        *(f"spec.template.spec.{name}" for name in PodSpec.wire_fields() if name not in CHECKED_POD_FIELDS),
-        "spec.volumeClaimTemplates",
+        *(f"spec.volumeClaimTemplates.{part}" for part in ("metadata", "status")),
     )
-    """Kubernetes checks the templates only when it creates pods and claims from them."""
     columns = (
         Column("Ready", _ready, description="Ready and desired number of pods."),
         AGE,
@@ -192,10 +189,21 @@ class StatefulSetBehaviour(WorkloadStrategy):
         obj["status"] = {"replicas": 0}
 
     def validate(self, obj: Obj) -> list[FieldError]:
-        """Check the selector and the update strategy. Errors in the pod spec are left to the pods."""
+        """Check the selector, the templates and the update strategy."""
+        claims = value_at(obj, "spec").get("volumeClaimTemplates") or ()
         return [
-            *validate_selection(obj),
+            *validate_workload(_with_claimed_volumes(obj)),
             *_validate_strategy(value_at(obj, "spec.updateStrategy")),
+            *(
+                error
+                for index, claim in enumerate(claims)
+                for error in validate_claim_spec(claim.get("spec") or {}, f"spec.volumeClaimTemplates[{index}].spec")
+            ),
+        ]
+
+    def inheritable(self, found: list[FieldError], obj: Obj) -> list[FieldError]:  # noqa: ARG002
+        """Pass on only the errors of portability. Earlier releases stored any template, and left its checks to the pods."""
+        return [
             *validate_pod_annotations(value_at(obj, "spec.template"), "spec.template.metadata.annotations"),
             *validate_portability(self.pod_spec(obj), "spec.template.spec"),
         ]
@@ -208,21 +216,9 @@ class StatefulSetBehaviour(WorkloadStrategy):
         return [forbidden("spec", FROZEN)] if changed else validate_collision_count(new, old)
 
     def warnings(self, obj: Obj) -> list[str]:
-        """Return the warnings of the template, and the errors for which pods or claims will be rejected."""
-        obj = _with_claimed_volumes(obj)
-        found = [
-            f"{error.field}: {error.message}; the StatefulSet may fail to create its pods"
-            for error in _template_errors(obj)[:MAX_WARNINGS]
-        ]
-        return [*super().warnings(obj), *found]
-
-
-def _template_errors(obj: Obj) -> list[FieldError]:
-    claims = value_at(obj, "spec").get("volumeClaimTemplates") or []
-    return decode(StatefulSet, {"spec": obj.get("spec")}).errors or [
-        *validate_pod_template(value_at(obj, "spec.template"), "spec.template"),
-        *_validate_claims(claims),
-    ]
+        """Return the warnings of the template, and one about a history without limit."""
+        is_unlimited = value_at(obj, "spec").get("revisionHistoryLimit", 0) < 0
+        return [*super().warnings(obj), *([UNLIMITED_HISTORY] if is_unlimited else ())]
 
 
 def _with_claimed_volumes(obj: Obj) -> Obj:
@@ -236,28 +232,9 @@ def _with_claimed_volumes(obj: Obj) -> Obj:
     template = spec.get("template") or {}
     pod_spec = template.get("spec") or {}
     own = [volume for volume in pod_spec.get("volumes") or [] if volume.get("name") not in claimed]
-    claim_volumes = [
-        {"name": name, "persistentVolumeClaim": {"claimName": name}} for name in dict.fromkeys(claimed) if name
-    ]
+    claim_volumes = [{"name": name, "persistentVolumeClaim": {"claimName": name}} for name in dict.fromkeys(claimed)]
     whole = {**template, "spec": {**pod_spec, "volumes": [*own, *claim_volumes]}}
     return {**obj, "spec": {**spec, "template": whole}}
-
-
-def _validate_claims(templates: Sequence[Obj]) -> list[FieldError]:
-    """Check the claim templates. Their names become those of volumes."""
-    found: list[FieldError] = []
-    seen: set[str] = set()
-    for index, template in enumerate(templates):
-        path, name = (
-            f"spec.volumeClaimTemplates[{index}].metadata.name",
-            (template.get("metadata") or {}).get("name") or "",
-        )
-        found += invalid_each(path, name, names.validate_dns1123_label(name)) if name else [required(path)]
-        if name in seen:
-            found.append(duplicate(path, name))
-        seen.add(name)
-        found += validate_claim_spec(template.get("spec") or {}, f"spec.volumeClaimTemplates[{index}].spec")
-    return found
 
 
 def _validate_strategy(strategy: Obj) -> list[FieldError]:

@@ -14,16 +14,12 @@ NONE = "<none>"
 
 
 def validate_workload(obj: Obj) -> list[FieldError]:
-    """Check the selector and the template."""
-    return [*validate_selection(obj), *validate_pod_template(value_at(obj, "spec.template"), "spec.template")]
-
-
-def validate_selection(obj: Obj) -> list[FieldError]:
-    """Check that the selector matches the template's pods, and that they keep running."""
+    """Check the template, that the selector matches its pods, and that they keep running."""
     selector, labels = value_at(obj, "spec").get("selector"), value_at(obj, "spec.template.metadata.labels")
     return [
         *_validate_selector(selector, labels),
         *validate_long_running(value_at(obj, "spec.template.spec"), obj.get("kind", "")),
+        *validate_pod_template(value_at(obj, "spec.template"), "spec.template"),
     ]
 
 

@@ -76,7 +76,7 @@ def validate_series(event: Mapping[str, Any]) -> list[FieldError]:
 def validate_event_update(new: Mapping[str, Any], old: Mapping[str, Any]) -> list[FieldError]:
     """Allow changes only to an event's series, message and metadata.
 
-    In Kubernetes 1.32 the message is immutable too, but its conformance list requires that it can be patched.
+    In Kubernetes the message is immutable too, but its conformance list requires that it can be patched.
     """
     found = [error for name in FROZEN_FIELDS for error in immutable(name, new.get(name), old.get(name))]
     return found + (validate_series(new) if new.get("series") != old.get("series") else [])

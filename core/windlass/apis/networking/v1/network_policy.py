@@ -12,6 +12,7 @@ from windlass.apimachinery.scheme import Column, Strategy
 from windlass.apimachinery.selectors import describe_label_selector
 from windlass.apimachinery.table import AGE
 from windlass.apimachinery.types import Obj
+from windlass.apis.address_warnings import address_warnings
 from windlass.apis.builtin import builtin_kind
 from windlass.apis.meta.v1 import ApiObject, LabelSelector
 from windlass.apis.meta.validation import validate_label_selector
@@ -126,6 +127,11 @@ class NetworkPolicyStrategy(Strategy):
             message = "may not specify more than two policyTypes"
             found.append(invalid("spec.policyTypes", spec["policyTypes"], message))
         return found
+
+    def warnings(self, obj: Obj) -> list[str]:
+        """Warn about ambiguous CIDRs."""
+        blocks = ("spec.ingress.from.ipBlock", "spec.egress.to.ipBlock")
+        return address_warnings(obj, *(f"{block}.{field}" for block in blocks for field in ("cidr", "except")))
 
 
 def _validate_port(port: Mapping[str, Any], path: str) -> list[FieldError]:

@@ -26,7 +26,6 @@ class PodFacts:
     host_network: bool
     grace_seconds: int
     restart_policy: str
-    host_users: bool
 
 
 def validate_containers(spec: Mapping[str, Any], facts: PodFacts, path: str) -> list[FieldError]:
@@ -70,16 +69,7 @@ def _validate_container(container: Mapping[str, Any], facts: PodFacts, path: str
         *validate_resource_requirements(container.get("resources"), facts.claims, f"{path}.resources"),
         *validate_security_context(container.get("securityContext"), f"{path}.securityContext"),
         *validate_resize_policy(container.get("resizePolicy") or [], facts.restart_policy, f"{path}.resizePolicy"),
-        *_validate_user_namespace(container, facts, path),
     ]
-
-
-def _validate_user_namespace(container: Mapping[str, Any], facts: PodFacts, path: str) -> list[FieldError]:
-    if facts.host_users and (container.get("securityContext") or {}).get("procMount") == "Unmasked":
-        return [invalid(f"{path}.securityContext.procMount", "Unmasked", "`hostUsers` must be false to use `Unmasked`")]
-    if not facts.host_users and container.get("volumeDevices"):
-        return [forbidden(f"{path}.volumeDevices", "when `hostUsers` is false")]
-    return []
 
 
 def _validate_role(field: str, container: Mapping[str, Any], spec: Mapping[str, Any], path: str) -> list[FieldError]:

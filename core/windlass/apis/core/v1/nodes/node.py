@@ -8,6 +8,7 @@ from windlass.apimachinery.quantity import round_amounts
 from windlass.apimachinery.schema import Nested
 from windlass.apimachinery.scheme import Strategy
 from windlass.apimachinery.types import Obj
+from windlass.apis.address_warnings import address_warnings
 from windlass.apis.builtin import builtin_kind
 from windlass.apis.core.v1.containers.resource_validation import validate_quantity
 from windlass.apis.core.v1.nodes.printer import NODE_COLUMNS
@@ -86,9 +87,9 @@ class NodeStrategy(Strategy):
         ]
 
     def warnings(self, obj: Obj) -> list[str]:
-        """Warn about fields that are no longer used."""
+        """Warn about fields that are no longer used, and about ambiguous pod ranges."""
         spec = obj.get("spec") or {}
-        return [
+        return address_warnings(obj, "spec.podCIDRs") + [
             f"spec.{field}: deprecated in {version}, no longer used"
             for field, version in (("configSource", "v1.22"), ("externalID", "v1.16"))
             if spec.get(field)

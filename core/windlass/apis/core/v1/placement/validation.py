@@ -54,7 +54,7 @@ def _validate_weight(weighted: Mapping[str, Any], path: str) -> list[FieldError]
 def _validate_node_affinity(rules: Mapping[str, Any], path: str) -> list[FieldError]:
     found = []
     if rules.get(REQUIRED) is not None:
-        found += validate_node_selector(rules[REQUIRED], f"{path}.{REQUIRED}")
+        found += _validate_node_terms(rules[REQUIRED], f"{path}.{REQUIRED}")
     for index, weighted in enumerate(rules.get(PREFERRED) or []):
         place = f"{path}.{PREFERRED}[{index}]"
         found += _validate_weight(weighted, place)
@@ -64,6 +64,19 @@ def _validate_node_affinity(rules: Mapping[str, Any], path: str) -> list[FieldEr
 
 def validate_node_selector(selector: Mapping[str, Any], path: str) -> list[FieldError]:
     """Check a NodeSelector object."""
+    return [*_validate_node_terms(selector, path), *validate_node_label_values(selector, path)]
+
+
+def validate_node_label_values(selector: Mapping[str, Any], path: str) -> Iterator[FieldError]:
+    """Check that a NodeSelector compares labels only with values that a label can have."""
+    for number, term in enumerate(selector.get("nodeSelectorTerms") or ()):
+        for index, requirement in enumerate(term.get("matchExpressions") or ()):
+            for position, value in enumerate(requirement.get("values") or ()):
+                place = f"{path}.nodeSelectorTerms[{number}].matchExpressions[{index}].values[{position}]"
+                yield from invalid_each(place, value, names.validate_label_value(value))
+
+
+def _validate_node_terms(selector: Mapping[str, Any], path: str) -> list[FieldError]:
     terms = selector.get("nodeSelectorTerms") or []
     if not terms:
         return [required(f"{path}.nodeSelectorTerms", "must have at least one node selector term")]

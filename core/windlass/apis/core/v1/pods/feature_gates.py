@@ -46,11 +46,13 @@ def drop_gated_pod_fields(spec: Obj, stored: Obj, path: str) -> list[str]:
 
 
 def drop_gated_status_fields(status: Obj) -> None:
-    """Drop the gated fields of a PodStatus."""
+    """Drop the gated fields of a PodStatus and round its amounts."""
     status.pop("extendedResourceClaimStatus", None)
     for field in STATUS_FIELDS:
         for container in status.get(field) or ():
             container.pop("allocatedResourcesStatus", None)
+            resources = container.get("resources") or {}
+            round_amounts(container.get("allocatedResources"), resources.get("limits"), resources.get("requests"))
 
 
 @memoize_by_value

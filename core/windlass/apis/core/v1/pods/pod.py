@@ -18,7 +18,7 @@ from windlass.apis.core.v1.pods.defaults import (
 )
 from windlass.apis.core.v1.pods.feature_gates import drop_gated_pod_fields, drop_gated_status_fields, is_from_template
 from windlass.apis.core.v1.pods.portability.annotations import (
-    sync_apparmor_annotations,
+    copy_apparmor_annotations,
     validate_annotations_update,
     validate_pod_annotations,
     validate_profiles_agree,
@@ -28,7 +28,7 @@ from windlass.apis.core.v1.pods.qos import qos_class
 from windlass.apis.core.v1.pods.resize import copy_resources, validate_resize
 from windlass.apis.core.v1.pods.spec import PodSpec
 from windlass.apis.core.v1.pods.status import PodStatus
-from windlass.apis.core.v1.pods.status_validation import validate_pod_status, validate_state_transitions
+from windlass.apis.core.v1.pods.status_validation import STATUS_FIELDS, validate_pod_status, validate_state_transitions
 from windlass.apis.core.v1.pods.update_validation import validate_pod_spec_update
 from windlass.apis.core.v1.pods.validation import validate_pod_spec
 from windlass.apis.core.v1.pods.warnings import pod_spec_warnings
@@ -60,7 +60,12 @@ class PodStrategy(Strategy):
     columns = POD_COLUMNS
     has_generation = True
     default_grace_period_seconds = DEFAULT_GRACE_SECONDS
-    unchecked_paths = ("status.conditions.status", "status.podIPs.ip")
+    unchecked_paths = (
+        "status.conditions.status",
+        "status.extendedResourceClaimStatus",
+        "status.podIPs.ip",
+        *(f"status.{field}.resources" for field in STATUS_FIELDS),
+    )
 
     def drop_disabled_fields(self, new: Obj, old: Obj | None) -> list[str]:
         """Drop the gated fields of the spec."""
@@ -71,7 +76,7 @@ class PodStrategy(Strategy):
     def prepare_for_create(self, obj: Obj) -> None:
         """Reset the status, and copy into the spec what the labels and annotations imply."""
         merge_label_keys(obj)
-        sync_apparmor_annotations(obj)
+        copy_apparmor_annotations(obj)
         obj["status"] = {"phase": "Pending"}
         if (obj.get("spec") or {}).get("schedulingGates"):
             obj["status"]["conditions"] = [

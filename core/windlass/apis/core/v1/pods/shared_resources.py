@@ -7,7 +7,7 @@ from windlass.apimachinery.field_errors import forbidden, invalid, not_supported
 from windlass.apimachinery.quantity import compare
 from windlass.apimachinery.types import Obj
 from windlass.apis.core.v1.containers.resource_validation import HUGE_PAGES, validate_resource_requirements
-from windlass.apis.core.v1.pods.quantities import Amounts, container_amounts, pod_amounts
+from windlass.apis.core.v1.pods.quantities import Amounts, container_amounts, containers_total
 from windlass.errors import FieldError
 
 SHAREABLE = ("cpu", "memory")
@@ -19,9 +19,9 @@ def default_shared_resources(spec: Obj) -> None:
     if not resources:
         return
     requests = resources.get("requests") or {}
-    pages = {name: amount for name, amount in _huge_pages(_of_containers(spec, "limits")) if name not in requests}
+    pages = {name: amount for name, amount in _huge_pages(containers_total(spec, "limits")) if name not in requests}
     if limits := pages | (resources.get("limits") or {}):
-        summed = {name: amount for name, amount in _of_containers(spec, "requests").items() if name in SHAREABLE}
+        summed = {name: amount for name, amount in containers_total(spec, "requests").items() if name in SHAREABLE}
         resources.update(limits=limits, requests=limits | summed | requests)
 
 
@@ -44,8 +44,8 @@ def validate_shared_resources(spec: Mapping[str, Any], path: str) -> Iterator[Fi
 def _validate_fit(spec: Mapping[str, Any], path: str) -> Iterator[FieldError]:
     """Containers may have more limits than the pod in total, but no single one may. Huge pages are not overcommitted."""
     needs = {
-        "requests": _of_containers(spec, "requests").items(),
-        "limits": _huge_pages(_of_containers(spec, "limits")),
+        "requests": containers_total(spec, "requests").items(),
+        "limits": _huge_pages(containers_total(spec, "limits")),
     }
     for field, amounts in needs.items():
         shared = container_amounts(spec, field)
@@ -59,10 +59,6 @@ def _validate_fit(spec: Mapping[str, Any], path: str) -> Iterator[FieldError]:
             if name in limits and compare(limit, limits[name]) > 0:
                 detail = f"must be less than or equal to pod limits of {limits[name]}"
                 yield invalid(f"{path}.containers[{index}].resources.limits[{name}]", limit, detail)
-
-
-def _of_containers(spec: Mapping[str, Any], field: str) -> Amounts:
-    return pod_amounts({group: spec.get(group) for group in ("containers", "initContainers")}, field)
 
 
 def _huge_pages(amounts: Amounts) -> list[tuple[str, str]]:

@@ -53,7 +53,6 @@ def validate_pod_spec(spec: Mapping[str, Any], path: str) -> tuple[FieldError, .
         host_network=bool(spec.get("hostNetwork")),
         grace_seconds=spec.get("terminationGracePeriodSeconds", 30),
         restart_policy=spec.get("restartPolicy", "Always"),
-        host_users=spec.get("hostUsers", True),
     )
     return (
         *validate_volumes(volumes, f"{path}.volumes"),

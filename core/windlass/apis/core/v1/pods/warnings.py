@@ -8,8 +8,10 @@ from typing import Any
 
 from windlass.apimachinery.memoize import memoize_by_value
 from windlass.apimachinery.quantity import parse_quantity
+from windlass.apis.address_warnings import address_warnings
 from windlass.apis.core.v1.pods.unsupported import IGNORED_FIELDS
 
+UNALLOCATED = "Windlass does not allocate devices from claims, so the pod will not start"
 STEP = re.compile(r"(?P<name>\w+)(?P<each>\[\*\])?")
 
 
@@ -52,6 +54,8 @@ def pod_spec_warnings(spec: Mapping[str, Any], path: str) -> tuple[str, ...]:
         *_hidden(spec, path),
         *_fractional_bytes(spec, path),
         *_prefixed_capabilities(spec, path),
+        *address_warnings(spec, "dnsConfig.nameservers", "hostAliases.ip", path=path),
+        *([f"{path}.resourceClaims: {UNALLOCATED}"] if spec.get("resourceClaims") else ()),
     )
 
 

@@ -13,6 +13,7 @@ from windlass.apimachinery.schema import Int, ListOf, Nested, ObjectSchema, Str
 from windlass.apimachinery.scheme import Column, Strategy
 from windlass.apimachinery.table import AGE
 from windlass.apimachinery.types import Obj
+from windlass.apis.address_warnings import address_warnings
 from windlass.apis.builtin import builtin_kind
 from windlass.apis.core.v1.references import ObjectReference
 from windlass.apis.meta.v1 import ApiObject
@@ -106,6 +107,7 @@ class EndpointsStrategy(Strategy):
     """Behaviour of Endpoints."""
 
     allow_create_on_update = True
+    deprecation = "v1 Endpoints is deprecated in v1.33+; use discovery.k8s.io/v1 EndpointSlice"
     columns = (Column("Endpoints", _cell, description="The first addresses."), AGE)
 
     def validate(self, obj: Obj) -> list[FieldError]:
@@ -124,6 +126,10 @@ class EndpointsStrategy(Strategy):
                         required(f"{path}.{field}[{n}].{key}") for key in ("ip", "nodeName") if address.get(key) == ""
                     ]
         return found
+
+    def warnings(self, obj: Obj) -> list[str]:
+        """Warn about ambiguous addresses."""
+        return address_warnings(obj, "subsets.addresses.ip", "subsets.notReadyAddresses.ip")
 
 
 KINDS = (builtin_kind(ENDPOINTS, Endpoints, EndpointsStrategy(), short_names=("ep",)),)

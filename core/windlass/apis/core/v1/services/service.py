@@ -1,5 +1,6 @@
 """Services."""
 
+from collections.abc import Iterator
 from datetime import datetime
 
 from windlass.apimachinery import names
@@ -8,6 +9,7 @@ from windlass.apimachinery.schema import Bool, Int, IntOrString, ListOf, MapOf, 
 from windlass.apimachinery.scheme import Column, Strategy
 from windlass.apimachinery.table import AGE
 from windlass.apimachinery.types import Obj
+from windlass.apis.address_warnings import address_warnings
 from windlass.apis.builtin import builtin_kind
 from windlass.apis.core.v1.services.endpoints import endpoint_ip
 from windlass.apis.core.v1.services.transitions import (
@@ -247,9 +249,25 @@ class ServiceStrategy(Strategy):
         """Reject changes to the cluster IPs, the health check port and the load balancer class while the type has them."""
         return validate_service_update(_spec(new), _spec(old))
 
+    def warnings(self, obj: Obj) -> list[str]:
+        """Warn about ambiguous addresses, and about fields that this type of Service ignores."""
+        addresses = ("externalIPs", "loadBalancerIP", "loadBalancerSourceRanges")
+        return [*_ignored_fields(_spec(obj)), *address_warnings(_spec(obj), *addresses, path="spec")]
+
     def selectable_fields(self, obj: Obj) -> dict[str, str]:
         """Select by address and type."""
         return {"spec.clusterIP": _spec(obj).get("clusterIP", ""), "spec.type": _spec(obj).get("type", "")}
+
+
+def _ignored_fields(spec: Obj) -> Iterator[str]:
+    if spec.get("clusterIP") == "None":
+        for field in ("loadBalancerIP", "externalIPs", "sessionAffinity"):
+            if spec.get(field, "None") != "None":
+                yield f"spec.{field} is ignored for headless services"
+    if spec.get("type") == "ExternalName" and spec.get("externalIPs"):
+        yield 'spec.externalIPs is ignored when spec.type is "ExternalName"'
+    if spec.get("type") != "ExternalName" and spec.get("externalName"):
+        yield 'spec.externalName is ignored when spec.type is not "ExternalName"'
 
 
 def _default_affinity(spec: Obj) -> None:

@@ -40,6 +40,7 @@ def validate_volume_spec(spec: Spec, path: str, *, inline: bool = False) -> list
     found = validate_modes(spec.get("accessModes") or [], f"{path}.accessModes", "")
     if not inline:
         found += _validate_capacity(spec.get("capacity") or {}, f"{path}.capacity")
+        found += _validate_attributes(spec, f"{path}.{ATTRIBUTES}")
     found += _validate_affinity(spec.get("nodeAffinity"), f"{path}.nodeAffinity")
     found += _validate_sources(spec, path)
     host_path = (spec.get("hostPath") or {}).get("path")
@@ -52,7 +53,6 @@ def validate_volume_spec(spec: Spec, path: str, *, inline: bool = False) -> list
         found.append(
             forbidden(f"{path}.persistentVolumeReclaimPolicy", "may not be 'recycle' for a hostPath mount of '/'")
         )
-    found += _validate_attributes(spec, f"{path}.{ATTRIBUTES}")
     return found + validate_class_name(spec.get("storageClassName"), f"{path}.storageClassName")
 
 

@@ -38,27 +38,18 @@ def _field(holder: Spec, name: str) -> Any:
     return (holder.get("securityContext") or {}).get(name)
 
 
-def sync_apparmor_annotations(pod: Obj) -> None:
-    """Copy each container's AppArmor profile of a new pod from its annotation to its field, or the other way round."""
-    spec = pod.get("spec") or {}
-    if (spec.get("os") or {}).get("name") == "windows":
+def copy_apparmor_annotations(pod: Obj) -> None:
+    """Copy each container's AppArmor profile of a new pod from its annotation to its field."""
+    annotations, spec = _annotations(pod), pod.get("spec") or {}
+    if not annotations or (spec.get("os") or {}).get("name") == "windows":
         return
-    of_pod = _field(spec, "appArmorProfile")
     for container in all_containers(spec):
-        key, own = f"{APPARMOR}{container.get('name')}", _field(container, "appArmorProfile")
-        if key not in _annotations(pod):
-            if text := _apparmor_annotation(own or of_pod or {}):
-                pod["metadata"].setdefault("annotations", {})[key] = text
-        elif own is None and (profile := _profile(key, _annotations(pod)[key])) not in (None, of_pod):
-            name = (profile or {}).get("localhostProfile", "-")
+        key = f"{APPARMOR}{container.get('name')}"
+        profile = _profile(key, annotations.get(key, ""))
+        if profile and _field(container, "appArmorProfile") is None and profile != _field(spec, "appArmorProfile"):
+            name = profile.get("localhostProfile", "-")
             if name and name == name.strip():
                 container.setdefault("securityContext", {})["appArmorProfile"] = profile
-
-
-def _apparmor_annotation(profile: Spec) -> str:
-    if profile.get("type") == "Localhost" and "localhostProfile" in profile:
-        return f"{LOCALHOST}{profile['localhostProfile']}"
-    return next((text for text, name in PROFILE_TYPES.items() if name == profile.get("type")), "")
 
 
 def validate_pod_annotations(pod: Spec, path: str) -> Iterator[FieldError]:

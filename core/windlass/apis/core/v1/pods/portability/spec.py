@@ -9,7 +9,7 @@ from windlass.apimachinery.memoize import memoize_by_value
 from windlass.apimachinery.quantity import QuantityError, parse_quantity
 from windlass.apis.core.v1.containers.env_validation import SUBSCRIPT
 from windlass.apis.core.v1.containers.resource_validation import HUGE_PAGES, NATIVE_DOMAIN, is_extended
-from windlass.apis.core.v1.placement.validation import pod_affinity_terms
+from windlass.apis.core.v1.placement.validation import REQUIRED, pod_affinity_terms, validate_node_label_values
 from windlass.apis.core.v1.pods.defaults import containers_with_paths
 from windlass.apis.core.v1.pods.portability.operating_system import validate_operating_system
 from windlass.apis.core.v1.volumes.source_validation import validate_external_source, validate_iscsi_name
@@ -38,6 +38,10 @@ def validate_portability(spec: Spec, path: str) -> Errors:
         yield from _validate_apparmor(container, place)
         yield from _validate_not_empty(container, place)
         yield from _validate_resources(container, place)
+        if (container.get("securityContext") or {}).get("procMount") == "Unmasked" and spec.get("hostUsers", True):
+            yield invalid(
+                f"{place}.securityContext.procMount", "Unmasked", "`hostUsers` must be false to use `Unmasked`"
+            )
     yield from _validate_resources(spec, path)
     overhead = spec.get("overhead") or {}
     yield from _validate_amounts(overhead, f"{path}.overhead")
@@ -50,6 +54,8 @@ def validate_portability(spec: Spec, path: str) -> Errors:
     yield from _validate_not_empty(spec, path)
     yield from _validate_ipc_sysctls(spec, path)
     yield from _validate_label_keys(spec, path)
+    nodes = ((spec.get("affinity") or {}).get("nodeAffinity") or {}).get(REQUIRED) or {}
+    yield from validate_node_label_values(nodes, f"{path}.affinity.nodeAffinity.{REQUIRED}")
     yield from validate_operating_system(spec, path)
 
 
@@ -161,11 +167,6 @@ def _validate_claim_template(template: Spec, path: str) -> Errors:
     for field, value in (template.get("metadata") or {}).items():
         if value and field not in ("annotations", "labels"):
             yield forbidden(f"{path}.metadata.{field}", "cannot be set for an ephemeral volume")
-    spec = template.get("spec") or {}
-    namespace = (spec.get("dataSourceRef") or {}).get("namespace")
-    yield from checks.dns_label(namespace, f"{path}.spec.dataSourceRef.namespace")
-    if namespace and "dataSource" in spec:
-        yield invalid(f"{path}.spec.dataSource", spec["dataSource"], "may not be set with dataSourceRef.namespace")
 
 
 def _validate_projections(projected: Spec, path: str) -> Errors:

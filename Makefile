@@ -67,6 +67,7 @@ test-reference:
 	@.ci/setup reference
 	$(BIN)/python -m tests.reference $(ARGS)
 	$(if $(ARGS),,$(BIN)/pytest tests/reference)
+	$(if $(ARGS),,$(BIN)/python -m tests.reference.cel)
 	$(if $(ARGS),,$(BIN)/python -m tests.reference.node --node kubernetes --node docker --node containerd --node process)
 	$(if $(ARGS),,$(BIN)/python -m tests.reference.csi)
 

@@ -36,8 +36,6 @@ KNOWN = (
     Known("Ignored fields", "ValidatingAdmissionPolicy", r"^status-format .*\.fieldRef="),
     Known("Microseconds", ".*", r'^format .*Time="[-0-9]+T[:0-9]+Z"'),
     Known("Event notes", "Event.events.k8s.io/v1", r"^update-.* note="),
-    Known("CEL", "CustomResourceDefinition", r"self\.all\(a, self\.all"),
-    Known("CEL", "ValidatingAdmissionPolicy", r"all\(i, v,"),
     Known("Custom resource values", CUSTOM, r'spec\.ratio=3$|spec\.replicas=2\.0$|spec\.since="[-0-9]+t'),
     Known("Custom resource values", "Gadget", r"spec\.(open|mixed)=", field=r"^spec\.(open|mixed)\."),
     Known("Status codes", CUSTOM, r"^create kind=|spec\.embedded", verdicts.OTHER_STATUS),

@@ -4,7 +4,7 @@ from collections.abc import Mapping
 
 from windlass.aio.fairness import on_loop
 from windlass.apimachinery.cel import EvaluationError
-from windlass.apimachinery.cel.authorizer import Authorizer, Decision
+from windlass.apimachinery.cel.library.authorizer import Authorizer, Decision
 from windlass.plugin.interfaces.admission import AdmissionRequest
 from windlass.plugin.interfaces.authn import Attributes, UserInfo
 

@@ -4,8 +4,8 @@ from collections.abc import Iterator, Mapping
 from typing import Any
 
 from windlass.admission.policy.violation import Violation
-from windlass.apimachinery.cel import Budget, BudgetError, EvaluationError, Program, compile_expression
-from windlass.apimachinery.cel.types import DYN
+from windlass.apimachinery.cel import Budget, BudgetError, EvaluationError, Program
+from windlass.apimachinery.cel.admission import Environment
 from windlass.apis.admissionregistration.v1.policy import variables_of
 
 Part = Mapping[str, Any]
@@ -18,9 +18,10 @@ class _Variables(dict[str, Any]):
         super().__init__()
         self._programs, self._others, self._budget = programs, others, budget
 
+    def __contains__(self, name: object) -> bool:
+        return name in self._programs
+
     def __missing__(self, name: str) -> Any:
-        if name not in self._programs:
-            raise EvaluationError(f"no such key: {name}")
         self[name] = value = self._programs[name].run({**self._others, "variables": self}, self._budget)
         return value
 
@@ -29,15 +30,15 @@ class CompiledPolicy:
     """Evaluates one policy against writes."""
 
     def __init__(self, spec: Part) -> None:
-        scope = dict.fromkeys(variables_of(dict(spec)), DYN)
+        environment = Environment(variables_of(dict(spec)))
         self._ignores_failures = spec.get("failurePolicy") == "Ignore"
         self._variables = {
-            one["name"]: compile_expression(one["expression"], scope) for one in spec.get("variables") or ()
+            one["name"]: environment.declare(one["name"], one["expression"]) for one in spec.get("variables") or ()
         }
-        self._conditions = [compile_expression(one["expression"], scope) for one in spec.get("matchConditions") or ()]
+        self._conditions = [environment.compile(one["expression"]) for one in spec.get("matchConditions") or ()]
         self._rules = [
-            (one, compile_expression(one["expression"], scope),
-             compile_expression(one["messageExpression"], scope) if one.get("messageExpression") else None)
+            (one, environment.compile(one["expression"]),
+             environment.compile(one["messageExpression"]) if one.get("messageExpression") else None)
             for one in spec.get("validations") or ()
         ]  # fmt: skip
 

@@ -4,14 +4,14 @@ from collections.abc import Mapping, Sequence
 from functools import lru_cache
 from typing import Any
 
-from windlass.apimachinery.cel import Budget, BudgetError, EvaluationError, Program, compile_expression
-from windlass.apimachinery.cel.types import DYN
+from windlass.apimachinery.cel import Budget, BudgetError, EvaluationError, Program
+from windlass.apimachinery.cel.admission import Environment
 from windlass.apis.admissionregistration.v1.webhook import VARIABLES
 
 
 @lru_cache(maxsize=1024)
 def _compiled(expression: str) -> Program:
-    return compile_expression(expression, dict.fromkeys(VARIABLES, DYN))
+    return Environment(VARIABLES).compile(expression)
 
 
 def first_failure(expressions: Sequence[str], variables: Mapping[str, Any]) -> str | bool | None:

@@ -1,15 +1,26 @@
 """The Common Expression Language, as Kubernetes uses it in schemas and policies. Pure; imported only where a rule exists.
 
-    program = compile_expression("self.replicas <= self.max", {"self": type_of_schema(schema)})
+    variables = {"self": type_of_schema(schema)}
+    check_expression("self.replicas <= self.max", variables)
+    program = compile_expression("self.replicas <= self.max", variables)
     program.run({"self": {"replicas": 1, "max": 3}}, Budget())
 
-`syntax` parses, `types` declares the static types, and `compiler` checks them and builds closures. The closures call
-`operators`, `functions`, `libraries` and `formats`. `budget` aborts expensive expressions. `rules` validates custom
-resources. See `docs/decisions/0006`.
+A new expression is parsed (`syntax`), type-checked (`checker`, `constants`) and, in a CRD, given a cost (`cost`). A stored
+expression is compiled to closures (`compiler`) even if it fails these checks, and runs under a `budget`. `library` declares
+and implements the functions. See `docs/decisions/0006`.
 """
 
 from windlass.apimachinery.cel.budget import Budget, BudgetError
 from windlass.apimachinery.cel.compiler import Program, compile_expression
+from windlass.apimachinery.cel.constants import check_expression
 from windlass.apimachinery.cel.errors import CompileError, EvaluationError
 
-__all__ = ["Budget", "BudgetError", "CompileError", "EvaluationError", "Program", "compile_expression"]
+__all__ = [
+    "Budget",
+    "BudgetError",
+    "CompileError",
+    "EvaluationError",
+    "Program",
+    "check_expression",
+    "compile_expression",
+]

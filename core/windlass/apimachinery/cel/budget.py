@@ -1,18 +1,28 @@
 """A cost limit for evaluation. It counts steps instead of time, so an object always gets the same result."""
 
 from windlass.aio.fairness import spend
-from windlass.apimachinery.cel.values import Semver
+from windlass.apimachinery.cel.values import NUMBERS, Optional
 from windlass.errors import WindlassError
 
 MAX_STEPS = 2_000_000
 """Some tenths of a second of CPU time, for any expression."""
 BYTES_PER_STEP = 16
+MAX_TEXT = 4 << 20
 REPORTED_STEPS, STEPS_PER_MICROSECOND = 1000, 4
 """How often the cost is reported to the event loop, and how it is estimated."""
 
 
 class BudgetError(WindlassError):
     """An expression exceeded its cost limit."""
+
+    def __init__(self) -> None:
+        super().__init__("operation cancelled: actual cost limit exceeded")
+
+
+def limit_length(length: int) -> None:
+    """Raise BudgetError if a function may not return a string of this length."""
+    if length > MAX_TEXT:
+        raise BudgetError
 
 
 class Budget:
@@ -29,7 +39,7 @@ class Budget:
         self.left -= steps
         if self.left < self._report_at:
             if self.left < 0:
-                raise BudgetError("operation cancelled: actual cost limit exceeded")
+                raise BudgetError
             spend((REPORTED_STEPS + self._report_at - self.left) // STEPS_PER_MICROSECOND)
             self._report_at = max(0, self.left - REPORTED_STEPS)
 
@@ -39,18 +49,21 @@ class Budget:
             self.spend(len(value) // BYTES_PER_STEP + 1)
         elif isinstance(value, list | dict):
             self.spend(len(value) + 1)
-        elif type(value) is Semver:
-            self.spend(len(value.prerelease))
+        elif (steps := getattr(value, "steps", None)) is not None:  # the parsed form of a string
+            self.spend(steps)
 
     def spend_pairs(self, one: object, other: object) -> None:
-        """Charge a step for each pair of items of two lists."""
+        """Charge for comparing each item of one list with each item of another."""
         if isinstance(one, list) and isinstance(other, list):
-            self.spend(len(one) * len(other))
+            for _ in one:
+                self.spend_size(other)
 
     def spend_size(self, value: object) -> None:
         """Charge for a value and all of its contents, which is the cost of comparing it."""
         self.spend_length(value)
         if isinstance(value, list | dict):
             for item in value.values() if isinstance(value, dict) else value:
-                if isinstance(item, str | list | dict):
+                if type(item) not in NUMBERS:
                     self.spend_size(item)
+        elif type(value) is Optional:
+            self.spend_size(value.value)

@@ -1,23 +1,22 @@
 """Compile and evaluate the `x-kubernetes-validations` rules of a schema. Imported only when a schema has rules."""
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Mapping
 from contextlib import suppress
 from dataclasses import dataclass
 from typing import Any
 
-from windlass.apimachinery.cel import Budget, BudgetError, CompileError, EvaluationError, Program, compile_expression
-from windlass.apimachinery.cel.types import BOOL, DYN, STRING, Type, type_of_schema
+from windlass.apimachinery.cel import Budget, BudgetError, EvaluationError, Program, compile_expression
+from windlass.apimachinery.cel.schemas import children, type_of_schema
+from windlass.apimachinery.cel.types import DYN, Type, optional_of
 from windlass.apimachinery.cel.values import NONE, Optional
-from windlass.apimachinery.field_errors import forbidden, invalid, not_supported, required
+from windlass.apimachinery.field_errors import invalid
 from windlass.apimachinery.report import Node, path_of
 from windlass.apimachinery.structural.correlation import ABSENT, is_unchanged, old_field, with_old_items
-from windlass.apimachinery.structural.structure import Schema, schema_at
-from windlass.apimachinery.structural.validation import INT_OR_STRING
+from windlass.apimachinery.structural.structure import Schema
 from windlass.errors import FieldError
 
 RULES = "x-kubernetes-validations"
 OLD = "oldSelf"
-REASONS = ("FieldValueDuplicate", "FieldValueForbidden", "FieldValueInvalid", "FieldValueRequired")
 _REASONS = {"FieldValueRequired": "Required value", "FieldValueForbidden": "Forbidden",
             "FieldValueDuplicate": "Duplicate value"}  # fmt: skip
 
@@ -46,6 +45,7 @@ class Ruled:
     """A schema node with its rules, and its children that have rules."""
 
     schema: Schema
+    type: Type
     rules: tuple[Rule, ...]
     fields: Mapping[str, "Ruled"]
     values: "Ruled | None"
@@ -58,76 +58,38 @@ class Ruled:
         return any(rule.compares for rule in self.rules) or any(one is not None and one.compares for one in below)
 
 
+def variables_of(declared: Mapping[str, Any], known: Type) -> dict[str, Type]:
+    """Return the variables of a rule for values of a type."""
+    return {"self": known, OLD: optional_of(known) if declared.get("optionalOldSelf") else known}
+
+
 def compile_rules(schema: Schema, *, root: bool = False) -> Ruled | None:
-    """Compile all rules of a validated schema, or return None if it has none."""
-    known, additional, items = (
-        type_of_schema(schema, root=root),
-        schema.get("additionalProperties"),
-        schema.get("items"),
-    )
-    rules = tuple(compile_rule(declared, known) for declared in schema.get(RULES) or ())
-    below = {name: compile_rules(part) for name, part in (schema.get("properties") or {}).items()}
-    fields = {name: found for name, found in below.items() if found is not None}
-    inside = compile_rules(additional) if isinstance(additional, Mapping) else None
-    each = compile_rules(items) if isinstance(items, Mapping) else None
-    return Ruled(schema, rules, fields, inside, each) if rules or fields or inside or each else None
+    """Compile all rules of a stored schema, or return None if it has none."""
+    return _compile_node(schema, type_of_schema(schema, root=root))
 
 
-def compile_rule(declared: Mapping[str, Any], known: Type) -> Rule:
-    """Compile one rule for values of a type. Raises CompileError."""
-    old = DYN if declared.get("optionalOldSelf") else known
-    variables = {"self": known, OLD: old}
-    message = declared.get("messageExpression")
-    return Rule(
-        declared,
-        compile_expression(declared["rule"], variables, BOOL),
-        compile_expression(message, variables, STRING) if message else None,
-    )
+def _compile_node(schema: Schema, known: Type | None) -> Ruled | None:
+    rules = tuple(_compile_rule(declared, known or DYN) for declared in schema.get(RULES) or ())
+    below = {
+        (keyword, name): ruled
+        for keyword, name, child, child_type in children(schema, known)
+        if (ruled := _compile_node(child, child_type)) is not None
+    }
+    if not rules and not below:
+        return None
+    fields = {name: ruled for (keyword, name), ruled in below.items() if keyword == "properties"}
+    return Ruled(schema, known or DYN, rules, fields, below.get(("additionalProperties", "")), below.get(("items", "")))
 
 
-def validate_rules(schema: Schema, path: str, *, root: bool, comparable: bool) -> Iterator[FieldError]:
-    """Return errors for a node's rules that do not compile, or that use `oldSelf` where values cannot be correlated."""
-    known = type_of_schema(schema, root=root)
-    if not schema.get("type") and not schema.get(INT_OR_STRING):
-        yield forbidden(f"{path}.{RULES}", "rules need a schema that has a type")
-    for index, declared in enumerate(schema[RULES]):
-        place = f"{path}.{RULES}[{index}]"
-        if not declared["rule"].strip():
-            yield FieldError(f"{place}.rule", "Required value: rule is not specified", "FieldValueRequired")
-            continue
-        try:
-            rule = compile_rule(declared, known)
-        except CompileError as error:
-            yield invalid(f"{place}.rule", declared, f"compilation failed: {error}")
-            continue
-        yield from _validate_report(schema, declared, place)
-        if rule.compares and not comparable:
-            yield invalid(
-                f"{place}.rule", declared["rule"], "oldSelf cannot be used on the uncorrelatable portion of the schema"
-            )
-        if "optionalOldSelf" in declared and not rule.compares:
-            yield invalid(f"{place}.optionalOldSelf", rule.optional, "may not be set if oldSelf is not used in rule")
-
-
-def _validate_report(schema: Schema, declared: Mapping[str, Any], path: str) -> Iterator[FieldError]:
-    """Check how a rule reports its failure."""
-    message, field_path = declared.get("message") or "", declared.get("fieldPath")
-    if message and len(message.strip().splitlines()) != 1:
-        yield invalid(f"{path}.message", message, "must be one line of text")
-    elif not message and not declared.get("messageExpression") and "\n" in declared["rule"].strip():
-        yield required(f"{path}.message", "message must be specified if rule contains line breaks")
-    if declared.get("reason", REASONS[0]) not in REASONS:
-        yield not_supported(f"{path}.reason", declared["reason"], REASONS)
-    if field_path and schema_at(schema, field_path) is None:
-        yield invalid(f"{path}.fieldPath", field_path, "fieldPath must be a valid path")
+def _compile_rule(declared: Mapping[str, Any], known: Type) -> Rule:
+    variables, message = variables_of(declared, known), declared.get("messageExpression")
+    program = compile_expression(declared["rule"], variables)
+    return Rule(declared, program, compile_expression(message, variables) if message else None)
 
 
 def broken_rules(schema: Schema, value: Any) -> list[FieldError]:
-    """Return the errors of one value, such as a default. Rules that do not compile are reported by `validate_rules`."""
-    try:
-        ruled = compile_rules(schema)
-    except CompileError:
-        return []
+    """Return the errors of one value, such as a default."""
+    ruled = compile_rules(schema)
     return evaluate_rules(ruled, value, changes=False) if ruled else []
 
 
@@ -156,10 +118,12 @@ def _evaluate(ruled: Ruled, pair: tuple[Any, Any], place: Node, found: list[Fiel
     value, old = pair
     if not how.changes and is_unchanged(value, old):
         return
+    converted = None
     for rule in ruled.rules:
         if rule.compares is how.changes and (old is not ABSENT or not rule.compares or rule.optional):
+            converted = converted or _read(ruled.type, value, old)
             try:
-                _apply(ruled, rule, pair, place, found, how.budget)
+                _apply(ruled, rule, converted, place, found, how.budget)
             except BudgetError as error:
                 text = f"'{error}': no further validation rules will be run due to call cost exceeds limit for rule"
                 found.append(invalid(path_of(place), _type_of(ruled), f"{text}: {rule.declared['rule'].strip()}"))
@@ -174,12 +138,19 @@ def _evaluate(ruled: Ruled, pair: tuple[Any, Any], place: Node, found: list[Fiel
             _evaluate(ruled.items, both, (place, index), found, how)
 
 
+def _read(known: Type, value: Any, old: Any) -> tuple[Any, Any]:
+    """Convert a new and an old value from JSON."""
+    if known.read is None:
+        return value, old
+    return known.read(value), old if old is ABSENT else known.read(old)
+
+
 def _apply(
     ruled: Ruled, rule: Rule, pair: tuple[Any, Any], place: Node, found: list[FieldError], budget: Budget
 ) -> None:
     value, old = pair
     if rule.optional:
-        old = NONE if old is ABSENT else Optional(there=True, value=old)
+        old = NONE if old is ABSENT else Optional(old)
     variables = {"self": value, OLD: old}
     declared, path = rule.declared, path_of(place)
     text = declared.get("message") or f"failed rule: {declared['rule'].strip()}"

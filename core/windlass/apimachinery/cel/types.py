@@ -1,97 +1,75 @@
-"""CEL's static types, and how they derive from structural schemas."""
+"""CEL's static types."""
 
-import base64
+import re
 from collections.abc import Callable, Mapping
-from datetime import UTC, date, datetime, timedelta
-from typing import Any, NamedTuple
-
-from windlass.apimachinery import durations
-from windlass.apimachinery.structural.formats import duration_seconds
-from windlass.apimachinery.structural.structure import EMBEDDED, Schema
-from windlass.apimachinery.structural.validation import INT_OR_STRING
+from dataclasses import dataclass, field
+from functools import cache
+from typing import Any
 
 
-class Type(NamedTuple):
-    """A CEL type. `item` is that of a list's items or a map's values. `fields` are an object's, or None for any.
-
-    `read` converts a JSON value to the CEL value. It is None if they are the same.
-    """
+@dataclass(frozen=True, slots=True)
+class Type:
+    """A type, such as `list(int)`. Types are equal if their names and parameters are."""
 
     name: str
-    item: "Type | None" = None
-    fields: "Mapping[str, Schema] | None" = None
-    read: Callable[[Any], Any] | None = None
+    parameters: tuple["Type", ...] = ()
+    fields: Mapping[str, "Type"] | None = field(default=None, compare=False)
+    """The fields of an object, by the identifier that selects them."""
+    max_size: int = field(default=0, compare=False)
+    """The most characters or items that a value can have, for cost estimates."""
+    min_bytes: int = field(default=2, compare=False)
+    """The length of the shortest value in JSON, which limits how many values fit in a request."""
+    read: Callable[[Any], Any] | None = field(default=None, compare=False)
+    """Converts a JSON value to the CEL value. None if they are the same."""
+
+    def __str__(self) -> str:
+        return f"{self.name}({', '.join(map(str, self.parameters))})" if self.parameters else self.name
+
+    @property
+    def is_variable(self) -> bool:
+        """Whether this stands for a type that is inferred, as `T` does in `list(T)`."""
+        return self.name[0].isupper()
+
+    @property
+    def is_dynamic(self) -> bool:
+        """Whether the type is only known at run time."""
+        return self.name in ("dyn", "any")
 
 
-DYN, BOOL, INT, STRING, NULL = Type("dyn"), Type("bool"), Type("int"), Type("string"), Type("null_type")
-DOUBLE = Type("double", read=float)
-LIST, MAP = Type("list", DYN), Type("map", DYN)
-KNOWN = frozenset(
-    {
-        "bool",
-        "int",
-        "double",
-        "string",
-        "list",
-        "map",
-        "object",
-        "google.protobuf.Timestamp",
-        "google.protobuf.Duration",
-    }
-)
-_META: Schema = {"type": "object", "properties": {"name": {"type": "string"}, "generateName": {"type": "string"}}}
-TYPED: Mapping[str, Schema] = {"apiVersion": {"type": "string"}, "kind": {"type": "string"}, "metadata": _META}
-"""The type and metadata fields that an expression can read in every object."""
+DYN, BOOL, INT, STRING, NULL = map(Type, ("dyn", "bool", "int", "string", "null"))
 
 
-def read_time(text: str) -> datetime:
-    """Parse a timestamp. A date means midnight in UTC."""
-    if "T" not in text.upper():
-        return datetime.combine(date.fromisoformat(text), datetime.min.time(), UTC)
-    return datetime.fromisoformat(text)
+def list_of(item: Type) -> Type:
+    """Return the type of a list."""
+    return Type("list", (item,))
 
 
-def read_duration(text: str) -> timedelta:
-    """Parse a duration in Go's syntax."""
-    return timedelta(seconds=durations.parse(text))
+def map_of(key: Type, value: Type) -> Type:
+    """Return the type of a map."""
+    return Type("map", (key, value))
 
 
-TIMESTAMP = Type("google.protobuf.Timestamp", read=read_time)
-DURATION = Type("google.protobuf.Duration", read=read_duration)
-_FORMATS = {
-    "date-time": TIMESTAMP,
-    "date": TIMESTAMP,
-    "duration": DURATION._replace(read=lambda text: timedelta(seconds=duration_seconds(text))),
-    "byte": Type("bytes", read=base64.b64decode),
-}
-_SCALARS = {"boolean": BOOL, "integer": INT, "number": DOUBLE}
+def optional_of(value: Type) -> Type:
+    """Return the type of an optional value."""
+    return Type("optional_type", (value,))
 
 
-def type_of_schema(schema: Schema, *, root: bool = False) -> Type:
-    """Return the type that expressions see. `root`: the schema of whole objects."""
-    kind = schema.get("type")
-    if schema.get(INT_OR_STRING) or kind is None:
-        return DYN
-    if kind == "string":
-        return _FORMATS.get(schema.get("format") or "", STRING)
-    if kind == "array":
-        return Type("list", type_of_schema(schema.get("items") or {}))
-    if kind != "object":
-        return _SCALARS[kind]
-    additional, fields = schema.get("additionalProperties"), schema.get("properties") or {}
-    if additional:
-        return Type("map", DYN if additional is True else type_of_schema(additional))
-    if root or schema.get(EMBEDDED):
-        fields = {**fields, **TYPED}
-    return Type("object", fields=fields) if fields else MAP
+def object_of(name: str, /, **fields: Type | str) -> Type:
+    """Return the type of an object."""
+    typed = {key: parse_types(one)[0] if isinstance(one, str) else one for key, one in fields.items()}
+    return Type(name, fields=typed)
 
 
-def comparable(one: Type, other: Type) -> bool:
-    """Return whether values of two types can be compared, as far as is known."""
-    return addable(one, other) or {one.name, other.name} in ({"int", "double"}, {"map", "object"})
-
-
-def addable(one: Type, other: Type) -> bool:
-    """Return whether the static types allow arithmetic on two values. Durations combine with timestamps."""
-    names = {one.name, other.name}
-    return len(names) == 1 or not names <= KNOWN or names == {TIMESTAMP.name, DURATION.name}
+@cache
+def parse_types(text: str) -> tuple[Type, ...]:
+    """Parse types that are separated by commas, such as `int, map(K, list(V))`."""
+    levels: list[list[Type]] = [[]]
+    for part in re.findall(r"[\w.]+|[()]", text):
+        if part == "(":
+            levels.append([])
+        elif part == ")":
+            parameters = tuple(levels.pop())
+            levels[-1][-1] = Type(levels[-1][-1].name, parameters)
+        else:
+            levels[-1].append(Type(part))
+    return tuple(levels[0])

@@ -2,6 +2,8 @@
 
 import pytest
 
+from windlass.apimachinery.cel import rule_validation
+
 SPEC = "spec.versions[0].schema.openAPIV3Schema.properties[spec]"
 
 
@@ -12,10 +14,10 @@ def ruled(custom, *rules, at=(), list_type="map"):
         "properties": {
             "min": {"type": "integer"}, "max": {"type": "integer"}, "name": {"type": "string"},
             "ports": {
-                "type": "array", "x-kubernetes-list-type": list_type,
+                "type": "array", "maxItems": 200, "x-kubernetes-list-type": list_type,
                 **({"x-kubernetes-list-map-keys": ["port"]} if list_type == "map" else {}),
                 "items": {"type": "object", "required": ["port"],
-                          "properties": {"port": {"type": "integer"}, "name": {"type": "string"}}},
+                          "properties": {"port": {"type": "integer"}, "name": {"type": "string", "maxLength": 15}}},
             },
         },
     }  # fmt: skip
@@ -98,7 +100,7 @@ BAD = {
     "self.missing > 1": "compilation failed: ERROR: <input>:1:5: undefined field 'missing'",
     "self.min + 'a' == 'a'": "compilation failed: ERROR: <input>:1:10: found no matching overload for '_+_'",
     "self.min +": "compilation failed: ERROR: <input>:1:11: Syntax error",
-    "self.min": "compilation failed: ERROR: <input>:1:5: expression must evaluate to bool, not int",
+    "self.min": "cel expression must evaluate to a bool",
 }
 
 
@@ -115,14 +117,68 @@ async def test_uncorrelatable_items_are_not_compared(api, custom):
     assert "uncorrelatable portion" in str(causes(await api.call("POST", custom.definitions, one)))
 
 
-async def test_a_rule_that_costs_too_much_is_cut_off(api, custom):
-    await custom.declare(
-        ruled(custom, {"rule": "self.ports.all(a, self.ports.all(b, self.ports.all(c, a != b || b != c || true)))"})
-    )
-    ports = [{"port": number} for number in range(1500)]
+CUBIC = "self.ports.all(a, self.ports.all(b, self.ports.all(c, a != b || b != c || true)))"
+
+
+async def test_a_rule_that_can_cost_too_much_is_rejected(api, custom):
+    found = causes(await api.call("POST", custom.definitions, ruled(custom, {"rule": CUBIC})))
+    ((place, message),) = found.items()
+    assert place == f"{SPEC}.x-kubernetes-validations[0].rule"
+    assert message.startswith("Forbidden: estimated rule cost exceeds budget by factor of 5.6x (try simplifying")
+
+
+async def test_the_rules_of_a_schema_share_a_cost_limit(api, custom):
+    rules = [{"rule": f"self.ports.all(a, self.name.contains('{letter}') || true)"} for letter in "ab"]
+    definition = ruled(custom, *rules * 6)
+    spec_of(definition)["properties"]["name"]["maxLength"] = 110_000
+    found = causes(await api.call("POST", custom.definitions, definition))
+    assert "total for entire OpenAPIv3 schema exceeds budget by factor of 1.056" in found.pop(SPEC.rpartition(".")[0])
+    assert [message.split()[1] for message in found.values()] == ["contributed"] * 4
+
+
+def spec_of(definition):
+    return definition["spec"]["versions"][0]["schema"]["openAPIV3Schema"]["properties"]["spec"]
+
+
+@pytest.fixture
+def stored_earlier(custom, monkeypatch):
+    """Store a definition as a release did that neither checked all types nor estimated costs, and return its path."""
+
+    async def store(definition):
+        with monkeypatch.context() as patch:
+            patch.setattr(rule_validation, "validate_rules", lambda *_: [])
+            await custom.declare(definition)
+        return f"{custom.definitions}/{definition['metadata']['name']}"
+
+    return store
+
+
+async def test_a_stored_rule_that_costs_too_much_is_cut_off(api, custom, stored_earlier):
+    await stored_earlier(ruled(custom, {"rule": CUBIC}))
+    ports = [{"port": number} for number in range(200)]
     ((place, message),) = causes(await api.call("POST", custom.collection, thing(ports=ports))).items()
     assert place == "spec"
     assert "actual cost limit exceeded" in message
-    assert message.endswith(
-        "exceeds limit for rule: self.ports.all(a, self.ports.all(b, self.ports.all(c, a != b || b != c || true)))"
-    )
+    assert message.endswith(f"exceeds limit for rule: {CUBIC}")
+
+
+async def test_stored_rules_are_obeyed_and_may_stay_in_an_update(api, custom, stored_earlier):
+    path = await stored_earlier(ruled(custom, {"rule": CUBIC}, {"rule": "self.min == 1.0"}))
+    assert (await api.call("POST", custom.collection, thing(min=1, ports=[]))).status == 201
+    assert "failed rule: self.min == 1.0" in causes(await put(api, custom, min=2, ports=[]))["spec"]
+
+    async def update(change):
+        definition = await api.get(path)
+        change(spec_of(definition))
+        return await api.call("PUT", path, definition)
+
+    rules = "x-kubernetes-validations"
+    assert (await update(lambda spec: spec["properties"]["ports"].update(maxItems=300))).status == 200
+    assert (await update(lambda spec: spec[rules][1].update(message="must be 1"))).status == 200
+    assert (await update(lambda spec: spec[rules].insert(0, {"rule": "self.min > 0"}))).status == 200
+    for change, problem in (
+        (lambda spec: spec[rules].append({"rule": f"{CUBIC} && true"}), "exceeds budget"),
+        (lambda spec: spec[rules].append({"rule": "self.max == 1.0"}), "no matching overload"),
+        (lambda spec: spec["properties"].pop("ports"), "undefined field"),
+    ):
+        assert problem in str(causes(await update(change)))

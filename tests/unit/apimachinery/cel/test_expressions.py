@@ -1,9 +1,16 @@
-"""Expressions and what they give, by cel-spec and by Kubernetes' libraries."""
+"""Stored expressions, error messages and the cost budget. test_recorded_verdicts.py covers the language itself."""
 
 import pytest
 
-from windlass.apimachinery.cel import Budget, BudgetError, CompileError, EvaluationError, compile_expression
-from windlass.apimachinery.cel.types import type_of_schema
+from windlass.apimachinery.cel import (
+    Budget,
+    BudgetError,
+    CompileError,
+    EvaluationError,
+    check_expression,
+    compile_expression,
+)
+from windlass.apimachinery.cel.schemas import type_of_schema
 
 SCHEMA = {
     "type": "object",
@@ -25,9 +32,12 @@ SELF = {
 }  # fmt: skip
 
 
-def evaluate(source, budget=None, **more):
-    program = compile_expression(source, {"self": type_of_schema(SCHEMA)})
-    return program.run({"self": {**SELF, **more}}, budget or Budget())
+VARIABLES = {"self": type_of_schema(SCHEMA)}
+
+
+def evaluate(source, **more):
+    program = compile_expression(source, VARIABLES)
+    return program.run({"self": VARIABLES["self"].read({**SELF, **more})}, Budget())
 
 
 TRUE = """
@@ -93,24 +103,55 @@ def test_true(source):
     assert evaluate(source) is True
 
 
+ONLY_STORED = [
+    "self.replicas == 2.0",
+    "self.free.deep.size() == 2",
+    "[1, 'a'].size() == 2",
+    "self.name.reverse() == 'bew'",
+    "self.names.existsOne(n, n == 'a1')",
+    "quantity('1').sign() == 1 && quantity('1') < quantity('1k')",
+    "-self.wait < self.wait",
+    "'a\\.b' == 'a.b'",
+    "self.names.all(if, if != '')",
+    "size(self) > 1 && 'name' in self",
+]
+
+
+@pytest.mark.parametrize("source", ONLY_STORED)
+def test_what_earlier_releases_accepted_is_rejected_but_still_runs(source):
+    with pytest.raises(CompileError):
+        check_expression(source, VARIABLES)
+    assert evaluate(source) is True
+
+
+def test_a_long_chain_of_conditions_is_not_nested():
+    source = " || ".join(f"self.replicas == {number}" for number in range(1000, 0, -1))
+    assert check_expression(source, VARIABLES).type.name == "bool"
+    assert evaluate(source) is True
+
+
 REFUSED = {
     "self.missing > 1": "undefined field 'missing'",
     "other == 1": "undeclared reference to 'other' (in container '')",
     "self.name.shout()": "undeclared reference to 'shout' (in container '')",
     "self.replicas == 'two'": "found no matching overload for '_==_' applied to '(int, string)'",
     "self.replicas + 1.5 > 2.0": "found no matching overload for '_+_' applied to '(int, double)'",
-    "self.name && true": "found no matching overload for '_&&_' applied to '(string, bool)'",
-    "self.names.all(1, true)": "invalid arguments to all() macro",
-    "self.names.all(n, n, true)": "invalid arguments to all() macro",
-    "self.names.transformList(n, n)": "invalid arguments to transformList() macro",
+    "self.name && true": "expected type 'bool' but found 'string'",
+    "self.names.all(1, true)": "argument must be a simple name",
+    "self.names.all(n, n, true)": "duplicate variable name: n",
+    "self.names.transformList(n, n)": "undeclared reference to 'n'",
     "self.names.all(i, n, i == n)": "found no matching overload for '_==_' applied to '(int, string)'",
-    "format.other().validate('')": "undeclared reference to 'format.other'",
+    "format.other().validate('')": "undeclared reference to 'format'",
     "self.name.all(x, true)": "expression of type 'string' cannot be range of a comprehension",
     "has(self)": "invalid argument to has() macro",
     "1 +": "Syntax error: mismatched input '<EOF>'",
-    "self.name.startsWith()": "found no matching overload for 'startsWith' applied to '(string)'",
+    "self.name.startsWith()": "found no matching overload for 'startsWith' applied to 'string.()'",
     "(" * 200 + "1" + ")" * 200: "nested too deeply",
     "1" + "+1" * 20_000: "nested too deeply",
+    "[1]" + ".map(x, {x: x})" * 40: "the type of the expression is nested too deeply",
+    "duration('1d') > self.wait": "invalid duration argument",
+    "self.name.matches('(')": "invalid matches argument: error parsing regexp: missing )",
+    "[1, 'a'] == []": "expected type 'int' but found 'string'",
     "a $ b": "token recognition error at: '$'",
 }
 
@@ -118,23 +159,24 @@ REFUSED = {
 @pytest.mark.parametrize("source", REFUSED)
 def test_compile_errors(source):
     with pytest.raises(CompileError) as refused:
-        evaluate(source)
+        check_expression(source, VARIABLES)
     assert REFUSED[source] in str(refused.value)
 
 
 def test_an_error_shows_its_position():
     with pytest.raises(CompileError) as refused:
-        evaluate("true &&\n  self.missing")
+        check_expression("true &&\n  self.missing", VARIABLES)
     assert str(refused.value) == "ERROR: <input>:2:7: undefined field 'missing'\n |   self.missing\n | ......^"
 
 
 FAILING = {
+    "1 +": "compilation failed: ERROR: <input>:1:4: Syntax error",
     "self.absent == ''": "no such key: absent",
     "1 / (self.replicas - 2) > 0": "division by zero",
     "self.names[5] == ''": "index out of bounds: 5",
     "9223372036854775807 + self.replicas > 0": "integer overflow",
     "dyn('a') + 1 == 2": "no such overload",
-    "self.names.all(n, int(n) > 0)": "int: invalid literal",
+    "self.names.all(n, int(n) > 0)": "type conversion error from 'string' to 'int'",
     "quantity('x') == quantity('1')": "quantities must match",
     "self.names.transformMapEntry(i, n, {'k': n}).size() > 0": "insert failed: key k already exists",
     "format.uuid().validate(1).hasValue()": "no such overload",

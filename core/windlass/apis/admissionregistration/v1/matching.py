@@ -1,8 +1,7 @@
 """The rules by which policies and webhooks match requests."""
 
-import re
 from collections.abc import Iterable, Iterator, Mapping, Sequence
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from windlass.apimachinery import checks
 from windlass.apimachinery.field_errors import duplicate, duplicates, invalid, invalid_each, not_supported, required
@@ -11,14 +10,14 @@ from windlass.apimachinery.schema import ListOf, Nested, ObjectSchema, Str
 from windlass.apis.meta.v1 import LabelSelector
 from windlass.errors import FieldError
 
+if TYPE_CHECKING:
+    from windlass.apimachinery.cel.admission import Environment
+
 OPERATIONS = ("*", "CONNECT", "CREATE", "DELETE", "UPDATE")
 SCOPES = ("*", "Cluster", "Namespaced")
 MATCH_POLICIES = ("Equivalent", "Exact")
 FAILURE_POLICIES = ("Fail", "Ignore")
 MAX_CONDITIONS = 64
-REQUEST_FIELDS = ("kind", "resource", "subResource", "requestKind", "requestResource", "requestSubResource", "name",
-                  "namespace", "operation", "userInfo", "dryRun", "options")  # fmt: skip
-UNTYPED_FIELD = re.compile(r"(object|oldObject|params)(\.\w+)*")
 
 
 class RuleWithOperations(ObjectSchema):
@@ -122,31 +121,11 @@ def validate_conditions(conditions: list[Mapping[str, Any]], path: str, names: I
         if condition["name"] in seen:
             yield duplicate(f"{place}.name", condition["name"])
         seen.add(condition["name"])
-        yield from validate_expression(condition["expression"], f"{place}.expression", names, result="bool")
+        yield from environment_of(names).validate(condition["expression"], f"{place}.expression", "bool")
 
 
-def validate_expression(text: str, path: str, names: Iterable[str], *, result: str) -> Iterator[FieldError]:
-    """Check that an expression compiles over these variables. A name such as `variables.x` declares a field.
+def environment_of(names: Iterable[str]) -> "Environment":
+    """Return the CEL environment with these variables."""
+    from windlass.apimachinery.cel.admission import Environment  # noqa: PLC0415 - CEL is slow to import
 
-    `result` is one or more CEL types, or `dyn` for any.
-    """
-    from windlass.apimachinery.cel import CompileError, compile_expression  # noqa: PLC0415 - imported only if there are policies
-    from windlass.apimachinery.cel.types import DYN, Type  # noqa: PLC0415
-
-    if not text.strip():
-        yield required(path)
-        return
-    variables = dict.fromkeys(names, DYN)
-    for name in (*variables, *(f"request.{field}" for field in REQUEST_FIELDS)):
-        owner, _, field = name.partition(".")
-        if field:
-            variables[owner] = Type("object", fields={**(variables.get(owner, DYN).fields or {}), field: {}})
-    try:
-        found = compile_expression(text, variables).type.name
-    except CompileError as error:
-        yield invalid(path, text, f"compilation failed: {error}")
-        return
-    # Kubernetes also rejects other expressions of type dyn, but it infers more types than this compiler.
-    is_known = found != DYN.name or UNTYPED_FIELD.fullmatch(text.strip())
-    if is_known and result != DYN.name and found not in result.split(" or "):
-        yield invalid(path, text, f"must evaluate to {result} but got {found}")
+    return Environment(names)

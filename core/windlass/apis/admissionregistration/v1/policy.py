@@ -1,9 +1,9 @@
 """ValidatingAdmissionPolicies and their bindings."""
 
 import re
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator
 from datetime import datetime
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from windlass.apimachinery import checks
 from windlass.apimachinery.field_errors import duplicates, invalid, invalid_each, not_supported, required
@@ -17,8 +17,8 @@ from windlass.apis.admissionregistration.v1.matching import (
     FAILURE_POLICIES,
     MatchCondition,
     MatchResources,
+    environment_of,
     validate_conditions,
-    validate_expression,
     validate_match,
 )
 from windlass.apis.builtin import builtin_kind
@@ -26,6 +26,9 @@ from windlass.apis.meta.v1 import ApiObject, Condition, LabelSelector
 from windlass.apis.meta.validation import validate_status_conditions
 from windlass.apis.resources import VALIDATINGADMISSIONPOLICIES, VALIDATINGADMISSIONPOLICYBINDINGS
 from windlass.errors import FieldError
+
+if TYPE_CHECKING:
+    from windlass.apimachinery.cel.admission import Environment
 
 REASONS = ("Forbidden", "Invalid", "RequestEntityTooLarge")
 MAX_ANNOTATIONS = 20
@@ -195,22 +198,21 @@ def _validate_policy(spec: Obj, name: str) -> Iterator[FieldError]:
         yield from _validate_param_kind(spec["paramKind"], "spec.paramKind")
     known = [one for one in variables_of(spec) if one != "variables"]
     yield from validate_conditions(spec.get("matchConditions") or [], "spec.matchConditions", known)
+    environment = environment_of(variables_of(spec))
     for index, variable in enumerate(spec.get("variables") or ()):
         path = f"spec.variables[{index}]"
         if not IDENTIFIER.fullmatch(variable["name"]) or variable["name"] in RESERVED_WORDS:
             yield invalid(f"{path}.name", variable["name"], "name is not a valid CEL identifier")
-        yield from validate_expression(variable["expression"], f"{path}.expression", known, result="dyn")
-        known.append(f"variables.{variable['name']}")
+        yield from environment.validate(variable["expression"], f"{path}.expression")
+        environment.declare(variable["name"], variable["expression"])
     for index, rule in enumerate(spec.get("validations") or ()):
-        yield from _validate_validation(rule, f"spec.validations[{index}]", known)
+        yield from _validate_validation(rule, f"spec.validations[{index}]", environment)
     annotations = spec.get("auditAnnotations") or ()
     yield from duplicates("spec.auditAnnotations", (one["key"] for one in annotations), "key")
     for index, one in enumerate(annotations):
         path = f"spec.auditAnnotations[{index}]"
         yield from checks.qualified_name(f"{name}/{one['key']}", f"{path}.key")
-        yield from validate_expression(
-            one["valueExpression"], f"{path}.valueExpression", known, result="string or null_type"
-        )
+        yield from environment.validate(one["valueExpression"], f"{path}.valueExpression", "string", "null")
 
 
 def _validate_param_kind(kind: Obj, path: str) -> Iterator[FieldError]:
@@ -222,11 +224,12 @@ def _validate_param_kind(kind: Obj, path: str) -> Iterator[FieldError]:
     yield from checks.dns1035_label((kind.get("kind") or "").lower(), f"{path}.kind")
 
 
-def _validate_validation(rule: Obj, path: str, known: Sequence[str]) -> Iterator[FieldError]:
-    yield from validate_expression(rule["expression"], f"{path}.expression", known, result="bool")
+def _validate_validation(rule: Obj, path: str, environment: "Environment") -> Iterator[FieldError]:
+    yield from environment.validate(rule["expression"], f"{path}.expression", "bool")
     if rule.get("messageExpression"):
-        usable = [one for one in known if one != "authorizer"]
-        yield from validate_expression(rule["messageExpression"], f"{path}.messageExpression", usable, result="string")
+        yield from environment.validate(
+            rule["messageExpression"], f"{path}.messageExpression", "string", hidden="authorizer"
+        )
     message = rule.get("message")
     if message and len(message.strip().splitlines()) != 1:
         yield invalid(f"{path}.message", message, "must be one line of text")

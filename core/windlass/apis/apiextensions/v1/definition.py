@@ -10,7 +10,11 @@ from windlass.apimachinery.scheme import Column, Strategy
 from windlass.apimachinery.structural.formats import unknown_formats
 from windlass.apimachinery.types import Obj
 from windlass.apis.apiextensions.v1.declaration import CustomResourceDefinition
-from windlass.apis.apiextensions.v1.validation import validate_accepted_names, validate_definition
+from windlass.apis.apiextensions.v1.validation import (
+    costly_expressions_of,
+    validate_accepted_names,
+    validate_definition,
+)
 from windlass.apis.builtin import builtin_kind
 from windlass.apis.resources import CUSTOMRESOURCEDEFINITIONS
 from windlass.apis.snapshot import v1 as snapshot
@@ -100,6 +104,11 @@ class DefinitionStrategy(Strategy):
     def validate(self, obj: Obj) -> list[FieldError]:
         """Check names, versions and schemas."""
         return validate_definition(obj)
+
+    def unsettled(self, found: list[FieldError], new: Obj, old: Obj) -> list[FieldError]:
+        """Ignore the cost of the CEL expressions that were already too costly."""
+        excused = costly_expressions_of(old) if any(error.field.startswith("spec.versions") for error in found) else ()
+        return validate_definition(new, excused) if excused else found
 
     def validate_status(self, obj: Obj) -> list[FieldError]:
         """Check the accepted names. The spec is not validated again."""

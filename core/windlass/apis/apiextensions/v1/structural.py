@@ -1,6 +1,6 @@
 """Check that a schema is structural: every field has one explicit type, and all other keywords only restrict values."""
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Collection, Iterator, Mapping
 from typing import Any
 
 from windlass.apimachinery.field_errors import forbidden, invalid, not_supported, required
@@ -31,8 +31,40 @@ EITHER = [{"type": "integer"}, {"type": "string"}]
 ROOT, FIELD, ITEM = "at the root", "for specified object fields", "for specified array items"
 
 
-def validate_schema(schema: Schema, path: str, *, has_status: bool = False) -> Iterator[FieldError]:
-    """Return the reasons why a version's schema is not structural."""
+def validate_schema(
+    schema: Schema, path: str, *, has_status: bool = False, excused: Collection[str] = ()
+) -> list[FieldError]:
+    """Return the errors of a version's schema. The cost of the `excused` CEL expressions is not limited."""
+    found = list(_validate_root(schema, path, has_status=has_status))
+    if found or not has_rules(schema):
+        return found
+    from windlass.apimachinery.cel.rule_validation import validate_rules  # noqa: PLC0415 - few schemas have rules
+
+    found = validate_rules(schema, path, excused)
+    return found or [error for node, place in _nodes(schema, path) for error in _validate_default_by_rules(node, place)]
+
+
+def has_rules(schema: Schema) -> bool:
+    """Return whether a structural schema has any CEL rule."""
+    return any(node.get(RULES) for node, _ in _nodes(schema, ""))
+
+
+def _children(schema: Schema, path: str) -> Iterator[tuple[Schema, str, str]]:
+    """Yield each child of a node with its path and its level."""
+    for name, part in (schema.get("properties") or {}).items():
+        yield part, f"{path}.properties[{name}]", FIELD
+    for key, level in (("additionalProperties", FIELD), ("items", ITEM)):
+        if isinstance(schema.get(key), Mapping):
+            yield schema[key], f"{path}.{key}", level
+
+
+def _nodes(schema: Schema, path: str) -> Iterator[tuple[Schema, str]]:
+    yield schema, path
+    for child, place, _ in _children(schema, path):
+        yield from _nodes(child, place)
+
+
+def _validate_root(schema: Schema, path: str, *, has_status: bool) -> Iterator[FieldError]:
     kind, properties = schema.get("type"), schema.get("properties") or {}
     if kind and kind != "object":
         yield invalid(f"{path}.type", kind, "must be object at the root")
@@ -52,11 +84,11 @@ def validate_schema(schema: Schema, path: str, *, has_status: bool = False) -> I
             yield forbidden(f"{path}.properties[{name}].default", f"must not be set in top-level {name}")
     for part, place in _combined(schema, path):
         yield from _validate_declared(schema, part, place)
-    yield from _validate_node(schema, path, ROOT, comparable=True)
+    yield from _validate_node(schema, path, ROOT)
 
 
-def _validate_node(schema: Schema, path: str, level: str, *, comparable: bool) -> Iterator[FieldError]:
-    """Check a node and its children. `comparable`: each of its values can be correlated with an old value."""
+def _validate_node(schema: Schema, path: str, level: str) -> Iterator[FieldError]:
+    """Check a node and its children."""
     before = [
         *_validate_type(schema, path, level),
         *_validate_keywords(schema, path),
@@ -65,25 +97,9 @@ def _validate_node(schema: Schema, path: str, level: str, *, comparable: bool) -
     if level is ROOT or schema.get(EMBEDDED):
         before += _validate_resource(schema, path)
     yield from before
-    properties, additional, items = (
-        schema.get("properties") or {},
-        schema.get("additionalProperties"),
-        schema.get("items"),
-    )
-    if properties and additional not in (None, True):
+    if schema.get("properties") and schema.get("additionalProperties") not in (None, True):
         yield forbidden(f"{path}.additionalProperties", "additionalProperties and properties are mutual exclusive")
-    below: list[FieldError] = []
-    for name, part in properties.items():
-        below += _validate_node(part, f"{path}.properties[{name}]", FIELD, comparable=comparable)
-    if isinstance(additional, Mapping):
-        below += _validate_node(additional, f"{path}.additionalProperties", FIELD, comparable=comparable)
-    if isinstance(items, Mapping):
-        has_keys = comparable and schema.get(LIST_TYPE) == "map"
-        below += _validate_node(items, f"{path}.items", ITEM, comparable=has_keys)
-    if schema.get(RULES) and not before and not below:
-        from windlass.apimachinery.cel.rules import validate_rules  # noqa: PLC0415 - few schemas have rules
-
-        yield from validate_rules(schema, path, root=level is ROOT, comparable=comparable)
+    below = [error for child in _children(schema, path) for error in _validate_node(*child)]
     yield from below
     yield from _validate_combinations(_without_int_or_string(schema), path)
     if schema.get("default") is not None and not before and not below:
@@ -194,9 +210,12 @@ def _validate_default(schema: Schema, path: str) -> Iterator[FieldError]:
     default: Any = fit(compile_structure(schema, defaults=False), schema["default"], report, None)
     if report.unknown:
         yield invalid(path, schema["default"], f"must not have unknown fields: {', '.join(report.unknown)}")
-    found = validate_value(schema, default, (None, path))
-    yield from found
-    if schema.get(RULES) and not found:
+    yield from validate_value(schema, default, (None, path))
+
+
+def _validate_default_by_rules(schema: Schema, path: str) -> Iterator[FieldError]:
+    if schema.get("default") is not None and schema.get(RULES):
         from windlass.apimachinery.cel.rules import broken_rules  # noqa: PLC0415 - few schemas have rules
 
-        yield from (invalid(path, default, error.message) for error in broken_rules(schema, default))
+        default = schema["default"]
+        yield from (invalid(f"{path}.default", default, error.message) for error in broken_rules(schema, default))

@@ -1,7 +1,7 @@
 """Validation of CustomResourceDefinitions."""
 
 import re
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from typing import Any
 
 from windlass.apimachinery import names
@@ -17,7 +17,7 @@ from windlass.apimachinery.field_errors import (
 )
 from windlass.apimachinery.structural.structure import schema_at
 from windlass.apis.admissionregistration.v1.client_config import validate_client_config, validate_review_versions
-from windlass.apis.apiextensions.v1.structural import validate_schema
+from windlass.apis.apiextensions.v1.structural import has_rules, validate_schema
 from windlass.errors import FieldError
 
 Part = Mapping[str, Any]
@@ -29,8 +29,8 @@ APPROVED = "api-approved.kubernetes.io"
 APPROVAL = f'protected groups must have approval annotation "{APPROVED}", see https://github.com/kubernetes/enhancements/pull/1111'
 
 
-def validate_definition(obj: Part) -> list[FieldError]:
-    """Check a whole definition."""
+def validate_definition(obj: Part, excused: Collection[str] = ()) -> list[FieldError]:
+    """Check a whole definition. The cost of the `excused` CEL expressions is not limited."""
     spec, metadata = obj["spec"], obj["metadata"]
     group, wanted = spec["group"], f"{spec['names'].get('plural', '')}.{spec['group']}"
     found = [*_validate_group(group), *_validate_names(spec["names"], "spec.names")]
@@ -44,13 +44,23 @@ def validate_definition(obj: Part) -> list[FieldError]:
         found.append(
             invalid("spec.preserveUnknownFields", True, "must be false in order to use defaults in the schema")
         )
-    found += _validate_versions(spec["versions"])
+    found += _validate_versions(spec["versions"], excused)
     found += _validate_conversion(spec.get("conversion") or {}, "spec.conversion")
     stored = (obj.get("status") or {}).get("storedVersions") or ()
     known = {version["name"] for version in spec["versions"]}
     found += [invalid(f"status.storedVersions[{index}]", name, "must appear in spec.versions")
               for index, name in enumerate(stored) if name not in known]  # fmt: skip
     return found
+
+
+def costly_expressions_of(stored: Part) -> set[str]:
+    """Return the CEL expressions of a stored definition that exceed the cost limits. Earlier releases had no limits."""
+    schemas = [version["schema"]["openAPIV3Schema"] for version in stored["spec"]["versions"]]
+    if not any(map(has_rules, schemas)):
+        return set()
+    from windlass.apimachinery.cel.rule_validation import costly_expressions  # noqa: PLC0415 - few schemas have rules
+
+    return {expression for schema in schemas for expression in costly_expressions(schema)}
 
 
 def validate_accepted_names(obj: Part) -> list[FieldError]:
@@ -101,7 +111,7 @@ def _validate_names(declared: Part, path: str) -> Iterator[FieldError]:
             yield from invalid_each(f"{path}.{key}[{index}]", text, names.validate_dns1035_label(text))
 
 
-def _validate_versions(versions: Sequence[Part]) -> Iterator[FieldError]:
+def _validate_versions(versions: Sequence[Part], excused: Collection[str]) -> Iterator[FieldError]:
     seen: set[str] = set()
     for index, version in enumerate(versions):
         path, name = f"spec.versions[{index}]", version["name"]
@@ -109,19 +119,19 @@ def _validate_versions(versions: Sequence[Part]) -> Iterator[FieldError]:
         if name in seen:
             yield duplicate(f"{path}.name", name)
         seen.add(name)
-        yield from _validate_version(version, path)
+        yield from _validate_version(version, path, excused)
     if sum(bool(version.get("storage")) for version in versions) != 1:
         yield invalid("spec.versions", [version["name"] for version in versions],
                       "must have exactly one version marked as storage version")  # fmt: skip
 
 
-def _validate_version(version: Part, path: str) -> Iterator[FieldError]:
+def _validate_version(version: Part, path: str, excused: Collection[str]) -> Iterator[FieldError]:
     schema = (version.get("schema") or {}).get("openAPIV3Schema")
     if schema is None:
         yield required(f"{path}.schema.openAPIV3Schema", "schemas are required")
     else:
         has_status = (version.get("subresources") or {}).get("status") is not None
-        yield from validate_schema(schema, f"{path}.schema.openAPIV3Schema", has_status=has_status)
+        yield from validate_schema(schema, f"{path}.schema.openAPIV3Schema", has_status=has_status, excused=excused)
     warning = version.get("deprecationWarning")
     if warning is not None and not version.get("deprecated"):
         yield invalid(f"{path}.deprecationWarning", warning, "can only be set for deprecated versions")

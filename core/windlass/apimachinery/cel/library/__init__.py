@@ -1,0 +1,22 @@
+"""The functions and operators of CEL and of the libraries that Kubernetes enables. Importing a module declares them."""
+
+from windlass.apimachinery.cel.library import (  # noqa: F401
+    addresses,
+    authorizer,
+    conversions,
+    formats,
+    formatting,
+    lists,
+    operators,
+    optionals,
+    quantities,
+    regex,
+    strings,
+    times,
+    urls,
+    versions,
+)
+from windlass.apimachinery.cel.library.conversions import MESSAGES
+from windlass.apimachinery.cel.library.overloads import FUNCTIONS, Dispatch, Overload, overloads_of
+
+__all__ = ["FUNCTIONS", "MESSAGES", "Dispatch", "Overload", "overloads_of"]

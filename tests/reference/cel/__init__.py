@@ -1,0 +1,1 @@
+"""Compare CEL with kube-apiserver's: the values of expressions, which ones are rejected, and their estimated costs."""

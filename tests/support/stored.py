@@ -15,6 +15,8 @@ REWRITTEN = (
     "core/configmaps/kube-system/extension-apiserver-authentication",
 )
 """A starting server updates the default roles and its CA."""
+RETIRED = ("/system:aggregated-metrics-reader", "/flowschemas/_/endpoint-controller", "/workload-leader-election")
+"""It deletes the defaults that only earlier releases have."""
 OWN_ENDPOINTS = ("core/endpoints/default/", "discovery.k8s.io/endpointslices/default/")
 
 
@@ -63,6 +65,9 @@ async def check_served(server, items):
         root = "api" if stored["apiVersion"] == "v1" else "apis"
         scope = "" if namespace == "_" else f"/namespaces/{namespace}"
         path = f"/{root}/{stored['apiVersion']}{scope}/{plural}/{name}"
+        if one.key.endswith(RETIRED):
+            assert (await server.call("GET", path)).status == 404
+            continue
         served = await server.ok("GET", path)
         kinds.add(served["kind"])
         assert served["metadata"]["uid"] == stored["metadata"]["uid"]

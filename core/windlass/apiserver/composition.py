@@ -26,6 +26,7 @@ from windlass.apiserver.controllers.kubernetes_service import KubernetesService,
 from windlass.apiserver.controllers.node_revocation import NodeRevocation
 from windlass.apiserver.controllers.plugin_reports import PluginReports
 from windlass.apiserver.controllers.retention import Retention
+from windlass.apiserver.controllers.retired_objects import delete_retired_objects
 from windlass.apiserver.controllers.service_repair import ServiceRepair
 from windlass.apiserver.controllers.unserved_objects import UnservedObjects
 from windlass.apiserver.options import ServerOptions
@@ -244,6 +245,7 @@ class Lifespan:
                 await self._opening.open_store()
                 await create_system_objects(self._store, self._clock)
                 await create_component_roles(self._store, self._clock)
+                await delete_retired_objects(self._store)
                 break
             except UnusableStoreError as error:
                 self._opening.on_unusable(error)

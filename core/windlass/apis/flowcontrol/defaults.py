@@ -1,4 +1,4 @@
-"""The FlowSchemas and priority levels of every cluster. Names and values are those of Kubernetes 1.32."""
+"""The FlowSchemas and priority levels of every cluster. Names and values are Kubernetes'."""
 
 from windlass.apimachinery.types import Obj
 
@@ -57,18 +57,12 @@ _MANAGER, _SCHEDULER = _users("system:kube-controller-manager"), _users("system:
 _EVERYBODY = _groups("system:unauthenticated", "system:authenticated")
 _NODES = _groups("system:nodes")
 _SYSTEM_ACCOUNTS = _system_accounts("*")
-_LOCKING = "get create update"
-_LEASES = _resources(_LOCKING, "coordination.k8s.io", "leases")
+_LEASES = _resources("get create update", "coordination.k8s.io", "leases")
 _PROBES = {
     "subjects": _EVERYBODY,
     "nonResourceRules": [{"verbs": ["get"], "nonResourceURLs": ["/healthz", "/readyz", "/livez"]}],
 }
 _SYSTEM_ELECTION = _only(_MANAGER + _SCHEDULER + _SYSTEM_ACCOUNTS, _LEASES)
-_ENDPOINTS = _only(
-    _MANAGER + _system_accounts("endpoint-controller", "endpointslicemirroring-controller"),
-    _resources(_LOCKING, "", "endpoints"),
-)
-_WORKLOAD_ELECTION = _only(_SYSTEM_ACCOUNTS, _resources(_LOCKING, "", "endpoints configmaps"), _LEASES)
 _HEARTBEATS = _only(
     _NODES,
     _resources("*", "", "nodes nodes/status", cluster_scope=True),
@@ -93,8 +87,6 @@ SCHEMAS = (
     _schema(EXEMPT, 1, EXEMPT, "", _everything(_groups("system:masters"))),
     _schema("probes", 2, EXEMPT, "", _PROBES),
     _schema("system-leader-election", 100, "leader-election", "ByUser", _SYSTEM_ELECTION),
-    _schema("endpoint-controller", 150, "workload-high", "ByUser", _ENDPOINTS),
-    _schema("workload-leader-election", 200, "leader-election", "ByUser", _WORKLOAD_ELECTION),
     _schema("system-node-high", 400, "node-high", "ByUser", _HEARTBEATS),
     _schema("system-nodes", 500, "system", "ByUser", _everything(_NODES)),
     _schema("kube-controller-manager", 800, "workload-high", "ByNamespace", _everything(_MANAGER)),

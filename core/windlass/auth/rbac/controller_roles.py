@@ -149,10 +149,29 @@ CONTROLLER_ROLES: Mapping[str, Sequence[Obj]] = {
         rule("create delete list patch watch", "", "pods"),
         EVENTS,
     ),
+    "resource-claim-controller": (
+        rule(READ, "", "pods"),
+        rule("update", "", "pods/finalizers"),
+        rule("create delete get list watch", "resource.k8s.io", "resourceclaims"),
+        rule("patch update", "resource.k8s.io", "resourceclaims resourceclaims/status"),
+        rule("patch update", "", "pods/status"),
+        EVENTS,
+    ),
     "resourcequota-controller": (rule("list watch", "*", "*"), rule("update", "", "resourcequotas/status"), EVENTS),
     "root-ca-cert-publisher": (rule("create update", "", "configmaps"), EVENTS),
     "route-controller": (rule("list watch", "", "nodes"), rule("patch", "", "nodes/status"), EVENTS),
+    "selinux-warning-controller": (
+        EVENTS,
+        rule(READ, "", "persistentvolumeclaims persistentvolumes pods"),
+        rule(READ, "storage.k8s.io", "csidrivers"),
+    ),
     "service-account-controller": (rule("create", "", "serviceaccounts"), EVENTS),
+    "service-cidrs-controller": (
+        rule("get list patch update watch", "networking.k8s.io", "servicecidrs"),
+        rule("patch update", "networking.k8s.io", "servicecidrs/finalizers servicecidrs/status"),
+        rule(READ, "networking.k8s.io", "ipaddresses"),
+        EVENTS,
+    ),
     "service-controller": (
         rule(READ, "", "services"),
         rule("patch update", "", "services/status"),
@@ -175,6 +194,11 @@ CONTROLLER_ROLES: Mapping[str, Sequence[Obj]] = {
     "validatingadmissionpolicy-status-controller": (
         rule(READ, "admissionregistration.k8s.io", "validatingadmissionpolicies"),
         rule("get patch update", "admissionregistration.k8s.io", "validatingadmissionpolicies/status"),
+        EVENTS,
+    ),
+    "volumeattributesclass-protection-controller": (
+        rule(READ, "", "persistentvolumeclaims persistentvolumes"),
+        rule("get list update watch", "storage.k8s.io", "volumeattributesclasses"),
         EVENTS,
     ),
 }  # fmt: skip

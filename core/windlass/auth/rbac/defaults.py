@@ -1,5 +1,7 @@
 """The roles and bindings that every cluster starts with, under Kubernetes' names. Pure.
 
+Those that Kubernetes does not have are named `windlass:...`, so that they never collide with an add-on's.
+
 They are ordinary objects. Each start of an API server restores their missing rules and subjects, unless the annotation
 `rbac.authorization.kubernetes.io/autoupdate` is "false". Added rules and subjects are kept.
 """
@@ -25,6 +27,7 @@ from windlass.auth.rbac.rules import RuleSet, missing
 from windlass.rules.role_aggregation import aggregated_rules
 
 AGGREGATE = "rbac.authorization.k8s.io/aggregate-to-"
+METRICS_READER = "windlass:aggregated-metrics-reader"
 WRITE = "create delete deletecollection patch update"
 HEALTH = ("/healthz", "/livez", "/readyz")
 ISSUER = ("/.well-known/openid-configuration", "/openid/v1/jwks")
@@ -48,6 +51,7 @@ VIEW = (
          "ingresses/status networkpolicies replicasets replicasets/scale replicasets/status replicationcontrollers/scale"),
     rule(READ, "networking.k8s.io", "ingresses ingresses/status networkpolicies"),
     rule(READ, "policy", "poddisruptionbudgets poddisruptionbudgets/status"),
+    rule(READ, "resource.k8s.io", "resourceclaims resourceclaims/status resourceclaimtemplates"),
 )  # fmt: skip
 EDIT = (
     rule(READ, "", "pods/attach pods/exec pods/portforward pods/proxy secrets services/proxy"),
@@ -64,6 +68,7 @@ EDIT = (
          "replicasets replicasets/scale replicationcontrollers/scale"),
     rule(WRITE, "networking.k8s.io", "ingresses networkpolicies"),
     rule(WRITE, "policy", "poddisruptionbudgets"),
+    rule(WRITE, "resource.k8s.io", "resourceclaims resourceclaimtemplates"),
 )  # fmt: skip
 ADMIN = (
     rule("create", "authorization.k8s.io", "localsubjectaccessreviews"),
@@ -83,7 +88,10 @@ ROLES: Mapping[str, Sequence[Obj]] = {
         rule("create", "authorization.k8s.io", "selfsubjectaccessreviews selfsubjectrulesreviews"),
     ),
     "system:discovery": (_paths("/api", "/api/*", "/apis", "/apis/*", "/openapi", "/openapi/*", *HEALTH, *VERSION),),
-    "system:monitoring": (_paths("/metrics", "/metrics/slis", *HEALTH, *(f"{path}/*" for path in HEALTH)),),
+    "system:monitoring": (
+        _paths("/metrics", "/metrics/slis", *HEALTH, *(f"{path}/*" for path in HEALTH)),
+        rule("get", "", "nodes/metrics"),
+    ),
     "system:persistent-volume-provisioner": (
         rule(f"create delete {READ}", "", "persistentvolumes"),
         rule(f"{READ} update", "", "persistentvolumeclaims"),
@@ -109,8 +117,8 @@ PARTS: Mapping[str, tuple[Sequence[Obj], Sequence[str]]] = {
     "system:aggregate-to-admin": (ADMIN, ("admin",)),
     "system:aggregate-to-edit": (EDIT, ("edit",)),
     "system:aggregate-to-view": (VIEW, ("view",)),
-    "system:aggregated-metrics-reader": ((rule(READ, "metrics.k8s.io", "nodes pods"),), ("view", "edit", "admin")),
     "windlass:aggregate-to-view": ((rule("get", "", "pods/sockets"),), ("view",)),
+    METRICS_READER: ((rule(READ, "metrics.k8s.io", "nodes pods"),), ("view", "edit", "admin")),
 }
 """The roles that are aggregated into others: their rules, and the roles that aggregate them."""
 AGGREGATED_ROLES = {"view": ("edit",), "edit": ("admin",), "admin": ()}
@@ -143,6 +151,11 @@ def default_policy() -> Iterator[tuple[str, Obj]]:
     bindings += [binding(INGRESS_USER, [subject("User", INGRESS_USER)], namespace) for namespace in ("", "kube-public")]
     for obj in (*roles, *bindings):
         yield store_key(obj), obj
+
+
+def former_metrics_reader() -> Obj:
+    """Return the role that earlier releases created under a name that belongs to metrics add-ons."""
+    return _role("system:aggregated-metrics-reader", *PARTS[METRICS_READER])
 
 
 def _role(name: str, rules: Sequence[Obj], part_of: Sequence[str] = ()) -> Obj:

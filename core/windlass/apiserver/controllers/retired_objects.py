@@ -1,0 +1,66 @@
+"""Deletes the default objects that earlier releases created and this one does not, unless a user has adopted them.
+
+It runs once per start. An API server of an earlier release creates them again, and must not be fought during an upgrade.
+"""
+
+from contextlib import suppress
+
+import orjson
+
+from windlass.apimachinery.types import Obj
+from windlass.apis.flowcontrol.defaults import AUTO_UPDATE
+from windlass.apis.flowcontrol.v1 import SCHEMA_KIND
+from windlass.apis.rbac.v1 import GROUP
+from windlass.auth.rbac.builders import store_key
+from windlass.auth.rbac.defaults import former_metrics_reader
+from windlass.errors import RevisionMismatchError
+from windlass.logs import get_logger
+from windlass.store.interface import Store, Stored
+
+FLOW_SCHEMAS = ("endpoint-controller", "workload-leader-election")
+PAGE = 500
+log = get_logger(__name__)
+
+
+async def delete_retired_objects(store: Store) -> None:
+    """Delete the retired FlowSchemas and role. Raises StoreUnavailableError."""
+    for name in FLOW_SCHEMAS:
+        stored = await store.get(SCHEMA_KIND.key("", name))
+        if stored and _parsed(stored).get("metadata", {}).get("annotations", {}).get(AUTO_UPDATE) == "true":
+            await _delete(store, stored)
+    role = former_metrics_reader()
+    stored = await store.get(store_key(role))
+    if stored and _is_unchanged(_parsed(stored), role) and not await _is_bound(store, role["metadata"]["name"]):
+        await _delete(store, stored)
+
+
+def _parsed(stored: Stored) -> Obj:
+    """Return a stored object. A corrupt one is empty, so that it is kept and the server starts."""
+    with suppress(orjson.JSONDecodeError):
+        if isinstance(obj := orjson.loads(stored.value), dict):
+            return obj
+    return {}
+
+
+def _is_unchanged(found: Obj, role: Obj) -> bool:
+    metadata = found.get("metadata", {})
+    is_same = all(metadata.get(part) == role["metadata"][part] for part in ("labels", "annotations"))
+    return is_same and found.get("rules") == role["rules"] and "managedFields" not in metadata
+
+
+async def _is_bound(store: Store, role: str) -> bool:
+    reference = {"apiGroup": GROUP, "kind": "ClusterRole", "name": role}
+    for prefix in (f"{GROUP}/clusterrolebindings/", f"{GROUP}/rolebindings/"):
+        after, more = "", True
+        while more:
+            page = await store.list(prefix, limit=PAGE, after=after)
+            if any(_parsed(stored).get("roleRef") == reference for stored in page.items):
+                return True
+            after, more = page.items[-1].key if page.items else "", page.more
+    return False
+
+
+async def _delete(store: Store, stored: Stored) -> None:
+    with suppress(RevisionMismatchError):  # another server or a user was first
+        await store.delete(stored.key, revision=stored.revision)
+        log.info("retired_object_deleted", key=stored.key)

@@ -9,7 +9,7 @@ import asyncio
 from functools import partial
 
 from windlass import ApiError, MethodNotAllowedError, NotFoundError, Obj, Resource
-from windlass.apis.resources import NAMESPACES
+from windlass.apis.resources import NAMESPACES, PODS
 from windlass.client import DiscoveredResource, KeyedLoop, ServedResources, own_key
 from windlass.clock import rfc3339
 from windlass.logs import get_logger
@@ -116,9 +116,10 @@ class NamespaceController(KeyedController):
         return await self._client.update(NAMESPACES, {**namespace, "status": status}, subresource="status")
 
     async def _empty(self, namespace: str) -> DeletionPass:
+        """Delete the pods and, once they are gone, the rest. No pod then runs without its NetworkPolicies or Secrets."""
         discovery = await self._served.get()
         found = DeletionPass(discovery_failures=discovery.failures)
-        for item in filter(_is_content, discovery.resources):
+        for item in sorted(filter(_is_content, discovery.resources), key=lambda one: one.resource != PODS):
             try:
                 await self._empty_resource(namespace, item, found)
             except ApiError as error:
@@ -126,6 +127,8 @@ class NamespaceController(KeyedController):
                 log.warning(
                     "namespace_not_emptied", namespace=namespace, resource=item.resource.qualified, error=str(error)
                 )
+            if item.resource == PODS and (found.remaining or found.content_failures):
+                break
         return found
 
     async def _empty_resource(self, namespace: str, item: DiscoveredResource, found: DeletionPass) -> None:

@@ -22,6 +22,7 @@ from windlass.apis.networking import v1 as networking
 from windlass.apis.node import v1 as node_group
 from windlass.apis.policy import v1 as policy
 from windlass.apis.rbac import v1 as rbac
+from windlass.apis.resource import v1 as resource
 from windlass.apis.scheduling import v1 as scheduling
 from windlass.apis.snapshot import v1 as snapshot
 from windlass.apis.storage import v1 as storage
@@ -57,6 +58,7 @@ MODULES = (
     node_group,
     policy,
     rbac,
+    resource,
     scheduling,
     snapshot,
     storage,

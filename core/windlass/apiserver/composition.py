@@ -27,6 +27,7 @@ from windlass.apiserver.controllers.node_revocation import NodeRevocation
 from windlass.apiserver.controllers.plugin_reports import PluginReports
 from windlass.apiserver.controllers.retention import Retention
 from windlass.apiserver.controllers.retired_objects import delete_retired_objects
+from windlass.apiserver.controllers.service_cidr import DefaultServiceCidr
 from windlass.apiserver.controllers.service_repair import ServiceRepair
 from windlass.apiserver.controllers.unserved_objects import UnservedObjects
 from windlass.apiserver.options import ServerOptions
@@ -155,7 +156,7 @@ def _controllers(
     if options.service_cidrs:
         address = options.advertise_address or advertised_address(config.host)
         controllers += [ServiceRepair(backend).run, KubernetesService(backend, address, config.port).run]
-        controllers.append(DnsService(backend).run)
+        controllers += [DefaultServiceCidr(backend, custom).run, DnsService(backend).run]
     return controllers
 
 

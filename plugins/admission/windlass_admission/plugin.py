@@ -11,6 +11,7 @@ from windlass_admission.namespace_lifecycle import NamespaceLifecycle
 from windlass_admission.node_restriction import NodeRestriction
 from windlass_admission.node_taints import TaintNodesByCondition
 from windlass_admission.pod_defaults import DefaultTolerations, Priority
+from windlass_admission.resource_claims import ResourceClaimAdminAccess
 from windlass_admission.runtime_class import RuntimeClass
 from windlass_admission.service_account import ServiceAccount
 from windlass_admission.storage import DefaultStorageClass, PersistentVolumeClaimResize, StorageObjectInUseProtection
@@ -50,10 +51,15 @@ def register_admission_plugins() -> Sequence[DriverRegistration]:
         DriverRegistration(
             "StorageObjectInUseProtection",
             lambda _: StorageObjectInUseProtection(),
-            "protects claims and volumes that are in use",
+            "protects claims, volumes and attributes classes that are in use",
         ),
         DriverRegistration(
             DefaultIngressClass.name, lambda _: DefaultIngressClass(), "sets the default class on Ingresses"
+        ),
+        DriverRegistration(
+            ResourceClaimAdminAccess.name,
+            lambda _: ResourceClaimAdminAccess(),
+            "limits admin access to devices to labelled namespaces",
         ),
         DriverRegistration(
             "ValidatingAdmissionPolicy",

@@ -11,6 +11,7 @@ CLASSES = "storageclasses.storage.k8s.io"
 FINALIZERS = {
     "persistentvolumeclaims": "kubernetes.io/pvc-protection",
     "persistentvolumes": "kubernetes.io/pv-protection",
+    "volumeattributesclasses.storage.k8s.io": "kubernetes.io/vac-protection",
 }
 NOT_RESIZABLE = (
     "only dynamically provisioned pvc can be resized and the storageclass that provisions the pvc must support resize"
@@ -23,7 +24,7 @@ def _is(request: AdmissionRequest, operation: str, *resources: str) -> bool:
 
 
 class StorageObjectInUseProtection:
-    """Adds a finalizer to claims and volumes, so that they are not deleted while they are in use."""
+    """Adds a finalizer to claims, volumes and attributes classes, so that they are not deleted while they are in use."""
 
     name = "StorageObjectInUseProtection"
     keeps_schema = True
@@ -32,10 +33,11 @@ class StorageObjectInUseProtection:
 
     def admit(self, request: AdmissionRequest) -> None:
         """Add the finalizer. A controller removes it."""
-        if request.obj is None or not _is(request, "CREATE", *FINALIZERS):
+        if request.obj is None or (request.operation, request.version, request.subresource) != ("CREATE", "v1", ""):
             return
-        finalizer, found = FINALIZERS[request.resource], request.obj["metadata"].get("finalizers") or []
-        if finalizer not in found:
+        finalizer = FINALIZERS.get(f"{request.resource}.{request.group}".removesuffix("."))
+        found = request.obj["metadata"].get("finalizers") or []
+        if finalizer and finalizer not in found:
             request.obj["metadata"]["finalizers"] = [*found, finalizer]
 
     def validate(self, request: AdmissionRequest) -> None:

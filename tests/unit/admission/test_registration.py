@@ -12,7 +12,8 @@ DEFAULT_ORDER = [
     "NamespaceLifecycle", "NodeRestriction", "TaintNodesByCondition", "ServiceAccount", "Priority", "RuntimeClass",
     "DefaultTolerationSeconds",
     "CertificateSubjectRestriction", "LimitRanger", "DefaultStorageClass", "PersistentVolumeClaimResize",
-    "StorageObjectInUseProtection", "WindlassDefaultIngressClass", "ValidatingAdmissionPolicy", "PodSecurity",
+    "StorageObjectInUseProtection", "WindlassDefaultIngressClass", "ResourceClaimAdminAccess",
+    "ValidatingAdmissionPolicy", "PodSecurity",
 ]  # fmt: skip
 
 

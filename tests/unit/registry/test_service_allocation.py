@@ -463,3 +463,13 @@ async def test_an_address_is_reserved_in_every_notation():
         assert await servers.held() == set()
     finally:
         await servers.stop()
+
+
+async def test_the_repair_keeps_an_address_that_is_not_for_a_service(servers):
+    backend = servers.backends[0]
+    kind = backend.scheme.by_resource("networking.k8s.io", "v1", "ipaddresses")
+    body = {"metadata": {"name": "10.96.0.77"}, "spec": {"parentRef": {"resource": "gateways", "name": "a"}}}
+    await Registry(kind, backend, Snapshots(servers.clock)).create(context(), "", Body(body))
+    await servers.clock.advance(MIN_AGE_SECONDS + 1)
+    assert await ServiceRepair(backend).once() == (0, 0)
+    assert await servers.held() == {"10.96.0.77"}

@@ -48,6 +48,7 @@ from windlass.registry.registry import Registry
 RETURNED_WHEN_DELETED = frozenset(
     {"pods", "services", "persistentvolumes", "persistentvolumeclaims", "podtemplates", "resourcequotas", "serviceaccounts"}
     | {f"{plural}.storage.k8s.io" for plural in ("csidrivers", "csinodes", "storageclasses", "volumeattachments")}
+    | {f"{plural}.resource.k8s.io" for plural in ("deviceclasses", "resourceclaims", "resourceclaimtemplates", "resourceslices")}
 )  # fmt: skip
 """The resources whose deletion returns the object instead of a Status."""
 PRETTY = ("1", "t", "T", "true", "True", "TRUE")

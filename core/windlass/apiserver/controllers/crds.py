@@ -64,7 +64,7 @@ class CrdController:
         assert kind is not None
         self._kind: KindDefinition = kind
         self._definitions = backend.cache.kind_cache(kind)
-        self._builtin = names_of_kinds(one for one in backend.scheme if not one.custom)
+        self._builtin = [one for one in backend.scheme if not one.custom]
         self._known: dict[str, _Known] = {}
         self._due: set[str] = set()
 
@@ -138,7 +138,9 @@ class CrdController:
 
     async def _accept(self, definition: Obj, others: list[Obj]) -> None:
         """Accept those of a CRD's names that are free."""
-        taken = (set(), set()) if is_built_in(definition) else self._builtin(definition["spec"]["group"])
+        group, scheme = definition["spec"]["group"], self._backend.scheme
+        served = (one for one in self._builtin if one.group == group and scheme.by_resource(*one.resource[:3]) is one)
+        taken = names_of_kinds(() if is_built_in(definition) else served)
 
         def accepted(old: Obj) -> tuple[Obj, list[FieldError]]:
             return {**old, "status": plan_status(old, others, taken, rfc3339(self._backend.clock.now()))}, []

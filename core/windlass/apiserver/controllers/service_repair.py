@@ -1,21 +1,25 @@
 """Repairs IP and node port reservations: frees those without a Service, and adds those that a Service lacks.
 
 Runs periodically in every API server. Every step is conditional, so concurrent runs are safe. A recent reservation is
-skipped, because its Service may be about to be committed.
+skipped, because its Service may be about to be committed. So is an IPAddress that a client has created for another use.
 """
 
 from collections.abc import Mapping
+from contextlib import closing, suppress
 from typing import Any
 
 import orjson
 
+from windlass.aio import every
 from windlass.aio.fairness import each
+from windlass.apis.networking.v1.ip_address import ADDRESS_KIND
 from windlass.clock import parse_rfc3339
-from windlass.errors import StoreUnavailableError, UnknownOutcomeError
+from windlass.errors import CompactedError, StoreUnavailableError, UnknownOutcomeError
 from windlass.logs import get_logger
 from windlass.registry.backend import Backend
 from windlass.registry.services.allocation import reservation_keys
 from windlass.registry.services.reservations import ADDRESSES, NODE_PORTS, Owner, Reservation, Reservations
+from windlass.store.cache.watchcache import SlowWatcherError
 
 MIN_AGE_SECONDS = 300.0
 INTERVAL_SECONDS = 600.0
@@ -32,6 +36,25 @@ class ServiceRepair:
     async def run(self) -> None:
         """Repair until cancelled."""
         await self._backend.cache.wait_synced()
+        await every(self._repair_periodically(), self._restore_deleted_addresses())
+
+    async def _restore_deleted_addresses(self) -> None:
+        """Reserve an address again as soon as a client deletes its IPAddress, before another Service gets it."""
+        cache = self._backend.cache
+        while True:
+            await cache.wait_synced()
+            watcher = cache.kind_cache(ADDRESS_KIND).watch(cache.revision)
+            with suppress(CompactedError, SlowWatcherError), closing(watcher):
+                async for event in watcher:
+                    if event.type == "DELETED":
+                        await self._restore(event.object.name, Owner(**event.object.bare["owner"]))
+
+    async def _restore(self, address: str, owner: Owner) -> None:
+        service = self._backend.reader.get("services", owner.namespace, owner.name)
+        if service is not None and (ADDRESSES, address) in reservation_keys(service):
+            await self._reservations[ADDRESSES].take(address, _as_owner(service))
+
+    async def _repair_periodically(self) -> None:
         while True:
             try:
                 await self.once()
@@ -44,7 +67,7 @@ class ServiceRepair:
         held = [one for resource in self._reservations.values() for one in await resource.all()]
         freed = 0
         async for one in each(held, 30):
-            is_leaked = self._is_old(one) and not await self._is_in_use(one)
+            is_leaked = bool(one.owner.name) and self._is_old(one) and not await self._is_in_use(one)
             if is_leaked and await self._reservations[one.resource].drop(one):
                 freed += 1
         made = await self._reserve_missing({(one.resource, one.value): one.owner for one in held})
@@ -69,18 +92,22 @@ class ServiceRepair:
         """Add the reservations that existing Services lack."""
         made = 0
         async for service in each(self._backend.reader.list("services"), 30):
-            meta = service["metadata"]
-            owner = Owner(meta["namespace"], meta["name"], meta["uid"])
+            owner = _as_owner(service)
             for resource, value in reservation_keys(service):
                 holder = known.get((resource, value))
                 if holder is None:
                     if await self._reservations[resource].take(value, owner) is not None:
                         made += 1
-                elif holder.uid != owner.uid:
+                elif not holder.matches(owner):
                     log.warning("allocated_twice", what=resource, value=value, first=f"{holder.namespace}/{holder.name}",
                                 second=f"{owner.namespace}/{owner.name}")  # fmt: skip
         return made
 
 
+def _as_owner(service: Mapping[str, Any]) -> Owner:
+    metadata = service["metadata"]
+    return Owner(metadata["namespace"], metadata["name"], metadata["uid"])
+
+
 def _uses(service: Mapping[str, Any], held: Reservation) -> bool:
-    return service["metadata"]["uid"] == held.owner.uid and (held.resource, held.value) in reservation_keys(service)
+    return held.owner.matches(_as_owner(service)) and (held.resource, held.value) in reservation_keys(service)

@@ -2,6 +2,9 @@
 
 The scheme is updated on demand: a lookup compares the cache's change counter first. Every API server therefore serves a
 custom resource as soon as it has cached the definition.
+
+A built-in kind that is newer than 0.1.0 gives way to an established CRD of its name, so that an upgrade keeps the CRD's
+objects as they are. Only an earlier release can have established it: the names of built-in kinds are not accepted.
 """
 
 import asyncio
@@ -20,6 +23,7 @@ from windlass.apis.apiextensions.v1.definition import is_built_in, is_establishe
 from windlass.apis.resources import CUSTOMRESOURCEDEFINITIONS
 from windlass.errors import PluginError, StoreUnavailableError
 from windlass.logs import get_logger
+from windlass.plugin.loading.reserved import is_reserved
 from windlass.registry.backend import CacheReader
 from windlass.registry.crd.conversion import WebhookConversion
 from windlass.store.cache.watchcache import CachedObject, WatchCache
@@ -51,18 +55,19 @@ class CustomKinds:
         self._seen = -1
         self._syncing = asyncio.Lock()
         self._known: dict[str, _CompiledDefinition] = {}
+        self._yielding = [kind for kind in scheme if gives_way(kind)]
 
     async def find(self, group: str, version: str, plural: str) -> KindDefinition | None:
-        """Return a custom resource's kind. A miss waits for the cache, because another server may have just created the CRD.
+        """Return a kind that depends on the CRDs. A miss waits for the cache, because another server may have just created one.
 
         Raises StoreUnavailableError while the definitions have not been read: a 404 would make clients drop objects.
         """
         await self.sync()
         kind = self._scheme.by_resource(group, version, plural)
-        if kind is None and self._definitions is not None:
+        if (kind is None or self._seen < 0) and self._definitions is not None:
             await self.refresh()
             kind = self._scheme.by_resource(group, version, plural)
-            if kind is None and not self._cache.is_synced:
+            if (kind is None or self._seen < 0) and not self._cache.is_synced:
                 raise StoreUnavailableError(
                     "the API server is still loading its cache and does not serve all resources yet"
                 )
@@ -95,6 +100,7 @@ class CustomKinds:
                 for kind in kinds:
                     self._on_deleted(kind)
                 await self._redefine(kinds)
+            await self._give_way(present)
             changed = [
                 one for name, one in present.items() if name not in self._known or self._known[name].cached is not one
             ]
@@ -102,6 +108,22 @@ class CustomKinds:
                 await self._sync_definition(cached)
         finally:
             self._seen = changes
+
+    async def _give_way(self, present: dict[str, CachedObject]) -> None:
+        """Remove the built-in kinds that a definition has the name of, and add them again after its deletion."""
+        groups = {kind.group for kind in self._yielding}
+        rivals = [cached.bare for name, cached in present.items() if name.partition(".")[2] in groups]
+        for kind in self._yielding:
+            served = self._scheme.by_name.get(kind.resource.qualified)
+            is_taken = any(_has_name_of(definition, kind) for definition in rivals)
+            if is_taken and served is kind:
+                log.warning(
+                    "built_in_kind_not_served", kind=kind.kind, reason="a CRD has its name; delete that CRD to use it"
+                )
+                self._close_watchers([kind])
+                self._replace([kind], [])
+            elif not is_taken and served is None:
+                await self._redefine(self._replace([], [kind]))
 
     async def _sync_definition(self, cached: CachedObject) -> None:
         known = self._known.get(cached.name, _CompiledDefinition(cached, b"", []))
@@ -163,6 +185,19 @@ class CustomKinds:
     def _close_watchers(self, kinds: list[KindDefinition]) -> None:
         for kind in kinds[:1]:
             self._cache.kind_cache(kind).close_watchers()
+
+
+def gives_way(kind: KindDefinition) -> bool:
+    """Return whether a kind is one of Kubernetes' that a CRD may have declared before it was built in."""
+    is_kubernetes = kind.group.endswith(".k8s.io") and not (kind.custom or kind.third_party)
+    return is_kubernetes and not is_reserved("kinds", kind.kind)
+
+
+def _has_name_of(definition: Obj, kind: KindDefinition) -> bool:
+    spec = definition.get("spec") or {}
+    names = spec.get("names") or {}
+    is_same = spec.get("group") == kind.group and (names.get("plural") == kind.plural or names.get("kind") == kind.kind)
+    return is_same and is_established(definition)
 
 
 def _kinds_of(definition: Obj) -> list[KindDefinition]:

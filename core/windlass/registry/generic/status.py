@@ -8,13 +8,14 @@ _ALL = ("labels", "annotations", "finalizers", "ownerReferences")
 _BY_RESOURCE = {
     "pods": ("labels", "annotations", "finalizers"),
     "deployments.apps": ("annotations", "finalizers", "ownerReferences"),
+    "servicecidrs.networking.k8s.io": (),
 }
 _BY_GROUP = {
     **dict.fromkeys(("", "apps", "autoscaling", "batch", "policy"), _ALL),
     **{f"{group}.k8s.io": _ALL for group in ("apiextensions", "certificates", "networking")},
     **{
         f"{group}.k8s.io": ()
-        for group in ("admissionregistration", "apiregistration", "flowcontrol.apiserver", "storage")
+        for group in ("admissionregistration", "apiregistration", "flowcontrol.apiserver", "resource", "storage")
     },
 }
 
@@ -23,7 +24,7 @@ def status_metadata(kind: KindDefinition) -> tuple[str, ...]:
     """Return the metadata fields that `status` writes, as in Kubernetes. For a plugin's kind these are the annotations."""
     if kind.custom:
         return ()
-    return _BY_RESOURCE.get(kind.resource.qualified) or _BY_GROUP.get(kind.group, ("annotations",))
+    return _BY_RESOURCE.get(kind.resource.qualified, _BY_GROUP.get(kind.group, ("annotations",)))
 
 
 def written_metadata(kind: KindDefinition, new: Obj, old: Obj) -> Obj:

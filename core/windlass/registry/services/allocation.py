@@ -200,7 +200,7 @@ class _Allocation:
         """Reserve a specific value. Return False if another Service has it."""
         while (resource, value) not in self.fresh and not await self._take(resource, value):
             reservation = await self._stores[resource].find(value)
-            if reservation is not None and reservation.owner.uid != self._owner.uid:
+            if reservation is not None and not reservation.owner.matches(self._owner):
                 return False
             if reservation is not None and (self._dry_run or await self._stores[resource].renew(reservation)):
                 return True
@@ -227,7 +227,7 @@ class _Allocation:
         gone = () if self._dry_run else sorted(self._kept.difference(in_use))
         found = [await self._stores[resource].find(value) for resource, value in gone]
         return [
-            reservation for reservation in found if reservation is not None and reservation.owner.uid == self._owner.uid
+            reservation for reservation in found if reservation is not None and reservation.owner.matches(self._owner)
         ]
 
     async def free(self, what: Iterable[Reservation]) -> None:

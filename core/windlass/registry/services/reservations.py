@@ -2,6 +2,8 @@
 
 The key is created before the Service and deleted after it. Both writes are conditional, so only one API server can win.
 A server that dies in between leaks a reservation but never duplicates one, and `service_repair` releases it.
+
+The reservations of addresses are also served as IPAddresses (`apis/networking/v1/ip_address.py`), so clients can write them.
 """
 
 from collections.abc import Iterator
@@ -22,11 +24,15 @@ NODE_PORTS = "nodeports"
 
 @dataclass(frozen=True, slots=True)
 class Owner:
-    """The object that owns a reservation."""
+    """The Service that owns a reservation. A client's IPAddress has no uid, and no name unless it is for a Service."""
 
     namespace: str
     name: str
     uid: str
+
+    def matches(self, service: "Owner") -> bool:
+        """Return whether a Service is this owner."""
+        return self.uid == service.uid if self.uid else (self.namespace, self.name) == (service.namespace, service.name)
 
 
 @dataclass(frozen=True, slots=True)

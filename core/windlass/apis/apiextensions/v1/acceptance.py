@@ -1,6 +1,6 @@
 """Detect name conflicts between CRDs, and compute their status. Pure."""
 
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Iterable, Mapping
 from typing import Any
 
 from windlass.apimachinery.meta import set_condition
@@ -12,14 +12,13 @@ _CONFLICT_REASONS = (("plural", "PluralConflict"), ("singular", "SingularConflic
           ("kind", "KindConflict"), ("listKind", "ListKindConflict"))  # fmt: skip
 
 
-def names_of_kinds(kinds: Iterable[KindDefinition]) -> Callable[[str], tuple[set[str], set[str]]]:
-    """Return a function that gives the resource names and the kinds that built-in kinds have taken in a group."""
-    taken: dict[str, tuple[set[str], set[str]]] = {}
+def names_of_kinds(kinds: Iterable[KindDefinition]) -> tuple[set[str], set[str]]:
+    """Return the resource names and the kinds that the built-in kinds of a group have taken."""
+    resources, named = set[str](), set[str]()
     for kind in kinds:
-        resources, named = taken.setdefault(kind.group, (set(), set()))
         resources.update((kind.plural, kind.singular, *kind.short_names))
         named.update((kind.kind, f"{kind.kind}List"))
-    return lambda group: taken.get(group, (set(), set()))
+    return resources, named
 
 
 def plan_status(definition: Obj, others: Iterable[Obj], builtin: tuple[set[str], set[str]], now: str) -> Obj:

@@ -1,6 +1,13 @@
 """storage.k8s.io/v1."""
 
-from windlass.apis.storage.v1 import csi_driver, csi_node, csi_storage_capacity, storage_class, volume_attachment
+from windlass.apis.storage.v1 import (
+    csi_driver,
+    csi_node,
+    csi_storage_capacity,
+    storage_class,
+    volume_attachment,
+    volume_attributes_class,
+)
 
 KINDS = (
     *csi_driver.KINDS,
@@ -8,4 +15,5 @@ KINDS = (
     *csi_storage_capacity.KINDS,
     *storage_class.KINDS,
     *volume_attachment.KINDS,
+    *volume_attributes_class.KINDS,
 )

@@ -78,7 +78,7 @@ class StorageClassStrategy(Strategy):
     def validate(self, obj: Obj) -> list[FieldError]:
         """Check provisioner, parameters and topologies."""
         provisioner = obj.get("provisioner") or ""
-        found = _validate_parameters(obj.get("parameters") or {})
+        found = validate_parameters(obj.get("parameters") or {})
         if obj.get("reclaimPolicy") and obj["reclaimPolicy"] not in RECLAIM_POLICIES:
             found.append(not_supported("reclaimPolicy", obj["reclaimPolicy"], RECLAIM_POLICIES))
         if not provisioner:
@@ -97,7 +97,8 @@ class StorageClassStrategy(Strategy):
         return found + immutable("volumeBindingMode", new.get("volumeBindingMode"), old.get("volumeBindingMode"))
 
 
-def _validate_parameters(parameters: Mapping[str, str]) -> list[FieldError]:
+def validate_parameters(parameters: Mapping[str, str]) -> list[FieldError]:
+    """Check the number, the keys and the total size of a class's parameters."""
     if len(parameters) > MAX_PARAMETERS:
         return [too_long("parameters", MAX_PARAMETERS)]
     found = [invalid("parameters", key, "field can not be empty.") for key in parameters if not key]

@@ -1,0 +1,40 @@
+"""Keeps the ServiceCIDR `kubernetes`, which shows the ranges that this API server allocates cluster IPs from."""
+
+from windlass.apis.networking.v1.service_cidr import DEFAULT_NAME, SERVICE_CIDR_KIND, default_service_cidr
+from windlass.apiserver.controllers.bootstrap import ensure_object
+from windlass.clock import rfc3339
+from windlass.errors import StoreUnavailableError, UnknownOutcomeError
+from windlass.logs import get_logger
+from windlass.registry.backend import Backend
+from windlass.registry.crd.custom_kinds import CustomKinds
+from windlass.registry.services.ranges import ServiceRanges
+
+INTERVAL_SECONDS = 10.0
+log = get_logger(__name__)
+
+
+class DefaultServiceCidr:
+    """Runs in every API server. It creates a deleted object again, and reverts a change of its ranges."""
+
+    def __init__(self, backend: Backend, custom: CustomKinds) -> None:
+        self._backend = backend
+        self._custom = custom
+        self._cidrs = [str(network) for network in ServiceRanges.parse(backend.service_cidrs).networks]
+
+    async def run(self) -> None:
+        """Reconcile every few seconds, until cancelled."""
+        while True:
+            await self._backend.cache.wait_synced()
+            try:
+                await self.once()
+            except (StoreUnavailableError, UnknownOutcomeError) as error:
+                log.warning("service_cidr_not_written", error=str(error))
+            await self._backend.clock.sleep(INTERVAL_SECONDS)
+
+    async def once(self) -> None:
+        """Write the object, unless its kind is turned off or belongs to a plugin or a CRD."""
+        backend, kind = self._backend, SERVICE_CIDR_KIND
+        await self._custom.sync()
+        if backend.scheme.by_name.get(kind.resource.qualified) is kind:
+            wanted = default_service_cidr(self._cidrs, rfc3339(backend.clock.now()))
+            await ensure_object(backend.store, backend.clock, kind.key("", DEFAULT_NAME), wanted, ("spec",))

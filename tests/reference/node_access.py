@@ -16,6 +16,8 @@ NODES, PODS, CLAIMS = "/api/v1/nodes", f"{NS}/pods", f"{NS}/persistentvolumeclai
 VOLUMES, STORAGE = "/api/v1/persistentvolumes", "/apis/storage.k8s.io/v1"
 LEASES = "/apis/coordination.k8s.io/v1/namespaces/kube-node-lease/leases"
 RBAC, REVIEWS = "/apis/rbac.authorization.k8s.io/v1", "/apis/authorization.k8s.io/v1"
+DEVICES = "/apis/resource.k8s.io/v1"
+SLICES, DEVICE_CLAIMS = f"{DEVICES}/resourceslices", f"{DEVICES}/namespaces/ns/resourceclaims"
 MIRROR = {"kubernetes.io/config.mirror": "hash"}
 OWNER = {"apiVersion": "v1", "kind": "Node", "name": "n1", "uid": "$n1", "controller": True}
 """`$NAME` stands for the UID of the fixture with that name."""
@@ -25,7 +27,7 @@ DISK = {"accessModes": ["ReadWriteOnce"], "storageClassName": ""}
 # The differences that Windlass keeps. docs/limitations.md gives the reason for each, under the same name.
 PEERS, NO_ROLES, UNUSED = "Other Nodes", "Roles of nodes", "Unused permissions"
 SHARED, DELETED, STRICTER = "Shared objects", "Deleted pods", "Stricter writes"
-ORDER = "Order of checks"
+ORDER, AUDIENCES = "Order of checks", "Token audiences"
 
 
 class Case(NamedTuple):
@@ -70,8 +72,15 @@ def pod_with_references(name, node):
             {"name": "a", "secret": {"secretName": f"{name}-volume"}},
             {"name": "b", "projected": {"sources": [{"configMap": {"name": f"{name}-volume"}}]}},
             {"name": "c", "persistentVolumeClaim": {"claimName": f"{name}-claim"}},
+            {"name": "d", "projected": {"sources": [{"serviceAccountToken": {"path": "t", "audience": name}}]}},
+            {"name": "e", "csi": {"driver": "csi.example.org"}},
         ],
+        resourceClaims=[{"name": "gpu", "resourceClaimName": f"{name}-devices"}],
     )
+
+
+def resource_slice(name, **nodes):
+    return named(name, spec={"driver": "gpu.example.org", "pool": {"name": name, "resourceSliceCount": 1}, **nodes})
 
 
 def _objects_of(name, node):
@@ -81,11 +90,16 @@ def _objects_of(name, node):
     yield f"{NS}/serviceaccounts", named(f"{name}-account")
     yield from ((f"{NS}/secrets", named(f"{name}-{use}")) for use in ("env", "volume", "pull"))
     yield from ((f"{NS}/configmaps", named(f"{name}-{use}")) for use in ("env", "volume"))
-    yield CLAIMS, named(claim["name"], spec={**DISK, "resources": {"requests": {"storage": "1Gi"}}})
+    yield (
+        CLAIMS,
+        named(claim["name"], spec={**DISK, "volumeName": f"{name}-pv", "resources": {"requests": {"storage": "1Gi"}}}),
+    )
     yield VOLUMES, named(f"{name}-pv", spec=stored)
     yield f"{STORAGE}/volumeattachments", named(f"{name}-attachment", spec=attached)
     yield f"{STORAGE}/csinodes", named(f"{node}", spec={"drivers": []})
     yield LEASES, named(node)
+    yield DEVICE_CLAIMS, named(f"{name}-devices", spec={})
+    yield SLICES, resource_slice(f"{name}-slice", nodeName=node)
     yield PODS, pod_with_references(name, node)
 
 
@@ -102,6 +116,8 @@ def _fixtures():
     yield from _grant("User", "system:node:granted", "secrets", ["list"])
     yield from _grant("User", "system:node:granted", "endpoints", ["list"])
     yield from _grant("User", "operator", "nodes", ["patch"])
+    yield from _grant("User", "system:node:n1", "granted", ["request-serviceaccounts-token-audience"])
+    yield f"{STORAGE}/csidrivers", named("csi.example.org", spec={"tokenRequests": [{"audience": "storage"}]})
     yield from _objects_of("mine", "n1")
     yield from _objects_of("theirs", "n2")
     labels = {"node-role.kubernetes.io/worker": "", "node-restriction.kubernetes.io/pool": "a", "disk": "ssd"}
@@ -109,6 +125,7 @@ def _fixtures():
     yield NODES, named("n2")
     yield NODES, named("owned", metadata={"ownerReferences": [{**OWNER, "name": "n2", "uid": "$n2"}]})
     yield PODS, pod("pending", "")
+    yield PODS, pod("flex", "n1", serviceAccountName="mine-account", **volume(flexVolume={"driver": "example.org/a"}))
 
 
 def get(path, code, differs=None, **who):
@@ -177,13 +194,11 @@ def _nodes():
     yield patch(f"{NODES}/n1", {"metadata": {"annotations": {"a": "b"}}}, 200)
     yield patch(f"{NODES}/n1", {"spec": {"taints": None}}, 403)
     yield patch(f"{NODES}/n1", {"spec": {"taints": [{**TAINTS[0], "effect": "NoExecute"}]}}, 403)
-    yield patch(f"{NODES}/n1", {"metadata": {"ownerReferences": [OWNER]}}, 200, (403, STRICTER))
-    yield patch(f"{NODES}/n1/status", {"metadata": {"ownerReferences": [OWNER]}}, 200, (403, STRICTER))
+    yield patch(f"{NODES}/n1", {"metadata": {"ownerReferences": [OWNER]}}, 403)
+    yield patch(f"{NODES}/n1/status", {"metadata": {"ownerReferences": [OWNER]}}, 403)
     yield patch(f"{NODES}/n1/status", status, 200)
     yield patch(f"{NODES}/owned/status", status, 200, user="system:node:owned")
-    yield patch(
-        f"{NODES}/owned", {"metadata": {"ownerReferences": None}}, 200, (403, STRICTER), user="system:node:owned"
-    )
+    yield patch(f"{NODES}/owned", {"metadata": {"ownerReferences": None}}, 403, user="system:node:owned")
     yield patch(f"{NODES}/n2/status", status, 403)
     yield patch(f"{NODES}/n2", {"spec": {"unschedulable": True}}, 403)
     yield from (delete(path, 403) for path in (f"{NODES}/n1", f"{NODES}/n2", NODES))
@@ -200,13 +215,14 @@ def _pods():
         yield post(f"{PODS}/{name}/binding", named(name, target={"name": "n1"}), 403)
     yield get(f"{PODS}/absent", 403, (404, DELETED))
     yield from (get(f"{PODS}/mine/{part}", 403) for part in ("status", "log", "exec", "attach", "portforward", "proxy"))
+    yield patch(f"{PODS}/mine/resize", {"spec": {}}, 403)
     yield patch(f"{PODS}/mine/ephemeralcontainers", {"spec": {}}, 403)
     yield patch(f"{PODS}/mine/status", {"metadata": {"labels": {"app": "db"}}}, 403)
     yield patch(f"{PODS}/mine/status", {"metadata": {"labels": None}}, 403)
     yield patch(f"{PODS}/mine/status", {"metadata": {"annotations": {"a": "b"}}}, 200)
     yield patch(f"{PODS}/mine/status", {"metadata": {"annotations": MIRROR}}, 422)
     yield patch(f"{PODS}/mine/status", {"metadata": {"finalizers": ["example.org/x"]}}, 200, (403, STRICTER))
-    yield patch(f"{PODS}/mine/status", {"status": {"resourceClaimStatuses": [{"name": "a"}]}}, 403, (200, ORDER))
+    yield patch(f"{PODS}/mine/status", {"status": {"resourceClaimStatuses": [{"name": "gpu"}]}}, 403)
     yield delete(f"{PODS}?fieldSelector=spec.nodeName=n1", 403)
     for selector in ("spec.nodeName=n1", "spec.nodeName==n1", "status.phase!=Failed,spec.nodeName=n1"):
         yield get(f"/api/v1/pods?fieldSelector={selector}", 200)
@@ -244,6 +260,7 @@ def _mirrors():
     yield mirror(403, serviceAccountName="theirs-account")
     yield mirror(403, serviceAccount="theirs-account")
     yield mirror(403, imagePullSecrets=[reference])
+    yield mirror(403, (422, ORDER), resourceClaims=[{"name": "gpu", "resourceClaimName": "theirs-devices"}])
     yield mirror(403, **volume(secret={"secretName": "theirs-env"}))
     yield mirror(403, **volume(configMap=reference))
     yield mirror(403, **volume(persistentVolumeClaim={"claimName": "theirs-claim"}))
@@ -291,8 +308,24 @@ def _references():
     yield post(VOLUMES, named("new", spec={**DISK, "capacity": {"storage": "1Gi"}, "hostPath": {"path": "/"}}), 403)
 
 
-def token(account, code, **bound):
+def _devices():
+    for name, node, code, created in (("mine", "n1", 200, 201), ("theirs", "n2", 403, 403)):
+        yield get(f"{DEVICE_CLAIMS}/{name}-devices", code)
+        yield patch(f"{DEVICE_CLAIMS}/{name}-devices/status", {"status": {}}, 403)
+        yield get(f"{SLICES}/{name}-slice", code)
+        yield patch(f"{SLICES}/{name}-slice", {"metadata": {"labels": {"a": "b"}}}, code)
+        yield delete(f"{SLICES}/{name}-slice", code)
+        yield get(f"{SLICES}?fieldSelector=spec.nodeName={node}", code)
+        yield delete(f"{SLICES}?fieldSelector=spec.nodeName={node}", code)
+        yield post(SLICES, resource_slice("new", nodeName=node), created)
+    yield post(SLICES, resource_slice("new", allNodes=True), 403)
+    yield from (get(path, 403) for path in (SLICES, DEVICE_CLAIMS, f"{DEVICES}/deviceclasses"))
+    yield delete(SLICES, 403)
+
+
+def token(account, code, *audiences, **bound):
     spec = {"boundObjectRef": {"apiVersion": "v1", "kind": "Pod", **bound}} if bound else {}
+    spec |= {"audiences": audiences} if audiences else {}
     return post(f"{NS}/serviceaccounts/{account}/token", {"spec": spec}, code)
 
 
@@ -307,7 +340,13 @@ def _tokens():
     yield token("mine-account", 403, kind="Secret", name="theirs-pull", uid="$theirs-pull")
     yield token("theirs-account", 403, name="theirs", uid="$theirs")
     yield token("default", 403, name="mine", uid="$mine")
-    yield get(f"{NS}/serviceaccounts/mine-account", 403)
+    for audience, code in (("mine", 201), ("storage", 201), ("granted", 201), ("theirs", 403)):
+        yield token("mine-account", code, audience, name="mine", uid="$mine")
+    yield token("mine-account", 403, "any", name="flex", uid="$flex")._replace(differs=(201, AUDIENCES))
+    yield token("mine-account", 403, "mine", "storage", name="mine", uid="$mine")
+    yield get(f"{NS}/serviceaccounts/mine-account", 200)
+    yield get(f"{NS}/serviceaccounts/theirs-account", 403)
+    yield get(f"{NS}/serviceaccounts?fieldSelector=metadata.name=mine-account", 403)
 
 
 def _records():
@@ -334,6 +373,8 @@ def _others():
         yield get(path, 200)
     for path in ("/apis/discovery.k8s.io/v1/endpointslices", "/apis/networking.k8s.io/v1/networkpolicies"):
         yield get(path, 403, (200, SHARED))
+    for path in ("/apis/networking.k8s.io/v1/servicecidrs", f"{STORAGE}/volumeattributesclasses"):
+        yield get(path, 403)
     yield get("/api/v1/namespaces", 403, (200, SHARED))
     yield get(f"{STORAGE}/storageclasses", 403, (200, SHARED))
     yield get(f"{NS}/endpoints/absent", 404, (403, UNUSED))
@@ -361,6 +402,7 @@ CASES = [
     *_pods(),
     *_mirrors(),
     *_references(),
+    *_devices(),
     *_tokens(),
     *_records(),
     *_others(),

@@ -5,6 +5,7 @@ from contextlib import suppress
 from typing import Any
 
 from windlass import AdmissionRequest, AlreadyExistsError, ForbiddenError, ObjView
+from windlass_admission.node_audiences import check_audience
 from windlass_admission.node_volumes import check_claim, check_content, check_volume
 
 NODE_GROUP = "system:nodes"
@@ -22,6 +23,13 @@ MIRROR = "kubernetes.io/config.mirror"
 MIRROR_VOLUMES = frozenset({"name", "emptyDir", "hostPath", "downwardAPI"})
 """The volume types that a static pod may use. None of them lets its node read an API object."""
 OF_ONE_NODE = {"csinodes": "CSINode", "leases": "Lease", "pluginreports": "PluginReport"}
+NOT_IN_STATUS = (
+    ("metadata", "labels"),
+    ("metadata", "finalizers"),
+    ("metadata", "ownerReferences"),
+    ("status", "resourceClaimStatuses"),
+)
+"""The fields that a node may not change through the subresource `status`."""
 STORAGE_CHECKS = {
     "persistentvolumeclaims": check_claim,
     "persistentvolumes": check_volume,
@@ -34,16 +42,18 @@ class NodeRestriction:
 
     name = "NodeRestriction"
     keeps_schema = True
-    admits = ()
+    admits = ("serviceaccounts/token",)
 
     def admit(self, request: AdmissionRequest) -> None:
-        """Do nothing: this plugin only validates."""
+        """Check a token's audience, before the API server sets the default one. Nothing is changed."""
+        if (request.resource, request.subresource) == ("serviceaccounts", "token") and (node := _node_of(request)):
+            check_audience(request, node)
 
     def validate(self, request: AdmissionRequest) -> None:
         """Reject writes to another node's objects, and changes that would attract pods or claims to this node."""
-        if NODE_GROUP not in request.user.groups or not request.user.name.startswith(NODE_PREFIX):
+        node = _node_of(request)
+        if node is None:
             return
-        node = request.user.name.removeprefix(NODE_PREFIX)
         if request.resource == "nodes" and request.obj is not None:
             _check_node(request, node)
             _check_pod_cidrs(request, node)
@@ -58,10 +68,18 @@ class NodeRestriction:
         if request.resource == "pods" and request.operation == "CREATE" and not request.subresource:
             _check_mirror(request, node)
         if request.subresource == "status" and request.resource != "nodes":
-            _check_status_metadata(request, node)
+            _check_status(request, node)
+        if (request.group, request.resource) == ("resource.k8s.io", "resourceslices"):
+            _check_slice(request, node)
         check = STORAGE_CHECKS.get(request.resource)
         if check is not None:
             check(request, node)
+
+
+def _node_of(request: AdmissionRequest) -> str | None:
+    """Return the name of the node that sent a request, or None for another user."""
+    is_node = NODE_GROUP in request.user.groups and request.user.name.startswith(NODE_PREFIX)
+    return request.user.name.removeprefix(NODE_PREFIX) if is_node else None
 
 
 def _check_node(request: AdmissionRequest, node: str) -> None:
@@ -100,10 +118,15 @@ def _is_changed(request: AdmissionRequest, part: str, key: str) -> bool:
     return bool(_field(request.obj, part, key) != _field(request.old, part, key))
 
 
-def _check_status_metadata(request: AdmissionRequest, node: str) -> None:
-    """Reject metadata changes through `status`: with a pod's labels, a node could attract a Service's traffic."""
-    for key in ("labels", "finalizers", "ownerReferences"):
-        if _is_changed(request, "metadata", key):
+def _check_slice(request: AdmissionRequest, node: str) -> None:
+    if _field(request.obj or request.old, "spec", "nodeName") != node:
+        raise ForbiddenError(f'resourceslices "{request.name}" is forbidden: its nodeName is not {node}')
+
+
+def _check_status(request: AdmissionRequest, node: str) -> None:
+    """Reject the changes with which a node could attract a Service's traffic, or read another pod's claims."""
+    for part, key in NOT_IN_STATUS:
+        if _is_changed(request, part, key):
             raise ForbiddenError(
                 f'{request.resource} "{request.name}" is forbidden: node {node} may not change its {key}'
             )

@@ -274,7 +274,7 @@ def test_a_node_gets_tokens_of_the_accounts_of_its_own_pods(box):
     assert decide(box, **asked, name="app") is True
     assert decide(box, **asked, name="other") is False
     assert decide(box, **{**asked, "namespace": "kube-system"}, name="app") is False
-    assert decide(box, **{**asked, "verb": "get", "subresource": ""}, name="app") is False
+    assert decide(box, **{**asked, "verb": "update", "subresource": ""}, name="app") is False
 
 
 @pytest.mark.parametrize(

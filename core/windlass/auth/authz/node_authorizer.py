@@ -3,6 +3,7 @@
 from collections.abc import Iterator, Mapping
 from typing import Any
 
+from windlass.auth.authz.node_devices import authorize_devices
 from windlass.auth.authz.node_storage import (
     STORAGE,
     authorize_storage,
@@ -74,7 +75,9 @@ class NodeAuthorizer:
             case group_resource if group_resource in STORAGE:
                 return authorize_storage(attributes, node, reader)
             case "", "serviceaccounts":
-                return _own_tokens(attributes, node, reader)
+                return _own_accounts(attributes, node, reader)
+            case "resource.k8s.io", "resourceclaims" | "resourceslices":
+                return authorize_devices(attributes, node, reader)
             case ("", "events") | ("events.k8s.io", "events"):
                 return (
                     ALLOWED
@@ -139,9 +142,9 @@ def _own_pods(attributes: Attributes, node: str, reader: ObjectReader) -> Decisi
     )
 
 
-def _own_tokens(attributes: Attributes, node: str, reader: ObjectReader) -> Decision:
-    """Allow tokens for the service accounts of the node's pods. The binding to such a pod is checked with the body."""
-    if attributes.verb == "create" and attributes.subresource == "token":
+def _own_accounts(attributes: Attributes, node: str, reader: ObjectReader) -> Decision:
+    """Allow the service accounts of the node's pods, and their tokens. A token's binding is checked with the body."""
+    if (attributes.verb, attributes.subresource) in (("create", "token"), ("get", "")) and attributes.namespace:
         for pod in pods_of(node, attributes.namespace, reader):
             if pod["spec"].get("serviceAccountName") == attributes.name:
                 return ALLOWED

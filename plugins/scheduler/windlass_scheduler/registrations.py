@@ -5,6 +5,7 @@ from typing import Any
 
 from windlass.plugin.interfaces.scheduler import SchedulerPluginRegistration
 from windlass_scheduler.default_preemption import DefaultPreemption
+from windlass_scheduler.dynamic_resources import DynamicResources
 from windlass_scheduler.image_locality import ImageLocality
 from windlass_scheduler.interpod_affinity import InterPodAffinity
 from windlass_scheduler.node_affinity import NodeAffinity
@@ -74,6 +75,7 @@ def _with_options(
 
 REGISTRATIONS = (
     _plain("SchedulingGates", SchedulingGates),
+    _plain("DynamicResources", DynamicResources),
     _plain("NodeUnschedulable", NodeUnschedulable),
     _plain("TaintToleration", TaintToleration, weight=3.0),
     _plain("NodeAffinity", NodeAffinity, weight=2.0),

@@ -110,3 +110,12 @@ def test_hosts_network_claims_container_ports(build):
     pod = build.pod("p", hostNetwork=True)
     pod["spec"]["containers"][0]["ports"] = [{"containerPort": 80}]
     assert "free ports" in core.place(pod)
+
+
+def test_a_pod_with_a_resource_claim_stays_pending(build):
+    """An otherwise equal pod is scheduled before and after it."""
+    core = build.core([build.node("n0")])
+    assert core.place(build.pod("before")) == "n0"
+    message = core.place(build.pod("p", resourceClaims=[{"name": "gpu", "resourceClaimName": "gpu"}]))
+    assert "Windlass does not allocate devices from ResourceClaims" in message
+    assert core.place(build.pod("after")) == "n0"

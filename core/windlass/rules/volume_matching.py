@@ -52,6 +52,11 @@ def has_class(claim: Mapping[str, Any]) -> bool:
     return claim["spec"].get("storageClassName") is not None or BETA_CLASS in annotations(claim)
 
 
+def _has_same_attributes(claim: Mapping[str, Any], volume: Mapping[str, Any]) -> bool:
+    wanted, present = (obj["spec"].get("volumeAttributesClassName") or "" for obj in (claim, volume))
+    return wanted == present
+
+
 def mismatch(claim: Mapping[str, Any], volume: Mapping[str, Any]) -> str:
     """Return why a volume does not match a claim, in Kubernetes' wording, or '' if it matches."""
     wants, has = claim["spec"], volume["spec"]
@@ -59,6 +64,8 @@ def mismatch(claim: Mapping[str, Any], volume: Mapping[str, Any]) -> str:
         return "requested PV is too small"
     if storage_class_of(volume) != storage_class_of(claim):
         return "storageClassName does not match"
+    if not _has_same_attributes(claim, volume):
+        return "volumeAttributesClassName does not match"
     if (wants.get("volumeMode") or FILE_SYSTEM) != (has.get("volumeMode") or FILE_SYSTEM):
         return "incompatible volumeMode"
     if not set(wants.get("accessModes") or ()) <= set(has.get("accessModes") or ()):
@@ -78,7 +85,7 @@ def find_volume(
     live = [volume for volume in volumes if not is_being_deleted(volume)]
     kept = sorted((v for v in live if claim_ref(v) and is_claimed_by(v, claim)), key=_name)
     for volume in kept:
-        if not _has_wrong_size_or_mode(claim, volume):
+        if _meets_basic_needs(claim, volume):
             return volume
     if delayed and node is None:
         return None
@@ -104,10 +111,10 @@ def is_free(volume: Mapping[str, Any]) -> bool:
     return not claim_ref(volume) and (volume.get("status") or {}).get("phase") == "Available"
 
 
-def _has_wrong_size_or_mode(claim: Mapping[str, Any], volume: Mapping[str, Any]) -> bool:
+def _meets_basic_needs(claim: Mapping[str, Any], volume: Mapping[str, Any]) -> bool:
     """Check the requirements that even a volume reserved for the claim must meet."""
     modes = [(obj["spec"].get("volumeMode") or FILE_SYSTEM) for obj in (claim, volume)]
-    return capacity(volume) < requested(claim) or modes[0] != modes[1]
+    return capacity(volume) >= requested(claim) and modes[0] == modes[1] and _has_same_attributes(claim, volume)
 
 
 def _name(volume: Mapping[str, Any]) -> str:

@@ -27,8 +27,13 @@ from windlass_controllers.resourcequota.controller import ResourceQuotaControlle
 from windlass_controllers.rootcapublisher.controller import RootCaPublisher
 from windlass_controllers.serviceaccount.controller import ServiceAccountController
 from windlass_controllers.serviceaccount.tokens import TokenController
+from windlass_controllers.servicecidr.controller import ServiceCidrController
 from windlass_controllers.statefulset.controller import StatefulSetController
-from windlass_controllers.storageprotection.controller import ClaimProtection, VolumeProtection
+from windlass_controllers.storageprotection.controller import (
+    AttributesClassProtection,
+    ClaimProtection,
+    VolumeProtection,
+)
 from windlass_controllers.tainteviction.controller import TaintEvictionController
 from windlass_controllers.ttlafterfinished.controller import TtlAfterFinishedController
 from windlass_controllers.volumesnapshot.controller import VolumeSnapshotController
@@ -60,10 +65,12 @@ CONTROLLERS = (
     ControllerRegistration("replicationcontroller", ReplicationControllerController),
     ControllerRegistration("resourcequota", ResourceQuotaController),
     ControllerRegistration("root-ca-certificate-publisher", RootCaPublisher),
+    ControllerRegistration("service-cidr", ServiceCidrController),
     ControllerRegistration("serviceaccount", ServiceAccountController),
     ControllerRegistration("serviceaccount-token", TokenController),
     ControllerRegistration("statefulset", StatefulSetController),
     ControllerRegistration("tainteviction", TaintEvictionController),
     ControllerRegistration("ttlafterfinished", TtlAfterFinishedController),
+    ControllerRegistration("volumeattributesclass-protection", AttributesClassProtection),
     ControllerRegistration("volumesnapshot", VolumeSnapshotController),
 )

@@ -32,11 +32,13 @@ from windlass.objects.volumes import (
     mismatch,
     storage_class_of,
 )
+from windlass_controllers.persistentvolume.attributes import plan_modification, refuse_provisioning
 from windlass_controllers.persistentvolume.placement import choose_node
 from windlass_controllers.persistentvolume.steps import (
     NOTHING,
     Step,
     StepEvent,
+    attributes_class_of,
     bind,
     claim_phase,
     phase_of,
@@ -92,7 +94,8 @@ def _keep_bound(claim: Obj, view: View, now: str) -> Step:
     if claim_ref(volume) and not is_claimed_by(volume, claim):
         text = "Two claims are bound to the same volume, this one is bound incorrectly"
         return _lost(claim, text, "ClaimMisbound")
-    return bind(claim, volume, now)
+    step = bind(claim, volume, now)
+    return plan_modification(claim, volume) if step is NOTHING else step
 
 
 def _lost(claim: Obj, text: str, reason: str = "ClaimLost") -> Step:
@@ -130,6 +133,8 @@ def _find(claim: Obj, view: View, now: str) -> Step:
         if default is not None:
             spec = {**claim["spec"], "storageClassName": default["metadata"]["name"]}
             return Step(PERSISTENTVOLUMECLAIMS, {**claim, "spec": spec})
+    if storage_class and attributes_class_of(claim) and any(view.provisioner_nodes(storage_class["provisioner"])):
+        return refuse_provisioning(claim, storage_class["provisioner"])
     if delayed and not selected:
         return claim_phase(claim, "Pending", WAITS)
     if not name:

@@ -74,13 +74,16 @@ def _bind_claim(claim: Obj, volume: Obj) -> Step:
     if status.get("phase") != "Bound" or "storage" not in (status.get("capacity") or {}):
         # Set only once: after an expansion, the claim's capacity lags until the file system has grown too.
         wanted["capacity"] = {"storage": volume["spec"]["capacity"]["storage"]}
+    if status.get("phase") != "Bound" and attributes_class_of(volume):
+        # Later changes are reported by the driver's resizer.
+        wanted["currentVolumeAttributesClassName"] = attributes_class_of(volume)
     return NOTHING if wanted == status else Step(PERSISTENTVOLUMECLAIMS, {**claim, "status": wanted}, "status")
 
 
 def claim_phase(claim: Obj, phase: str, event: StepEvent | None = None) -> Step:
     """Set the phase of a claim that has no volume."""
     status = claim.get("status") or {}
-    dropped = ("accessModes", "capacity", "phase")
+    dropped = ("accessModes", "capacity", "currentVolumeAttributesClassName", "phase")
     wanted = {"phase": phase, **{key: value for key, value in status.items() if key not in dropped}}
     written = None if wanted == status else {**claim, "status": wanted}
     return Step(PERSISTENTVOLUMECLAIMS, written, "status", event)
@@ -89,6 +92,11 @@ def claim_phase(claim: Obj, phase: str, event: StepEvent | None = None) -> Step:
 def phase_of(obj: Mapping[str, Any]) -> str:
     """Return the phase of a claim or volume."""
     return str((obj.get("status") or {}).get("phase") or "")
+
+
+def attributes_class_of(obj: Mapping[str, Any]) -> str:
+    """Return the VolumeAttributesClass of a claim or volume, or '' if it has none."""
+    return str(obj["spec"].get("volumeAttributesClassName") or "")
 
 
 def volume_phase(volume: Obj, phase: str, now: str, failure: StepEvent | None = None) -> Step:

@@ -1,22 +1,24 @@
-"""Keeps claims while pods use them, and volumes while claims are bound to them."""
+"""Keeps claims while pods use them, volumes while claims are bound to them, and attributes classes while either uses them."""
 
 from collections.abc import Mapping
 from typing import Any
 
 from windlass import Obj, Resource
-from windlass.apis.resources import PERSISTENTVOLUMECLAIMS, PERSISTENTVOLUMES, PODS
+from windlass.apis.resources import PERSISTENTVOLUMECLAIMS, PERSISTENTVOLUMES, PODS, VOLUMEATTRIBUTESCLASSES
 from windlass.client import Client, list_pages, own_key, split_key
 from windlass.objects.volumes import claims_of
 from windlass.plugin.interfaces.controller import ControllerContext
 from windlass_controllers.keyed import KeyedController, update_existing
 from windlass_controllers.storageprotection.plan import (
+    ATTRIBUTES_FINALIZER,
     CLAIM_FINALIZER,
     VOLUME_FINALIZER,
+    attributes_classes,
     is_used,
     wanted_finalizers,
 )
 
-USED_CLAIMS = "used-claims"
+USED_CLAIMS, USED_CLASSES = "used-claims", "used-attributes-classes"
 
 
 def claim_keys(pod: Mapping[str, Any]) -> list[str]:
@@ -78,4 +80,28 @@ class VolumeProtection(KeyedController):
         finalizers = wanted_finalizers(volume, VOLUME_FINALIZER, used=bound)
         if finalizers is not None:
             await _write(self._client, PERSISTENTVOLUMES, volume, finalizers)
+        return None
+
+
+class AttributesClassProtection(KeyedController):
+    """A key is one VolumeAttributesClass."""
+
+    def __init__(self, context: ControllerContext) -> None:
+        super().__init__("volumeattributesclass-protection", context)
+        self._classes = context.informers.informer(VOLUMEATTRIBUTESCLASSES)
+        self._users = [context.informers.informer(one) for one in (PERSISTENTVOLUMECLAIMS, PERSISTENTVOLUMES)]
+        self.loop.feed(self._classes, own_key)
+        for informer in self._users:
+            informer.add_index(USED_CLASSES, attributes_classes)
+            self.loop.feed(informer, attributes_classes, among=self._classes)
+
+    async def reconcile(self, name: str) -> float | None:
+        """Add a class's finalizer, or remove it when the class may be deleted."""
+        found = self._classes.get("", name)
+        if found is None:
+            return None
+        used = any(informer.by_index(USED_CLASSES, name) for informer in self._users)
+        finalizers = wanted_finalizers(found, ATTRIBUTES_FINALIZER, used=used)
+        if finalizers is not None:
+            await _write(self._client, VOLUMEATTRIBUTESCLASSES, found, finalizers)
         return None

@@ -1,4 +1,4 @@
-"""Decides whether a claim or a volume may be deleted. Pure.
+"""Decides whether a claim, a volume or a VolumeAttributesClass may be deleted. Pure.
 
 Each has a finalizer from its creation, which is removed when the object is terminating and unused.
 """
@@ -13,6 +13,7 @@ from windlass_controllers.pods import phase_of
 
 CLAIM_FINALIZER = "kubernetes.io/pvc-protection"
 VOLUME_FINALIZER = "kubernetes.io/pv-protection"
+ATTRIBUTES_FINALIZER = "kubernetes.io/vac-protection"
 
 
 def is_used(claim: Mapping[str, Any], pods: Iterable[Mapping[str, Any]]) -> bool:
@@ -26,6 +27,17 @@ def _uses(pod: Mapping[str, Any], claim: Mapping[str, Any]) -> bool:
             # An ephemeral claim is deleted with its pod, and need not wait for a terminated one.
             return not ephemeral or (is_owned(claim, pod) and phase_of(pod) not in ("Succeeded", "Failed"))
     return False
+
+
+def attributes_classes(obj: Mapping[str, Any]) -> list[str]:
+    """Return the VolumeAttributesClasses that a claim or a volume requests, has, or is changing to."""
+    status = obj.get("status") or {}
+    names = (
+        obj["spec"].get("volumeAttributesClassName"),
+        status.get("currentVolumeAttributesClassName"),
+        (status.get("modifyVolumeStatus") or {}).get("targetVolumeAttributesClassName"),
+    )
+    return sorted(set(filter(None, names)))
 
 
 def wanted_finalizers(obj: Obj, finalizer: str, *, used: bool) -> list[str] | None:

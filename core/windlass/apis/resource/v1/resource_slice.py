@@ -60,11 +60,13 @@ class ResourceSliceStrategy(Strategy):
         AGE,
     )
 
-    def drop_disabled_fields(self, new: Obj, old: Obj | None) -> list[str]:  # noqa: ARG002
+    def drop_disabled_fields(self, new: Obj, old: Obj | None) -> list[str]:
         """Drop the fields for tainted, partitioned and shared devices."""
         warnings = drop_fields(new["spec"], "spec", "perDeviceNodeSelection", "sharedCounters")
         for index, device in enumerate(new["spec"].get("devices") or ()):
             warnings += drop_gated_fields(device, f"spec.devices[{index}]")
+        if warnings and old is not None:  # Kubernetes counts the generation before it drops them
+            new["metadata"]["generation"] = old["metadata"].get("generation", 0) + 1
         return warnings
 
     def validate(self, obj: Obj) -> list[FieldError]:

@@ -17,7 +17,8 @@ from windlass.testing.cluster import ClusterOptions, InProcessCluster
 
 SECONDS = 180
 RACE = re.compile(
-    r"the object has been modified|is out of sync|Precondition failed: UID|(garbagecollector|replica_set|stateful_set).* not found"
+    r"the object has been modified|is out of sync|Precondition failed: UID"
+    r"|(garbagecollector|replica_set|stateful_set|_protection_controller).* not found"
 )
 """A controller that loses a race with another writer logs one of these and retries, on Kubernetes too."""
 
@@ -187,3 +188,43 @@ def test_token_secret_and_namespace_deletion(cluster):
     )
     assert "system:serviceaccount:brief:default" in reviewed.stdout
     cluster.kubectl("delete", "namespace", "brief")
+
+
+def test_service_cidrs_and_attributes_classes_are_protected(cluster):
+    cidr = {"apiVersion": "networking.k8s.io/v1", "kind": "ServiceCIDR", "spec": {"cidrs": ["10.200.0.0/24"]}}
+    attributes = {"apiVersion": "storage.k8s.io/v1", "kind": "VolumeAttributesClass", "driverName": "csi.example.org"}
+    cluster.apply(
+        {**cidr, "metadata": {"name": "more"}}, {**attributes, "metadata": {"name": "gold"}, "parameters": {"a": "b"}}
+    )
+    for name in ("kubernetes", "more"):
+        cluster.wait_for("servicecidrs", name, lambda it: it["metadata"].get("finalizers"), seconds=SECONDS)
+    cluster.kubectl("delete", "servicecidr/more", "vac/gold")
+
+
+def test_a_device_is_allocated_from_a_template(cluster):
+    """The real scheduler allocates the device, with protobuf. The agent then refuses the pod, because it has no DRA drivers."""
+
+    def resource(kind, **spec):
+        return {"apiVersion": "resource.k8s.io/v1", "kind": kind, "metadata": {"name": "gpu"}, "spec": spec}
+
+    device = {"name": "gpu-0", "attributes": {"model": {"string": "a"}}, "capacity": {"memory": {"value": "4Gi"}}}
+    pool, opaque = {"name": "node2", "resourceSliceCount": 1}, {"driver": "gpu.example.org", "parameters": {"a": [1]}}
+    selector = {"cel": {"expression": 'device.attributes["gpu.example.org"].model == "a"'}}
+    container = {"name": "main", "image": "app:1", "resources": {"claims": [{"name": "gpu"}]}}
+    spec = {"containers": [container], "resourceClaims": [{"name": "gpu", "resourceClaimTemplateName": "gpu"}]}
+    cluster.apply(
+        resource("DeviceClass", selectors=[selector], config=[{"opaque": opaque}]),
+        resource("ResourceSlice", driver="gpu.example.org", nodeName="node2", pool=pool, devices=[device]),
+        resource(
+            "ResourceClaimTemplate",
+            spec={"devices": {"requests": [{"name": "a", "exactly": {"deviceClassName": "gpu"}}]}},
+        ),
+        {"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "trainer"}, "spec": spec},
+    )
+    pod = cluster.wait_for("pods", "trainer", lambda it: it["spec"].get("nodeName"), seconds=SECONDS)
+    (claim,) = cluster.list("resourceclaims")
+    allocated = claim["status"]["allocation"]["devices"]
+    assert (pod["spec"]["nodeName"], allocated["results"][0]["device"]) == ("node2", "gpu-0")
+    assert allocated["config"][0]["opaque"] == opaque
+    cluster.kubectl("delete", "pod/trainer")
+    wait_until(lambda: cluster.list("resourceclaims") == [], SECONDS)

@@ -15,6 +15,8 @@ SHARED_ON_PURPOSE = {
     ("IPAddress", "", "10.96.0.10"),
 }
 """Manifests expect these names. `tests/unit/api/test_add_ons.py` applies CoreDNS's Service."""
+NEEDS_CLIENT_CA = ("ConfigMap", "kube-system", "extension-apiserver-authentication")
+"""Kubernetes has it too, but not the reference, which accepts no client certificates."""
 COMPARED = ("ClusterRole", "ClusterRoleBinding", "Role", "RoleBinding", "FlowSchema", "PriorityLevelConfiguration")
 COMPUTED = ("Plugin", "PluginReport", "ComponentStatus")
 
@@ -52,6 +54,6 @@ async def test_the_default_objects_are_those_of_kubernetes():
 
         expected, actual = await asyncio.gather(objects(kubernetes), eventually(with_dns))
     own = {key for key in actual.keys() - expected.keys() if not key[2].startswith("windlass")}
-    assert own == SHARED_ON_PURPOSE
+    assert own - {NEEDS_CLIENT_CA} == SHARED_ON_PURPOSE
     for key in (key for key in expected if key[0] in (*COMPARED, "ServiceCIDR", "IPAddress")):
         assert (key, meaning(actual[key])) == (key, meaning(expected[key]))

@@ -6,6 +6,7 @@ import pytest
 
 from windlass.admission.policy.compiled_policy import CompiledPolicy
 from windlass.admission.policy.policies import ValidatingAdmissionPolicies
+from windlass.apimachinery.cel.admission import Environment
 from windlass.plugin.interfaces.admission import AdmissionRequest
 from windlass.plugin.interfaces.authn import UserInfo
 
@@ -158,6 +159,34 @@ def test_deleted_policies_are_evicted_from_the_cache():
             )
         )
     assert list(plugin._compiled) == ["p2"]
+
+
+async def test_a_stored_policy_with_a_type_error_is_obeyed_and_can_be_updated(api, monkeypatch):
+    mixed = {"expression": "object.metadata.name in [request.namespace, object.kind, 'ok']"}
+    assert (await api.call("POST", POLICIES, policy(mixed))).status == 422
+    with monkeypatch.context() as patch:  # as an earlier release, which inferred fewer types
+        patch.setattr(Environment, "validate", lambda *_, **__: ())
+        await bind(api, policy(mixed), binding())
+    assert [(await api.call("POST", CONFIGS, {"metadata": {"name": name}})).status for name in ("ok", "no")] == [
+        201,
+        422,
+    ]
+    stored = await api.get(f"{POLICIES}/p")
+    stored["spec"]["validations"].insert(0, {"expression": "true"})
+    await api.ok("PUT", f"{POLICIES}/p", stored)
+
+
+async def test_variables_can_be_tested_for_and_selected_optionally(api):
+    variables = [
+        {"name": "name", "expression": "object.metadata.name"},
+        {"name": "bad", "expression": "object.nothing"},
+    ]
+    rule = {"expression": "has(variables.name) && variables.?name.orValue('') == 'ok'"}
+    await bind(api, policy(rule, variables=variables), binding())
+    assert [(await api.call("POST", CONFIGS, {"metadata": {"name": name}})).status for name in ("ok", "no")] == [
+        201,
+        422,
+    ]
 
 
 async def test_a_bad_expression_is_rejected(api):

@@ -10,6 +10,11 @@ expression is compiled to closures (`compiler`) even if it fails these checks, a
 and implements the functions. See `docs/decisions/0006`.
 """
 
+# ruff: noqa: E402
+from windlass.aio.fairness import spend
+
+spend(50_000)  # importing the package takes this long, so the first request that needs it continues in a thread
+
 from windlass.apimachinery.cel.budget import Budget, BudgetError
 from windlass.apimachinery.cel.compiler import Program, compile_expression
 from windlass.apimachinery.cel.constants import check_expression

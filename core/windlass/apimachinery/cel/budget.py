@@ -26,7 +26,7 @@ def limit_length(length: int) -> None:
 
 
 class Budget:
-    """The remaining steps. Only loops, and operations that depend on the length of a string or list, are charged."""
+    """The remaining steps. Loops, long branches, and operations on the length of a string or list are charged."""
 
     __slots__ = ("_report_at", "left")
 

@@ -13,8 +13,6 @@ from windlass.apimachinery.cel.values import TYPE_NAMES, static_name
 
 Scope = Mapping[str, Type]
 MICROSECONDS_PER_CHARACTER = 5
-MAX_TYPE_PARTS = 256
-"""Each `map(x, {x: x})` doubles the size of a type, so a short expression could take forever to check."""
 
 
 class Checked(NamedTuple):
@@ -38,16 +36,12 @@ def check_types(source: str, variables: Scope, *, can_bind: bool = False) -> Che
     return _Checker(source, variables, can_bind=can_bind).whole()
 
 
-def _count_parts(one: Type) -> int:
-    return 1 + sum(map(_count_parts, one.parameters))
-
-
 class _Checker:
     """Checks one expression. `scope` holds the variables of the enclosing macros."""
 
     def __init__(self, source: str, variables: Scope, *, can_bind: bool) -> None:
         self._source, self._variables, self._can_bind = source, variables, can_bind
-        self._inference = Inference()
+        self._inference = Inference(source)
         self._types: dict[Node, Type] = {}
         self._overloads: dict[Node, list[Overload]] = {}
         self._names: set[str] = set()
@@ -55,7 +49,7 @@ class _Checker:
     def whole(self) -> Checked:
         tree = parse(self._source)
         self._check(tree, {})
-        types = {node: self._inference.resolve(one, finally_=True) for node, one in self._types.items()}
+        types = {node: self._inference.resolve(one, is_final=True) for node, one in self._types.items()}
         return Checked(self._source, tree, types, self._overloads, frozenset(self._names))
 
     def _check(self, node: Node, scope: Scope) -> Type:
@@ -63,8 +57,6 @@ class _Checker:
             raise self._error(node, node.flaw)
         check: Callable[[Node, Scope], Type] = getattr(self, f"_{node.kind}")
         found = self._types[node] = self._inference.resolve(check(node, scope))
-        if found.parameters and _count_parts(found) > MAX_TYPE_PARTS:
-            raise self._error(node, "the type of the expression is nested too deeply")
         return found
 
     def _error(self, node: Node, problem: str) -> CompileError:
@@ -77,9 +69,9 @@ class _Checker:
         """Return `wanted` with its variables resolved. Raises CompileError if `found` does not fit it."""
         if not self._inference.assign([found], [wanted]):
             raise self._error(
-                node, f"expected type '{self._inference.resolve(wanted, finally_=True)}' but found '{found}'"
+                node, f"expected type '{self._inference.resolve(wanted, is_final=True)}' but found '{found}'"
             )
-        return self._inference.resolve(wanted, finally_=found.is_dynamic)
+        return self._inference.resolve(wanted, is_final=found.is_dynamic)
 
     def _content(self, node: Node, optional: Type) -> Type:
         return self._expect(node, optional, optional_of(self._inference.variable())).parameters[0]

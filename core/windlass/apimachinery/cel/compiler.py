@@ -12,13 +12,15 @@ from typing import Any
 from windlass.apimachinery.cel.budget import Budget
 from windlass.apimachinery.cel.checker import check_types
 from windlass.apimachinery.cel.errors import CompileError, EvaluationError, no_overload
-from windlass.apimachinery.cel.evaluation import BUDGET, LAZY, Run, Scope, build_loop
+from windlass.apimachinery.cel.evaluation import BUDGET, LAZY, Run, Scope, build_loop, charged
 from windlass.apimachinery.cel.library import Dispatch, Overload, overloads_of
 from windlass.apimachinery.cel.schemas import unescaped
 from windlass.apimachinery.cel.syntax import Node, parse
 from windlass.apimachinery.cel.types import DYN, Type
 from windlass.apimachinery.cel.values import NUMBERS, TYPE_NAMES, Optional, TypeName, equal, lookup
 
+_MAX_PREPAID_STEPS = 8
+"""A larger operand that may be skipped is charged only when it runs. For a smaller one, that would take too long."""
 _FREE = frozenset({"size", "type", "dyn", "optional.of", "optional.ofNonZeroValue", "first", "last"})
 """Functions whose cost does not depend on the size of their arguments."""
 _PAIRING = frozenset({"sets.contains", "sets.intersects", "sets.equivalent"})
@@ -71,14 +73,23 @@ class _Compiler:
         self._names: set[str] = set()
 
     def program(self, tree: Node, result: Type) -> Program:
-        return Program(self._compile(tree, frozenset()), result, frozenset(self._names))
+        return Program(self._compile(tree, frozenset())[0], result, frozenset(self._names))
 
-    def _compile(self, node: Node, bound: frozenset[str]) -> Run:
+    def _compile(self, node: Node, bound: frozenset[str]) -> tuple[Run, int]:
+        """Return a closure, and the steps that an enclosing loop has to charge for it."""
         if node.kind == "name":
-            return self._name(node.value, bound)
-        inner = bound.union(node.variables)
-        parts = [self._compile(part, inner if index else bound) for index, part in enumerate(node.parts)]
-        return self._call(node, parts) if node.kind in ("call", "method") else _BUILDERS[node.kind](node, parts)
+            return self._name(node.value, bound), 1
+        inner, parts, steps = bound.union(node.variables), [], []
+        is_call = node.kind in ("call", "method")
+        for index, part in enumerate(node.parts):
+            run, count = self._compile(part, inner if index else bound)
+            if index and is_call and node.value in LAZY and count > _MAX_PREPAID_STEPS:
+                run, count = charged(run, count), 0
+            parts.append(run)
+            steps.append(count)
+        if node.kind == "loop":
+            return build_loop(node, parts, sum(steps[1:])), 1 + sum(steps)
+        return self._call(node, parts) if is_call else _BUILDERS[node.kind](node, parts), 1 + sum(steps)
 
     def _name(self, name: str, bound: frozenset[str]) -> Run:
         if name not in bound:
@@ -153,7 +164,7 @@ def _item(container: Any, key: Any) -> Any:
 
 
 def _list(node: Node, items: list[Run]) -> Run:
-    if all(part.kind == "literal" for part in node.parts):
+    if all(part.kind == "literal" for part in node.parts):  # shared, because no function changes a list
         return _constant([part.value for part in node.parts])
     return lambda variables: [value for item in items if (value := item(variables)) is not _OMITTED]
 
@@ -184,7 +195,6 @@ _BUILDERS: dict[str, Callable[[Node, list[Run]], Run]] = {
     "list": _list,
     "map": _map,
     "entry": _entry,
-    "loop": build_loop,
 }
 
 

@@ -53,21 +53,25 @@ LAZY: dict[str, Callable[..., Run]] = {
 }
 
 
-def build_loop(node: Node, parts: list[Run]) -> Run:
-    """Return the closure of a macro, from those of its range, its filter and its body."""
+def charged(run: Run, steps: int) -> Run:
+    """Return a closure that charges steps whenever it runs."""
+
+    def charge(variables: Scope) -> Any:
+        variables[BUDGET].spend(steps)
+        return run(variables)
+
+    return charge
+
+
+def build_loop(node: Node, parts: list[Run], steps: int) -> Run:
+    """Return the closure of a macro, from those of its range, its filter and its body. An iteration costs `steps`."""
     items, *bodies = parts
     if node.value in ("optMap", "optFlatMap"):
         return _optional_map(items, node.variables[0], bodies[0], wraps=node.value == "optMap")
-    steps = sum(map(_count_steps, node.parts[1:]))
     loop = (_looping if len(node.variables) == 1 else _looping_in_pairs)(items, node.variables, steps)
     if len(bodies) > 1:
         loop = _filtered(loop, bodies[0])
     return _LOOPS[node.value](loop, bodies[-1])
-
-
-def _count_steps(node: Node) -> int:
-    """Return the cost of a subexpression, not counting the iterations of loops in it."""
-    return 1 + sum(map(_count_steps, node.parts))
 
 
 def _range(value: Any) -> list[Any] | dict[Any, Any]:

@@ -3,18 +3,27 @@
 from collections.abc import Sequence
 from itertools import count
 
+from windlass.apimachinery.cel.errors import CompileError
 from windlass.apimachinery.cel.types import DYN, NULL, Type
 
+_STEPS_PER_CHARACTER = 100
+"""Each `map(x, {x: x})` doubles the size of a type, so without a limit a short expression could take years to check."""
 _NOT_NULLABLE = frozenset({"bool", "int", "uint", "double", "string", "bytes", "list", "map", "type"})
 
 
 class Inference:
     """What is known about the type variables of one expression."""
 
-    def __init__(self) -> None:
+    def __init__(self, source: str) -> None:
+        self._source, self._steps_left = source, _STEPS_PER_CHARACTER * len(source)
         self._bound: dict[str, Type] = {}
         self._trial: dict[str, Type] = {}
         self._numbers = count()
+
+    def _step(self) -> None:
+        self._steps_left -= 1
+        if self._steps_left < 0:
+            raise CompileError(self._source, 0, "the types in the expression are too complex")
 
     def variable(self) -> Type:
         """Return a new variable."""
@@ -31,16 +40,17 @@ class Inference:
 
         return [renamed(one) for one in types]
 
-    def resolve(self, one: Type, *, finally_: bool = False) -> Type:
-        """Replace variables with what they stand for. With `finally_`, the others become `dyn`."""
+    def resolve(self, one: Type, *, is_final: bool = False) -> Type:
+        """Replace variables with what they stand for. With `is_final`, the others become `dyn`."""
+        self._step()
         if one.parameters:
-            parameters = tuple([self.resolve(parameter, finally_=finally_) for parameter in one.parameters])
+            parameters = tuple([self.resolve(parameter, is_final=is_final) for parameter in one.parameters])
             return one if parameters == one.parameters else Type(one.name, parameters)
         if not one.is_variable:
             return one
         if one.name in self._bound:
-            return self.resolve(self._bound[one.name], finally_=finally_)
-        return DYN if finally_ else one
+            return self.resolve(self._bound[one.name], is_final=is_final)
+        return DYN if is_final else one
 
     def assign(self, given: Sequence[Type], wanted: Sequence[Type]) -> bool:
         """Return whether values of the given types fit the wanted ones. Only if they do, bind variables accordingly."""
@@ -54,6 +64,7 @@ class Inference:
         return self._trial.get(variable.name) or self._bound.get(variable.name)
 
     def _fits(self, one: Type, other: Type) -> bool:
+        self._step()
         if other.is_variable:
             was_bound = self._binding(other) is not None
             if self._bind(other, one):
@@ -81,6 +92,7 @@ class Inference:
         return True
 
     def _occurs(self, variable: Type, within: Type) -> bool:
+        self._step()
         if within.name == variable.name:
             return True
         bound = self._binding(within) if within.is_variable else None

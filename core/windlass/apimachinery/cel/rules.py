@@ -87,10 +87,13 @@ def _compile_rule(declared: Mapping[str, Any], known: Type) -> Rule:
     return Rule(declared, program, compile_expression(message, variables) if message else None)
 
 
-def broken_rules(schema: Schema, value: Any) -> list[FieldError]:
-    """Return the errors of one value, such as a default."""
+def broken_rules(schema: Schema, default: Any) -> list[FieldError]:
+    """Return the violations of a default, as a new value and as an unchanged one."""
     ruled = compile_rules(schema)
-    return evaluate_rules(ruled, value, changes=False) if ruled else []
+    if ruled is None:
+        return []
+    found = evaluate_rules(ruled, default, changes=False) + evaluate_rules(ruled, default, default, changes=True)
+    return found or evaluate_rules(ruled, default, changes=True)
 
 
 def evaluate_rules(ruled: Ruled, value: Any, old: Any = ABSENT, *, changes: bool) -> list[FieldError]:

@@ -117,6 +117,16 @@ async def test_uncorrelatable_items_are_not_compared(api, custom):
     assert "uncorrelatable portion" in str(causes(await api.call("POST", custom.definitions, one)))
 
 
+@pytest.mark.parametrize(
+    "rule",
+    [{"rule": "self != 'a'"}, {"rule": "self != oldSelf"}, {"rule": "oldSelf.hasValue()", "optionalOldSelf": True}],
+)
+async def test_a_default_must_pass_the_rules_of_its_fields(api, custom, rule):
+    definition = ruled(custom, rule, at=("name",))
+    spec_of(definition)["default"] = {"name": "a"}
+    assert list(causes(await api.call("POST", custom.definitions, definition))) == [f"{SPEC}.default.name"]
+
+
 CUBIC = "self.ports.all(a, self.ports.all(b, self.ports.all(c, a != b || b != c || true)))"
 
 

@@ -2,7 +2,7 @@
 
 import threading
 
-from windlass.apimachinery.cel import rules
+from windlass.apimachinery.cel import rule_validation, rules
 from windlass.registry.crd import custom_kinds
 
 TABLE = {"accept": "application/json;as=Table;v=v1;g=meta.k8s.io"}
@@ -43,6 +43,13 @@ async def test_a_large_definition_is_compiled_in_a_thread(api, custom, monkeypat
     await custom.declare(custom.definition(schema={"type": "object", "properties": {"spec": spec}}))
     made = await api.ok("POST", custom.collection, {"metadata": {"name": "one"}, "spec": {}})
     assert made["spec"]["f599"] == 599
+    assert threads[0] != threading.get_ident()
+
+
+async def test_many_rules_are_checked_in_a_thread(custom, monkeypatch):
+    threads = last_thread(monkeypatch, rule_validation, "validate_rules")
+    spec = {"type": "integer", "x-kubernetes-validations": [{"rule": f"self != {number}"} for number in range(40)]}
+    await custom.declare(custom.definition(schema={"type": "object", "properties": {"spec": spec}}))
     assert threads[0] != threading.get_ident()
 
 

@@ -148,7 +148,10 @@ REFUSED = {
     "self.name.startsWith()": "found no matching overload for 'startsWith' applied to 'string.()'",
     "(" * 200 + "1" + ")" * 200: "nested too deeply",
     "1" + "+1" * 20_000: "nested too deeply",
-    "[1]" + ".map(x, {x: x})" * 40: "the type of the expression is nested too deeply",
+    "[1]" + ".map(x, {x: x})" * 40: "the types in the expression are too complex",
+    "".join(f"[].all(v{n}, " for n in range(41))
+    + " && ".join(f"v{n} == {{v{n + 1}: v{n + 1}}}" for n in range(40))
+    + ")" * 41: "the types in the expression are too complex",
     "duration('1d') > self.wait": "invalid duration argument",
     "self.name.matches('(')": "invalid matches argument: error parsing regexp: missing )",
     "[1, 'a'] == []": "expected type 'int' but found 'string'",
@@ -210,6 +213,14 @@ BOMBS = [
     "self.names.all(a, !isSemver(self.name))",
     "'%.999999999f'.format([1.0]) != ''",
 ]
+
+
+def test_a_branch_that_is_not_taken_costs_nothing():
+    costly = " && ".join(["a + b != ''"] * 100)
+    source = f"self.names.all(a, self.names.all(b, a == b || {costly}))"
+    assert evaluate(source, names=["a"] * 100) is True
+    with pytest.raises(BudgetError):
+        evaluate(source.replace(costly, " && ".join(["true"] * 1000)), names=list(map(str, range(100))))
 
 
 @pytest.mark.parametrize("source", BOMBS)

@@ -5,7 +5,7 @@ from collections.abc import Callable
 from datetime import UTC, datetime, timedelta
 from zoneinfo import ZoneInfo
 
-from windlass.apimachinery.cel.errors import EvaluationError
+from windlass.apimachinery.cel.errors import EvaluationError, no_overload
 from windlass.apimachinery.cel.library.conversions import conversion_error, parse_int, shortest_digits
 from windlass.apimachinery.cel.library.overloads import declare, overload
 from windlass.apimachinery.cel.values import MAX_INT, MIN_INT, SECOND, Duration, Timestamp, to_int
@@ -59,6 +59,11 @@ def parse_duration(text: str) -> Duration:
     if not MIN_INT <= total <= MAX_INT:
         raise conversion_error("google.protobuf.Duration")
     return Duration(total)
+
+
+@overload("duration(int) -> duration")
+def _from_int(_value: int) -> Duration:
+    raise no_overload("duration(int)")  # cel-go declares this conversion, but does not implement it
 
 
 def _calendar(seconds: int) -> tuple[int, datetime]:
@@ -133,10 +138,10 @@ def _shifted(time: Timestamp, nanoseconds: int) -> Timestamp:
     return Timestamp(time.nanoseconds + nanoseconds, time.offset_seconds)
 
 
+declare("_+_(duration, duration) -> duration", lambda one, other: Duration(one.nanoseconds + other.nanoseconds))
 declare("_+_(timestamp, duration) -> timestamp", lambda time, span: _shifted(time, span.nanoseconds))
 declare("_+_(duration, timestamp) -> timestamp", lambda span, time: _shifted(time, span.nanoseconds))
 declare("_-_(timestamp, duration) -> timestamp", lambda time, span: _shifted(time, to_int(-span.nanoseconds)))
-declare("_+_(duration, duration) -> duration", lambda one, other: Duration(one.nanoseconds + other.nanoseconds))
 for _kind in ("duration", "timestamp"):
     declare(f"_-_({_kind}, {_kind}) -> duration", lambda one, other: Duration(one.nanoseconds - other.nanoseconds))
 declare("-_(duration) -> duration", lambda span: Duration(-span.nanoseconds), legacy=True)

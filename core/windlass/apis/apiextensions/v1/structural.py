@@ -214,8 +214,9 @@ def _validate_default(schema: Schema, path: str) -> Iterator[FieldError]:
 
 
 def _validate_default_by_rules(schema: Schema, path: str) -> Iterator[FieldError]:
-    if schema.get("default") is not None and schema.get(RULES):
+    if schema.get("default") is not None and has_rules(schema):
         from windlass.apimachinery.cel.rules import broken_rules  # noqa: PLC0415 - few schemas have rules
 
-        default = schema["default"]
-        yield from (invalid(f"{path}.default", default, error.message) for error in broken_rules(schema, default))
+        for error in broken_rules(schema, schema["default"]):
+            below = error.field if error.field[:1] in ("", "[") else f".{error.field}"
+            yield FieldError(f"{path}.default{below}", error.message, error.reason)

@@ -4,6 +4,7 @@ from collections.abc import Iterable, Iterator
 
 from windlass.apimachinery.cel import CompileError, Program, check_expression, compile_expression
 from windlass.apimachinery.cel.library.authorizer import AUTHORIZER, RESOURCE_CHECK
+from windlass.apimachinery.cel.syntax import RESERVED
 from windlass.apimachinery.cel.types import DYN, Type, list_of, object_of
 from windlass.apimachinery.field_errors import invalid, required
 from windlass.errors import FieldError
@@ -58,6 +59,13 @@ class Environment:
         program = self.compile(text)
         self._declared[name] = _simplified(program.type)
         return program
+
+    def validate_variable(self, name: str, text: str, path: str) -> Iterator[FieldError]:
+        """Check one of a new policy's `variables`, and declare it."""
+        if not (name.isascii() and name.isidentifier()) or name in RESERVED:
+            yield invalid(f"{path}.name", name, "name is not a valid CEL identifier")
+        yield from self.validate(text, f"{path}.expression")
+        self.declare(name, text)
 
     def validate(self, text: str, path: str, *results: str, hidden: str = "") -> Iterator[FieldError]:
         """Check a new expression that may not use the variable `hidden`. Without `results`, it may be of any type."""

@@ -1,6 +1,5 @@
 """ValidatingAdmissionPolicies and their bindings."""
 
-import re
 from collections.abc import Iterator
 from datetime import datetime
 from typing import TYPE_CHECKING, Any
@@ -33,11 +32,6 @@ if TYPE_CHECKING:
 REASONS = ("Forbidden", "Invalid", "RequestEntityTooLarge")
 MAX_ANNOTATIONS = 20
 MAX_ANNOTATION_EXPRESSION_BYTES = 5 * 1024
-IDENTIFIER = re.compile(r"[_a-zA-Z][_a-zA-Z0-9]*")
-RESERVED_WORDS = frozenset({
-    "true", "false", "null", "in", "as", "break", "const", "continue", "else", "for", "function", "if", "import", "let",
-    "loop", "package", "namespace", "return", "var", "void", "while",
-})  # fmt: skip
 ACTIONS = ("Audit", "Deny", "Warn")
 CONDITION_VARIABLES = ("object", "oldObject", "request", "namespaceObject", "authorizer")
 
@@ -200,11 +194,7 @@ def _validate_policy(spec: Obj, name: str) -> Iterator[FieldError]:
     yield from validate_conditions(spec.get("matchConditions") or [], "spec.matchConditions", known)
     environment = environment_of(variables_of(spec))
     for index, variable in enumerate(spec.get("variables") or ()):
-        path = f"spec.variables[{index}]"
-        if not IDENTIFIER.fullmatch(variable["name"]) or variable["name"] in RESERVED_WORDS:
-            yield invalid(f"{path}.name", variable["name"], "name is not a valid CEL identifier")
-        yield from environment.validate(variable["expression"], f"{path}.expression")
-        environment.declare(variable["name"], variable["expression"])
+        yield from environment.validate_variable(variable["name"], variable["expression"], f"spec.variables[{index}]")
     for index, rule in enumerate(spec.get("validations") or ()):
         yield from _validate_validation(rule, f"spec.validations[{index}]", environment)
     annotations = spec.get("auditAnnotations") or ()

@@ -31,6 +31,7 @@
   - {spec.scaleTargetRef: {apiVersion: v1, kind: ReplicationController, name: web}}
   - {spec.scaleTargetRef: {kind: ReplicationController, name: web}}
   - {spec.scaleTargetRef.apiVersion: apps/}
+  - {spec.behavior.scaleUp.tolerance: 50m}
   - {spec.scaleTargetRef.apiVersion: a/b/c}
   - {<<: *object, spec.metrics.0.object.describedObject.apiVersion: a/b/c}
 - base: {apiVersion: coordination.k8s.io/v1, kind: Lease, spec: {holderIdentity: one, leaseDurationSeconds: 15, leaseTransitions: 2, acquireTime: &micro "2020-01-01T00:00:00.000000Z", renewTime: *micro}}
@@ -46,6 +47,8 @@
   - {endpoints.0.addresses: ["010.0.0.1"]}
   - {endpoints.0.addresses: ["::ffff:10.0.0.1"]}
   - {endpoints.0.hints.forZones: [{name: a}, {name: b}, {name: c}, {name: d}, {name: e}, {name: f}, {name: g}, {name: h}, {name: i}]}
+  - {addressType: IPv6, endpoints.0.addresses: ["FD00::1"]}
+  - {addressType: IPv6, endpoints.0.addresses: ["::ffff:10.0.0.1"]}
   - {addressType: FQDN, endpoints.0.addresses: [single]}
   - {addressType: FQDN, endpoints.0.addresses: [a.example.com.]}
 - base: {apiVersion: events.k8s.io/v1, kind: Event, eventTime: *micro, action: Start, reason: Started, note: text, type: Normal, reportingController: example.com/agent, reportingInstance: one, regarding: {kind: Pod, name: a, namespace: comparison}, related: {kind: Node, name: node1}, series: {count: 2, lastObservedTime: *micro}}

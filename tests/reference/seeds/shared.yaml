@@ -194,6 +194,8 @@ pod:
   - {os.name: windows, hostUsers: true}
   - {os.name: windows, securityContext.seLinuxChangePolicy: Recursive}
   - {hostUsers: false, hostPID: true}
+  - {hostnameOverride: a.example.com}
+  - {volumes: [{name: data, image: {reference: busybox}}]}
   - {dnsConfig.searches: [., _a.b_c.example.com.]}
   - {dnsConfig.searches: [a_.example.com]}
   - {dnsConfig.searches: [..]}

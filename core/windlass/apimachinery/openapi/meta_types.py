@@ -70,6 +70,10 @@ def _delete_options(ref: str) -> Json:
                 "description": "`All`: run every check and store nothing.",
             },
             "gracePeriodSeconds": _number("Grace period in seconds. 0 deletes immediately.", 64),
+            "ignoreStoreReadErrorWithClusterBreakingPotential": {
+                "type": "boolean",
+                "description": "Ignored, because its feature gate is off.",
+            },
             "orphanDependents": {"type": "boolean", "description": "Deprecated; use `propagationPolicy`."},
             "preconditions": {"$ref": f"{ref}{META}Preconditions"},
             "propagationPolicy": _text("How dependents are handled: Orphan, Background or Foreground."),

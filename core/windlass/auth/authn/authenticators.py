@@ -56,7 +56,7 @@ def _user_of(subject: Sequence[Sequence[tuple[str, str]]]) -> UserInfo:
         raise UnauthorizedError(
             f"the client certificate's subject must have at most one UID ({UID_ATTRIBUTE}), not empty"
         )
-    return UserInfo(name, (*groups, AUTHENTICATED), *uids)
+    return UserInfo(name, (*groups, AUTHENTICATED), uids[0] if uids else "")
 
 
 class TokenFileAuthenticator:

@@ -176,6 +176,9 @@ def _check_schema(backend: Backend, target: Target, new: Obj, old: Obj) -> None:
     """Raise 422 for new schema errors in the part that this endpoint writes. The later steps rely on the schema."""
     if target.subresource == "status":
         new = status_only(target.kind, new, old)
+    elif _strategy(target) is not target.kind.strategy and not target.kind.third_party:
+        new = deep_copy_json(new)
+        _strategy(target).prepare_for_update(new, old)
     elif "status" in target.kind.subresources:
         new = {**new, "status": old.get("status")}
     if errors := new_schema_errors(backend, target.kind, new, old, redecode(target.kind, new, old)[1]):

@@ -5,7 +5,6 @@ from collections.abc import Mapping, Sequence
 from typing import Any
 
 from windlass.apimachinery.field_errors import duplicate, forbidden, invalid, required
-from windlass.apis.core.v1.pods.defaults import containers_with_paths
 from windlass.errors import FieldError
 
 ID_RANGE = "must be between 0 and 2147483647, inclusive"
@@ -82,11 +81,6 @@ def _validate_host_namespaces(spec: Mapping[str, Any], path: str) -> list[FieldE
             forbidden(f"{path}.{field}", "when `hostUsers` is false")
             for field in ("hostNetwork", "hostPID", "hostIPC")
             if spec.get(field)
-        ]
-        found += [
-            forbidden(f"{place}.volumeDevices", "when `hostUsers` is false")
-            for place, container in containers_with_paths(spec, path)
-            if container.get("volumeDevices")
         ]
     return found
 

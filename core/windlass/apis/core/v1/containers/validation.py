@@ -40,6 +40,8 @@ def validate_containers(spec: Mapping[str, Any], facts: PodFacts, path: str) -> 
         for index, container in enumerate(spec.get(field) or []):
             item = f"{path}.{field}[{index}]"
             found += _validate_container(container, facts, item) + _validate_role(field, container, spec, item)
+            if spec.get("hostUsers") is False and container.get("volumeDevices"):
+                found.append(forbidden(f"{item}.volumeDevices", "when `hostUsers` is false"))
             name = container.get("name") or ""
             if name in seen:
                 found.append(duplicate(f"{item}.name", name))

@@ -159,7 +159,8 @@ def _field_cases(kind, resource, fields):
             yield replace(case, sample=sample)
 
 
-def _seed_cases(kind, resource):
+def seed_cases(kind, resource):
+    """Yield the cases that send the seeds of one kind as they are."""
     base = _split_off(kind.base, resource.subresources)
     yield Case(kind.name, "valid", kind.base)
     for name in mutations.NAMES:
@@ -176,7 +177,7 @@ def _seed_cases(kind, resource):
 
 def cases_of(kind, resource, fields):
     """Yield the cases for the fields of one kind."""
-    yield from _seed_cases(kind, resource)
+    yield from seed_cases(kind, resource)
     yield from _field_cases(kind, resource, fields)
 
 

@@ -217,6 +217,8 @@ def test_orphaned_and_stuck_pods():
     assert collected["status"]["phase"] == "Failed"
     assert is_half_collected(collected), "whoever marked it may have died before deleting it"
     assert not is_half_collected(bound)
+    observed = failed_status({**bound, "metadata": {**bound["metadata"], "generation": 2}}, STAMP)
+    assert observed["observedGeneration"] == observed["conditions"][-1]["observedGeneration"] == 2
     assert failed_status({**bound, "status": {"phase": "Succeeded"}}, STAMP) == {"phase": "Succeeded"}
 
 

@@ -281,3 +281,45 @@ async def test_containers_must_specify_resources_that_a_quota_limits(servers):
     assert str(refused.value) == (
         'pods "p" is forbidden: failed quota: q: must specify limits.cpu for: c; requests.memory for: c'
     )
+
+
+async def patch_pod(servers, subresource, body):
+    registry = servers.registry("pods")
+    target = Target(registry.kind, "ns", "p", subresource)
+    return await registry.patch(context(), target, Patch("application/strategic-merge-patch+json", Body(body)))
+
+
+async def resize(servers, cpu):
+    return await patch_pod(
+        servers, "resize", {"spec": {"containers": [{"name": "c", "resources": {"requests": {"cpu": cpu}}}]}}
+    )
+
+
+async def test_a_resize_is_charged_even_after_an_infeasible_one(servers):
+    await servers.bound(requests_cpu="3")
+    await servers.make_pod("p", cpu="1")
+    await resize(servers, "2")
+    assert await servers.used() == {"requests.cpu": "2"}
+    status = {
+        "conditions": [{"type": "PodResizePending", "status": "True", "reason": "Infeasible"}],
+        "containerStatuses": [{"name": "c", "resources": {"requests": {"cpu": "1"}}}],
+    }
+    await patch_pod(servers, "status", {"status": status})
+    with pytest.raises(ForbiddenError, match=r"exceeded quota: q, requested: requests\.cpu=3"):
+        await resize(servers, "4")
+
+
+async def test_a_resize_stays_within_a_limit_range(servers):
+    await servers.make_pod("p", cpu="1")
+    await servers.make("limitranges", spec={"limits": [{"type": "Container", "min": {"cpu": "500m"}}]})
+    await servers.caches[0].read_barrier(30)
+    with pytest.raises(ForbiddenError, match="minimum cpu usage per Container is 500m, but request is 100m"):
+        await resize(servers, "100m")
+    assert "annotations" not in (await resize(servers, "500m")).obj["metadata"]
+
+
+async def test_a_pod_that_gets_a_deadline_is_charged_to_its_new_scope(servers):
+    await servers.make_pod("p", cpu="1")
+    await servers.bound(scopes=["Terminating"], pods="0")
+    with pytest.raises(ForbiddenError, match="exceeded quota"):
+        await patch_pod(servers, "", {"spec": {"activeDeadlineSeconds": 5}})

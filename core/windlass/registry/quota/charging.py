@@ -40,6 +40,8 @@ def charged(
     names = _quotas(backend, target) if _may_grow(target, new, old) else []
     if not names:
         return nullcontext()
+    if target.subresource == "resize":  # an earlier resize may have been infeasible, which must not make this one free
+        new = {**new, "status": {**(new.get("status") or {}), "conditions": []}}
     charges = _Charges(
         backend, context, target, ChargeRequest(group_resource, new, old, backend.clock.now(), secrets.token_hex(3))
     )

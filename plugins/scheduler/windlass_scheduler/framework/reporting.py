@@ -35,8 +35,7 @@ def current_condition(pod: Mapping[str, Any]) -> Mapping[str, Any]:
 
 def _has_condition(pod: PodInfo, reason: str, message: str) -> bool:
     condition = current_condition(pod.obj)
-    found = (condition.get(key) for key in ("status", "reason", "message", "observedGeneration"))
-    return (*found,) == ("False", reason, message, _generation(pod))
+    return (condition.get("status"), condition.get("reason"), condition.get("message")) == ("False", reason, message)
 
 
 def _generation(pod: PodInfo) -> int | None:
@@ -73,7 +72,8 @@ class Reporter:
         elif nominated_node_name is None and queued.reported_generation == _generation(pod):
             return
         queued.reported_generation = _generation(pod)
-        if nominated_node_name is not None or not _has_condition(pod, reason, message):
+        is_current = current_condition(pod.obj).get("observedGeneration") == _generation(pod)
+        if nominated_node_name is not None or not (is_current and _has_condition(pod, reason, message)):
             self._submit(partial(self._write_unscheduled, pod, reason, message, nominated_node_name))
 
     def gated(self, queued: QueuedPod) -> None:

@@ -15,6 +15,8 @@ from windlass.objects import SUFFIX_ALPHABET, new_controller_ref
 from windlass.objects.workloads import comparable_template
 
 HASH_LABEL = "controller-revision-hash"
+NAME_HASH_LABEL = "controller.kubernetes.io/hash"
+"""A StatefulSet's revisions have their hash under this label, because its pods have the revision's name under the other."""
 HASH_LENGTH = 10
 
 
@@ -63,8 +65,8 @@ def new_revision(owner: Mapping[str, Any], number: int, collisions: int) -> Obj:
         "metadata": {
             "name": f"{owner['metadata']['name']}-{name}",
             "namespace": owner["metadata"]["namespace"],
-            "labels": {**labels, HASH_LABEL: name},
-            "annotations": _change_cause(owner),
+            "labels": {**labels, NAME_HASH_LABEL if owner["kind"] == "StatefulSet" else HASH_LABEL: name},
+            "annotations": dict(owner["metadata"].get("annotations") or {}),
             "ownerReferences": [new_controller_ref(owner)],
         },
         "data": snapshot(owner),
@@ -72,14 +74,10 @@ def new_revision(owner: Mapping[str, Any], number: int, collisions: int) -> Obj:
     }
 
 
-def _change_cause(owner: Mapping[str, Any]) -> Obj:
-    cause = (owner["metadata"].get("annotations") or {}).get("kubernetes.io/change-cause")
-    return {"kubernetes.io/change-cause": cause} if cause else {}
-
-
 def hash_of(revision: Mapping[str, Any]) -> str:
     """Return a revision's hash, or its name if it has no hash label."""
-    return str((revision["metadata"].get("labels") or {}).get(HASH_LABEL) or revision["metadata"]["name"])
+    labels = revision["metadata"].get("labels") or {}
+    return str(labels.get(HASH_LABEL) or labels.get(NAME_HASH_LABEL) or revision["metadata"]["name"])
 
 
 def plan_revisions(

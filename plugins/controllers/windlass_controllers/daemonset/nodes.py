@@ -9,6 +9,7 @@ from windlass_controllers.pods import pod_from_template
 from windlass_controllers.revisions import HASH_LABEL
 from windlass_controllers.taints import is_tolerated
 
+TEMPLATE_GENERATION, GENERATION_LABEL = "deprecated.daemonset.template.generation", "pod-template-generation"
 NODE_NAME = "metadata.name"
 NO_EXECUTE_TAINTS = ("node.kubernetes.io/not-ready", "node.kubernetes.io/unreachable")
 NO_SCHEDULE_TAINTS = (
@@ -74,4 +75,7 @@ def new_pod(daemon_set: Mapping[str, Any], node_name: str, revision_hash: str, s
     # With the dash and the five-character suffix, the name fits in a 63-character DNS label.
     prefix, spec = f"{daemon_set['metadata']['name'][:57]}-", template.get("spec") or {}
     overrides = {"affinity": _pinned_affinity(spec.get("affinity"), node_name), "tolerations": daemon_tolerations(spec)}
-    return pod_from_template(daemon_set, template, prefix + suffix, prefix, {HASH_LABEL: revision_hash}, **overrides)
+    labels = {HASH_LABEL: revision_hash}
+    if generation := (daemon_set["metadata"].get("annotations") or {}).get(TEMPLATE_GENERATION):
+        labels[GENERATION_LABEL] = generation
+    return pod_from_template(daemon_set, template, prefix + suffix, prefix, labels, **overrides)

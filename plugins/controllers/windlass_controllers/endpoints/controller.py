@@ -30,10 +30,12 @@ class EndpointsController(KeyedController):
         namespace, name = split_key(key)
         service = self._services.get(namespace, name)
         existing = self._endpoints.get(namespace, name)
-        if service is None or is_being_deleted(service) or not selects_pods(service):
+        if service is None or is_being_deleted(service):
             ours = existing is not None and (existing["metadata"].get("labels") or {}).get(MANAGED_BY) == MANAGER
             if ours and existing is not None:
                 await delete_existing(self._client, ENDPOINTS, existing)
+            return None
+        if not selects_pods(service):
             return None
         wanted = await compute(desired_object, service, await self._selection.pods_of(service), existing)
         if is_same(wanted, existing):

@@ -36,11 +36,14 @@ def format_indexes(indexes: Iterable[int]) -> str:
 
 def index_of(pod: Mapping[str, Any]) -> int | None:
     """Return a pod's index; None when it has none."""
-    text = str((pod["metadata"].get("annotations") or {}).get(ANNOTATION) or "")
+    return _number(pod, ANNOTATION)
+
+
+def failures_of(pod: Mapping[str, Any]) -> tuple[int, int]:
+    """Return the counted and the ignored failures of the pod's index before that pod."""
+    return _number(pod, FAILURES) or 0, _number(pod, IGNORED) or 0
+
+
+def _number(pod: Mapping[str, Any], annotation: str) -> int | None:
+    text = str((pod["metadata"].get("annotations") or {}).get(annotation) or "")
     return int(text) if text.isdecimal() else None
-
-
-def failures_of(pod: Mapping[str, Any]) -> int:
-    """Return how often the pod's index had failed before it."""
-    text = str((pod["metadata"].get("annotations") or {}).get(FAILURES) or "")
-    return int(text) if text.isdecimal() else 0

@@ -21,10 +21,11 @@ SUCCESS_TARGET = "SuccessCriteriaMet"
 
 @dataclass(frozen=True, slots=True)
 class PodWanted:
-    """A pod to create. `index` is None in a non-indexed Job, and `failures` counts the index's failures."""
+    """A pod to create. `index` is None in a non-indexed Job, and the others count the index's failures."""
 
     index: int | None = None
     failures: int = 0
+    ignored_failures: int = 0
 
 
 @dataclass(slots=True)
@@ -63,8 +64,8 @@ def plan_job(job: Mapping[str, Any], pods: Sequence[Obj], now: datetime) -> JobP
         plan.status = {"active": 0, **before}
         return plan
     started = before.get("startTime")
-    if started is None and not spec.get("suspend"):
-        started = rfc3339(now)
+    if not spec.get("suspend") and (started is None or is_condition_true(conditions, "Suspended")):
+        conditions, started = _resume(plan, conditions, now), rfc3339(now)  # resuming restarts the deadline
     outcome = _outcome(spec, conditions, counted, started, now)
     if outcome is not None:
         started = started or rfc3339(now)  # a suspended Job can finish without having run
@@ -73,11 +74,7 @@ def plan_job(job: Mapping[str, Any], pods: Sequence[Obj], now: datetime) -> JobP
         _finish(plan, conditions, outcome, counted, now)
     elif spec.get("suspend"):
         conditions = _suspend(plan, conditions, counted, now)
-        started = None
     else:
-        conditions = _resume(plan, conditions, now)
-        if not before.get("startTime") and is_condition_true(before.get("conditions"), "Suspended"):
-            started = rfc3339(now)
         _manage(plan, spec, counted, now)
         _watch_deadline(plan, spec, started, now)
     conditions = plan.status.pop("conditions", conditions)
@@ -120,7 +117,7 @@ def _outcome(
         return _Outcome(
             failed=True, reason="BackoffLimitExceeded", message="Job has reached the specified backoff limit"
         )
-    deadline = spec.get("activeDeadlineSeconds")
+    deadline = None if spec.get("suspend") else spec.get("activeDeadlineSeconds")
     if deadline is not None and started and (now - parse_rfc3339(started)).total_seconds() >= int(deadline):
         message = "Job was active longer than specified deadline"
         return _Outcome(failed=True, reason="DeadlineExceeded", message=message)
@@ -150,17 +147,17 @@ def _indexed_outcome(spec: Mapping[str, Any], counted: Tally) -> _Outcome | None
     if max_failed is not None and len(counted.failed_indexes) > int(max_failed):
         message = "Job has exceeded the specified maximal number of failed indexes"
         return _Outcome(failed=True, reason="MaxFailedIndexesExceeded", message=message)
-    if len(counted.completed) >= completions:
-        message = "Reached expected number of succeeded pods"
-        return _Outcome(failed=False, reason="CompletionsReached", message=message)
+    if counted.failed_indexes and len(counted.completed | counted.failed_indexes) >= completions:
+        return _Outcome(failed=True, reason="FailedIndexes", message="Job has failed indexes")
     for index, rule in enumerate((spec.get("successPolicy") or {}).get("rules") or ()):
         wanted = rule.get("succeededIndexes")
         of = parse_indexes(wanted, completions) if wanted else set(range(completions))
         need = rule.get("succeededCount")
         if len(of & counted.completed) >= (len(of) if need is None else int(need)):
             return _Outcome(failed=False, reason="SuccessPolicy", message=f"Matched rules at index {index}")
-    if len(counted.completed | counted.failed_indexes) >= completions and not counted.active:
-        return _Outcome(failed=True, reason="FailedIndexes", message="Job has failed indexes")
+    if len(counted.completed) >= completions:
+        message = "Reached expected number of succeeded pods"
+        return _Outcome(failed=False, reason="CompletionsReached", message=message)
     return None
 
 
@@ -229,9 +226,13 @@ def _manage(plan: JobPlan, spec: Mapping[str, Any], counted: Tally, now: datetim
         wanted = _missing_indexes(plan, spec, counted, parallelism, now)
     else:
         wanted = _wanted_plain(plan, spec, counted, parallelism, now)
-    occupied = len(counted.active) + (counted.terminating if spec.get("podReplacementPolicy") == "Failed" else 0)
-    free_slots = max(0, parallelism - occupied)
+    free_slots = max(0, parallelism - len(counted.active) - len(_awaited(spec, counted)))
     plan.create = wanted[: min(free_slots, BURST)]
+
+
+def _awaited(spec: Mapping[str, Any], counted: Tally) -> Sequence[Obj]:
+    """Return the terminating pods that may only be replaced once they have terminated."""
+    return counted.terminating if spec.get("podReplacementPolicy") == "Failed" else ()
 
 
 def _wanted_plain(
@@ -245,7 +246,7 @@ def _wanted_plain(
     surplus = len(counted.active) - min(target, parallelism)
     if surplus > 0:
         plan.withdraw = rank_for_deletion(counted.active, now)[:surplus]
-    missing = max(0, target - len(counted.active))
+    missing = max(0, target - len(counted.active) - len(_awaited(spec, counted)))
     wait = backoff_seconds(counted.all_failed, counted.last_failure, now) if missing else 0.0
     if wait > 0:
         plan.again_seconds = wait
@@ -267,7 +268,7 @@ def _missing_indexes(
         elif index is not None:
             held[index] = pod
     plan.withdraw = surplus
-    closed = counted.completed | counted.failed_indexes | held.keys()
+    closed = counted.completed | counted.failed_indexes | held.keys() | set(map(index_of, _awaited(spec, counted)))
     missing = [index for index in range(completions) if index not in closed]
     per_index = spec.get("backoffLimitPerIndex") is not None
     if not per_index:
@@ -278,10 +279,10 @@ def _missing_indexes(
         return [PodWanted(index) for index in missing]
     ready: list[PodWanted] = []
     for index in missing:
-        failures = counted.index_failures.get(index, 0)
-        wait = backoff_seconds(failures, counted.last_failure, now)
+        failures, ignored = counted.index_failures.get(index, (0, 0))
+        wait = backoff_seconds(failures + ignored, counted.last_failure, now)
         if wait > 0:
             plan.again_seconds = wait if plan.again_seconds is None else min(plan.again_seconds, wait)
         else:
-            ready.append(PodWanted(index, failures))
+            ready.append(PodWanted(index, failures, ignored))
     return ready

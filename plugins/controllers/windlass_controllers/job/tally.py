@@ -43,7 +43,7 @@ class Tally:
     """A Job's pods by state, and its counters."""
 
     active: list[Obj] = field(default_factory=list)
-    terminating: int = 0
+    terminating: list[Obj] = field(default_factory=list)
     ready: int = 0
     succeeded: int = 0
     failed: int = 0
@@ -55,8 +55,8 @@ class Tally:
     """Pods whose finalizer may be removed once the status is written."""
     job_failure: str = ""
     """Why the podFailurePolicy fails the Job, if it does."""
-    index_failures: dict[int, int] = field(default_factory=dict)
-    """How often each index has failed, by its last pod."""
+    index_failures: dict[int, tuple[int, int]] = field(default_factory=dict)
+    """The counted and the ignored failures of each index, by its last pod."""
     last_failure: str = ""
     """When the most recently failed pod terminated, in the API's timestamp format."""
 
@@ -75,7 +75,7 @@ class Tally:
         counts: Obj = {
             "active": len(self.active),
             "ready": self.ready,
-            "terminating": self.terminating,
+            "terminating": len(self.terminating),
             "succeeded": self.succeeded,
             "failed": self.failed,
         }
@@ -141,7 +141,7 @@ def _take(counts: Tally, job: Mapping[str, Any], pod: Obj, *, indexed: bool) -> 
             counts.ready += 1
         return
     if is_being_deleted(pod) and phase_of(pod) not in {"Succeeded", "Failed"}:
-        counts.terminating += 1
+        counts.terminating.append(pod)
     failed = has_failed(job, pod)
     was_withdrawn = is_being_deleted(pod) and not is_tracked(pod)
     if failed and not was_withdrawn:
@@ -178,10 +178,12 @@ def _take_failure(counts: Tally, job: Mapping[str, Any], pod: Obj, index: int | 
     limit = job["spec"].get("backoffLimitPerIndex")
     if index is None or limit is None:
         return
-    count = failures_of(pod)
-    if found.action != IGNORE:
+    count, ignored = failures_of(pod)
+    if found.action == IGNORE:
+        ignored += 1
+    else:
         count += 1
-    counts.index_failures[index] = max(count, counts.index_failures.get(index, 0))
+    counts.index_failures[index] = max((count, ignored), counts.index_failures.get(index, (0, 0)))
     if found.action == FAIL_INDEX or count > int(limit):
         counts.failed_indexes.add(index)
 

@@ -4,7 +4,7 @@ from collections.abc import Mapping
 from typing import Any
 
 from windlass import Obj
-from windlass_controllers.job.indexes import ANNOTATION, FAILURES
+from windlass_controllers.job.indexes import ANNOTATION, FAILURES, IGNORED
 from windlass_controllers.job.plan import PodWanted
 from windlass_controllers.job.tally import FINALIZER
 from windlass_controllers.pods import pod_from_template
@@ -26,6 +26,8 @@ def new_pod(job: Mapping[str, Any], wanted: PodWanted, suffix: str) -> Obj:
         metadata["annotations"] = {**metadata.get("annotations", {}), ANNOTATION: str(wanted.index)}
         if job["spec"].get("backoffLimitPerIndex") is not None:
             metadata["annotations"][FAILURES] = str(wanted.failures)
+        if wanted.ignored_failures:
+            metadata["annotations"][IGNORED] = str(wanted.ignored_failures)
         spec.setdefault("hostname", f"{name[: 63 - len(tail)]}{tail}")
         for group in ("initContainers", "containers"):
             if spec.get(group):

@@ -56,6 +56,20 @@ async def test_pods_are_added_to_and_removed_from_endpoints(cluster):
     await cluster.eventually(one_left)
 
 
+async def test_endpoints_become_the_users_when_the_selector_is_removed(cluster):
+    cluster.run_controllers(EndpointsController)
+    await cluster.client.create(SERVICES, SERVICE, "default")
+    (before,) = await cluster.eventually(lambda: cluster.items(ENDPOINTS))
+    await cluster.client.patch(SERVICES, "web", {"spec": {"selector": None}}, "default")
+    await cluster.client.create(SERVICES, {**SERVICE, "metadata": {"name": "witness"}}, "default")
+
+    async def has_witness():
+        return not await cluster.is_gone(ENDPOINTS, "witness")
+
+    await cluster.eventually(has_witness)
+    assert (await cluster.client.get(ENDPOINTS, "web", "default"))["metadata"] == before["metadata"]
+
+
 async def test_hints_follow_the_zone_of_a_node(cluster):
     cluster.run_controllers(EndpointSliceController)
     spec = {**SERVICE["spec"], "trafficDistribution": "PreferClose"}

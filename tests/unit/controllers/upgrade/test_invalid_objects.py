@@ -16,6 +16,8 @@ HERE = Path(__file__).parent
 STORED = dict(map(json.loads, (HERE / "invalid.jsonl").read_text().splitlines()))
 MANIFESTS = json.loads(json.dumps(yaml.safe_load((HERE / "invalid.yaml").read_text())))
 SCHEME = builtin_scheme()
+IGNORING_CLAIMS = {"windlass-scheduler": {"plugins": {"DynamicResources": {"enabled": False}}}}
+"""The stored templates have `resourceClaims`, which 0.1.0 ignored. By default, their new pods stay Pending now."""
 
 
 @pytest.fixture
@@ -29,7 +31,7 @@ def upgraded(tmp_path, monkeypatch):
                 await store.create(key, json.dumps(obj, separators=(",", ":")).encode())
 
     monkeypatch.setattr(MemoryStore, "start", start_with_objects)
-    with InProcessCluster(tmp_path, ClusterOptions(nodes=6, virtual_clock=True)) as cluster:
+    with InProcessCluster(tmp_path, ClusterOptions(nodes=6, virtual_clock=True, config=IGNORING_CLAIMS)) as cluster:
         yield cluster
 
 

@@ -79,6 +79,12 @@ def test_a_pod_is_pinned_to_its_node_and_keeps_the_rest_of_its_affinity():
     assert made["metadata"]["labels"] == {"app": "agent", "controller-revision-hash": "new"}
 
 
+def test_a_pod_is_labelled_with_the_generation_of_its_template():
+    daemons = daemon_set()
+    daemons["metadata"]["annotations"] = {"deprecated.daemonset.template.generation": "2"}
+    assert new_pod(daemons, "n7", "new", "abcde")["metadata"]["labels"]["pod-template-generation"] == "2"
+
+
 def test_every_node_gets_one_pod_and_duplicates_are_deleted():
     nodes = [node("a"), node("b"), node("c")]
     pods = [pod("a1", "a"), pod("a2", "a"), pod("b1", "b")]

@@ -14,7 +14,7 @@ from tests.support.sizes import examples
 from windlass.apis.batch.v1.status_validation import validate_job_status, validate_job_status_update
 from windlass.clock import rfc3339
 from windlass_controllers.job.failures import match_failure_policy
-from windlass_controllers.job.indexes import ANNOTATION, format_indexes, parse_indexes
+from windlass_controllers.job.indexes import ANNOTATION, FAILURES, IGNORED, format_indexes, parse_indexes
 from windlass_controllers.job.plan import PodWanted, backoff_seconds, is_finished, plan_job
 from windlass_controllers.job.tally import FINALIZER, MAX_UNCOUNTED, is_open
 from windlass_controllers.job.template import new_pod
@@ -125,14 +125,40 @@ def test_the_deadline_fails_the_job_and_schedules_a_sync():
 
 
 def test_suspend_stops_the_job_and_resume_restarts_it():
-    plan = plan_job(job(suspend=True, status={"startTime": "2025-01-01T00:00:00Z"}), [pod("a")], NOW)
+    started = {"startTime": "2025-01-01T00:00:00Z"}
+    plan = plan_job(job(suspend=True, activeDeadlineSeconds=60, status=started), [pod("a")], NOW)
     assert conditions(plan) == {"Suspended": "JobSuspended"}
-    assert "startTime" not in plan.status
+    assert plan.status["startTime"] == started["startTime"]
     assert [p["metadata"]["name"] for p in plan.withdraw] == ["a"]
-    again = plan_job(job(status=plan.status), [], NOW)
+    again = plan_job(job(activeDeadlineSeconds=60, status=plan.status), [], NOW)
     assert again.status["startTime"] == rfc3339(NOW)
     assert conditions(again) == {}
     assert again.create == [PodWanted()]
+
+
+@pytest.mark.parametrize(("mode", "index"), [("NonIndexed", None), ("Indexed", 0)])
+def test_a_terminating_pod_is_not_replaced_early_although_a_slot_is_free(mode, index):
+    patient = job(parallelism=2, podReplacementPolicy="Failed", completionMode=mode)
+    assert plan_job(patient, [pod("a", index=index, deleted=True)], NOW).create == []
+
+
+def test_a_success_policy_names_the_outcome_even_if_every_index_succeeded():
+    lenient = job(completionMode="Indexed", successPolicy={"rules": [{"succeededCount": 1}]})
+    assert conditions(plan_job(lenient, [pod("a", "Succeeded", index=0)], NOW)) == {
+        "SuccessCriteriaMet": "SuccessPolicy"
+    }
+
+
+def test_a_replacement_pod_counts_the_ignored_failures_of_its_index():
+    rule = {"action": "Ignore", "onExitCodes": {"operator": "In", "values": [1]}}
+    forgiving = job(completionMode="Indexed", backoffLimitPerIndex=1, podFailurePolicy={"rules": [rule]})
+    failed = pod("a", "Failed", index=0, ended=NOW - timedelta(hours=1), annotations={FAILURES: "1", IGNORED: "1"})
+    (wanted,) = plan_job(forgiving, [failed], NOW).create
+    assert new_pod(forgiving, wanted, "abcde")["metadata"]["annotations"] == {
+        ANNOTATION: "0",
+        FAILURES: "1",
+        IGNORED: "2",
+    }
 
 
 def test_each_index_is_created_once_and_kept():

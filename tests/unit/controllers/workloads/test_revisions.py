@@ -15,6 +15,14 @@ def revision(image, number):
     return new_revision(owner(image), number, 0)
 
 
+def test_a_stateful_sets_revision_has_its_annotations_and_its_own_hash_label():
+    stateful_set = owner() | {"kind": "StatefulSet"}
+    stateful_set["metadata"]["annotations"] = {"team": "a"}
+    made = new_revision(stateful_set, 1, 0)
+    assert made["metadata"]["labels"] == {"app": "x", "controller.kubernetes.io/hash": hash_of(made)}
+    assert (made["metadata"]["name"], made["metadata"]["annotations"]) == (f"agent-{hash_of(made)}", {"team": "a"})
+
+
 def test_the_first_template_is_number_one():
     plan = plan_revisions(owner(), [], set(), 0, 10)
     assert plan.create

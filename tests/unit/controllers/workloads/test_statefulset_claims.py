@@ -151,7 +151,7 @@ async def test_claims_that_are_deleted_with_pods_and_set(cluster):
 
 async def test_a_claim_that_cannot_be_created_is_reported_and_blocks_its_pod(cluster):
     cluster.run_controllers(StatefulSetController)
-    bad = {**CLAIM, "spec": {**CLAIM["spec"], "accessModes": ["Sometimes"]}}
+    bad = {**CLAIM, "metadata": {"name": "data", "labels": {"not a label": ""}}}
     await cluster.client.create(STATEFULSETS, to_create(volumeClaimTemplates=[bad]), "default")
 
     async def told():

@@ -1,4 +1,4 @@
-"""Third-party programs on a default cluster: Traefik as a pod, and a kubectl that speaks only SPDY and OpenAPI v2."""
+"""Third-party programs on a default cluster: Traefik as a pod, and older versions of kubectl."""
 
 import json
 import os
@@ -10,11 +10,13 @@ from pathlib import Path
 import pytest
 
 from tests.e2e.test_default_cluster import machine, run  # noqa: F401 - the fixture
+from tests.reference.upgrade import programs
 from tests.support.waiting import wait_until
 
 pytestmark = [pytest.mark.root, pytest.mark.docker, pytest.mark.busybox, pytest.mark.kubectl]
 TRAEFIK = os.environ.get("TRAEFIK") or shutil.which("traefik")
-OLD_KUBECTL = os.environ.get("OLD_KUBECTL")
+OLD_KUBECTL = ("1.20", "1.32")
+"""Debian 12's, which speaks only SPDY and OpenAPI v2, and the API level of the previous release."""
 MANIFESTS = Path(__file__).with_name("clients")
 
 
@@ -64,11 +66,39 @@ def test_the_service_proxy_rewrites_links(cluster):
     assert cluster.kubectl("get", "--raw", f"{root}/page") == f"<a href={root}/x>\n"  # after a redirect to /page/
 
 
-@pytest.mark.skipif(not OLD_KUBECTL, reason="set OLD_KUBECTL to kubectl 1.26 or older, such as Debian 12's")
 class TestOldKubectl:
+    @pytest.fixture(params=OLD_KUBECTL)
+    def program(self, request, outside):
+        return programs.kubectl(outside, request.param)
+
     @pytest.fixture
-    def kubectl(self, cluster):
-        return lambda *arguments, **options: run(OLD_KUBECTL, *arguments, env=cluster.environment, **options)
+    def kubectl(self, cluster, program):
+        return lambda *arguments, **options: run(program, *arguments, env=cluster.environment, **options)
+
+    def test_a_deployments_life(self, kubectl):
+        script = "echo $STAGE; exec /busybox sleep 3600"
+        kubectl("create", "deployment", "brief", "--image=busybox:local", "--", "/busybox", "sh", "-c", script)
+        kubectl(
+            "patch", "deployment/brief", "-p", '{"spec": {"template": {"spec": {"terminationGracePeriodSeconds": 0}}}}'
+        )
+        kubectl("set", "env", "deployment/brief", "STAGE=second")
+        kubectl("rollout", "status", "deployment/brief")
+        wait_until(lambda: kubectl("logs", "deployment/brief", check=False).stdout == "second\n")
+        kubectl("rollout", "undo", "deployment/brief")
+        kubectl("scale", "deployment/brief", "--replicas=2")
+        kubectl("expose", "deployment/brief", "--port=80")
+        kubectl("rollout", "status", "deployment/brief")
+        assert re.search(r"deployment.apps/brief +2/2", kubectl("get", "all", "-o", "wide").stdout)
+        described = kubectl("describe", "deployment/brief", "service/brief").stdout
+        assert "ScalingReplicaSet" in described
+        assert "STAGE" not in described
+        kubectl("delete", "deployment,service", "brief")
+
+    def test_every_resource_can_be_listed(self, kubectl):
+        names = kubectl("api-resources", "--verbs=list", "-o", "name").stdout.split()
+        assert "resourceclaims.resource.k8s.io" in names
+        assert "pod/web-" in kubectl("get", ",".join(names), "--all-namespaces").stdout
+        assert "Allocated resources:" in kubectl("describe", "nodes").stdout
 
     def test_exec(self, kubectl):
         script = "/busybox cat; exit 7"
@@ -82,8 +112,8 @@ class TestOldKubectl:
         kubectl("cp", f"{pod}:/www/file", tmp_path / "back")
         assert (tmp_path / "back").read_bytes() == data
 
-    def test_port_forward(self, cluster):
-        command = [OLD_KUBECTL, "port-forward", "service/web", "18080:80"]
+    def test_port_forward(self, cluster, program):
+        command = [program, "port-forward", "service/web", "18080:80"]
         with subprocess.Popen(command, env=cluster.environment) as process:
             try:
                 wait_until(lambda: cluster.curl("http://127.0.0.1:18080/").startswith("web-"))
@@ -91,14 +121,16 @@ class TestOldKubectl:
                 process.terminate()
 
     def test_explain_validate_and_diff(self, kubectl):
-        assert "<[]Object> -required-" in kubectl("explain", "deployment.spec.template.spec").stdout
+        assert re.search(
+            r"containers\s+<\[\]\w+> -required-", kubectl("explain", "deployment.spec.template.spec").stdout
+        )
         kubectl("apply", "-f", MANIFESTS / "crd.yaml")
         wait_until(lambda: "The size." in kubectl("explain", "things.spec.size", check=False).stdout)
         thing = {"apiVersion": "test.example/v1", "kind": "Thing", "metadata": {"name": "a"}}
         spec = {"size": 1, "free": [{"a": None}], "optional": None, "port": "http"}
         kubectl("apply", "-f", "-", input=json.dumps({**thing, "spec": spec}))
         misspelled = kubectl("apply", "-f", "-", input=json.dumps({**thing, "spec": {**spec, "sise": 1}}), check=False)
-        assert 'unknown field "sise"' in misspelled.stderr
+        assert re.search(r'unknown field "(spec\.)?sise"', misspelled.stderr)
         changed = (MANIFESTS / "web.yaml").read_text().replace("GracePeriodSeconds: 1", "GracePeriodSeconds: 2")
         difference = kubectl("diff", "-f", "-", input=changed, check=False)
         assert (difference.returncode, difference.stderr) == (1, "")

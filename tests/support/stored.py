@@ -1,4 +1,4 @@
-"""The data that release 0.1.0 stored (see `tests/fixtures/record.py`), and checks that it opens whole."""
+"""The data that earlier releases stored (see `tests/fixtures/record.py`), and checks that it opens whole."""
 
 import gzip
 import hashlib
@@ -9,6 +9,8 @@ import orjson
 from tests.support.waiting import eventually
 
 RELEASE = Path(__file__).parents[1] / "fixtures/0.1.0"
+LATER_RELEASE = RELEASE.with_name("2965eb88")
+"""The last commit that was released as 0.1.0. Only its SQLite file is kept, because the stores' formats are the same."""
 CREDENTIALS = "windlass:fixture"
 REWRITTEN = (
     "rbac.authorization.k8s.io/clusterrole",
@@ -25,9 +27,9 @@ def unpack(source, target):
     target.write_bytes(gzip.decompress(source.read_bytes()))
 
 
-def recorded(store):
+def recorded(store, release=RELEASE):
     """Return revision, creation revision and hash by key, as the release read them."""
-    return orjson.loads(gzip.decompress((RELEASE / "contents.json.gz").read_bytes()))[store]
+    return orjson.loads(gzip.decompress((release / "contents.json.gz").read_bytes()))[store]
 
 
 def fingerprints(items):

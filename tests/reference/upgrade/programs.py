@@ -1,0 +1,31 @@
+"""Installs older programs into `build/reference` on first use. `outside` is the fixture of that name."""
+
+import subprocess
+import sys
+import tempfile
+from pathlib import Path
+
+ROOT = Path(__file__).parents[3]
+INSTALLED = ROOT / "build/reference"
+PREVIOUS_RELEASE = "2965eb88"
+
+
+def previous_windlass(outside):
+    """Return the `windlass` command of the previous release, which is built from this repository's history."""
+    prefix = INSTALLED / f"windlass-{PREVIOUS_RELEASE}"
+    if not (prefix / "bin/windlass").exists():
+        with tempfile.NamedTemporaryFile(suffix=".tar.gz") as source:
+            archive = ["git", "archive", "--prefix=windlass/", f"--output={source.name}", PREVIOUS_RELEASE]
+            subprocess.run(archive, cwd=ROOT, check=True)
+            subprocess.run([sys.executable, "-m", "venv", prefix], check=True)
+            subprocess.run([*outside, prefix / "bin/pip", "install", "--quiet", source.name], check=True)
+    return prefix / "bin/windlass"
+
+
+def kubectl(outside, version):
+    """Return conda-forge's kubectl of a minor version."""
+    prefix = INSTALLED / f"kubectl-{version}"
+    if not (prefix / "bin/kubectl").exists():
+        create = ["micromamba", "create", "--yes", "--quiet", f"--prefix={prefix}", "--override-channels"]
+        subprocess.run([*outside, *create, "--channel=conda-forge", f"kubernetes-client={version}"], check=True)
+    return prefix / "bin/kubectl"

@@ -53,9 +53,17 @@ def test_windlass_restart(site):
 
 @pytest.mark.parametrize("name", PROCESSES)
 def test_a_process_is_killed(site, name):
-    assert site.processes().keys() == set(PROCESSES)
     with site.undisturbed_by(f"SIGKILL of {name}"):
         site.kill(name)
+
+
+def test_the_runtimes_daemon_is_killed(site):
+    """Windlass runs a containerd of its own. With another runtime, the previous test has killed every process."""
+    daemons = site.processes().keys() - PROCESSES
+    assert [name.partition("-")[0] for name in daemons] == ["containerd"] * (site.cluster.runtime == "containerd")
+    for name in daemons:
+        with site.undisturbed_by(f"SIGKILL of {name}"):
+            site.kill(name)
 
 
 def test_scaling_up(site, guide):

@@ -5,6 +5,7 @@ containerd is not affected. Version 2 of the format is the only one that contain
 """
 
 import shutil
+import stat
 import sys
 from collections.abc import Mapping
 from pathlib import Path
@@ -92,6 +93,17 @@ def _runtime(handler: str, state_dir: Path) -> dict[str, Any]:
 def is_own(socket: Path) -> bool:
     """Return whether the containerd at a socket has a configuration that `daemon` wrote."""
     return SANDBOX_IMAGE.rpartition(":")[0] in read_or_empty(socket.with_name(CONFIG_FILE))
+
+
+def allow_traversal(socket: Path) -> None:
+    """Let every user pass through the two directories that Windlass created above a socket. Raises OSError.
+
+    In a user namespace, runc reaches a container's root file system as an unprivileged user. All that is in these
+    directories has a mode of its own.
+    """
+    for directory in socket.parents[:2]:
+        if not (mode := directory.stat().st_mode) & stat.S_IXOTH:
+            directory.chmod(mode | stat.S_IXGRP | stat.S_IXOTH)
 
 
 def write_registries(socket: Path, settings: RegistrySettings) -> None:

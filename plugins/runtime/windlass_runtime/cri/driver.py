@@ -176,6 +176,8 @@ class CriDriver:
         config = replace(config, cgroup_parent=self._limits.parent_of(config), log_directory=str(self._logs.directory))
         async with self._slots.take():
             with _failing_as("CreatePodSandboxError"):
+                if config.first_host_id and self._settings.registries:
+                    containerd.allow_traversal(Path(self._client.socket_path))
                 if config.cgroup_parent:
                     await self._limits.create(config.cgroup_parent, config.resources)
                 try:

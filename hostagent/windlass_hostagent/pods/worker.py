@@ -454,6 +454,8 @@ class PodWorker:
         self._reporter.cancel_announcement()
         self._generation = self.pod["metadata"].get("generation", 0)
         await self._observe()
+        if self._observed.running():
+            self._reporter.announce()  # the deletion is a new generation, and the containers may be slow to stop
         await self._stop_all(MIN_GRACE_SECONDS if self.is_gone else deletion_grace(self.pod))
         await self._report_final_status()
         fail_point("agent.after_final_status")

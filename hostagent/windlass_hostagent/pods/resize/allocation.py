@@ -40,7 +40,9 @@ def with_resources(pod: Obj, resources: Mapping[str, Obj]) -> Obj:
 
 def reported_allocation(pod: Obj) -> Allocation:
     """Return the allocation of a pod without a file: what its status shows, or else what its spec asks for. Pure."""
-    shown = {entry["name"]: entry.get("resources") for entry in status_entries(pod)}
+    # A pod with pod-level resources is never resized, and its status shows more than its containers ask for.
+    entries = () if pod["spec"].get("resources") else status_entries(pod)
+    shown = {entry["name"]: entry.get("resources") for entry in entries}
     return Allocation({name: shown.get(name) or desired for name, desired in desired_resources(pod).items()})
 
 

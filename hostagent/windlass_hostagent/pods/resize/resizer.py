@@ -99,14 +99,10 @@ class Resizer:
         if self.allocated(pod) is pod:
             self.withdraw()
             return False
-        if pending := self._obstacle(pod, observed):
-            if self._pending is None or self._pending.reason != pending.reason:
-                message = f"Pod resize {pending.reason.lower()}: {pending.message}"
-                self._context.event(pod, "Warning", f"Resize{pending.reason}", message)
-            self._pending = pending
-            return False
-        self._allocate(pod, observed)
-        return True
+        self._pending = self._obstacle(pod, observed)
+        if self._pending is None:
+            self._allocate(pod, observed)
+        return self._pending is None
 
     def withdraw(self) -> None:
         """Drop a pending resize."""
@@ -132,7 +128,7 @@ class Resizer:
         generation = pod["metadata"].get("generation", 0) if observed.sandboxes else None
         self._allocation = Allocation(new, changed | old.outdated, generation)
         self._view, self.requests = (pod, pod), pod_requests(pod["spec"])
-        self._pending, self._error, self.retry_seconds = None, "", None
+        self._error, self.retry_seconds = "", None
         self._save()
         fail_point("agent.after_allocate_resize")
         self._context.resizes.leave(self._uid)
@@ -152,8 +148,6 @@ class Resizer:
         try:
             is_complete = await self._update(self.allocated(pod), self.observe(pod, observed), observed.sandbox.id)
         except RuntimeDriverError as error:
-            if not self._error:
-                self._context.event(pod, "Warning", "ResizeError", f"Pod resize failed: {error}")
             self._error = str(error)
             return
         self._error = ""

@@ -72,7 +72,11 @@ def build_status(
 
 def _merge_conditions(built: Sequence[Obj], existing: Sequence[Obj], now: str) -> list[Obj]:
     over = set(conditions.RESIZING).difference(one["type"] for one in built)
-    return conditions.merge(built, [one for one in existing if one["type"] not in over], now)
+    merged = conditions.merge(built, [one for one in existing if one["type"] not in over], now)
+    return [
+        {**one, "lastProbeTime": one["lastTransitionTime"]} if one["type"] in conditions.RESIZING else one
+        for one in merged
+    ]
 
 
 def _container_statuses(pod: Obj, observed: PodObservation, node: NodeFacts) -> tuple[list[Obj], list[Obj], list[Obj]]:
@@ -88,6 +92,8 @@ def _container_statuses(pod: Obj, observed: PodObservation, node: NodeFacts) -> 
     for container, entry in zip(spec.get("initContainers") or (), init, strict=True):
         if not is_sidecar(container):
             entry["ready"] = (entry["state"].get("terminated") or {}).get("exitCode") == 0
+    if shared := (spec.get("resources") or {}).get("limits"):
+        _show_shared_limits([*init, *apps], shared)
     for entry in ephemeral:
         entry["ready"] = False  # nothing waits for them
         del entry["started"]
@@ -96,6 +102,14 @@ def _container_statuses(pod: Obj, observed: PodObservation, node: NodeFacts) -> 
             waiting = {"reason": "RunContainerError", "message": ended.get("message", "StartError")}
             entry.update(state={"waiting": waiting}, lastState=entry["state"])
     return init, apps, ephemeral
+
+
+def _show_shared_limits(entries: Sequence[Obj], shared: Obj) -> None:
+    """Add the pod-level limits that running containers have inherited. The kubelet does so only beside limits of their own."""
+    inherited = {name: shared[name] for name in ("cpu", "memory") if name in shared}
+    for entry in entries:
+        if "running" in entry["state"] and (own := entry["resources"].get("limits")):
+            entry["resources"] = {**entry["resources"], "limits": inherited | own}
 
 
 def _phase(pod: Obj, observed: PodObservation, apps: Sequence[Obj], ending: Ending | None) -> str:

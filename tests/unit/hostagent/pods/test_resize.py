@@ -204,7 +204,7 @@ async def test_a_runtime_that_cannot_resize_makes_it_infeasible(box):
     await box.start(sized())
     await box.resize(cpu="200m")
     assert (box.resizing(), box.main()["resources"]) == ({"PodResizePending": "Infeasible"}, amounts())
-    assert "the runtime toy cannot resize" in box.node.recorder.events[-1][2]
+    assert "the runtime toy cannot resize" in box.status()["conditions"][0]["message"]
 
 
 async def test_a_deleted_pod_leaves_no_file(box, tmp_path):

@@ -39,11 +39,18 @@ def run(kubeconfig, node, selected, recorded, options, jobs):
     return asyncio.run(steps.run_all(kubeconfig, node, selected, recorded, jobs=jobs, settle_seconds=options.settle))
 
 
+def supported(kubeconfig, node, selected):
+    """Return the scenarios that a node can run, and print what the others need."""
+    features = asyncio.run(steps.features(kubeconfig))
+    if skipped := [one for one in selected if not features.issuperset(one.needs)]:
+        missing = sorted({name for one in skipped for name in one.needs} - features)
+        print(f"{node}: skipping {len(skipped)} scenarios, which need {' or '.join(missing)}", flush=True)
+    return [one for one in selected if one not in skipped]
+
+
 def record(everything, selected, options):
     with nodes.node(KUBERNETES) as kubeconfig:
-        if "userNamespaces" not in asyncio.run(steps.features(kubeconfig)):
-            sys.exit("a recording needs Linux 6.3, and containerd 2 and runc 1.2 or later on the PATH")
-        results = run(kubeconfig, KUBERNETES, selected, {}, options, options.jobs)
+        results = run(kubeconfig, KUBERNETES, supported(kubeconfig, KUBERNETES, selected), {}, options, options.jobs)
     complete = {name: result for name, result in results.items() if steps.FAILED not in result}
     recording.save(everything, complete)
     for name in sorted(results.keys() - complete.keys()):
@@ -79,11 +86,7 @@ def print_grouped(shown):
 def compare(node, selected, recorded, options):
     """Return whether all differences are known. Scenarios that differ get a second attempt, on the then idle node."""
     with nodes.node(node) as kubeconfig:
-        features = asyncio.run(steps.features(kubeconfig))
-        if skipped := [one for one in selected if not features.issuperset(one.needs)]:
-            missing = sorted({name for one in skipped for name in one.needs} - features)
-            print(f"{node}: skipping {len(skipped)} scenarios, which need {' or '.join(missing)}", flush=True)
-            selected = [one for one in selected if one not in skipped]
+        selected = supported(kubeconfig, node, selected)
         explained, differing = attempt(kubeconfig, node, selected, recorded, options, options.jobs)
         repeated = [one for one in selected if one.name in differing and not options.once]
         if repeated:

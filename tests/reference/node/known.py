@@ -15,7 +15,7 @@ class Known(NamedTuple):
 
 ALL = "docker|containerd|process"
 KNOWN = (
-    Known("`$` before a non-ASCII character", ALL, r"environment/expansion/before-non-ascii", r"logs"),
+    Known("`$` before a non-ASCII character", ALL, r"environment/expansion/before-non-ascii", r""),
     Known("Dropping `CAP_` names", ALL, r"security/capabilities/prefixed", r"logs: .*Cap"),
     Known("Bytes that are not text", ALL, r"lifecycle/message/null-byte", r"terminated\.message"),
     Known("Bytes that are not text", "docker", r"streams/logs/not-utf-8", r"logs"),

@@ -16,12 +16,19 @@ WRITTEN_BY_CONTAINER = ("Completed", "Error")
 
 
 def facts(pod):
-    """Return the words that a step can wait for, such as `Running`, `Ready`, `!Ready`, `ended` or `main.restarts=1`."""
+    """Return the words that a step can wait for, such as `Running`, `Ready`, `!Ready`, `ended` or `main.restarts=1`.
+
+    `settled` means that the node has acted on the newest spec, and has finished any resize.
+    """
     status = pod["status"]
-    found = {status["phase"], f"observed={status.get('observedGeneration')}"}
+    found = {status["phase"], f"generation={pod['metadata'].get('generation')}"}
     if status["phase"] in ("Succeeded", "Failed"):
         found.add("ended")
+    is_resizing = any(one["type"].startswith("PodResize") for one in status.get("conditions") or ())
+    if not is_resizing and status.get("observedGeneration") == pod["metadata"].get("generation"):
+        found.add("settled")
     found |= {("" if one["status"] == "True" else "!") + one["type"] for one in status.get("conditions") or ()}
+    found |= {f"{one['type']}.{one.get('reason')}" for one in status.get("conditions") or ()}
     for one in (one for key in CONTAINER_LISTS for one in status.get(key) or ()):
         words = [f"restarts={one['restartCount']}", *(flag for flag in ("ready", "started") if one.get(flag))]
         words += [word for state, details in one["state"].items() for word in (state, details.get("reason")) if word]
@@ -29,9 +36,14 @@ def facts(pod):
     return found
 
 
-def status_of(pod):
-    """Return a pod's whole status. Lists are keyed by name; of IDs and the node's messages, only their presence is kept."""
+def status_of(pod, *, with_users=False):
+    """Return a pod's whole status. Lists are keyed by name; of IDs and the node's messages, only their presence is kept.
+
+    A kubelet reports the containers' users only with containerd 2.
+    """
     status = _without_wording(pod["status"])
+    for one in () if with_users else (one for key in CONTAINER_LISTS for one in status.get(key) or ()):
+        one.pop("user", None)
     for key, name in (("conditions", "type"), *((key, "name") for key in CONTAINER_LISTS)):
         if items := status.get(key):
             status[key] = {"order": " ".join(one[name] for one in items)} | {one.pop(name): one for one in items}
@@ -43,7 +55,8 @@ def _without_wording(value):
         return [_without_wording(one) for one in value]
     if not isinstance(value, dict):
         return value
-    opaque = {"containerID", "imageID"} | (set() if value.get("reason") in WRITTEN_BY_CONTAINER else {"message"})
+    is_own = "exitCode" in value and value.get("reason") in WRITTEN_BY_CONTAINER
+    opaque = {"containerID", "imageID"} | (set() if is_own else {"message"})
     return {key: "..." if key in opaque and one else _without_wording(one) for key, one in value.items()}
 
 

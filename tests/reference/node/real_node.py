@@ -31,10 +31,13 @@ ip route add {SERVICES} dev node src {NODE_IP}
 sysctl -qw net.ipv4.ip_forward=1 net.bridge.bridge-nf-call-iptables=1
 """
 # kubelet exits unless it finds or can set six sysctls, so it is shown plain files with the values that it wants.
+# A user namespace may mount /proc only while there is one in which nothing is covered, which /run/proc is.
 # The mounts are cut off from the machine's, and then shared among themselves for mountPropagation.
 PRIVATE_MOUNTS = """
 mkdir -p private/log private/kubelet private/cni /var/lib/kubelet /var/lib/cni
 mount -t tmpfs -o mode=755 tmpfs /run
+mkdir /run/proc
+mount -t proc proc /run/proc
 mount --bind private/log /var/log
 mount --bind private/kubelet /var/lib/kubelet
 mount --bind private/cni /var/lib/cni

@@ -9,7 +9,8 @@
     steps       see `Steps`; by default, wait until the pod has ended and observe its status and logs
     variants    one scenario for each entry, which is merged into the rest
     each        one scenario for each combination of these values, which replace <KEY>
-    needs       features in the Node's status, such as `userNamespaces`; a runtime without them skips the scenario
+    needs       features in the Node's status, such as `userNamespaces`; a node without them skips the scenario.
+                To record it, put containerd 2 and runc 1.2 first on the PATH
     unstable    regular expressions for the differences that two runs on the real node have
 
 Every container has the busybox of `images.py`, and shares an emptyDir at /work. Keys that start with a dot hold YAML anchors.

@@ -169,7 +169,9 @@ class Steps:
 
     async def status(self, condition):
         async def observe():
-            return observations.status_of(self._namespace.pods[POD]) if self._namespace.holds(condition) else None
+            if not self._namespace.holds(condition):
+                return None
+            return observations.status_of(self._namespace.pods[POD], with_users=bool(self._scenario.needs))
 
         await self._namespace.wait(condition)
         return await self._settled(observe)

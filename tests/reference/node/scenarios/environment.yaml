@@ -45,7 +45,7 @@ expansion:
         env: [{name: A, value: a}, {name: EMPTY}, {name: NESTED, value: $$(A)}]
         command: [printf, '%s\n', $(A), $$(A), $$$(A), $$$$(A), $(A)$(A), $(MISSING), $(EMPTY), $(NESTED), $A, "${A}", $, $$, $(), $(A, $(A$$,
                   $($(A)), $(A)), $$(, $( $$, $($$), é$(A)é, $(HOSTNAME), $(PATH), $(KUBERNETES_SERVICE_PORT)]
-    before-non-ascii: {main: {command: [echo, $é]}}
+    before-non-ascii: {main: {command: [echo, $é]}, steps: [status: ended | main.CreateContainerError, logs: {}]}
     variables:
       main:
         <<: *sorted

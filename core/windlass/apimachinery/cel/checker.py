@@ -6,7 +6,7 @@ from typing import NamedTuple
 from windlass.aio.fairness import spend
 from windlass.apimachinery.cel.errors import CompileError
 from windlass.apimachinery.cel.inference import Inference, more_general
-from windlass.apimachinery.cel.library import FUNCTIONS, Overload, overloads_of
+from windlass.apimachinery.cel.library import FUNCTIONS, Overload, Use, overloads_of
 from windlass.apimachinery.cel.syntax import RESERVED, Node, parse
 from windlass.apimachinery.cel.types import BOOL, DYN, INT, Type, list_of, map_of, optional_of
 from windlass.apimachinery.cel.values import TYPE_NAMES, static_name
@@ -150,7 +150,7 @@ class _Checker:
         for overload in overloads_of(node.value, len(arguments), is_method=node.kind == "method"):
             signature: Sequence[Type] = (*overload.parameters, overload.result)
             signature = self._inference.instantiate(signature) if overload.is_generic else signature
-            if not overload.is_legacy and self._inference.assign(arguments, signature):
+            if overload.use is Use.ALWAYS and self._inference.assign(arguments, signature):
                 matching.append(overload)
                 results.append(self._inference.resolve(signature[-1]))
         if not matching:

@@ -13,7 +13,7 @@ from windlass.apimachinery.cel.budget import Budget
 from windlass.apimachinery.cel.checker import check_types
 from windlass.apimachinery.cel.errors import CompileError, EvaluationError, no_overload
 from windlass.apimachinery.cel.evaluation import BUDGET, LAZY, Run, Scope, build_loop, charged
-from windlass.apimachinery.cel.library import Dispatch, Overload, overloads_of
+from windlass.apimachinery.cel.library import Dispatch, Overload, Use, overloads_of
 from windlass.apimachinery.cel.schemas import unescaped
 from windlass.apimachinery.cel.syntax import Node, parse
 from windlass.apimachinery.cel.types import DYN, Type
@@ -100,11 +100,10 @@ class _Compiler:
 
     def _call(self, node: Node, arguments: list[Run]) -> Run:
         name = node.value
-        # The static types come first, because only they can tell what the sum of an empty list is.
-        overloads = [
-            *self._overloads.get(node, ()),
-            *overloads_of(name, len(arguments), is_method=node.kind == "method"),
-        ]
+        overloads = overloads_of(name, len(arguments), is_method=node.kind == "method")
+        if node in self._overloads:
+            # The static types come first, because only they can tell what the sum of an empty list is.
+            overloads = [*self._overloads[node], *(one for one in overloads if one.use is not Use.LEGACY)]
         if overloads and name in LAZY:
             return LAZY[name](*arguments)
         if name in _OPERATORS:

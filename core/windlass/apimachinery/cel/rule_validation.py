@@ -7,7 +7,7 @@ from windlass.apimachinery.cel import CompileError, check_expression
 from windlass.apimachinery.cel.cost import estimate_cost
 from windlass.apimachinery.cel.rules import OLD, RULES, variables_of
 from windlass.apimachinery.cel.schemas import MAX_REQUEST_BYTES, children, type_of_schema
-from windlass.apimachinery.cel.types import Type
+from windlass.apimachinery.cel.types import BOOL, STRING, Type
 from windlass.apimachinery.field_errors import forbidden, invalid, not_supported, required
 from windlass.apimachinery.structural.structure import Schema, schema_at
 from windlass.errors import FieldError
@@ -15,6 +15,14 @@ from windlass.errors import FieldError
 REASONS = ("FieldValueDuplicate", "FieldValueForbidden", "FieldValueInvalid", "FieldValueRequired")
 MAX_COST, MAX_TOTAL_COST = 10_000_000, 100_000_000
 """Kubernetes' limits for one expression, and for all expressions of a schema."""
+_EXPRESSIONS = {
+    "rule": (BOOL, "compilation failed", "cel expression must evaluate to a bool"),
+    "messageExpression": (
+        STRING,
+        "messageExpression compilation failed",
+        "messageExpression must evaluate to a string",
+    ),
+}
 _MAX_CONTRIBUTORS = 4
 _ADVICE = "try simplifying the rule, or adding maxItems, maxProperties, and maxLength where arrays, maps, and strings are declared"
 
@@ -63,10 +71,10 @@ def _validate_node(place: _Place, costs: list[_Cost]) -> Iterator[FieldError]:
             path = f"{place.path}.{RULES}[{index}]"
             found = list(_validate_fields(schema, declared, path))
             yield from found or _validate_rule(place, place.type, declared, path, costs)
+    each = _most_children(schema)
+    most = None if each is None or place.most is None else place.most * max(0, each)
     for keyword, name, child, known in children(schema, place.type):
         path = f"{place.path}.properties[{name}]" if keyword == "properties" else f"{place.path}.{keyword}"
-        each = _most_children(schema)
-        most = None if each is None or place.most is None else place.most * max(0, each)
         has_no_keys = keyword == "items" and schema.get("x-kubernetes-list-type") != "map"
         uncorrelatable = place.uncorrelatable or (place.path if has_no_keys else "")
         yield from _validate_node(_Place(child, path, known, most, uncorrelatable), costs)
@@ -100,21 +108,19 @@ def _validate_rule(
     place: _Place, known: Type, declared: Mapping[str, Any], path: str, costs: list[_Cost]
 ) -> Iterator[FieldError]:
     count = MAX_REQUEST_BYTES // (known.min_bytes + 1) if place.most is None else place.most
-    # Kubernetes counts a message only once, although it is built for every value that breaks the rule.
-    for key, result, times in (("rule", "bool", count), ("messageExpression", "string", 1)):
+    for key, (result, not_compiled, wrong_result) in _EXPRESSIONS.items():
         text = declared.get(key)
         if not text:
             continue
         try:
             checked = check_expression(text, variables_of(declared, known))
-            cost = estimate_cost(checked, known) * times
+            # Kubernetes counts a message only once, although it is built for every value that breaks the rule.
+            cost = estimate_cost(checked, known) * (count if key == "rule" else 1)
         except CompileError as error:
-            yield invalid(f"{path}.{key}", text, f"{'' if key == 'rule' else f'{key} '}compilation failed: {error}")
+            yield invalid(f"{path}.{key}", text, f"{not_compiled}: {error}")
             return
-        if checked.type.name != result:
-            yield invalid(
-                f"{path}.{key}", text, f"{'cel expression' if key == 'rule' else key} must evaluate to a {result}"
-            )
+        if checked.type != result:
+            yield invalid(f"{path}.{key}", text, wrong_result)
             return
         costs.append(_Cost(cost, f"{path}.{key}", key, text))
         if key == "rule":

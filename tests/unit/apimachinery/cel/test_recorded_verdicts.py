@@ -5,7 +5,7 @@ import pytest
 from tests.reference.cel.cases import FILES, read_cases, read_recording
 from tests.reference.cel.known import is_known
 from tests.reference.cel.verdicts import differences
-from windlass.apimachinery.cel.library import FUNCTIONS
+from windlass.apimachinery.cel.library import FUNCTIONS, Use
 
 
 @pytest.fixture(scope="module")
@@ -27,5 +27,5 @@ def test_every_function_is_used_by_a_valid_expression(recording):
         for expression, verdict in found.items()
         if not verdict.startswith("rejected")
     )
-    named = [name for name, overloads in FUNCTIONS.items() if name[0].isalpha() and not overloads[0].is_legacy]
+    named = [name for name, overloads in FUNCTIONS.items() if name[0].isalpha() and overloads[0].use is Use.ALWAYS]
     assert [name for name in named if (name[:-1] if name.endswith("}") else f"{name}(") not in valid] == []

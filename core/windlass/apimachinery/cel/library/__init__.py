@@ -17,6 +17,6 @@ from windlass.apimachinery.cel.library import (  # noqa: F401
     versions,
 )
 from windlass.apimachinery.cel.library.conversions import MESSAGES
-from windlass.apimachinery.cel.library.overloads import FUNCTIONS, Dispatch, Overload, overloads_of
+from windlass.apimachinery.cel.library.overloads import FUNCTIONS, Dispatch, Overload, Use, overloads_of
 
-__all__ = ["FUNCTIONS", "MESSAGES", "Dispatch", "Overload", "overloads_of"]
+__all__ = ["FUNCTIONS", "MESSAGES", "Dispatch", "Overload", "Use", "overloads_of"]

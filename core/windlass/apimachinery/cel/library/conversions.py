@@ -6,7 +6,7 @@ from decimal import Decimal
 from typing import Any
 
 from windlass.apimachinery.cel.errors import EvaluationError
-from windlass.apimachinery.cel.library.overloads import declare, overload
+from windlass.apimachinery.cel.library.overloads import Use, declare, overload
 from windlass.apimachinery.cel.values import MAX_INT, MAX_UINT, MIN_INT, TypeName, Uint, to_int, to_uint, type_name
 
 _BOOLS = dict.fromkeys(("1", "t", "T", "true", "True", "TRUE"), True) | dict.fromkeys(
@@ -35,6 +35,7 @@ for _name, _default in _WRAPPERS.items():
 declare("dyn(T) -> dyn", _same)
 declare("type(T) -> type(T)", lambda value: TypeName(type_name(value)))
 declare("int(uint) -> int", lambda value: to_int(int(value)))
+declare("int(bool) -> int", int, use=Use.LEGACY)
 declare("uint(int) -> uint", to_uint)
 declare("double(int) -> double", float)
 declare("double(uint) -> double", float)

@@ -7,14 +7,14 @@ from typing import Any
 
 from windlass.apimachinery.cel.errors import EvaluationError, no_overload
 from windlass.apimachinery.cel.library.operators import LEGACY_ORDERED, ORDERED, is_in
-from windlass.apimachinery.cel.library.overloads import FUNCTIONS, Dispatch, declare, overload
+from windlass.apimachinery.cel.library.overloads import FUNCTIONS, Dispatch, Use, declare, overload
 from windlass.apimachinery.cel.values import Duration, Uint, equal, static_name
 
 _ZEROS = {"int": 0, "uint": Uint(0), "double": 0.0, "duration": Duration(0)}
 
 
 def _operator(name: str) -> Callable[[Any, Any], Any]:
-    dispatch = Dispatch(name, FUNCTIONS[name])
+    dispatch = Dispatch(name, [one for one in FUNCTIONS[name] if one.use is not Use.LEGACY])
     return lambda one, other: dispatch[type(one), type(other)](one, other)
 
 

@@ -6,7 +6,7 @@ from collections.abc import Callable
 from typing import Any
 
 from windlass.apimachinery.cel.errors import EvaluationError
-from windlass.apimachinery.cel.library.overloads import declare, overload
+from windlass.apimachinery.cel.library.overloads import Use, declare, overload
 from windlass.apimachinery.cel.values import KeyedList, equal, has_key, to_int, to_uint
 
 Binary = Callable[[Any, Any], Any]
@@ -44,7 +44,7 @@ for _sign, _compare in {"<": operator.lt, "<=": operator.le, ">": operator.gt, "
                 _as_doubles(_compare) if "double" in (_one, _other) else _compare,
             )
     for _one in LEGACY_ORDERED:
-        declare(f"_{_sign}_({_one}, {_one}) -> bool", _compare, legacy=True)
+        declare(f"_{_sign}_({_one}, {_one}) -> bool", _compare, use=Use.DYNAMIC)
 
 
 def _quotient(one: int, other: int) -> int:
@@ -75,6 +75,8 @@ for _sign, _operate in {
 }.items():
     declare(f"_{_sign}_(int, int) -> int", _within(to_int, _operate))
     declare(f"_{_sign}_(uint, uint) -> uint", _within(to_uint, _operate))
+    for _mixed in ("int, uint", "uint, int"):
+        declare(f"_{_sign}_({_mixed}) -> int", _within(to_int, _operate), use=Use.LEGACY)
     if _sign in "+-*":
         declare(f"_{_sign}_(double, double) -> double", _operate)
 declare("-_(int) -> int", lambda value: to_int(-value))

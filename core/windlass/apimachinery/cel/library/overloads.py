@@ -8,6 +8,7 @@ def _char_at(text, index): ...
 
 import re
 from collections.abc import Callable, Sequence
+from enum import Enum, auto
 from typing import Any, NamedTuple, TypeVar
 
 from windlass.apimachinery.cel.errors import EvaluationError, no_overload
@@ -15,6 +16,16 @@ from windlass.apimachinery.cel.types import Type, parse_types
 from windlass.apimachinery.cel.values import static_name
 
 Function = TypeVar("Function", bound=Callable[..., Any])
+
+
+class Use(Enum):
+    """When an overload can be used."""
+
+    ALWAYS = auto()
+    DYNAMIC = auto()
+    """The type checker does not know it, so a new expression can only reach it with a value of the type `dyn`."""
+    LEGACY = auto()
+    """Only in an expression with a type error, which an earlier release has stored."""
 
 
 class Overload(NamedTuple):
@@ -27,22 +38,19 @@ class Overload(NamedTuple):
     run: Callable[..., Any] | None
     """None if the compiler implements it."""
     is_generic: bool
-    is_legacy: bool
-    """The type checker does not know it, but an expression that an earlier release stored may use it."""
+    use: Use
 
 
 FUNCTIONS: dict[str, list[Overload]] = {}
 
 
-def declare(signature: str, run: Callable[..., Any] | None, *, on: str = "", legacy: bool = False) -> None:
+def declare(signature: str, run: Callable[..., Any] | None, *, on: str = "", use: Use = Use.ALWAYS) -> None:
     """Declare a function, or a method `on` a type. A capital letter is a type variable."""
     name, _, rest = signature.partition("(")
     parameters, _, result = rest.rpartition(") -> ")
     is_generic = re.search(r"\b[A-Z]\b", on + " " + rest) is not None
     types = parse_types(on) + parse_types(parameters)
-    FUNCTIONS.setdefault(name, []).append(
-        Overload(name, bool(on), types, parse_types(result)[0], run, is_generic, legacy)
-    )
+    FUNCTIONS.setdefault(name, []).append(Overload(name, bool(on), types, parse_types(result)[0], run, is_generic, use))
 
 
 def overload(*signatures: str, on: str = "") -> Callable[[Function], Function]:

@@ -10,7 +10,7 @@ from dataclasses import dataclass, field
 from typing import ClassVar
 
 from windlass.apimachinery.cel.errors import EvaluationError
-from windlass.apimachinery.cel.library.overloads import declare, overload, succeeds
+from windlass.apimachinery.cel.library.overloads import Use, declare, overload, succeeds
 from windlass.apimachinery.cel.values import MAX_INT, MIN_INT
 from windlass.apimachinery.quantity import MAX_LENGTH, NANO
 
@@ -93,10 +93,13 @@ def _sign(value: int) -> int:
 
 declare("isQuantity(string) -> bool", succeeds(_parse))
 declare(f"sign({QUANTITY}) -> int", lambda quantity: _sign(quantity.nanos))
-declare("sign() -> int", lambda quantity: _sign(quantity.nanos), on=QUANTITY, legacy=True)
+declare("sign() -> int", lambda quantity: _sign(quantity.nanos), on=QUANTITY, use=Use.LEGACY)
 declare(f"compareTo({QUANTITY}) -> int", lambda one, other: _sign(one.nanos - other.nanos), on=QUANTITY)
 declare(f"isGreaterThan({QUANTITY}) -> bool", operator.gt, on=QUANTITY)
 declare(f"isLessThan({QUANTITY}) -> bool", operator.lt, on=QUANTITY)
 for _other in (QUANTITY, "int"):
     declare(f"add({_other}) -> {QUANTITY}", lambda one, other: _add(one, other, 1), on=QUANTITY)
     declare(f"sub({_other}) -> {QUANTITY}", lambda one, other: _add(one, other, -1), on=QUANTITY)
+declare("compareTo(int) -> int", lambda one, other: _sign(one.nanos - other * NANO), on=QUANTITY, use=Use.LEGACY)
+declare("isGreaterThan(int) -> bool", lambda one, other: one.nanos > other * NANO, on=QUANTITY, use=Use.LEGACY)
+declare("isLessThan(int) -> bool", lambda one, other: one.nanos < other * NANO, on=QUANTITY, use=Use.LEGACY)

@@ -5,7 +5,7 @@ from typing import Any
 
 from windlass.apimachinery.cel.budget import limit_length
 from windlass.apimachinery.cel.errors import EvaluationError, no_overload
-from windlass.apimachinery.cel.library.overloads import declare, overload
+from windlass.apimachinery.cel.library.overloads import Use, declare, overload
 
 _LOWER = str.maketrans(string.ascii_uppercase, string.ascii_lowercase)
 _UPPER = str.maketrans(string.ascii_lowercase, string.ascii_uppercase)
@@ -19,7 +19,7 @@ declare("endsWith(string) -> bool", str.endswith, on="string")
 declare("lowerAscii() -> string", lambda text: text.translate(_LOWER), on="string")
 declare("upperAscii() -> string", lambda text: text.translate(_UPPER), on="string")
 declare("trim() -> string", lambda text: text.strip(_SPACES), on="string")
-declare("reverse() -> string", lambda text: text[::-1], on="string", legacy=True)
+declare("reverse() -> string", lambda text: text[::-1], on="string", use=Use.LEGACY)
 declare("strings.quote(string) -> string", lambda text: f'"{text.translate(ESCAPES)}"')
 
 

@@ -7,7 +7,7 @@ from zoneinfo import ZoneInfo
 
 from windlass.apimachinery.cel.errors import EvaluationError, no_overload
 from windlass.apimachinery.cel.library.conversions import conversion_error, parse_int, shortest_digits
-from windlass.apimachinery.cel.library.overloads import declare, overload
+from windlass.apimachinery.cel.library.overloads import Use, declare, overload
 from windlass.apimachinery.cel.values import MAX_INT, MIN_INT, SECOND, Duration, Timestamp, to_int
 
 _EPOCH = datetime(1970, 1, 1, tzinfo=UTC)
@@ -144,7 +144,7 @@ declare("_+_(duration, timestamp) -> timestamp", lambda span, time: _shifted(tim
 declare("_-_(timestamp, duration) -> timestamp", lambda time, span: _shifted(time, to_int(-span.nanoseconds)))
 for _kind in ("duration", "timestamp"):
     declare(f"_-_({_kind}, {_kind}) -> duration", lambda one, other: Duration(one.nanoseconds - other.nanoseconds))
-declare("-_(duration) -> duration", lambda span: Duration(-span.nanoseconds), legacy=True)
+declare("-_(duration) -> duration", lambda span: Duration(-span.nanoseconds), use=Use.DYNAMIC)
 declare("int(duration) -> int", lambda span: span.nanoseconds)
 declare("int(timestamp) -> int", lambda time: time.nanoseconds // SECOND)
 declare("timestamp(int) -> timestamp", lambda seconds: Timestamp(seconds * SECOND))

@@ -5,6 +5,7 @@ import hashlib
 from windlass import ApiError, ConfigError, Obj
 from windlass.apimachinery import names
 from windlass.apimachinery.decoding.decode import decode
+from windlass.apimachinery.meta import deep_copy_json
 from windlass.apimachinery.parsing.manifests import Manifest, split_manifests
 from windlass.apimachinery.parsing.yamlparse import Budget
 from windlass.apis.scheme import builtin_scheme
@@ -45,6 +46,9 @@ def read_manifest(file_name: str, content: bytes, node_name: str) -> Obj:
     kind.strategy.default(pod)
     problems = [*_metadata_problems(pod), *(f"{e.field}: {e.message}" for e in kind.strategy.validate(pod))]
     problems += _api_references(pod)
+    # On a copy, because it also rounds amounts, which would change the pods that are running.
+    warnings = kind.strategy.drop_disabled_fields(deep_copy_json(pod), None)
+    problems += [f"{warning.partition(':')[0]}: its feature gate is off, so remove it" for warning in warnings]
     if problems:
         raise ConfigError(f"static pod {file_name}: {'; '.join(problems)}")
     return pod

@@ -3,6 +3,7 @@
 import json
 import os
 import signal
+from pathlib import Path
 
 import pytest
 
@@ -66,6 +67,41 @@ def test_agent_killed_and_started_again_adopts_what_runs(process_cluster, namesp
     assert len(after) == 4
     assert before.items() < after.items()
     assert restarts(process_cluster, namespace) == [0, 0, 0, 0]
+
+
+@pytest.mark.long
+def test_a_user_namespace_and_a_resize_outlast_the_agent(process_cluster, namespace, kubectl):
+    def start(name):
+        main = {
+            "name": "main",
+            "image": "host",
+            "command": marked_command(namespace, RUN),
+            "resources": {"requests": {"cpu": "10m", "memory": "16Mi"}, "limits": {"cpu": "200m", "memory": "64Mi"}},
+            "volumeMounts": [{"name": "data", "mountPath": "/data"}],
+        }
+        spec = {"hostUsers": False, "containers": [main], "volumes": [{"name": "data", "emptyDir": {}}]}
+        process_cluster.create(namespace, {"apiVersion": "v1", "kind": "Pod", "metadata": {"name": name}, "spec": spec})
+        process_cluster.wait_ready(namespace, name)
+
+    def main_status():
+        return process_cluster.get("pod", "first", "-n", namespace)["status"]["containerStatuses"][0]
+
+    start("first")
+    before = process_cluster.wait(lambda: main_processes(namespace))
+    process_cluster.kill("hostagent")
+    limits = {"cpu": "500m", "memory": "128Mi"}
+    pod = process_cluster.get("pod", "first", "-n", namespace)
+    pod["spec"]["containers"][0]["resources"]["limits"] = limits
+    process_cluster.request("PUT", f"/api/v1/namespaces/{namespace}/pods/first/resize", pod)
+    process_cluster.up()
+    process_cluster.wait(lambda: main_status()["resources"]["limits"] == limits)
+    script = "id -u; touch /data/new; stat -c %u /data/new; cd /sys/fs/cgroup; cat memory.max || cat memory/memory.limit_in_bytes"
+    assert kubectl("exec", "first", "--", "sh", "-c", script).split() == ["0", "0", str(128 << 20)]
+    assert main_processes(namespace) == before
+    start("second")
+    both = process_cluster.wait(lambda: len(found := main_processes(namespace)) == 2 and found)
+    first, second = sorted(Path(f"/proc/{pid}").stat().st_uid for pid in both)
+    assert 65_536 <= first <= second - 65_536
 
 
 def test_a_deleted_deployment_leaves_no_process(process_cluster, namespace, kubectl, web):

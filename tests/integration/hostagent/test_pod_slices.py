@@ -136,6 +136,14 @@ async def test_limits_are_unit_properties(systemd, slices):
     assert systemd.units[BEST_EFFORT].settings == {**common, "CPUWeight": 1}
 
 
+async def test_a_resize_changes_the_unit_properties(systemd, slices):
+    await slices.start(BURSTABLE, ContainerResources(cpu_limit_millis=100, memory_limit_bytes=64 << 20))
+    resized = ContainerResources(cpu_limit_millis=500, memory_limit_bytes=32 << 20)
+    await DockerLimits({"CgroupDriver": "systemd"}, slices).update(BURSTABLE, resized)
+    settings = systemd.units[BURSTABLE].settings
+    assert (settings["CPUQuotaPerSecUSec"], settings["MemoryMax"]) == (500_000, 32 << 20)
+
+
 async def test_parent_slices_get_their_weights_when_they_exist(systemd, slices):
     await slices.set_weights({"kubepods.slice": 4000, "kubepods-burstable.slice": 1000, "kubepods-besteffort.slice": 2})
     assert systemd.units == {}

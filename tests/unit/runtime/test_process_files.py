@@ -9,6 +9,7 @@ import pytest
 
 from windlass.errors import RuntimeDriverError
 from windlass.plugin.interfaces.runtime import ContainerConfig, ContainerResources, Device, Mount, SandboxConfig
+from windlass_runtime import pod_cgroups
 from windlass_runtime.linux import capabilities, cgroups, identity, rootfs, syscalls
 from windlass_runtime.process import frames, records, stats, translate
 from windlass_runtime.process.crilog import MAX_PIECE, LogWriter, rotated
@@ -165,6 +166,18 @@ def unified(tmp_path):
     root.mkdir()
     (root / "cgroup.controllers").write_text("cpu memory pids")
     return root
+
+
+def test_a_pod_is_resized_in_version_2_but_not_below_its_usage(unified):
+    groups, pod = pod_cgroups.PodCgroups(unified), unified / "kubepods/pod1"
+    for millis, limit in ((200, 2000), (500, 1000)):
+        groups.create("/kubepods/pod1", ContainerResources(cpu_limit_millis=millis, memory_limit_bytes=limit))
+    assert [(pod / name).read_text() for name in ("cpu.max", "memory.max")] == ["50000 100000", "1000"]
+    (pod / "memory.current").write_text("900")
+    (pod / "memory.stat").write_text("inactive_file 300\n")
+    pod_cgroups.check_memory_limit("/kubepods/pod1", 700, unified)
+    with pytest.raises(OSError, match="uses 600 bytes"):
+        pod_cgroups.check_memory_limit("/kubepods/pod1", 500, unified)
 
 
 def test_a_group_of_version_2(unified):

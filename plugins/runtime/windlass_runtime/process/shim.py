@@ -50,7 +50,7 @@ class Streams:
 
 def run_sandbox(directory: Path, config: Config) -> None:
     """Become the sandbox's process: new namespaces, then the pause program. Raises OSError."""
-    isolated, state_dir = config["namespaces"], directory.parents[1]
+    isolated, state_dir = config["namespaces"], directory.absolute().parents[1]
     os.chdir(directory)  # from a user namespace, the directories above it may be closed
     root = _unshare(state_dir, config) if isolated else None
     ready, go = os.pipe()

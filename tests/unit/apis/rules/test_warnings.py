@@ -9,10 +9,12 @@ from windlass.apis.batch.v1.schedule import Schedule
 POD = {"restartPolicy": "Never", "containers": [{"name": "a", "image": "a"}]}
 
 
-def test_each_dropped_field_is_named(served):
+@pytest.mark.parametrize("owners", [[], [{"apiVersion": "apps/v1", "kind": "ReplicaSet", "controller": True}]])
+def test_each_dropped_field_is_named(served, owners):
     pods = served("v1", "Pod")
     container = {"name": "a", "image": "a", "restartPolicy": "Never", "lifecycle": {"stopSignal": "SIGINT"}}
     pod = pods.decode({"spec": {"containers": [container], "hostnameOverride": "a"}}).obj
+    pod["metadata"] = {"ownerReferences": owners}
     assert [text.partition(":")[0] for text in pods.strategy.drop_disabled_fields(pod, None)] == [
         "spec.hostnameOverride",
         "spec.containers[0].restartPolicy",

@@ -1,7 +1,7 @@
 """Drop the pod fields whose feature gates are off by default in Kubernetes.
 
 As in Kubernetes, an update keeps a field that the stored object uses. Objects that a workload controller creates keep
-theirs too, because they must equal the stored template.
+the fields that earlier releases stored, because they must equal the stored template.
 """
 
 from collections.abc import Iterator
@@ -15,6 +15,7 @@ from windlass.apis.core.v1.gated_fields import dropped_warning
 from windlass.apis.core.v1.pods.defaults import all_containers, containers_with_paths
 from windlass.apis.core.v1.pods.status_validation import STATUS_FIELDS
 
+FORMERLY_STORED = frozenset({"clusterTrustBundle", "image"})
 WORKLOAD_VERSIONS = ("apps/v1", "batch/v1")
 
 
@@ -24,11 +25,14 @@ def is_from_template(obj: Obj) -> bool:
     return owner.get("apiVersion") in WORKLOAD_VERSIONS or owner.get("kind") == "ReplicationController"
 
 
-def drop_gated_pod_fields(spec: Obj, stored: Obj, path: str) -> list[str]:
-    """Drop the gated fields of a PodSpec and round its amounts. Return the warnings. `stored` is empty on create."""
+def drop_gated_pod_fields(spec: Obj, stored: Obj, path: str, *, is_copy: bool = False) -> list[str]:
+    """Drop the gated fields of a PodSpec and round its amounts. Return the warnings.
+
+    `stored` is empty on create. `is_copy` means that the spec comes from a stored template.
+    """
     if spec == stored or _has_nothing_to_drop(spec):
         return []
-    in_use = {field for _, _, field in _gated(stored, path)}
+    in_use = FORMERLY_STORED if is_copy else {field for _, _, field in _gated(stored, path)}
     warnings = []
     for place, holder, field in list(_gated(spec, path)):
         if field in in_use:
@@ -40,7 +44,7 @@ def drop_gated_pod_fields(spec: Obj, stored: Obj, path: str) -> list[str]:
             _drop_lifecycle(spec, holder)
         else:
             del holder[field]
-    if _is_rounded(stored):
+    if not is_copy and _is_rounded(stored):
         round_amounts(*_amounts(spec))
     return warnings
 

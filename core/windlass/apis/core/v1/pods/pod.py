@@ -69,9 +69,8 @@ class PodStrategy(Strategy):
 
     def drop_disabled_fields(self, new: Obj, old: Obj | None) -> list[str]:
         """Drop the gated fields of the spec."""
-        if old is None and is_from_template(new):
-            return []
-        return drop_gated_pod_fields(new.get("spec") or {}, (old or {}).get("spec") or {}, "spec")
+        spec, stored = new.get("spec") or {}, (old or {}).get("spec") or {}
+        return drop_gated_pod_fields(spec, stored, "spec", is_copy=old is None and is_from_template(new))
 
     def prepare_for_create(self, obj: Obj) -> None:
         """Reset the status, and copy into the spec what the labels and annotations imply."""

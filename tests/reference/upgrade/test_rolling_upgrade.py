@@ -25,7 +25,11 @@ SECONDS = 180
 class Cluster:
     def __init__(self, directory):
         self.data_dir = directory / "data"
-        paths = {"HOME": directory, "WINDLASS_DATA_DIR": self.data_dir, "KUBECONFIG": self.data_dir / "admin.kubeconfig"}
+        paths = {
+            "HOME": directory,
+            "WINDLASS_DATA_DIR": self.data_dir,
+            "KUBECONFIG": self.data_dir / "admin.kubeconfig",
+        }
         self._environment = os.environ | {name: str(path) for name, path in paths.items()}
         self.before = {}
 
@@ -62,7 +66,12 @@ class Cluster:
         self.kubectl("create", "-f", "-", input=json.dumps(pod))
         self.wait_ready("new")
         wait_until(lambda: self.kubectl("logs", "new") == "started\n")
-        assert self.kubectl("exec", "new", "--", "busybox", "cat", "/var/run/secrets/kubernetes.io/serviceaccount/namespace") == "default"
+        assert (
+            self.kubectl(
+                "exec", "new", "--", "busybox", "cat", "/var/run/secrets/kubernetes.io/serviceaccount/namespace"
+            )
+            == "default"
+        )
         self.kubectl("delete", "pod", "new")
 
 
@@ -72,7 +81,12 @@ def identities(objects):
         return [(one["containerID"], one["restartCount"]) for one in found]
 
     return {
-        name: (one["metadata"]["uid"], one["metadata"].get("deletionTimestamp"), one.get("revision"), containers(one.get("status", {})))
+        name: (
+            one["metadata"]["uid"],
+            one["metadata"].get("deletionTimestamp"),
+            one.get("revision"),
+            containers(one.get("status", {})),
+        )
         for name, one in objects.items()
     }
 
@@ -102,7 +116,9 @@ def cluster(previous, tmp_path_factory):
 def test_the_new_api_server_serves_the_stored_objects_unchanged(cluster):
     cluster.run(*CURRENT, "restart", "apiserver")
     after = cluster.objects()
-    assert {name: list(lost_values(obj, after[name])) for name, obj in cluster.before.items()} == {name: [] for name in after}
+    assert {name: list(lost_values(obj, after[name])) for name, obj in cluster.before.items()} == {
+        name: [] for name in after
+    }
     cluster.check_workloads_are_undisturbed()
 
 

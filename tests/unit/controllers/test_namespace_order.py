@@ -1,10 +1,12 @@
 """A namespace's pods are deleted before the objects that protect or configure them."""
 
 from tests.support.pods import pod_manifest
-from windlass.apis.resources import NAMESPACES, NETWORKPOLICIES, PODS
+from windlass.apis.resources import JOBS, NAMESPACES, NETWORKPOLICIES, PODS
 from windlass.objects import find_condition
 from windlass.plugin.interfaces.controller import ControllerContext
+from windlass_controllers.job.controller import JobController
 from windlass_controllers.namespace.controller import NamespaceController
+from windlass_controllers.podgc.controller import PodGcController
 
 
 async def test_other_objects_stay_until_the_last_pod_is_gone(cluster):
@@ -25,3 +27,17 @@ async def test_other_objects_stay_until_the_last_pod_is_gone(cluster):
     await client.patch(PODS, "web", {"metadata": {"finalizers": None}}, "brief")
     await cluster.eventually(lambda: cluster.is_gone(NAMESPACES, "brief", ""))
     assert await cluster.is_gone(NETWORKPOLICIES, "closed", "brief")
+
+
+async def test_a_job_that_waits_for_its_unscheduled_pod_does_not_block_the_deletion(cluster):
+    """The Job outlives its pod now, and with this policy it keeps the pod's finalizer until the pod has failed."""
+    client = cluster.client
+    cluster.tasks[-1].cancel()  # the fake kubelet would bind the pod
+    await client.create(NAMESPACES, {"metadata": {"name": "brief"}})
+    spec = {"podReplacementPolicy": "Failed", "backoffLimit": 0, "template": {"spec": pod_manifest()["spec"]}}
+    spec["template"]["spec"]["restartPolicy"] = "Never"
+    await client.create(JOBS, {"metadata": {"name": "once"}, "spec": spec}, "brief")
+    cluster.run_controllers(JobController, PodGcController, NamespaceController)
+    await cluster.eventually(lambda: cluster.items(PODS, "brief"))
+    await client.delete(NAMESPACES, "brief")
+    await cluster.eventually(lambda: cluster.is_gone(NAMESPACES, "brief", ""))

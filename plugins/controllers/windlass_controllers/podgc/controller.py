@@ -27,7 +27,7 @@ from windlass_controllers.podgc.plan import (
     is_orphaned,
     is_stuck_unscheduled,
 )
-from windlass_controllers.pods import phase_of
+from windlass_controllers.pods import observed_generation, phase_of
 from windlass_controllers.taints import is_out_of_service
 
 ENDED, ENDED_INDEX = "ended", "ended"
@@ -84,6 +84,7 @@ class PodGcController(KeyedController):
         if pod is None:
             return None
         if is_stuck_unscheduled(pod) or is_half_collected(pod):
+            await self._end(pod)
             await self._delete(pod)
             return None
         if self._is_abandoned(pod):
@@ -121,6 +122,11 @@ class PodGcController(KeyedController):
         status = failed_status(pod, rfc3339(self._clock.now()), why)
         with suppress(ConflictError):
             await self._update_status(PODS, pod, status)
+
+    async def _end(self, pod: Obj) -> None:
+        """Set the phase Failed. A Job may keep its finalizer until then, which would block a namespace's deletion."""
+        if phase_of(pod) not in {"Succeeded", "Failed"}:
+            await self._update_status(PODS, pod, {**pod["status"], "phase": "Failed", **observed_generation(pod)})
 
     async def _delete(self, pod: Obj) -> None:
         await delete_existing(self._client, PODS, pod, grace_period_seconds=0)

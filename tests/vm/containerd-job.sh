@@ -36,6 +36,7 @@ if [ "$BOOT" = 1 ]; then
     check up_as_a_service
     check guestbook
     check limits
+    check resize
     check restart_keeps_containers
     check machine_daemons_are_untouched
     [ -z "${failed:-}" ] || { kubectl get pods,events -o wide; tail -n 20 /var/lib/windlass/logs/*.log; }

@@ -48,6 +48,18 @@ oom_kill() {
         eventually eval "field pod/hog '.status.containerStatuses[0].state.terminated.reason' | grep OOMKilled"
 }
 
+# The container's cgroup and the pod's above it get the new limits, and the process stays the same.
+resize() {
+    local pid group limits='{"cpu": "800m", "memory": "128Mi"}'
+    windlass apply -f tests/vm/sized.yaml --wait && pid=$(pgrep -xf 'sleep 86399') || return
+    group=/sys/fs/cgroup$(cut -d: -f3 "/proc/$pid/cgroup")
+    kubectl patch pod sized --subresource resize \
+        -p "{\"spec\": {\"containers\": [{\"name\": \"main\", \"resources\": {\"limits\": $limits}}]}}" &&
+        eventually eval "field pod/sized '.status.containerStatuses[0].resources.limits.memory' | grep 128Mi" &&
+        [ "$(cat "$group"/{.,..}/{cpu,memory}.max | xargs)" = "80000 100000 134217728 80000 100000 134217728" ] &&
+        grep -x sleep "/proc/$pid/comm" && kubectl delete pod sized
+}
+
 start_keeper() {
     windlass apply -f tests/vm/keeper.yaml --wait && kubectl exec keeper-0 -- sh -c 'echo before the reboot >/data/index.html'
 }

@@ -89,10 +89,17 @@ last_watchdog_notification() { systemctl show --value --property WatchdogTimesta
 
 watchdog() { eventually eval "[ \$(last_watchdog_notification) -gt $(last_watchdog_notification) ]"; }
 
+user_namespace() {
+    windlass apply -f tests/vm/confined.yaml --wait &&
+        [ "$(kubectl exec confined -- sh -c 'id -u; touch /data/file; stat -c %u /data/file' | xargs)" = "0 0" ] &&
+        [ "$(stat -c %u "/proc/$(pgrep -xf 'sleep 86398')")" -gt 65535 ]
+}
+
 # This runtime manages cgroups itself.
 process_runtime() {
     windlass up --runtime process && windlass hello && kubectl exec deployment/hello -- cat /sys/fs/cgroup/memory.current &&
-        grep -x 79 /sys/fs/cgroup/kubepods/cpu.weight && oom_kill && windlass down --purge && [ ! -e /sys/fs/cgroup/kubepods ]
+        grep -x 79 /sys/fs/cgroup/kubepods/cpu.weight && oom_kill && resize && user_namespace &&
+        windlass down --purge && [ ! -e /sys/fs/cgroup/kubepods ]
 }
 
 if [ "$BOOT" = 2 ]; then
@@ -113,6 +120,7 @@ check pod_lists_pods
 check egress
 check node_ports
 check memory_limit
+check resize
 check cpu_weights
 check kubectl_top
 check firewall_reload

@@ -31,6 +31,7 @@ StatefulSet:
 - reject: {metadata.name: a.b}
 - accept: {spec.serviceName: null, spec.revisionHistoryLimit: -1}
 - reject: {spec.serviceName: "Not a name"}
+- accept: {spec.template.spec.hostname: a.b, spec.template.spec.subdomain: a.b}
 - {accept: {spec.updateStrategy.type: RollingUpdate}, has: {spec.updateStrategy.rollingUpdate: null}}
 - {accept: {}, has: {spec.updateStrategy: {type: RollingUpdate, rollingUpdate: {partition: 0}}}}
 - {accept: {spec.updateStrategy.rollingUpdate.maxUnavailable: 0}, has: {spec.updateStrategy.rollingUpdate: {partition: 0}}}

@@ -150,6 +150,7 @@ class StatefulSetBehaviour(WorkloadStrategy):
     scale = ScalePaths()
     unchecked_paths = (
         *WorkloadStrategy.unchecked_paths,
+        *(f"spec.template.spec.{name}" for name in ("hostname", "subdomain")),  # the controller sets them
         *(f"spec.volumeClaimTemplates.{part}" for part in ("metadata", "status")),
     )
     columns = (

@@ -98,5 +98,5 @@ pod-level:
     shared-limit:
       spec: {resources: {requests: {memory: 32Mi}, limits: {memory: 64Mi}}}
       init: {first: head -c 40000000 /dev/zero >/dev/shm/held}
-      main: {script: exec dd if=/dev/zero of=/dev/null bs=40M count=1}
-      steps: [status: ended]
+      main: {script: await go; exec dd if=/dev/zero of=/dev/null bs=40M count=1}
+      steps: [wait: Ready, touch: go, status: ended]

@@ -189,11 +189,13 @@ def test_pods_that_fit_nowhere(windlass_cluster, at_rest, told):
     windlass_cluster.wait_for("pods", "claimant", lambda it: it["status"]["phase"] == "Running")
 
 
-def test_a_stateful_set_with_invalid_templates_reports_why_it_has_no_pods(windlass_cluster):
+def test_a_stateful_set_with_invalid_templates_is_rejected_or_reports_why_it_has_no_pods(windlass_cluster):
     broken = {"metadata": POD["metadata"], "spec": {"containers": [{"imagePullPolicy": "Sometimes"}]}}
-    windlass_cluster.apply(workload("StatefulSet", "pods", template=broken))
-    windlass_cluster.apply(workload("StatefulSet", "claims", volumeClaimTemplates=[{}]))
+    with pytest.raises(InvalidError, match="imagePullPolicy"):
+        windlass_cluster.apply(workload("StatefulSet", "pods", template=broken))
+    mislabelled = {"metadata": {"name": "data", "labels": {"a b": "c"}}, "spec": claim("data", "standard")["spec"]}
+    windlass_cluster.apply(workload("StatefulSet", "claims", volumeClaimTemplates=[mislabelled]))
     windlass_cluster.advance(5)
     failures = [one for one in windlass_cluster.list("events") if one["reason"] == "FailedCreate"]
-    assert {one["involvedObject"]["name"] for one in failures} == {"pods", "claims"}
+    assert {one["involvedObject"]["name"] for one in failures} == {"claims"}
     assert windlass_cluster.list("pods") == []

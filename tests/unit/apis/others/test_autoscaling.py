@@ -111,7 +111,7 @@ def test_how_it_is_shown(newer):
     ]}  # fmt: skip
     assert newer.row(made) == {
         "Name": "x", "Reference": "Deployment/web", "Targets": "cpu: 12%/80%, <unknown>/30 (avg) + 1 more...",
-        "MinPods": "1", "MaxPods": "5", "Replicas": 3, "Age": "60m",
+        "MinPods": "1", "MaxPods": 5, "Replicas": 3, "Age": "60m",
     }  # fmt: skip
 
 

@@ -57,7 +57,7 @@ def test_a_slice_shows_ports_and_addresses(slices):
     made = slices.create(addressType="IPv4", ports=[{"port": 80}, {"name": "any"}],
                          endpoints=[{"addresses": ["10.0.0.1"], "targetRef": POD}])  # fmt: skip
     assert slices.row(made) == {
-        "Name": "x", "AddressType": "IPv4", "Ports": "80,*", "Endpoints": "10.0.0.1", "Age": "60m",
+        "Name": "x", "AddressType": "IPv4", "Ports": "80,any", "Endpoints": "10.0.0.1", "Age": "60m",
     }  # fmt: skip
     assert made["ports"][0] == {"name": "", "port": 80, "protocol": "TCP"}
     empty = slices.create(addressType="IPv4", endpoints=[])

@@ -14,15 +14,15 @@ from windlass.plugin.interfaces.runtime import ContainerResources, Mount, Runtim
 from windlass.plugin.interfaces.runtime_features import IDS_PER_POD, FeatureReporting, Resizing
 from windlass.testing.conformance.runtime_subject import WAIT_SECONDS, RuntimeSubject
 
-FIRST_ID = 0x5000_0000
-SMALL = ContainerResources(cpu_request_millis=100, cpu_limit_millis=500, memory_limit_bytes=64 << 20)
-LARGE = ContainerResources(cpu_request_millis=200, cpu_limit_millis=900, memory_limit_bytes=128 << 20)
-LIMIT_FILES = ("cpu/{}/cpu.cfs_quota_us", "memory/{}/memory.limit_in_bytes", "{}/cpu.max", "{}/memory.max")
+_FIRST_ID = 0x5000_0000
+_SMALL = ContainerResources(cpu_request_millis=100, cpu_limit_millis=500, memory_limit_bytes=64 << 20)
+_LARGE = ContainerResources(cpu_request_millis=200, cpu_limit_millis=900, memory_limit_bytes=128 << 20)
+_LIMIT_FILES = ("cpu/{}/cpu.cfs_quota_us", "memory/{}/memory.limit_in_bytes", "{}/cpu.max", "{}/memory.max")
 """The CPU quota and the memory limit of a group, in cgroup v1 and in v2."""
 
 
 def _limits(group: str) -> list[int]:
-    paths = [Path("/sys/fs/cgroup", file.format(group.lstrip("/"))) for file in LIMIT_FILES]
+    paths = [Path("/sys/fs/cgroup", file.format(group.lstrip("/"))) for file in _LIMIT_FILES]
     return [int(path.read_text().split()[0]) for path in paths if path.exists()]
 
 
@@ -62,33 +62,33 @@ class RuntimeFeaturesConformance(RuntimeSubject):
     async def test_limits_change_without_a_restart(self, driver: RuntimeDriver) -> None:
         """The limits of a container and its pod can be lowered and raised, whatever an exited container had."""
         parent = f"/windlass-test/pod{uuid.uuid4().hex}"
-        async with self.pod_with(driver, "resizing", cgroup_parent=parent, resources=LARGE) as sandbox_id:
+        async with self.pod_with(driver, "resizing", cgroup_parent=parent, resources=_LARGE) as sandbox_id:
             assert isinstance(driver, Resizing)
-            exited = await self.run(driver, sandbox_id, self.container("true", name="init", resources=LARGE))
+            exited = await self.run(driver, sandbox_id, self.container("true", name="init", resources=_LARGE))
             await self.output_of(driver, exited)
-            container_id = await self.run(driver, sandbox_id, self.container(resources=LARGE))
+            container_id = await self.run(driver, sandbox_id, self.container(resources=_LARGE))
             before = await driver.container_status(container_id)
             assert before is not None
             own = _group_of(before.pid, parent)
-            await driver.update_container_resources(container_id, SMALL)
-            await driver.update_pod_sandbox_resources(sandbox_id, SMALL)
-            assert _limits(own) == _limits(parent) == _expected(SMALL)
-            await driver.update_pod_sandbox_resources(sandbox_id, LARGE)
-            await driver.update_container_resources(container_id, LARGE)
-            assert _limits(own) == _limits(parent) == _expected(LARGE)
+            await driver.update_container_resources(container_id, _SMALL)
+            await driver.update_pod_sandbox_resources(sandbox_id, _SMALL)
+            assert _limits(own) == _limits(parent) == _expected(_SMALL)
+            await driver.update_pod_sandbox_resources(sandbox_id, _LARGE)
+            await driver.update_container_resources(container_id, _LARGE)
+            assert _limits(own) == _limits(parent) == _expected(_LARGE)
             assert await driver.container_status(container_id) == before
-            await driver.update_container_resources("0" * 64, SMALL)
+            await driver.update_container_resources("0" * 64, _SMALL)
 
     async def test_a_pod_keeps_the_memory_that_it_uses(self, driver: RuntimeDriver) -> None:
         """A limit for the pod that is below its usage is rejected, and nothing is killed."""
         parent = f"/windlass-test/pod{uuid.uuid4().hex}"
-        async with self.pod_with(driver, "resizing", cgroup_parent=parent, resources=SMALL) as sandbox_id:
+        async with self.pod_with(driver, "resizing", cgroup_parent=parent, resources=_SMALL) as sandbox_id:
             assert isinstance(driver, Resizing)
             container_id = await self.run(driver, sandbox_id, self.container())
             await self.executed(driver, container_id, "busybox head -c 12000000 /dev/zero >/dev/shm/held")
             with pytest.raises(RuntimeDriverError, match="memory"):
-                await driver.update_pod_sandbox_resources(sandbox_id, replace(SMALL, memory_limit_bytes=8 << 20))
-            assert _limits(parent) == _expected(SMALL)
+                await driver.update_pod_sandbox_resources(sandbox_id, replace(_SMALL, memory_limit_bytes=8 << 20))
+            assert _limits(parent) == _expected(_SMALL)
             assert await self.executed(driver, container_id, "echo alive") == ["alive"]
 
     async def test_root_of_a_user_namespace(self, driver: RuntimeDriver, tmp_path: Path) -> None:
@@ -96,22 +96,22 @@ class RuntimeFeaturesConformance(RuntimeSubject):
         volume = tmp_path / "volume"
         volume.mkdir(mode=0o700)
         config = self.container(mounts=[Mount(str(volume), "/volume")], add_capabilities=("NET_ADMIN",))
-        async with self.pod_with(driver, "user_namespaces", first_host_id=FIRST_ID) as sandbox_id:
+        async with self.pod_with(driver, "user_namespaces", first_host_id=_FIRST_ID) as sandbox_id:
             container_id = await self.run(driver, sandbox_id, config)
             script = "cat /proc/1/uid_map /proc/self/gid_map; id -u; busybox stat -c %u / /bin /dev /volume"
-            mapping = ["0", str(FIRST_ID), str(IDS_PER_POD)]
+            mapping = ["0", str(_FIRST_ID), str(IDS_PER_POD)]
             assert await self.executed(driver, container_id, script) == [*mapping, *mapping, *"00000"]
             script = "echo >/bin/new; echo >/volume/new; busybox chown 7 /volume/new; busybox ip link set lo mtu 2000"
             await self.executed(driver, container_id, script)
             status = await driver.container_status(container_id)
             assert status is not None
-            assert _owner(f"/proc/{status.pid}") == FIRST_ID
+            assert _owner(f"/proc/{status.pid}") == _FIRST_ID
             assert _owner(volume / "new") == 7
 
     async def test_another_user_of_a_user_namespace(self, driver: RuntimeDriver) -> None:
         """Users, sysctls and a shared PID namespace work as without a user namespace."""
         options = {
-            "first_host_id": FIRST_ID,
+            "first_host_id": _FIRST_ID,
             "share_process_namespace": True,
             "sysctls": {"kernel.shm_rmid_forced": "1"},
         }

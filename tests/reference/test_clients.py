@@ -91,8 +91,8 @@ class TestOldKubectl:
         assert re.search(r"deployment.apps/brief +2/2", kubectl("get", "all", "-o", "wide").stdout)
         described = kubectl("describe", "deployment/brief", "service/brief").stdout
         assert "ScalingReplicaSet" in described
-        assert "STAGE" not in described
-        kubectl("delete", "deployment,service", "brief")
+        assert re.search(r"Environment: +<none>", described)
+        kubectl("delete", "deployment,service", "brief", "--cascade=foreground")
 
     def test_every_resource_can_be_listed(self, kubectl):
         names = kubectl("api-resources", "--verbs=list", "-o", "name").stdout.split()

@@ -23,7 +23,8 @@ def printed(answer):
     assert code == 200, table
     (row,) = table["rows"]
     found = {"conditions": row.get("conditions"), "columns": [one["name"] for one in table["columnDefinitions"]]}
-    for column, cell in zip(table["columnDefinitions"], row["cells"], strict=True):
+    cells = row["cells"][: len(table["columnDefinitions"])]  # kube-apiserver gives an IPAddress an age without a column
+    for column, cell in zip(table["columnDefinitions"], cells, strict=True):
         found[f"column {column['name']}"] = column["type"], column["format"], column["priority"]
         found[f"cell {column['name']}"] = GENERATED.sub("*", cell) if isinstance(cell, str) else cell
     return found

@@ -29,8 +29,8 @@ class ServiceCidrController(KeyedController):
         found = self._ranges.get("", name)
         if found is None or name == DEFAULT_NAME:
             return None
-        before = (found.get("status") or {}).get("conditions")
-        conditions = set_condition(before, NOT_USED, rfc3339(self._clock.now()))
-        if conditions != before:
-            await self._update_status(SERVICECIDRS, found, {"conditions": conditions})
+        status = found.get("status") or {}
+        conditions = set_condition(status.get("conditions"), NOT_USED, rfc3339(self._clock.now()))
+        if conditions != status.get("conditions"):
+            await self._update_status(SERVICECIDRS, found, {**status, "conditions": conditions})
         return None

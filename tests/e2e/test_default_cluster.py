@@ -36,7 +36,7 @@ def run(*command, check=True, **options):
 
 def warnings_of(up):
     """Return what `up` wrote to stderr, without the progress that it reports on a slow machine."""
-    return [line for line in up.stderr.splitlines() if " is not ready yet: " not in line]
+    return [line for line in up.stderr.splitlines() if not re.match(r"waiting for |\S+ is not ready yet: ", line)]
 
 
 class Machine:

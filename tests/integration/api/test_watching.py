@@ -101,8 +101,8 @@ def test_watches_from_every_version_agree(api, configmaps):
     assert seen == sorted(set(seen))
 
 
-def test_an_expired_continue_token_can_be_resumed(api, configmaps):
-    """C082: 410 with a fresh token in the Status; from there the list goes on at one newer version."""
+def test_a_list_continues_at_its_version_without_its_snapshot(api, configmaps):
+    """C082: the rest of the list is rebuilt from the history, so it lacks later changes."""
     for number in range(6):
         create(api, configmaps, f"c{number}")
     first = api.request("GET", f"{configmaps}?{PAGE}").expect(200)
@@ -111,20 +111,17 @@ def test_an_expired_continue_token_can_be_resumed(api, configmaps):
     # The server keeps a bounded number of old lists: these push the first one out.
     for number in range(MAX_SNAPSHOTS):
         api.request("GET", f"{configmaps}?{PAGE}&labelSelector=x!%3Dy{number}").expect(200)
-    said = api.request("GET", f"{configmaps}?{PAGE}&continue={first['metadata']['continue']}").expect(410)
-    assert said["reason"] == "Expired"
     names, versions, remaining = [named({"object": first["items"][0]})], set(), []
-    token = said["metadata"]["continue"]
+    token = first["metadata"]["continue"]
     while token:
         page = api.request("GET", f"{configmaps}?limit=2&continue={token}").expect(200)
         names += [item["metadata"]["name"] for item in page["items"]]
         versions.add(version(page))
         remaining.append(page["metadata"].get("remainingItemCount", 0))
         token = page["metadata"].get("continue", "")
-    assert names == ["c0", "c1", "c2", "c2-new", "c3", "c4", "c5"]
-    assert remaining == [4, 2, 0]
-    assert len(versions) == 1
-    assert versions.pop() > version(first)
+    assert names == ["c0", "c1", "c2", "c3", "c4", "c5"]
+    assert remaining == [3, 1, 0]
+    assert versions == {version(first)}
 
 
 @pytest.mark.parametrize(

@@ -34,7 +34,7 @@ QEMU = [
 KERNEL = "root=/dev/vda rw console=ttyS0 panic=-1 mitigations=off tsc=reliable init_on_alloc=0"
 if not HAS_KVM:
     KERNEL += " systemd.setenv=JAVA_TOOL_OPTIONS=-XX:TieredStopAtLevel=1"  # the optimizing compiler would take minutes
-    KERNEL += " clearcpuid=cx16"  # the emulated cmpxchg16b can corrupt the flags, and the kernel panics with a double fault
+    KERNEL += " clearcpuid=cx16"  # the emulated cmpxchg16b can corrupt the flags, which ends in a double fault
 
 pytestmark = [pytest.mark.root, pytest.mark.debootstrap, pytest.mark.timeout(7200)]
 

@@ -30,6 +30,8 @@ from windlass.client.transport import HttpRequest
 PODS, JOBS = "/api/v1/namespaces/default/pods", "/apis/batch/v1/namespaces/default/jobs"
 EVENTS = "/api/v1/namespaces/default/events"
 TRIES, MANY, COMPLETIONS, PARALLELISM, LOG_LINES = 10, 60, 50, 10, 50_000
+EXEC_TRIES = 100
+"""Nearly all of an exec is kubectl's and runc's time, whose noise hides a difference in fewer runs."""
 SETTLE_SECONDS, IDLE_SECONDS = 5, 30
 """The periodic work of both nodes runs every 10, 15 or 30 seconds."""
 STEP_SECONDS = 180
@@ -163,12 +165,12 @@ class Measurement:
 
         return await self._time(PODS, group, count, lambda event: event["type"] == "DELETED", delete)
 
-    def _kubectl_milliseconds(self, *arguments):
+    def _kubectl_milliseconds(self, *arguments, tries=TRIES):
         """Return the median time of a command, after one run to warm up."""
         cache = self._kubeconfig.with_name("kubectl-cache")
         command = [_program("kubectl"), f"--kubeconfig={self._kubeconfig}", f"--cache-dir={cache}", *arguments]
         times = []
-        for _ in range(TRIES + 1):
+        for _ in range(tries + 1):
             began = time.perf_counter()
             subprocess.run(command, check=True, stdout=subprocess.DEVNULL)
             times.append(time.perf_counter() - began)
@@ -181,7 +183,7 @@ class Measurement:
             await asyncio.sleep(0.1 + number * 0.37 % 0.5)  # uneven, so that the pods do not fall in step with a poll
         figures = {
             "one": statistics.median(times[1:]),
-            "exec": self._kubectl_milliseconds("exec", "one0-0", "--", "true"),
+            "exec": self._kubectl_milliseconds("exec", "one0-0", "--", "true", tries=EXEC_TRIES),
         }
         await asyncio.gather(*(self._delete(f"one{number}", 1) for number in range(TRIES + 1)))
         return figures

@@ -131,7 +131,8 @@ class Streams:
         self._commands = Commands()
 
     async def _running(self, container_id: str) -> ContainerStatus:
-        for found in await self._inventory.containers(id=container_id):
+        known = [one for one in self._inventory.running() if one.id == container_id]  # saves a call in every exec
+        for found in known or await self._inventory.containers(id=container_id):
             if found.state is ContainerState.RUNNING:
                 return found
         raise RuntimeDriverError(f"container {container_id[:12]} is not running", reason="ContainerNotRunning")

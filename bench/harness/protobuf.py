@@ -34,7 +34,7 @@ def _value(go_type, value):
 
 
 def _fields(struct, obj):
-    for number, name, go_type, _ in structs()[struct]:
+    for number, name, go_type, *_ in structs()[struct]:
         value = obj.get(name) if name else obj
         if not number or (value is None and go_type[0] in "*[{"):
             continue

@@ -31,6 +31,7 @@ mount -t proc proc "$root/proc"
 mount --rbind /dev "$root/dev"
 env -u VENV -u PYTHON {PIP_CERT,REQUESTS_CA_BUNDLE,SSL_CERT_FILE}=/tmp/ca.crt PATH=/usr/sbin:/usr/bin chroot "$root" bash -ec '
     STORE=zookeeper /root/windlass/.ci/setup install
+    /root/windlass/.venv/bin/pip install --quiet --disable-pip-version-check grpcio  # for the CSI test driver
     # kubectl stays off the PATH, because `make up` must work without it.
     [ -d /opt/kubectl ] || { cd /tmp; apt-get download -qq kubectl; dpkg -x kubectl_*.deb /opt/kubectl; }
     apt-get clean'

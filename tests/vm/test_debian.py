@@ -10,7 +10,7 @@ import pytest
 
 HERE = Path(__file__).parent
 MACHINE = Path(os.environ.get("WINDLASS_VM_DIR", HERE.parents[1] / "build/vm"))
-JOBS = ("main", "zookeeper", "conversion", "containerd")
+JOBS = ("main", "zookeeper", "conversion", "containerd", "csi")
 CHECKS = [
     (job, name)
     for job in JOBS

@@ -2,7 +2,6 @@
 
 import argparse
 import asyncio
-import difflib
 import sys
 
 from tests.reference.csi import recording
@@ -13,16 +12,15 @@ SETTLE_SECONDS = 2
 
 def main():
     parser = argparse.ArgumentParser("python -m tests.reference.csi", description=__doc__)
-    parser.add_argument("--node", choices=("windlass", "kubernetes"), default="windlass")
+    parser.add_argument("--node", choices=("process", "containerd", "docker", "kubernetes"), default="process")
     parser.add_argument("--record", action="store_true", help="run the real kubelet, and update the recording")
     options = parser.parse_args()
-    with kubelet_node() if options.record or options.node == "kubernetes" else windlass_node() as node:
-        text = recording.as_text(asyncio.run(recording.run_scenario(node, SETTLE_SECONDS)))
+    with kubelet_node() if options.record or options.node == "kubernetes" else windlass_node(options.node) as node:
+        found = asyncio.run(recording.run_scenario(node, SETTLE_SECONDS))
     if options.record:
-        recording.PATH.write_text(text)
-    expected = recording.PATH.read_text().splitlines()
-    differences = list(difflib.unified_diff(expected, text.splitlines(), "recorded", options.node, n=8, lineterm=""))
-    print("\n".join(differences) or "all calls are as recorded")
+        recording.PATH.write_text(recording.as_text(found))
+    differences = recording.differences(recording.recorded(), found)
+    print(differences or "all calls are as recorded")
     return bool(differences)
 
 

@@ -1,4 +1,4 @@
-"""The two nodes of the comparison. Neither touches the machine's own /var/lib/kubelet."""
+"""The nodes of the comparison. By default, none touches the machine's own /var/lib/kubelet."""
 
 import os
 import subprocess
@@ -9,17 +9,20 @@ from pathlib import Path
 
 from tests.reference.csi.scenario import DRIVERS
 from tests.reference.node import images, real_node
+from tests.reference.node.nodes import import_images
 from tests.support.cluster import Cluster
 from tests.support.waiting import wait_until
 from windlass.testing.netns import private_network
 
 REPOSITORY = Path(__file__).parents[3]
+PROGRAMS = sorted({"/usr", "/lib", "/lib64", str(REPOSITORY), sys.prefix, sys.base_prefix})
+"""The drivers' container has only busybox, so it gets Python and its libraries from the machine."""
 
 
 def driver_command(node, pause_seconds=0):
     drivers = (f"{name}={capabilities}" for name, capabilities in DRIVERS.items())
     arguments = ["-m", "tests.support.csi_driver", str(node.kubelet_dir), str(node.data), str(pause_seconds), *drivers]
-    return ["env", f"PYTHONPATH={REPOSITORY}", sys.executable, *arguments]
+    return ["env", f"PYTHONPATH={REPOSITORY}", "PATH=/usr/sbin:/usr/bin:/sbin:/bin", sys.executable, *arguments]
 
 
 class KubeletNode:
@@ -61,18 +64,16 @@ def kubelet_node():
 
 
 class WindlassNode:
-    """Windlass with the process runtime. The drivers are a DaemonSet with the mounts that published manifests have."""
+    """A Windlass node. The drivers are a DaemonSet with the mounts that published manifests have."""
 
-    image = "host"
+    image = images.BUSYBOX
 
-    def __init__(self, directory, environment):
-        self.data, self.kubelet_dir = directory / "volumes", directory / "kubelet"
+    def __init__(self, directory, environment, runtime, kubelet_dir):
+        self.data, self.kubelet_dir = directory / "volumes", kubelet_dir
         self.data.mkdir()
         config = directory / "windlass.toml"
         config.write_text(f'[plugins.config.windlass-storage-csi]\nkubelet_dir = "{self.kubelet_dir}"\n')
-        self.cluster = Cluster(
-            directory / "data", 6443, environment, runtime="process", extra=["--config", str(config)]
-        )
+        self.cluster = Cluster(directory / "data", 6443, environment, runtime=runtime, extra=["--config", str(config)])
         self.kubeconfig = self.cluster.data_dir / "admin.kubeconfig"
 
     def start_drivers(self):
@@ -83,8 +84,7 @@ class WindlassNode:
             (self.kubelet_dir / "pods", "DirectoryOrCreate", both_ways),
             (self.data, "Directory", {}),
             ("/dev", "Directory", {}),
-            # The image `host` has only the machine's root file system.
-            *((path, "Directory", {"readOnly": True}) for path in {str(REPOSITORY), sys.prefix, sys.base_prefix}),
+            *((path, "Directory", {"readOnly": True}) for path in PROGRAMS if Path(path).exists()),
         ]
         container = {
             "name": "driver",
@@ -112,9 +112,12 @@ class WindlassNode:
 
 
 @contextmanager
-def windlass_node():
+def windlass_node(runtime, kubelet_dir=None):
+    """Run Windlass. The runtime `docker` uses the machine's daemon, which must be able to start privileged containers."""
     with private_network(), tempfile.TemporaryDirectory(prefix="csi-") as temporary, ExitStack() as stack:
-        node = WindlassNode(Path(temporary), {**os.environ, "WINDLASS_LOG_ROOT": f"{temporary}/log"})
+        directory, environment = Path(temporary), {**os.environ, "WINDLASS_LOG_ROOT": f"{temporary}/log"}
+        node = WindlassNode(directory, environment, runtime, kubelet_dir or directory / "kubelet")
         stack.callback(node.cluster.down, "--purge")
         node.cluster.up()
+        import_images(node.cluster)
         yield node

@@ -1,6 +1,7 @@
 """Turns a driver's log into a transcript that does not depend on the run, and stores the real kubelet's."""
 
 import base64
+import difflib
 import json
 from pathlib import Path
 
@@ -97,3 +98,9 @@ def as_text(found):
 
 def recorded():
     return json.loads(PATH.read_text())
+
+
+def differences(expected, found):
+    """Return a unified diff of two transcripts, or '' if they are equal."""
+    lines = (as_text(one).splitlines() for one in (expected, found))
+    return "\n".join(difflib.unified_diff(*lines, "recorded", "found", n=8, lineterm=""))

@@ -49,12 +49,14 @@ class LimitedServer(uvicorn.Server):
 
 
 def _load_tls(config: uvicorn.Config) -> ssl.SSLContext:
-    return create_ssl_context(
+    context = create_ssl_context(
         certfile=str(config.ssl_certfile),
         keyfile=config.ssl_keyfile,
         password=None,
-        ssl_version=config.ssl_version,
+        ssl_version=ssl.PROTOCOL_TLS_SERVER,
         cert_reqs=config.ssl_cert_reqs,
         ca_certs=config.ssl_ca_certs,
         ciphers=config.ssl_ciphers,
     )
+    context.num_tickets = 0  # they cost up to a third of a handshake, and Kubernetes' clients do not resume sessions
+    return context

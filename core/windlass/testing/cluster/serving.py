@@ -40,8 +40,6 @@ async def served(app: Any, listener: socket.socket, pki: Path) -> AsyncIterator[
     )
     server = LimitedServer(config)
     config.load()
-    if server.tls is not None:
-        server.tls.current.num_tickets = 0  # tickets are a third of a handshake's cost, and no test resumes a session
     server.lifespan = config.lifespan_class(config)
     await server.startup(sockets=[listener])
     try:

@@ -35,7 +35,7 @@ class AgentServer(threading.Thread):
     def pods(self):
         return [{"metadata": {"name": "web"}}]
 
-    def status(self, _namespace, _name):
+    def status(self, _namespace, _name, _uid=""):
         return {}
 
     def sandbox_ids(self, _namespace, _name):

@@ -68,10 +68,10 @@ class PodManager:
         """Return the pods of this node as the workers know them, with their allocated resources."""
         return [w.pod for w in self._workers.values()]
 
-    def status(self, namespace: str, name: str) -> Obj:
-        """Return the status of the newest pod with this name, empty if there is none."""
+    def status(self, namespace: str, name: str, uid: str = "") -> Obj:
+        """Return the status of the newest pod with this name and, if given, this uid. It is empty if there is none."""
         named = (w for w in reversed(self._workers.values()) if namespaced_name(w.pod) == (namespace, name))
-        return next((worker.status for worker in named), {})
+        return next((worker.status for worker in named if uid in ("", worker.pod["metadata"]["uid"])), {})
 
     def sandbox_ids(self, namespace: str, name: str) -> list[str] | None:
         """Return the sandboxes of the pods with this name, removed ones included; None before the workers have started."""

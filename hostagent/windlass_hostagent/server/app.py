@@ -61,7 +61,7 @@ class ContainerLogs:
 
     def __init__(self, runtime: RuntimeDriver, pods: PodManager, clock: Clock) -> None:
         self._runtime = runtime
-        self._lookup = Lookup(runtime, pods.sandbox_ids)
+        self._lookup = Lookup(runtime, pods)
         self._pods = pods
         self._clock = clock
 
@@ -148,7 +148,7 @@ def build_app(  # noqa: PLR0913 - the parts of the agent that the routes use
     app.add_route("/images", Images(runtime))
     app.add_route("/images/import", ImageImport(runtime, data_dir / "imports"))
     app.add_route("/containerLogs/{namespace}/{pod}/{container}", ContainerLogs(runtime, pods, clock))
-    lookup = Lookup(runtime, pods.sandbox_ids)
+    lookup = Lookup(runtime, pods)
     app.add_route("/sockets/{namespace}/{pod}", Sockets(lookup))
     streams = StreamRoutes(runtime, lookup)
     if rotation is not None:

@@ -1,12 +1,14 @@
 """Finds the container or sandbox for a request. Names only select among labels; they never become a path."""
 
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 
 from windlass import NotFoundError
 from windlass.errors import BadRequestError
 from windlass.plugin.interfaces.runtime import ContainerState, ContainerStatus, RuntimeDriver, SandboxStatus
+from windlass_hostagent.pods.manager import PodManager
 from windlass_hostagent.pods.observation import LABEL_NAME, LABEL_NAMESPACE, LABEL_UID
 from windlass_hostagent.pods.observer import resolve_unknown
+from windlass_hostagent.pods.plan import status_entries
 
 
 def is_of_pod(labels: Mapping[str, str], namespace: str, pod: str, uid: str) -> bool:
@@ -23,16 +25,15 @@ def newest(found: Sequence[ContainerStatus]) -> ContainerStatus | None:
 class Lookup:
     """Queries the runtime about one pod only, so that a container that hangs delays no request for another pod.
 
-    `known(namespace, name)` returns the ids of a pod's sandboxes, or None while the agent has not listed them yet.
     Every method raises RuntimeDriverError.
     """
 
-    def __init__(self, runtime: RuntimeDriver, known: Callable[[str, str], Sequence[str] | None]) -> None:
+    def __init__(self, runtime: RuntimeDriver, pods: PodManager) -> None:
         self._runtime = runtime
-        self._known = known
+        self._pods = pods
 
     async def _sandbox_ids(self, namespace: str, pod: str) -> Sequence[str]:
-        known = self._known(namespace, pod)
+        known = self._pods.sandbox_ids(namespace, pod)
         if known is not None:
             return known
         return [s.id for s in await self._runtime.list_pod_sandboxes() if is_of_pod(s.labels, namespace, pod, "")]
@@ -44,12 +45,16 @@ class Lookup:
             found += await self._runtime.list_containers(sandbox_id)
         return [c for c in found if c.name == container and is_of_pod(c.labels, namespace, pod, uid)]
 
-    async def running_container(self, namespace: str, pod: str, container: str, uid: str = "") -> ContainerStatus:
-        """Return a running container. Raises NotFoundError for an unknown one, BadRequestError for one that has exited."""
+    async def running_container(self, namespace: str, pod: str, container: str, uid: str = "") -> str:
+        """Return a running container's id. Raises NotFoundError for an unknown one, BadRequestError if it has exited."""
+        # The status saves a call. If the container has exited meanwhile, the runtime rejects the exec or attach.
+        for entry in status_entries({"status": self._pods.status(namespace, pod, uid)}):
+            if entry["name"] == container and "running" in entry.get("state", {}) and entry.get("containerID"):
+                return str(entry["containerID"].partition("://")[2])
         mine = await resolve_unknown(self._runtime, await self.attempts(namespace, pod, container, uid))
         chosen = newest([c for c in mine if c.state is ContainerState.RUNNING])
         if chosen is not None:
-            return chosen
+            return chosen.id
         if mine:
             raise BadRequestError(f'container "{container}" in pod "{pod}" is not running')
         raise NotFoundError(f'container not found ("{container}")')

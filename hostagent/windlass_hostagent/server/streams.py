@@ -128,10 +128,8 @@ class StreamRoutes:
         await self._run(peer, begin, options, reports_exit_code=False)
 
     async def _container(self, request: StreamRequest) -> str:
-        found = await self._lookup.running_container(
-            request.namespace, request.pod, request.container, request.value("uid")
-        )
-        return found.id
+        uid = request.value("uid")
+        return await self._lookup.running_container(request.namespace, request.pod, request.container, uid)
 
     async def _run(
         self,

@@ -5,6 +5,7 @@ import asyncio
 import pytest
 
 from tests.support.agent import make_pod
+from windlass import NotFoundError
 from windlass.apis.resources import PODS
 from windlass_hostagent.pods.manager import COLLECT_SECONDS
 from windlass_hostagent.server.lookup import Lookup
@@ -75,8 +76,11 @@ async def test_a_request_for_a_pod_lists_no_other_pod(boxes, monkeypatch):
     listed, list_containers = set(), box.runtime.list_containers
     monkeypatch.setattr(box.runtime, "list_pod_sandboxes", None)
     monkeypatch.setattr(box.runtime, "list_containers", lambda one="": listed.add(one) or list_containers(one))
-    lookup = Lookup(box.runtime, box.manager.sandbox_ids)
-    assert await lookup.running_container("default", "web", wanted.name) == wanted
+    lookup = Lookup(box.runtime, box.manager)
+    assert await lookup.running_container("default", "web", wanted.name, "uid-1") == wanted.id
+    assert listed == set()
+    with pytest.raises(NotFoundError):
+        await lookup.running_container("default", "web", wanted.name, "uid-of-an-earlier-pod")
     assert (await lookup.ready_sandbox("default", "web")).id == wanted.sandbox_id
     assert await lookup.attempts("default", "absent", wanted.name) == []
     assert listed == {wanted.sandbox_id}

@@ -100,7 +100,7 @@ class Pods:
     def sandbox_ids(self, _namespace, _name):
         return None
 
-    def status(self, _namespace, name):
+    def status(self, _namespace, name, _uid=""):
         return {"containerStatuses": [self.entries[name]]} if name in self.entries else {}
 
     def pods(self):

@@ -90,7 +90,7 @@ def build_app(  # noqa: PLR0913 - the parts of a server, all by keyword
     extensions = Extensions(hooks or PluginManager(), [*scheme, *virtual], config, clock)
     extensions.metrics.register(StoreMetrics(scheme, cache))
     app = _filtered_app(backend, config, authentication, authorization, extensions)
-    app.add_middleware(aggregation)
+    app.add_middleware([aggregation, agents])
     routes.add_documents(app, ServedKinds(scheme, custom, aggregation, virtual, address))
     store_status = store_status or StoreStatus(store, cache)
     extensions.metrics.register(store_status)

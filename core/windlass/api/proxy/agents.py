@@ -4,12 +4,13 @@ The agent's address comes from the Node and must be a literal IP. The agent need
 that address, and redirects are not followed. A Node object therefore cannot direct the API server to another host.
 """
 
+import asyncio
 import errno
 import ipaddress
 import os
 import ssl
 from collections.abc import AsyncIterator, Mapping, Sequence
-from contextlib import asynccontextmanager
+from contextlib import asynccontextmanager, suppress
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 from urllib.parse import quote, unquote
@@ -31,6 +32,9 @@ if TYPE_CHECKING:  # aiohttp is imported where it is used: many servers never ne
 
 DEFAULT_PORT = 10250
 CONNECT_TIMEOUT_SECONDS = 10.0
+PRECONNECT_SECONDS = 1.0
+SPARE_SECONDS = 4.0
+"""An agent closes an idle connection after five seconds."""
 MAX_ERROR_BYTES = 4096
 MAX_MESSAGE_BYTES = 16 * 1024 * 1024
 ERROR_HEADER = "windlass-refusal"
@@ -62,11 +66,23 @@ def agent_port(node: Mapping[str, Any]) -> int:
 
 
 class AgentConnections:
-    """Opens requests and WebSockets to agents. Each uses its own connection."""
+    """Opens requests and WebSockets to agents. Each uses its own connection.
+
+    Scripts, `kubectl cp` and CI runners run one exec after another, and the TLS handshake is a third of the time until a
+    command starts. A WebSocket uses its connection up, so the next one is opened when it ends.
+    """
 
     def __init__(self, config: ApiConfig) -> None:
         self._config = config
         self._tls: tuple[list[bytes], ssl.SSLContext] | None = None
+        self._spare: aiohttp.ClientSession | None = None
+        self._is_closed = False
+
+    async def process_shutdown(self, _scope: object, _event: object) -> None:
+        """Close the spare connection. Falcon calls this, as for middleware."""
+        self._is_closed = True
+        if self._spare is not None:
+            await self._spare.close()
 
     def tls(self) -> ssl.SSLContext:
         """Return the TLS context. The files are compared on every call, so a renewed certificate is used at once."""
@@ -109,8 +125,9 @@ class AgentConnections:
         from yarl import URL  # noqa: PLC0415 - comes with aiohttp
 
         url = agent_url(node, *path)
-        timeout = aiohttp.ClientTimeout(total=None, sock_connect=CONNECT_TIMEOUT_SECONDS)
-        async with aiohttp.ClientSession(timeout=timeout, middlewares=(reject_redirects,)) as session:
+        # The spare's pool is keyed by address and TLS context, so another node or certificate gets a new connection.
+        session, self._spare = self._spare or _websocket_session(), None
+        async with session:
             try:
                 opened = await session.ws_connect(
                     URL(f"{url}?{query}", encoded=True),
@@ -121,6 +138,32 @@ class AgentConnections:
             except (aiohttp.ClientError, OSError, TimeoutError) as error:
                 raise unreachable(node, url, error) from error
             yield opened
+        await self._preconnect(node)
+
+    async def _preconnect(self, node: Mapping[str, Any]) -> None:
+        """Open a spare connection for the next WebSocket. It takes at most a second, and ignores failures."""
+        import aiohttp  # noqa: PLC0415 - see above
+
+        session = _websocket_session()
+        try:
+            with suppress(aiohttp.ClientError, OSError):  # the next WebSocket reports it
+                url = agent_url(node, "healthz")
+                async with asyncio.timeout(PRECONNECT_SECONDS), session.get(url, ssl=self.tls()) as response:
+                    await response.content.read(MAX_ERROR_BYTES)
+        finally:
+            unused, self._spare = (session, None) if self._is_closed else (self._spare, session)
+            if unused is not None:
+                await unused.close()
+
+
+def _websocket_session() -> "aiohttp.ClientSession":
+    import aiohttp  # noqa: PLC0415 - see above
+
+    return aiohttp.ClientSession(
+        connector=aiohttp.TCPConnector(keepalive_timeout=SPARE_SECONDS),
+        timeout=aiohttp.ClientTimeout(total=None, sock_connect=CONNECT_TIMEOUT_SECONDS),
+        middlewares=(reject_redirects,),
+    )
 
 
 async def reject_redirects(

@@ -1,6 +1,6 @@
-"""Compare Windlass's node with a real one (kubelet, containerd, kube-proxy, CoreDNS): the same pods, one cluster after another.
+"""Compare Windlass's node with a real one (kubelet, containerd, kube-proxy, CoreDNS): the same pods on each.
 
-Prints a Markdown table. A ratio above 1 means that Windlass is ahead. It takes about six minutes, and needs root and the
+Prints a Markdown table. A ratio above 1 means that Windlass is ahead. It takes about ten minutes, and needs root and the
 programs that `make test-reference` installs. docs/benchmarks.md describes the method.
 """
 
@@ -13,7 +13,7 @@ import subprocess
 import sys
 import time
 from collections import Counter
-from contextlib import suppress
+from contextlib import ExitStack, suppress
 from pathlib import Path
 from typing import NamedTuple
 
@@ -30,8 +30,7 @@ from windlass.client.transport import HttpRequest
 PODS, JOBS = "/api/v1/namespaces/default/pods", "/apis/batch/v1/namespaces/default/jobs"
 EVENTS = "/api/v1/namespaces/default/events"
 TRIES, MANY, COMPLETIONS, PARALLELISM, LOG_LINES = 10, 60, 50, 10, 50_000
-EXEC_TRIES = 100
-"""Nearly all of an exec is kubectl's and runc's time, whose noise hides a difference in fewer runs."""
+EXEC_TRIES, EXEC_PAUSE_SECONDS = 300, 0.05
 SETTLE_SECONDS, IDLE_SECONDS = 5, 30
 """The periodic work of both nodes runs every 10, 15 or 30 seconds."""
 STEP_SECONDS = 180
@@ -109,20 +108,37 @@ def read_each(read, pids):
     return values
 
 
+def kubectl(kubeconfig, *arguments):
+    cache = kubeconfig.with_name("kubectl-cache")
+    return [_program("kubectl"), f"--kubeconfig={kubeconfig}", f"--cache-dir={cache}", *arguments]
+
+
+def milliseconds(command):
+    began = time.perf_counter()
+    subprocess.run(command, check=True, stdout=subprocess.DEVNULL)
+    return 1000 * (time.perf_counter() - began)
+
+
 class Measurement:
     """Measures one cluster, from inside its network namespace."""
 
-    def __init__(self, kubeconfig, *, verbose):
+    def __init__(self, kubeconfig, *, verbose=False):
         self._kubeconfig, self._verbose = kubeconfig, verbose
         self._transport = load_kubeconfig(kubeconfig)
 
     async def run(self):
         try:
-            figures = await self._single_pods()
+            figures = {"one": await self._single_pods()}
             figures["many"] = await self._start("many", MANY, livenessProbe=PROBE)
             figures |= await self._idle()
             figures["delete"] = await self._delete("many", MANY)
             return figures | {"job": await self._job(), "logs": await self._logs()}
+        finally:
+            await self._transport.close()
+
+    async def start_exec_target(self):
+        try:
+            await self._start("exec", 1)
         finally:
             await self._transport.close()
 
@@ -165,28 +181,13 @@ class Measurement:
 
         return await self._time(PODS, group, count, lambda event: event["type"] == "DELETED", delete)
 
-    def _kubectl_milliseconds(self, *arguments, tries=TRIES):
-        """Return the median time of a command, after one run to warm up."""
-        cache = self._kubeconfig.with_name("kubectl-cache")
-        command = [_program("kubectl"), f"--kubeconfig={self._kubeconfig}", f"--cache-dir={cache}", *arguments]
-        times = []
-        for _ in range(tries + 1):
-            began = time.perf_counter()
-            subprocess.run(command, check=True, stdout=subprocess.DEVNULL)
-            times.append(time.perf_counter() - began)
-        return 1000 * statistics.median(times[1:])
-
     async def _single_pods(self):
         times = []
         for number in range(TRIES + 1):
             times.append(await self._start(f"one{number}", 1))
             await asyncio.sleep(0.1 + number * 0.37 % 0.5)  # uneven, so that the pods do not fall in step with a poll
-        figures = {
-            "one": statistics.median(times[1:]),
-            "exec": self._kubectl_milliseconds("exec", "one0-0", "--", "true", tries=EXEC_TRIES),
-        }
         await asyncio.gather(*(self._delete(f"one{number}", 1) for number in range(TRIES + 1)))
-        return figures
+        return statistics.median(times[1:])
 
     async def _settle(self):
         """Wait until no Event has been written for a while. Both nodes write those of a burst with a delay."""
@@ -223,7 +224,29 @@ class Measurement:
             return event["object"]["status"]["phase"] == "Succeeded"
 
         await self._time(PODS, "logs", 1, has_succeeded, lambda: self._call("POST", PODS, pod))
-        return self._kubectl_milliseconds("logs", "logs")
+        times = [milliseconds(kubectl(self._kubeconfig, "logs", "logs")) for _ in range(TRIES + 1)]
+        return statistics.median(times[1:])
+
+
+def measure_exec(names):
+    """Return the median time of an exec on each node.
+
+    Nearly all of it is kubectl's and runc's, and drifts with the machine by more than the nodes differ. So the clusters
+    run side by side, and take turns.
+    """
+    commands, times = {}, {name: [] for name in names}
+    with ExitStack() as stack:
+        for name in names:
+            kubeconfig = stack.enter_context(node(name, stock=True))
+            asyncio.run(Measurement(kubeconfig).start_exec_target())
+            network = stack.enter_context(Path("/proc/self/ns/net").open("rb"))
+            enter = ["nsenter", f"--net=/proc/{os.getpid()}/fd/{network.fileno()}"]
+            commands[name] = [*enter, *kubectl(kubeconfig, "exec", "exec-0", "--", "true")]
+        for turn in range(EXEC_TRIES + 1):
+            for name in names if turn % 2 else reversed(names):
+                times[name].append(milliseconds(commands[name]))
+                time.sleep(EXEC_PAUSE_SECONDS)  # one node's clean-up must not count against the next
+    return {name: statistics.median(values[1:]) for name, values in times.items()}
 
 
 def cell(value):
@@ -238,8 +261,11 @@ def print_table(results):
     for key, title in ROWS.items():
         cells = [cell(real[key])] if real else []
         for figures in results.values():
-            cells += [cell(figures[key]), f"{real[key] / figures[key]:.1f}"] if real else [cell(figures[key])]
+            cells += [cell(figures[key]), f"{real[key] / figures[key]:.2f}"] if real else [cell(figures[key])]
         print(f"| {title} | {' | '.join(cells)} |")
+    if real:
+        means = [statistics.geometric_mean(real[key] / figures[key] for key in ROWS) for figures in results.values()]
+        print(f"| Geometric mean | |{''.join(f' | {mean:.2f} |' for mean in means)}")
 
 
 def main():
@@ -256,6 +282,9 @@ def main():
         print(f"Measuring {name}", file=sys.stderr)
         with node(name, stock=True) as kubeconfig:
             results[name] = asyncio.run(Measurement(kubeconfig, verbose=options.verbose).run())
+    print("Measuring exec", file=sys.stderr)
+    for name, value in measure_exec(list(results)).items():
+        results[name]["exec"] = value
     print_table(results)
 
 

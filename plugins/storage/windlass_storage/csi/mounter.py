@@ -24,14 +24,17 @@ class Mounter:
 
     def __init__(self, directory: KubeletDirectory, records: Records) -> None:
         self._directory, self._records = directory, records
-        self._done: set[str] = set()
-        """The paths that this process has staged or published."""
+        self._staged: dict[str, bool] = {}
+        """The staging paths that this process has handled, and whether the driver staged each."""
+        self._published: set[str] = set()
 
     async def stage(self, volume: CsiVolume, endpoint: Endpoint, access: VolumeAccess) -> None:
         """Stage a volume, unless that is done or its driver does not stage. Raises VolumeDriverError, ApiError and OSError."""
         path, before = str(volume.staging_path), await self._record(volume, endpoint)
-        after = replace(before, staging_path=path)
-        if path not in self._done and await endpoint.supports(Capability.STAGE_UNSTAGE_VOLUME):
+        is_new = path not in self._staged
+        is_staged = await endpoint.supports(Capability.STAGE_UNSTAGE_VOLUME) if is_new else self._staged[path]
+        after = replace(before, staging_path=path, is_staged=is_staged)
+        if is_new and is_staged:
             secrets = await read_secrets(volume, "nodeStageSecretRef", access)
             capability = await _negotiate(volume, endpoint)
             async with self._attempt(before, after, path):
@@ -46,13 +49,13 @@ class Mounter:
                     volume_context=volume.attributes,
                 )
         await self._records.save(after)
-        self._done.add(path)
+        self._staged[path] = is_staged
 
     async def publish(self, volume: CsiVolume, endpoint: Endpoint, access: VolumeAccess) -> None:
         """Publish a volume, unless that is done and its driver does not want it repeated. Raises as `stage` does."""
         path, before = str(volume.target_path), await self._record(volume, endpoint)
         after = replace(before, target_path=path, device_path=volume.device_path)
-        if path in self._done and not volume.settings.get("requiresRepublish"):
+        if path in self._published and not volume.settings.get("requiresRepublish"):
             await self._records.save(after)
             return
         # The kubelet passes a block volume's staging path even to a driver that does not stage.
@@ -80,13 +83,13 @@ class Mounter:
         group = volume.group_to_apply()
         if group is not None and not capability["mount"]["volume_mount_group"]:
             await in_own_thread(_give_to_group, path, group, only_on_mismatch(volume.request.pod))
-        self._done.add(path)
+        self._published.add(path)
 
     async def unmount(self, record: Record, endpoint: Endpoint) -> None:
         """Unpublish and unstage a pod's volume, and delete its record. Raises VolumeDriverError and OSError."""
         others = [one for one in (await self._records.all()).values() if one.target != record.target]
         if (path := record.target_path) and all(one.target_path != path for one in others):
-            self._done.discard(path)
+            self._published.discard(path)
             if record.device_path:
                 await in_own_thread(mounts.unmount_all, record.device_path)
                 await self._remove(record.device_path)
@@ -95,8 +98,8 @@ class Mounter:
         record = replace(record, target_path="", device_path="")
         await self._records.save(record)
         if (path := record.staging_path) and all(one.staging_path != path for one in others):
-            self._done.discard(path)
-            if await endpoint.supports(Capability.STAGE_UNSTAGE_VOLUME):
+            self._staged.pop(path, None)
+            if record.is_staged and await endpoint.supports(Capability.STAGE_UNSTAGE_VOLUME):
                 await endpoint.call("NodeUnstageVolume", volume_id=record.handle, staging_target_path=path)
             await self._remove(path)
         await self._records.save(replace(record, staging_path=""))

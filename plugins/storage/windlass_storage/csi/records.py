@@ -25,6 +25,8 @@ class Record:
     staging_path: str = ""
     target_path: str = ""
     device_path: str = ""
+    is_staged: bool = True
+    """False if the driver does not stage. The staging path then only identifies the volume."""
 
 
 class Records:

@@ -16,16 +16,23 @@ from windlass_runtime.cri import containerd
 from windlass_runtime.cri.driver import build
 from windlass_runtime.registries.settings import RegistrySettings
 
-CRUN_WITHOUT_CGROUP_V2 = """#!/bin/sh
-exec unshare --mount --propagation=slave sh -c 'umount /sys/fs/cgroup/unified && exec crun "$@"' sh "$@"
+OLD_OCI_VERSION = """#!/bin/sh
+for word; do
+    [ "$previous" != --bundle ] || sed -i 's/"ociVersion":"[^"]*"/"ociVersion":"1.0.2"/' "$word/config.json"
+    previous=$word
+done
 """
+"""Before 1.14.3, crun rejects the version that a newer containerd writes. Ubuntu 24.04 has such a pair."""
+WITHOUT_CGROUP_V2 = """exec unshare --mount --propagation=slave sh -c 'umount /sys/fs/cgroup/unified && exec crun "$@"' sh "$@"
+"""
+"""crun rejects a machine where cgroups v1 and v2 both have controllers."""
 
 
 def crun_handler(folder):
-    """Return a program that runs crun. It rejects a machine where cgroups v1 and v2 both have controllers, so v2 is hidden."""
-    if not read_or_empty("/sys/fs/cgroup/unified/cgroup.controllers").strip():
-        return "crun"
-    write_atomically(folder / "crun", CRUN_WITHOUT_CGROUP_V2, mode=0o700)
+    """Return a program that runs crun."""
+    is_hybrid = read_or_empty("/sys/fs/cgroup/unified/cgroup.controllers").strip()
+    script = OLD_OCI_VERSION + (WITHOUT_CGROUP_V2 if is_hybrid else 'exec crun "$@"\n')
+    write_atomically(folder / "crun", script, mode=0o700)
     return str(folder / "crun")
 
 

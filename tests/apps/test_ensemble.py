@@ -113,6 +113,8 @@ def test_one_machine_recovers_from_the_loss_of_the_others(machines):
     wait_until(lambda: not any(one["serving"] for one in machines.ensemble(3)["members"]))
 
     machines("run", 3, "recover", "--yes")
+    (subset,) = machines.cluster(3).get("endpoints", "kubernetes")["subsets"]
+    assert subset["addresses"] == [{"ip": "198.18.77.3"}]
     assert write(machines, 3, "after") > lost
     for result in start_together(machines, 1, 2, check=False):
         assert "was recovered on machine3 without this machine" in result.stderr

@@ -11,7 +11,7 @@ from windlass.admission.chain import AdmissionChain
 from windlass.apis.scheme import builtin_scheme
 from windlass.apiserver.controllers.dns_service import DnsService
 from windlass.apiserver.controllers.kubernetes_service import KubernetesService, advertised_address
-from windlass.apiserver.controllers.server_leases import LABELS, PREFIX
+from windlass.apiserver.controllers.server_leases import LABELS, PREFIX, forget_servers
 from windlass.apiserver.controllers.service_repair import MIN_AGE_SECONDS, ServiceRepair
 from windlass.errors import (
     AlreadyExistsError,
@@ -430,7 +430,16 @@ async def test_an_unrelated_lease_with_a_matching_name_is_kept(servers, labels, 
     for _ in range(4):
         await keeper.once()
         await servers.clock.advance(10)
+    await forget_servers(servers.store)
     assert await servers.store.get(key) is not None
+    (subset,) = orjson.loads((await servers.store.get("core/endpoints/default/kubernetes")).value)["subsets"]
+    assert subset["addresses"] == [{"ip": "192.0.2.7"}]
+
+
+async def test_a_forgotten_api_server_is_no_endpoint(servers):
+    await KubernetesService(servers.backends[1], "192.0.2.8", 6443).once()
+    await forget_servers(servers.store)
+    await KubernetesService(servers.backends[0], "192.0.2.7", 6443).once()
     (subset,) = orjson.loads((await servers.store.get("core/endpoints/default/kubernetes")).value)["subsets"]
     assert subset["addresses"] == [{"ip": "192.0.2.7"}]
 

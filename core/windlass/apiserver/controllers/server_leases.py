@@ -13,6 +13,7 @@ from windlass.errors import KeyExistsError, RevisionMismatchError
 from windlass.logs import get_logger
 from windlass.registry.backend import Backend
 from windlass.store.cache.cached import CachedObject
+from windlass.store.interface import Store
 
 NAMESPACE_KEY = "coordination.k8s.io/leases/kube-system/"
 PREFIX = f"{NAMESPACE_KEY}apiserver-"
@@ -29,6 +30,13 @@ def server_of(lease: Mapping[str, Any]) -> str:
     host, _, port = holder.rpartition(":")
     is_server = LABELS.items() <= labels.items() and port.isdecimal() and not validate_ip_address(host.strip("[]"))
     return holder if is_server else ""
+
+
+async def forget_servers(store: Store) -> None:
+    """Delete the Lease of every API server, while none is running. Otherwise a lost one stays an endpoint until it expires."""
+    for one in (await store.list(NAMESPACE_KEY)).items:
+        if one.key.startswith(PREFIX) and server_of(orjson.loads(one.value)):
+            await store.delete(one.key, revision=one.revision)
 
 
 class ServerLeases:

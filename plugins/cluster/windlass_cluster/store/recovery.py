@@ -2,10 +2,12 @@
 
 from dataclasses import replace
 
+from windlass.apiserver.controllers.server_leases import forget_servers
 from windlass.certificates import write_private
 from windlass.cli.local.datadir import DataDir
 from windlass.errors import ConfigError
 from windlass.store.backup.transfer import advance_past_lost_history
+from windlass.store.interface import Store
 from windlass_cluster.cluster import LOOPBACK, Cluster
 from windlass_cluster.lifecycle.sequence import stop_keeping_pods
 from windlass_cluster.lifecycle.zookeeper import check_not_removed
@@ -35,6 +37,11 @@ def recover_store(cluster: Cluster, data_dir: DataDir, processes: ProcessTable, 
     stop_keeping_pods(cluster, data_dir, processes)
     home.discard_authority()
     home.found(replace(home.member, address=LOOPBACK, port=free_port(LOOPBACK)))
-    # This member may have missed the last commits. Their revisions must never be used for other changes.
-    StoreAccess.choose(data_dir, "", None).run(advance_past_lost_history)
+    StoreAccess.choose(data_dir, "", None).run(_continue_alone)
     home.recovering.unlink()
+
+
+async def _continue_alone(store: Store) -> None:
+    # This member may have missed the last commits. Their revisions must never be used for other changes.
+    await advance_past_lost_history(store)
+    await forget_servers(store)

@@ -1,5 +1,6 @@
 """The life of the ensemble that Windlass runs, on the machines of examples/high-availability."""
 
+import re
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
@@ -117,7 +118,8 @@ def test_one_machine_recovers_from_the_loss_of_the_others(machines):
     assert subset["addresses"] == [{"ip": "198.18.77.3"}]
     assert write(machines, 3, "after") > lost
     for result in start_together(machines, 1, 2, check=False):
-        assert "was recovered on machine3 without this machine" in result.stderr
+        # A machine that died just after machine 3 had joined knows only its address.
+        assert re.search(r"was recovered on (machine3|198\.18\.77\.3) without this machine", result.stderr)
     assert names(machines, 3, "configmaps") == {"before", "after"}
     assert names(machines, 3, "nodes") == {"machine3"}
 

@@ -1,0 +1,1 @@
+"""Builds images of Python projects, and keeps pushed images in the cluster."""

@@ -12,9 +12,9 @@ from windlass.files import write_atomically
 from windlass.plugin.hostfs import mounts
 from windlass.plugin.hostfs.files import read_or_empty
 from windlass.testing.dockerd import busybox_layer
+from windlass_oci.registries.settings import RegistrySettings
 from windlass_runtime.cri import containerd
 from windlass_runtime.cri.driver import build
-from windlass_runtime.registries.settings import RegistrySettings
 
 OLD_OCI_VERSION = """#!/bin/sh
 for word; do

@@ -18,7 +18,7 @@ from windlass.tls import client_context, unverified_context
 from windlass_extensions.aggregation import front_proxy
 from windlass_extensions.webhooks import caller
 from windlass_network.acme import authority
-from windlass_runtime.registries import transport
+from windlass_oci.registries import transport
 
 ROOT = Path(__file__).parents[2]
 

@@ -9,7 +9,7 @@ from contextlib import contextmanager
 from pathlib import Path
 from typing import IO
 
-from windlass_runtime.archive import ArchivedImage, ImageArchive, normal_name
+from windlass_oci.archive import ArchivedImage, ImageArchive, normal_name
 
 MAX_UNPACKED = 64 << 30
 """The maximum decompressed size of one stream in an archive."""

@@ -16,7 +16,7 @@ from windlass.plugin.interfaces.prerequisites import Level
 from windlass.plugin.interfaces.runtime import Mount, RegistryAuth
 from windlass.testing.clock import FakeClock
 from windlass.testing.conformance.runtime_subject import WAIT_SECONDS, RuntimeSubject
-from windlass_runtime.archive import ArchiveError
+from windlass_oci.archive import ArchiveError
 from windlass_runtime.cri import cni, logs, prerequisites
 from windlass_runtime.cri.containerd import SANDBOX_IMAGE
 

@@ -9,7 +9,7 @@ from tests.support.registries import fake_registry
 from tests.support.saved_images import Saved, docker_archive, entry, layer, oci_archive
 from windlass.testing.conformance.runtime_subject import RuntimeSubject
 from windlass.testing.dockerd import PrivateDockerd, busybox_layer
-from windlass_runtime import disk
+from windlass_oci import disk
 from windlass_runtime.docker.driver import build
 from windlass_runtime.docker.image_store import image_directory
 

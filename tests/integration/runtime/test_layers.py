@@ -13,7 +13,7 @@ from tests.support.odd_layers import header, pax, sparse, sparse_content
 from tests.support.saved_images import Saved, docker_archive, entry, folder, layer, oci_archive
 from windlass.errors import RuntimeDriverError
 from windlass.plugin.interfaces.runtime import ContainerConfig
-from windlass_runtime.archive import ArchiveError
+from windlass_oci.archive import ArchiveError
 from windlass_runtime.linux import syscalls
 from windlass_runtime.process.images import budget, layers, unpack
 from windlass_runtime.process.images.store import ImageStore

@@ -11,8 +11,8 @@ import pytest
 import zstandard
 
 from tests.support.saved_images import Saved, docker_archive, entry, folder, layer, oci_archive
-from windlass_runtime import archive
-from windlass_runtime.archive import ArchiveError, ImageArchive, normal_name
+from windlass_oci import archive
+from windlass_oci.archive import ArchiveError, ImageArchive, normal_name
 
 LAYER = layer(folder("etc"), entry("etc/issue", b"hello"))
 LIMIT = 1 << 24

@@ -11,11 +11,11 @@ import pytest
 from windlass import ConfigError, RuntimeDriverError
 from windlass.plugin.interfaces.prerequisites import Level
 from windlass.plugin.interfaces.runtime import ContainerConfig, SandboxConfig
+from windlass_oci.registries.settings import RegistrySettings
 from windlass_runtime.cri import cni, containerd, messages, prerequisites, translate
 from windlass_runtime.cri.driver import build
 from windlass_runtime.cri.plugin import CriSchema
 from windlass_runtime.cri.streams import exit_code
-from windlass_runtime.registries.settings import RegistrySettings
 
 NODE = {"state_dir": "/data", "run_dir": "/run/node", "thorough": False, "simulated": False}
 

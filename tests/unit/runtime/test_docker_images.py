@@ -8,7 +8,7 @@ import pytest
 
 from tests.support.saved_images import Saved, docker_archive, entry, layer, oci_archive
 from windlass.plugin.interfaces.runtime import Image, RegistryAuth
-from windlass_runtime.archive import ArchiveError
+from windlass_oci.archive import ArchiveError
 from windlass_runtime.docker import images
 from windlass_runtime.owned_images import OwnedImages
 from windlass_runtime.saved import loadable

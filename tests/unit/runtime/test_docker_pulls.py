@@ -9,8 +9,8 @@ import pytest
 from aiohttp import web
 
 from windlass import ConfigError, RuntimeDriverError
+from windlass_oci.registries import credentials
 from windlass_runtime.docker.driver import build
-from windlass_runtime.registries import credentials
 
 PROGRESS = b'{"id": "layer", "status": "Downloading", "progressDetail": {"current": 1}}\r\n'
 

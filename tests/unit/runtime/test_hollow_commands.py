@@ -8,7 +8,7 @@ from tests.support.saved_images import Saved, docker_archive, layer
 from windlass.errors import RuntimeDriverError
 from windlass.plugin.interfaces.runtime import ContainerConfig, ExecTimeoutError, SandboxConfig
 from windlass.testing.clock import FakeClock
-from windlass_runtime.archive import ArchiveError
+from windlass_oci.archive import ArchiveError
 from windlass_runtime.hollow.driver import build
 
 P = "hollow.windlass.dev/"

@@ -6,8 +6,8 @@ import platform
 import pytest
 
 from tests.support.saved_images import digest, entry, layer
-from windlass_runtime.archive import IMAGE_NAME, REF_NAME, ArchiveError, ImageArchive
-from windlass_runtime.platforms import describe
+from windlass_oci.archive import IMAGE_NAME, REF_NAME, ArchiveError, ImageArchive
+from windlass_oci.platforms import describe
 
 
 class Layout:

@@ -10,8 +10,8 @@ import pytest
 import zstandard
 
 from tests.support.odd_layers import EXTENTS, SPARSE_DATA, SPARSE_SIZE, header, long_name, member, padded, pax, sparse
-from windlass_runtime.formats import tars
-from windlass_runtime.formats.streams import ArchiveError, as_archive_errors, decompressed
+from windlass_oci.formats import tars
+from windlass_oci.formats.streams import ArchiveError, as_archive_errors, decompressed
 
 FILE = member("f", b"data")
 

@@ -18,10 +18,10 @@ import tomli_w
 from windlass.plugin.hostfs.files import read_or_empty, write_atomically
 from windlass.plugin.hostnet.tools import find_tool
 from windlass.plugin.interfaces.prerequisites import Daemon
+from windlass_oci.registries.settings import Endpoint, RegistrySettings
 from windlass_runtime import pause
 from windlass_runtime.cri import cni
 from windlass_runtime.oom import LOWEST, lowest_oom_score_adj
-from windlass_runtime.registries.settings import Endpoint, RegistrySettings
 
 SANDBOX_IMAGE = f"localhost/{pause.IMAGE}"
 """If it is missing, containerd tries to pull it. This name keeps it from asking Docker Hub."""

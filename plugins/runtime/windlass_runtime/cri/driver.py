@@ -32,6 +32,7 @@ from windlass.plugin.interfaces.runtime import (
     SandboxStatus,
 )
 from windlass.plugin.interfaces.runtime_features import RuntimeFeatures
+from windlass_oci.registries.settings import RegistrySettings
 from windlass_runtime.cri import cni, containerd, messages, translate
 from windlass_runtime.cri.client import CHANGE_SECONDS, CriClient, CriError
 from windlass_runtime.cri.images import Images
@@ -45,7 +46,6 @@ from windlass_runtime.owned_images import OwnedImages
 from windlass_runtime.pod_limits import PodLimits
 from windlass_runtime.process.logfile import LineSelection
 from windlass_runtime.propagation import with_possible_propagation
-from windlass_runtime.registries.settings import RegistrySettings
 from windlass_runtime.slices import Slices
 from windlass_runtime.slots import Slots
 

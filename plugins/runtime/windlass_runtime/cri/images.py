@@ -14,16 +14,16 @@ from windlass import RuntimeDriverError
 from windlass.logs import get_logger
 from windlass.plugin.hostfs.threads import in_own_thread
 from windlass.plugin.interfaces.runtime import Image, RegistryAuth
+from windlass_oci.archive import ArchiveError, ImageArchive, LayerBlob, normal_name
+from windlass_oci.disk import sync_daemon
+from windlass_oci.formats.streams import as_archive_errors
+from windlass_oci.registries.credentials import node_credentials
+from windlass_oci.registries.reference import Reference
+from windlass_oci.registries.settings import RegistrySettings
 from windlass_runtime import pause
-from windlass_runtime.archive import ArchiveError, ImageArchive, LayerBlob, normal_name
 from windlass_runtime.cri.client import CHANGE_SECONDS, CriClient, CriError
 from windlass_runtime.cri.containerd import SANDBOX_IMAGE
-from windlass_runtime.disk import sync_daemon
-from windlass_runtime.formats.streams import as_archive_errors
 from windlass_runtime.owned_images import OwnedImages, Tags, is_new
-from windlass_runtime.registries.credentials import node_credentials
-from windlass_runtime.registries.reference import Reference
-from windlass_runtime.registries.settings import RegistrySettings
 from windlass_runtime.saved import MAX_UNPACKED, loadable
 
 TRANSFER_SECONDS = 3600.0

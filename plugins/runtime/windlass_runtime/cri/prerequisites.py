@@ -10,9 +10,9 @@ from typing import Any
 from windlass import RuntimeDriverError
 from windlass.plugin.hostnet.tools import find_tool
 from windlass.plugin.interfaces.prerequisites import Finding, Level, Prerequisites
+from windlass_oci.registries.checks import check_settings
+from windlass_oci.registries.settings import CONFIG_KEY, RegistrySettings
 from windlass_runtime.cri import cni, containerd
-from windlass_runtime.registries.checks import check_settings
-from windlass_runtime.registries.settings import CONFIG_KEY, RegistrySettings
 
 VARIABLE = "CONTAINER_RUNTIME_ENDPOINT"
 """The variable that crictl reads too."""

@@ -15,13 +15,14 @@ from windlass import RuntimeDriverError
 from windlass.logs import get_logger
 from windlass.plugin.hostfs.threads import in_own_thread
 from windlass.plugin.interfaces.runtime import Image, RegistryAuth
-from windlass_runtime import pause, platforms
-from windlass_runtime.archive import ArchiveError, normal_name
-from windlass_runtime.disk import sync_daemon
+from windlass_oci import platforms
+from windlass_oci.archive import ArchiveError, normal_name
+from windlass_oci.disk import sync_daemon
+from windlass_oci.registries.credentials import node_credentials, server_name
+from windlass_oci.registries.reference import Reference
+from windlass_runtime import pause
 from windlass_runtime.docker.engine import DockerApiError, DockerEngine, NotFound
 from windlass_runtime.owned_images import OwnedImages, Tags, is_new
-from windlass_runtime.registries.credentials import node_credentials, server_name
-from windlass_runtime.registries.reference import Reference
 from windlass_runtime.saved import loadable
 
 PULL_PROGRESS_SECONDS = 120.0

@@ -12,8 +12,8 @@ from typing import Any
 from urllib.parse import urlsplit
 
 from windlass.plugin.interfaces.prerequisites import Daemon, Finding, Level, Prerequisites
-from windlass_runtime.registries.checks import check_docker
-from windlass_runtime.registries.settings import CONFIG_KEY, RegistrySettings
+from windlass_oci.registries.checks import check_docker
+from windlass_oci.registries.settings import CONFIG_KEY, RegistrySettings
 
 CHECK = "docker"
 VARIABLE = "DOCKER_HOST"

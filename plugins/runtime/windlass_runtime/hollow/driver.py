@@ -32,7 +32,7 @@ from windlass.plugin.interfaces.runtime import (
     SandboxStatus,
 )
 from windlass.plugin.interfaces.runtime_features import RuntimeFeatures
-from windlass_runtime.archive import ImageArchive, normal_name
+from windlass_oci.archive import ImageArchive, normal_name
 from windlass_runtime.hollow.addresses import AddressBlock
 from windlass_runtime.hollow.faults import (
     Behaviour,

@@ -35,7 +35,10 @@ from windlass.plugin.interfaces.runtime import (
     SandboxStatus,
 )
 from windlass.plugin.interfaces.runtime_features import RuntimeFeatures
-from windlass_runtime import pause, platforms, pod_cgroups
+from windlass_oci import platforms
+from windlass_oci.registries.settings import RegistrySettings
+from windlass_oci.registries.transport import STALL_SECONDS, Network
+from windlass_runtime import pause, pod_cgroups
 from windlass_runtime.ids import digest
 from windlass_runtime.linux import capabilities, cgroups, pausing, user_namespaces, waiter
 from windlass_runtime.process.commands import Commands
@@ -49,8 +52,6 @@ from windlass_runtime.process.records import Records, alive
 from windlass_runtime.process.stats import StatsReader
 from windlass_runtime.process.streams import AttachStream, ExecStream
 from windlass_runtime.process.translate import Settings, container_record, numeric_user, sandbox_record, stop_signal
-from windlass_runtime.registries.settings import RegistrySettings
-from windlass_runtime.registries.transport import STALL_SECONDS, Network
 
 KILL_WAIT_SECONDS = 10.0
 

@@ -9,7 +9,7 @@ from marshmallow import Schema, fields, validate
 
 from windlass import DriverRegistration, hookimpl
 from windlass.plugin.interfaces.prerequisites import Finding, Prerequisites
-from windlass_runtime.registries.settings import CONFIG_KEY
+from windlass_oci.registries.settings import CONFIG_KEY
 
 windlass_hookspec_versions = (1,)
 

@@ -5,10 +5,10 @@ import pytest
 
 from tests.support.registries import ImpatientClock, fake_registry, issue_certificate
 from tests.support.saved_images import Saved, entry, layer
-from windlass_runtime.registries.reference import Reference
-from windlass_runtime.registries.repository import Download, Repository
-from windlass_runtime.registries.settings import RegistrySettings
-from windlass_runtime.registries.transport import Network
+from windlass_oci.registries.reference import Reference
+from windlass_oci.registries.repository import Download, Repository
+from windlass_oci.registries.settings import RegistrySettings
+from windlass_oci.registries.transport import Network
 
 
 @pytest.fixture(scope="session")

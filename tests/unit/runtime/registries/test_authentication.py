@@ -8,9 +8,9 @@ from aiohttp import web
 
 from tests.support.registries import BASIC, PASSWORD, USER, error
 from windlass.plugin.interfaces.runtime import RegistryAuth
-from windlass_runtime.registries.challenges import parse_challenges
-from windlass_runtime.registries.credentials import node_credentials
-from windlass_runtime.registries.errors import RegistryError
+from windlass_oci.registries.challenges import parse_challenges
+from windlass_oci.registries.credentials import node_credentials
+from windlass_oci.registries.errors import RegistryError
 
 LOGIN = RegistryAuth(USER, PASSWORD)
 

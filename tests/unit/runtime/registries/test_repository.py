@@ -14,9 +14,9 @@ from tests.support.registries import INDEX, MANIFEST, FakeRegistry, descriptor, 
 from tests.support.saved_images import ARCHITECTURE, Saved, entry, layer
 from windlass import RuntimeDriverError
 from windlass.testing.ports import free_port
-from windlass_runtime.registries import settings
-from windlass_runtime.registries.errors import RegistryError
-from windlass_runtime.registries.reference import Reference
+from windlass_oci.registries import settings
+from windlass_oci.registries.errors import RegistryError
+from windlass_oci.registries.reference import Reference
 
 DIGEST = f"sha256:{'a' * 64}"
 
@@ -205,7 +205,7 @@ async def test_tls_problems_name_the_setting(start_registry, fetch, certificates
 
 async def test_only_a_registry_on_this_machine_may_lack_tls(registry, fetch, image, monkeypatch):
     assert await fetch(registry, plain_http=[]) == image.layers
-    monkeypatch.setattr("windlass_runtime.registries.repository.is_loopback", lambda _: False)
+    monkeypatch.setattr("windlass_oci.registries.repository.is_loopback", lambda _: False)
     with pytest.raises(RegistryError, match="TLS handshake"):
         await fetch(registry, plain_http=[])
 

@@ -6,8 +6,8 @@ from windlass import ConfigError
 from windlass.plugin.interfaces.prerequisites import Level
 from windlass.plugin.loading.config import validate_section
 from windlass_hostagent.plugin import register_config_schema
-from windlass_runtime.registries.checks import check_docker, check_settings
-from windlass_runtime.registries.settings import Endpoint, RegistrySettings
+from windlass_oci.registries.checks import check_docker, check_settings
+from windlass_oci.registries.settings import Endpoint, RegistrySettings
 
 
 def settings(environ=None, **section):

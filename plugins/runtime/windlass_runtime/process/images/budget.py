@@ -3,8 +3,8 @@
 from dataclasses import dataclass
 from pathlib import Path
 
-from windlass_runtime.disk import check_free_space
-from windlass_runtime.formats.streams import ArchiveError
+from windlass_oci.disk import check_free_space
+from windlass_oci.formats.streams import ArchiveError
 
 BLOCK_BYTES = 4096
 MAX_IMAGE_ENTRIES = 2_000_000

@@ -12,11 +12,11 @@ from yarl import URL
 from windlass.aio import within
 from windlass.clock import SystemClock
 from windlass.plugin.interfaces.prerequisites import Finding, Level
-from windlass_runtime.registries import credentials
-from windlass_runtime.registries.checks import CHECK, check_settings
-from windlass_runtime.registries.errors import RegistryError
-from windlass_runtime.registries.settings import Endpoint, RegistrySettings
-from windlass_runtime.registries.transport import Network, Transport
+from windlass_oci.registries import credentials
+from windlass_oci.registries.checks import CHECK, check_settings
+from windlass_oci.registries.errors import RegistryError
+from windlass_oci.registries.settings import Endpoint, RegistrySettings
+from windlass_oci.registries.transport import Network, Transport
 
 PROBE_SECONDS = 5.0
 """Half of the time that a plugin's checks have by default."""

@@ -17,7 +17,7 @@ from dataclasses import replace
 from pathlib import Path
 
 from windlass.logs import get_logger
-from windlass_runtime.formats.streams import ArchiveError, BoundedReader
+from windlass_oci.formats.streams import ArchiveError, BoundedReader
 from windlass_runtime.ids import digest
 from windlass_runtime.linux import rootfs
 from windlass_runtime.linux import syscalls as sys_

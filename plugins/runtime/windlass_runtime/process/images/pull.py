@@ -18,17 +18,17 @@ from windlass.logs import get_logger
 from windlass.plugin.hostfs.threads import in_own_thread
 from windlass.plugin.interfaces.pulls import PullProgress
 from windlass.plugin.interfaces.runtime import RegistryAuth
-from windlass_runtime.archive import normal_name
-from windlass_runtime.disk import check_free_space
-from windlass_runtime.formats.streams import ArchiveError, BoundedReader, decompressed
+from windlass_oci.archive import normal_name
+from windlass_oci.disk import check_free_space
+from windlass_oci.formats.streams import ArchiveError, BoundedReader, decompressed
+from windlass_oci.registries.credentials import node_credentials
+from windlass_oci.registries.errors import REASON, RegistryError, UnreachableError, quoted
+from windlass_oci.registries.reference import Reference
+from windlass_oci.registries.repository import Download, RemoteImage, Repository
+from windlass_oci.registries.transport import Network
 from windlass_runtime.process.images.budget import Budget
 from windlass_runtime.process.images.layers import chain_ids
 from windlass_runtime.process.images.store import ImageStore, LocalImage, NewImage, describe_os_error
-from windlass_runtime.registries.credentials import node_credentials
-from windlass_runtime.registries.errors import REASON, RegistryError, UnreachableError, quoted
-from windlass_runtime.registries.reference import Reference
-from windlass_runtime.registries.repository import Download, RemoteImage, Repository
-from windlass_runtime.registries.transport import Network
 
 PARALLEL_DOWNLOADS = 3
 """For each pull, as in Docker and containerd."""

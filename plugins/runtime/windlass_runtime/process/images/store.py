@@ -20,16 +20,16 @@ from windlass import RuntimeDriverError
 from windlass.apimachinery.parsing import go_json
 from windlass.files import sync_directory, write_atomically
 from windlass.plugin.interfaces.runtime import HOST_IMAGE, Image, is_host_image
-from windlass_runtime import platforms
-from windlass_runtime.archive import ArchivedImage, ArchiveError, ImageArchive, normal_name
-from windlass_runtime.disk import sync_file_system
-from windlass_runtime.formats import documents
+from windlass_oci import platforms
+from windlass_oci.archive import ArchivedImage, ArchiveError, ImageArchive, normal_name
+from windlass_oci.disk import sync_file_system
+from windlass_oci.formats import documents
+from windlass_oci.registries.reference import Reference
 from windlass_runtime.ids import digest
 from windlass_runtime.linux import rootfs
 from windlass_runtime.process.files import read_json
 from windlass_runtime.process.images.budget import Budget
 from windlass_runtime.process.images.layers import Layers, chain_ids, discard
-from windlass_runtime.registries.reference import Reference
 
 MAX_FILE_NAME = 200
 MAX_IMAGE_BYTES = 20 << 30

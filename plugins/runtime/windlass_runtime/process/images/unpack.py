@@ -15,9 +15,9 @@ import tempfile
 from pathlib import Path
 from typing import IO
 
-from windlass_runtime.disk import check_free_space
-from windlass_runtime.formats.streams import PIECE_BYTES, ArchiveError, BoundedReader, as_archive_errors
-from windlass_runtime.formats.tars import Entry, TarReader
+from windlass_oci.disk import check_free_space
+from windlass_oci.formats.streams import PIECE_BYTES, ArchiveError, BoundedReader, as_archive_errors
+from windlass_oci.formats.tars import Entry, TarReader
 from windlass_runtime.linux import cgroups, rootfs
 from windlass_runtime.linux import syscalls as sys_
 from windlass_runtime.process.images.budget import BLOCK_BYTES, Budget

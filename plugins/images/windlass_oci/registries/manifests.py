@@ -5,11 +5,11 @@ from contextlib import contextmanager
 from dataclasses import dataclass
 from typing import Any, Self
 
-from windlass_runtime import platforms
-from windlass_runtime.archive import IMAGE_CONFIG_TYPES, MAX_LAYERS, is_attachment
-from windlass_runtime.formats import documents
-from windlass_runtime.registries.errors import RegistryError, quoted
-from windlass_runtime.registries.reference import DIGEST
+from windlass_oci import platforms
+from windlass_oci.archive import IMAGE_CONFIG_TYPES, MAX_LAYERS, is_attachment
+from windlass_oci.formats import documents
+from windlass_oci.registries.errors import RegistryError, quoted
+from windlass_oci.registries.reference import DIGEST
 
 MEDIA_TYPES = (
     "application/vnd.oci.image.index.v1+json",

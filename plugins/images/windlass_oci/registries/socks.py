@@ -9,8 +9,8 @@ import aiohttp
 from python_socks import ProxyError
 
 from windlass.client.access.socks import proxy_at
-from windlass_runtime.registries.errors import UnreachableError
-from windlass_runtime.registries.settings import RegistrySettings, is_socks
+from windlass_oci.registries.errors import UnreachableError
+from windlass_oci.registries.settings import RegistrySettings, is_socks
 
 
 class SocksConnector(aiohttp.TCPConnector):

@@ -16,7 +16,7 @@ from windlass.apimachinery.parsing.go_json import MapOf, decode
 from windlass.logs import get_logger
 from windlass.plugin.interfaces.runtime import RegistryAuth
 from windlass.plugin.logins import LOGINS, login_of
-from windlass_runtime.registries.settings import DOCKER_HUB, canonical
+from windlass_oci.registries.settings import DOCKER_HUB, canonical
 
 HELPER_SECONDS = 20
 DOCKER_HUB_SERVER = "https://index.docker.io/v1/"

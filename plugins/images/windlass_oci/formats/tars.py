@@ -28,7 +28,7 @@ from tarfile import (
 )
 from typing import IO
 
-from windlass_runtime.formats.streams import ArchiveError, BoundedReader
+from windlass_oci.formats.streams import ArchiveError, BoundedReader
 
 BLOCK = 512
 HEADER = struct.Struct("100s8s8s8s12s12s8sc100s8s64x8s8s155s8x4s")

@@ -15,7 +15,7 @@ from windlass import Clock, __version__
 from windlass.apimachinery.parsing import go_json
 from windlass.apimachinery.parsing.retry_after import parse_retry_after
 from windlass.tls import client_context
-from windlass_runtime.registries.errors import (
+from windlass_oci.registries.errors import (
     NoTlsError,
     RegistryError,
     RejectedError,
@@ -23,7 +23,7 @@ from windlass_runtime.registries.errors import (
     UnreachableError,
     quoted,
 )
-from windlass_runtime.registries.settings import RegistrySettings, is_socks
+from windlass_oci.registries.settings import RegistrySettings, is_socks
 
 CONNECT_SECONDS = 15.0
 STALL_SECONDS = 60.0
@@ -125,7 +125,7 @@ class Transport:
 def _connector(settings: RegistrySettings, context: ssl.SSLContext) -> aiohttp.TCPConnector:
     if not any(map(is_socks, settings.proxies.values())):
         return aiohttp.TCPConnector(ssl=context)
-    from windlass_runtime.registries.socks import SocksConnector  # noqa: PLC0415 - few nodes have such a proxy
+    from windlass_oci.registries.socks import SocksConnector  # noqa: PLC0415 - few nodes have such a proxy
 
     return SocksConnector(settings, context)
 

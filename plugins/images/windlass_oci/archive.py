@@ -17,12 +17,12 @@ from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import IO, Any
 
-from windlass_runtime import platforms
-from windlass_runtime.disk import check_free_space
-from windlass_runtime.formats import documents
-from windlass_runtime.formats.streams import MAGIC, MAGIC_BYTES, BoundedReader, as_archive_errors, decompressed
-from windlass_runtime.formats.streams import ArchiveError as ArchiveError  # noqa: PLC0414 - part of this interface
-from windlass_runtime.formats.tars import TarReader
+from windlass_oci import platforms
+from windlass_oci.disk import check_free_space
+from windlass_oci.formats import documents
+from windlass_oci.formats.streams import MAGIC, MAGIC_BYTES, BoundedReader, as_archive_errors, decompressed
+from windlass_oci.formats.streams import ArchiveError as ArchiveError  # noqa: PLC0414 - part of this interface
+from windlass_oci.formats.tars import TarReader
 
 MAX_MEMBERS = 20_000
 MAX_NAMES = 10_000

@@ -7,7 +7,7 @@ from urllib.parse import urlsplit
 
 from windlass.plugin.interfaces.prerequisites import Finding, Level
 from windlass.tls import client_context
-from windlass_runtime.registries.settings import DOCKER_HUB, RegistrySettings, is_loopback
+from windlass_oci.registries.settings import DOCKER_HUB, RegistrySettings, is_loopback
 
 CHECK = "registries"
 DOCKER_CERTS = Path("/etc/docker/certs.d")

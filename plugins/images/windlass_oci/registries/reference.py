@@ -5,7 +5,7 @@ from dataclasses import dataclass
 from typing import Self
 
 from windlass import RuntimeDriverError
-from windlass_runtime.registries.settings import DOCKER_HUB, canonical
+from windlass_oci.registries.settings import DOCKER_HUB, canonical
 
 DIGEST = re.compile(r"sha256:[0-9a-f]{64}|sha512:[0-9a-f]{128}")
 _COMPONENT = r"[a-z0-9]+(?:(?:\.|__?|-+)[a-z0-9]+)*"

@@ -16,9 +16,9 @@ from yarl import URL
 
 from windlass.apimachinery.parsing import go_json
 from windlass.plugin.interfaces.runtime import RegistryAuth
-from windlass_runtime.registries.challenges import parse_challenges
-from windlass_runtime.registries.errors import RegistryError
-from windlass_runtime.registries.transport import REDIRECTS, Transport, host_of, parse_url, read_at_most
+from windlass_oci.registries.challenges import parse_challenges
+from windlass_oci.registries.errors import RegistryError
+from windlass_oci.registries.transport import REDIRECTS, Transport, host_of, parse_url, read_at_most
 
 MAX_REDIRECTS = 10
 MAX_TOKEN_BYTES = 1 << 20

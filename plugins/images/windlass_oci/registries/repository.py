@@ -16,16 +16,16 @@ from windlass import Clock
 from windlass.aio import shielded
 from windlass.logs import get_logger
 from windlass.plugin.interfaces.runtime import RegistryAuth
-from windlass_runtime.archive import MAX_INDEX_DEPTH
-from windlass_runtime.formats.documents import MAX_JSON
-from windlass_runtime.registries.errors import (
+from windlass_oci.archive import MAX_INDEX_DEPTH
+from windlass_oci.formats.documents import MAX_JSON
+from windlass_oci.registries.errors import (
     NoTlsError,
     RegistryError,
     RejectedError,
     TransientError,
     UnreachableError,
 )
-from windlass_runtime.registries.manifests import (
+from windlass_oci.registries.manifests import (
     MEDIA_TYPES,
     Configuration,
     Descriptor,
@@ -33,10 +33,10 @@ from windlass_runtime.registries.manifests import (
     parse_configuration,
     parse_manifest,
 )
-from windlass_runtime.registries.reference import DIGEST, Reference
-from windlass_runtime.registries.session import Session
-from windlass_runtime.registries.settings import Endpoint, is_loopback
-from windlass_runtime.registries.transport import Network, Transport, read_at_most
+from windlass_oci.registries.reference import DIGEST, Reference
+from windlass_oci.registries.session import Session
+from windlass_oci.registries.settings import Endpoint, is_loopback
+from windlass_oci.registries.transport import Network, Transport, read_at_most
 
 T = TypeVar("T")
 RETRY_SECONDS = (1, 2, 4, 8)

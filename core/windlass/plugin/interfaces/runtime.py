@@ -1,7 +1,6 @@
 """Container runtimes, with the operations of CRI.
 
-A runtime runs pod sandboxes, which hold a pod's network namespace and other shared state, and containers inside them.
-The calls for one pod are:
+A runtime runs pod sandboxes, which hold a pod's shared namespaces, and containers inside them. The calls for one pod are:
 
 1. `run_pod_sandbox`. The network driver then attaches the sandbox.
 2. For each container, `pull_image`, `create_container` and `start_container`.
@@ -18,6 +17,7 @@ from enum import StrEnum
 from typing import Protocol, runtime_checkable
 
 from windlass.errors import RuntimeDriverError
+from windlass.plugin.hostfs.cdi import CdiEdits
 
 HOST_IMAGE = "host"
 
@@ -135,6 +135,7 @@ class ContainerConfig:
     - `stdin_once`: close stdin when the first attached client disconnects.
     - `runs_to_completion`: an init container that must exit before the next container starts.
     - `strict_groups`: do not add the groups that the image's /etc/group lists for the user.
+    - `annotations`: the pod's. `device_annotations` are those of device drivers, for the OCI runtime.
     """
 
     name: str
@@ -166,6 +167,8 @@ class ContainerConfig:
     target_container_id: str = ""
     runs_to_completion: bool = False
     strict_groups: bool = False
+    device_annotations: Mapping[str, str] = field(default_factory=dict)
+    cdi: CdiEdits | None = None
 
 
 @dataclass(frozen=True, slots=True)
@@ -314,10 +317,7 @@ class ContainerStream(Protocol):
 
 @dataclass(frozen=True, slots=True)
 class RuntimeStatus:
-    """The runtime's readiness and identity. `name` and `version` appear in the Node's nodeInfo.
-
-    `image_filesystem` is a host path on the file system that holds images and writable layers.
-    """
+    """The runtime's readiness, and its identity for nodeInfo. `image_filesystem` is a host path on its images' disk."""
 
     ready: bool
     name: str

@@ -24,6 +24,7 @@ class RuntimeFeatures:
     - `strict_groups`: `ContainerConfig.strict_groups`.
     - `pod_limits`: `SandboxConfig.resources` limits all containers of a pod together.
     - `resizing`: the methods of `Resizing`.
+    - `cdi`: `ContainerConfig.cdi`. The runtime applies all of it, or raises RuntimeDriverError with the reason.
     """
 
     user_namespaces: bool = False
@@ -31,6 +32,7 @@ class RuntimeFeatures:
     strict_groups: bool = False
     pod_limits: bool = False
     resizing: bool = False
+    cdi: bool = False
 
 
 @runtime_checkable

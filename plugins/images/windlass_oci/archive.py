@@ -70,11 +70,13 @@ class ArchivedImage:
 class ImageArchive:
     """An open archive. Its methods block, so use a thread. `limit` is the maximum decompressed size of one stream.
 
-    After `images`, `is_saved_format` is whether they are those of Docker's manifest.json.
+    After `images`, `is_saved_format` is whether they are those of Docker's manifest.json. With a `machine`, which is a
+    value of `uname -m`, they are chosen for it instead of for this one.
     """
 
     file: IO[bytes]
     limit: int
+    machine: str = ""
     is_saved_format: bool = False
     _members: dict[bytes, tuple[int, int]] = field(default_factory=dict)
     _other_platforms: set[str] = field(default_factory=set)
@@ -84,16 +86,16 @@ class ImageArchive:
 
     @classmethod
     @contextmanager
-    def opened(cls, path: Path, *, limit: int) -> Iterator["ImageArchive"]:
+    def opened(cls, path: Path, *, limit: int, machine: str = "") -> Iterator["ImageArchive"]:
         """Open an archive file, which may be compressed. Raises ArchiveError and OSError."""
         with path.open("rb") as file:
             if MAGIC.match(file.read(MAGIC_BYTES)):
                 with tempfile.TemporaryFile(prefix=".", dir=path.parent) as plain:
                     with as_archive_errors():
                         _unpack_whole(file, plain, limit)
-                    yield cls(plain, limit).scan()
+                    yield cls(plain, limit, machine).scan()
             else:
-                yield cls(file, limit).scan()
+                yield cls(file, limit, machine).scan()
 
     def scan(self) -> "ImageArchive":
         """Index the offset and size of every file in the archive."""
@@ -160,7 +162,8 @@ class ImageArchive:
             found = self._matching_images()
         if not found:
             has = f"; it has images for {', '.join(offered)[:MAX_NAME_LENGTH]}" if offered else ""
-            raise ArchiveError(f"the archive has no image for this platform (linux/{platform.machine()}){has}")
+            machine = self.machine or platform.machine()
+            raise ArchiveError(f"the archive has no image for this platform (linux/{machine}){has}")
         names = [name for image in found for name in image.names or [image.id]]
         if len(names) > MAX_NAMES or max(map(len, names)) > MAX_NAME_LENGTH:
             raise ArchiveError(f"an archive may have {MAX_NAMES} image names, each of {MAX_NAME_LENGTH} characters")
@@ -185,12 +188,15 @@ class ImageArchive:
                 return []
         return found
 
+    def _preference(self, spec: Mapping[str, Any]) -> tuple[int, str] | None:
+        return platforms.preference(spec, self.machine)
+
     def _record_platform(self, spec: Mapping[str, Any]) -> None:
-        if platforms.preference(spec) is None:
+        if self._preference(spec) is None:
             self._other_platforms.add(platforms.describe(spec))
 
     def _runs_here(self, spec: Mapping[str, Any]) -> bool:
-        is_native = platforms.preference(spec) is not None
+        is_native = self._preference(spec) is not None
         return is_native or _without_variant(platforms.describe(spec)) == self._accepted_platform
 
     def _oci_images(self) -> list[ArchivedImage]:
@@ -217,7 +223,7 @@ class ImageArchive:
         for entry in images:
             self._record_platform(entry.get("platform") or {})
         usable = [entry for entry in images if self._runs_here(entry.get("platform") or {})]
-        for entry in sorted(usable, key=lambda candidate: platforms.preference(candidate.get("platform") or {}) or ()):
+        for entry in sorted(usable, key=lambda candidate: self._preference(candidate.get("platform") or {}) or ()):
             blob = _blob(entry["digest"])
             if depth and not self._has(blob):
                 continue  # Docker saves a multi-platform index with only the platforms that were pulled.

@@ -1,6 +1,7 @@
 """Image platforms: which of them run on this machine, and which is preferred."""
 
 import platform
+import re
 from collections.abc import Mapping
 from typing import Any
 
@@ -15,12 +16,13 @@ ARM_VARIANTS = {
 BASELINES = ("", "v1", "v8", "v8.0")
 
 
-def preference(spec: Mapping[str, Any]) -> tuple[int, str] | None:
+def preference(spec: Mapping[str, Any], machine: str = "") -> tuple[int, str] | None:
     """Return a sort key that is lowest for the best platform, or None for one that does not run here.
 
     `spec` is an index entry's `platform` or an image's configuration. A missing field matches.
+    `machine` is the `uname -m` of the machine that runs the image, by default this one's.
     """
-    machine = platform.machine()
+    machine = machine or platform.machine()
     variant = str(spec.get("variant") or "")
     architecture = spec.get("architecture") or ""
     own = _architecture_of(machine)
@@ -36,9 +38,20 @@ def _architecture_of(machine: str) -> str:
     return "arm" if machine in ARM_VARIANTS else ARCHITECTURES.get(machine, machine)
 
 
-def native() -> str:
-    """Return this machine's platform, such as `linux/amd64`."""
-    return f"linux/{_architecture_of(platform.machine())}"
+def native(machine: str = "") -> str:
+    """Return the platform of a machine, by default this one, such as `linux/amd64`."""
+    return f"linux/{_architecture_of(machine or platform.machine())}"
+
+
+def machine_of(name: str) -> str:
+    """Return the `uname -m` for a platform such as `linux/arm64`. Raises ValueError unless it is one of Linux."""
+    found = re.fullmatch(r"(?:linux/)?([a-z0-9_]+)(?:/(v[0-9.]+))?", name.lower())
+    if found is None or found[1] == "linux":
+        raise ValueError(f"{name!r} is not a Linux platform, such as linux/amd64 or linux/arm64")
+    architecture, variant = found.groups()
+    if architecture == "arm":
+        return "armv6l" if variant == "v6" else "armv7l"
+    return next((machine for machine, known in ARCHITECTURES.items() if known == architecture), architecture)
 
 
 def mismatch_warning(spec: Mapping[str, Any]) -> str:

@@ -10,15 +10,13 @@ from pathlib import Path
 from typing import IO
 
 from windlass_oci.archive import ArchivedImage, ImageArchive, normal_name
-
-MAX_UNPACKED = 64 << 30
-"""The maximum decompressed size of one stream in an archive."""
+from windlass_oci.image import MAX_UNPACKED_BYTES, add_file
 
 
 @contextmanager
 def loadable(archive: str) -> Iterator[IO[bytes]]:
     """Open an archive in Docker's format, and convert an OCI layout to it. Blocks. Raises ArchiveError."""
-    with ImageArchive.opened(Path(archive), limit=MAX_UNPACKED) as found:
+    with ImageArchive.opened(Path(archive), limit=MAX_UNPACKED_BYTES) as found:
         images = found.images()
         found.file.seek(0)
         if found.is_saved_format:
@@ -37,18 +35,12 @@ def _write_saved(archive: ImageArchive, images: Sequence[ArchivedImage], copy: I
         # Each layer is written once, so that the copy is no larger than the archive.
         for offset, size in sorted({(layer.offset, layer.size) for image in images for layer in image.layers}):
             archive.file.seek(offset)
-            _add(out, f"{offset}.layer", size, archive.file)
+            add_file(out, f"{offset}.layer", size, archive.file)
         for number, image in enumerate(images):
             config = archive.read_document(image.config_file)
-            _add(out, f"{number}.json", len(config), io.BytesIO(config))
+            add_file(out, f"{number}.json", len(config), io.BytesIO(config))
             layers = [f"{layer.offset}.layer" for layer in image.layers]
             tags = [normal_name(name) for name in image.names]
             rows.append({"Config": f"{number}.json", "RepoTags": tags, "Layers": layers})
         manifest = json.dumps(rows).encode()
-        _add(out, "manifest.json", len(manifest), io.BytesIO(manifest))
-
-
-def _add(out: tarfile.TarFile, name: str, size: int, content: IO[bytes]) -> None:
-    info = tarfile.TarInfo(name)
-    info.size = size
-    out.addfile(info, content)
+        add_file(out, "manifest.json", len(manifest), io.BytesIO(manifest))

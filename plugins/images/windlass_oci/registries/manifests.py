@@ -62,14 +62,14 @@ def _validating(what: str) -> Iterator[None]:
         raise RegistryError(f"the image's {what} is invalid: {quoted(why)}") from error
 
 
-def parse_manifest(data: bytes) -> Manifest | Descriptor:
-    """Return an image's manifest, or for an index the entry that suits this machine best."""
+def parse_manifest(data: bytes, machine: str = "") -> Manifest | Descriptor:
+    """Return an image's manifest, or for an index the entry that suits `machine` best, by default this one."""
     with _validating("manifest"):
         found = documents.parse(data, documents.MANIFEST)
         if found.get("schemaVersion") == 1:
             raise RegistryError("the image has the obsolete Docker format schema 1; push it again with a current tool")
         if "manifests" in found:
-            return _best_entry([entry for entry in found["manifests"] if not is_attachment(entry)])
+            return _best_entry([entry for entry in found["manifests"] if not is_attachment(entry)], machine)
         if (kind := found["config"].get("mediaType")) not in IMAGE_CONFIG_TYPES:
             raise RegistryError(f"this is not a container image, but an artifact of type {quoted(kind)}")
         layers = found.get("layers") or ()
@@ -80,12 +80,15 @@ def parse_manifest(data: bytes) -> Manifest | Descriptor:
         return Manifest(Descriptor.parse(found["config"]), [Descriptor.parse(layer) for layer in layers])
 
 
-def _best_entry(entries: Sequence[Mapping[str, Any]]) -> Descriptor:
-    usable = [entry for entry in entries if platforms.preference(entry.get("platform") or {}) is not None]
+def _best_entry(entries: Sequence[Mapping[str, Any]], machine: str) -> Descriptor:
+    def preference(entry: Mapping[str, Any]) -> tuple[int, str] | None:
+        return platforms.preference(entry.get("platform") or {}, machine)
+
+    usable = [entry for entry in entries if preference(entry) is not None]
     if not usable:
-        raise _wrong_platform([entry["platform"] for entry in entries])
+        raise _wrong_platform([entry["platform"] for entry in entries], machine)
     # An entry without a platform may be for any, so it is the last resort.
-    best = min(usable, key=lambda entry: (not entry.get("platform"), platforms.preference(entry.get("platform") or {})))
+    best = min(usable, key=lambda entry: (not entry.get("platform"), preference(entry)))
     return Descriptor.parse(best)
 
 
@@ -105,6 +108,7 @@ def parse_configuration(data: bytes, manifest: Manifest, *, check_platform: bool
         return Configuration(documents.defaults_of(data), diff_ids, platform)
 
 
-def _wrong_platform(offered: Sequence[Mapping[str, Any]]) -> RegistryError:
+def _wrong_platform(offered: Sequence[Mapping[str, Any]], machine: str = "") -> RegistryError:
     names = quoted(", ".join(sorted({platforms.describe(platform) for platform in offered}))) or "none"
-    return RegistryError(f"the image is not built for this node's platform {platforms.native()}; it has {names}")
+    wanted = platforms.native(machine) if machine else f"this node's platform {platforms.native()}"
+    return RegistryError(f"the image is not built for {wanted}; it has {names}")

@@ -124,14 +124,14 @@ class Repository:
         except RejectedError:
             return ""  # some servers reject HEAD, and the response has no body to explain an error
 
-    async def resolve(self) -> RemoteImage:
-        """Return the image for this machine that the name refers to."""
-        digest, found = await self._retrying(partial(self._manifest, self._reference.version))
+    async def resolve(self, machine: str = "") -> RemoteImage:
+        """Return the image that the name refers to, for a `uname -m` that is by default this machine's."""
+        digest, found = await self._retrying(partial(self._manifest, self._reference.version, machine))
         # Cross-built images often have the builder's platform in their configuration, so an index takes precedence.
         check_platform = isinstance(found, Manifest)
         for _ in range(MAX_INDEX_DEPTH):
             if isinstance(found, Descriptor):
-                found = (await self._retrying(partial(self._manifest, found.digest)))[1]
+                found = (await self._retrying(partial(self._manifest, found.digest, machine)))[1]
         if isinstance(found, Descriptor):
             raise RegistryError(f"the image's indexes are nested more than {MAX_INDEX_DEPTH} deep")
         if found.config.size > MAX_JSON:
@@ -141,12 +141,12 @@ class Repository:
         configuration = parse_configuration(config.getvalue(), found, check_platform=check_platform)
         return RemoteImage(_digest_of(config.getvalue()), digest, found, configuration)
 
-    async def _manifest(self, version: str) -> tuple[str, Manifest | Descriptor]:
+    async def _manifest(self, version: str, machine: str) -> tuple[str, Manifest | Descriptor]:
         async with self._request("GET", "manifests", version, ACCEPT) as response:
             data = await read_at_most(response, MAX_JSON + 1)
         if len(data) > MAX_JSON:
             raise RegistryError(f"the image's manifest exceeds the limit of {MAX_JSON} bytes")
-        parsed = parse_manifest(data)  # first, because the digest of schema 1 never matches
+        parsed = parse_manifest(data, machine)  # first, because the digest of schema 1 never matches
         claims = (version, response.headers.get(DIGEST_HEADER, ""), _digest_of(data))
         expected = next(filter(DIGEST.fullmatch, claims))
         if (found := _digest_of(data, expected.partition(":")[0])) != expected:

@@ -17,6 +17,7 @@ from windlass.plugin.interfaces.runtime import Image, RegistryAuth
 from windlass_oci.archive import ArchiveError, ImageArchive, LayerBlob, normal_name
 from windlass_oci.disk import sync_daemon
 from windlass_oci.formats.streams import as_archive_errors
+from windlass_oci.image import MAX_UNPACKED_BYTES
 from windlass_oci.registries.credentials import node_credentials
 from windlass_oci.registries.reference import Reference
 from windlass_oci.registries.settings import RegistrySettings
@@ -24,7 +25,7 @@ from windlass_runtime import pause
 from windlass_runtime.cri.client import CHANGE_SECONDS, CriClient, CriError
 from windlass_runtime.cri.containerd import SANDBOX_IMAGE
 from windlass_runtime.owned_images import OwnedImages, Tags, is_new
-from windlass_runtime.saved import MAX_UNPACKED, loadable
+from windlass_runtime.saved import loadable
 
 TRANSFER_SECONDS = 3600.0
 """The limit of a pull or an import. CRI reports no progress, and containerd 1.6 has no limit of its own."""
@@ -130,7 +131,7 @@ class Images:
     def _import(self, archive: str) -> dict[str, str]:
         """Import an archive, and return the ids of its images by name. An image without a name is called by its id."""
         with loadable(archive) as file:
-            scanned = ImageArchive(file, MAX_UNPACKED).scan()
+            scanned = ImageArchive(file, MAX_UNPACKED_BYTES).scan()
             images = scanned.images()
             for layer in {layer for image in images for layer in image.layers}:
                 _verify(scanned, layer)

@@ -1,0 +1,67 @@
+"""The user's Docker, reached through the `docker` command so that contexts, logins and builders apply. The calls block."""
+
+import json
+import shutil
+import subprocess
+import tempfile
+from collections.abc import Iterator, Mapping
+from contextlib import contextmanager
+from pathlib import Path
+from typing import Any
+
+from windlass.errors import WindlassError
+from windlass_oci import platforms
+from windlass_oci.archive import ArchivedImage, ImageArchive
+from windlass_oci.image import MAX_UNPACKED_BYTES
+
+INSPECT_SECONDS = 30
+SAVE_SECONDS = 3600
+
+
+class DockerError(WindlassError):
+    """The `docker` command is missing or failed."""
+
+
+def find_docker() -> str:
+    """Return the path of the `docker` command. Raises DockerError."""
+    path = shutil.which("docker")
+    if path is None:
+        raise DockerError("the command `docker` is not on the PATH; install Docker")
+    return path
+
+
+def _run(*arguments: str, timeout_seconds: float) -> str:
+    what = " ".join(["docker", *arguments[:2]])
+    try:
+        done = subprocess.run(  # noqa: S603 - no shell
+            [find_docker(), *arguments], capture_output=True, text=True, check=False, timeout=timeout_seconds
+        )
+    except subprocess.TimeoutExpired:
+        raise DockerError(f"`{what}` did not finish within {timeout_seconds} s") from None
+    if done.returncode:
+        raise DockerError(f"`{what}` failed: {done.stderr.strip()}")
+    return done.stdout
+
+
+def inspect_image(name: str) -> Mapping[str, Any]:
+    """Return what `docker image inspect` prints for an image. Raises DockerError, also if Docker does not have it."""
+    return dict(json.loads(_run("image", "inspect", "--", name, timeout_seconds=INSPECT_SECONDS))[0])
+
+
+def platform_of(inspected: Mapping[str, Any]) -> str:
+    """Return the platform of an inspected image, such as `linux/amd64`."""
+    return platforms.describe({key.lower(): inspected.get(key) for key in ("Os", "Architecture", "Variant")})
+
+
+@contextmanager
+def saved_image(name: str, *, machine: str = "") -> Iterator[tuple[ImageArchive, ArchivedImage]]:
+    """Yield a local image as a temporary archive. `machine` chooses among its platforms, if it has several.
+
+    Raises DockerError, ArchiveError and OSError.
+    """
+    image_id = inspect_image(name)["Id"]  # a name without a tag would save all of its tags
+    with tempfile.TemporaryDirectory(prefix="windlass-") as scratch:
+        path = Path(scratch, "image.tar")
+        _run("image", "save", "--output", str(path), image_id, timeout_seconds=SAVE_SECONDS)
+        with ImageArchive.opened(path, limit=MAX_UNPACKED_BYTES, machine=machine) as archive:
+            yield archive, archive.images(accept_mislabelled=True)[0]

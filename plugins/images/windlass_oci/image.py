@@ -1,0 +1,197 @@
+"""Images whose blobs are local files, ready to be pushed. The same content always gives the same digests. The calls block."""
+
+import gzip
+import hashlib
+import io
+import json
+import shutil
+import tarfile
+import tempfile
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import contextmanager
+from dataclasses import dataclass
+from pathlib import Path
+from typing import IO, Any, Self, cast
+
+from windlass.files import atomic_file
+from windlass_oci.archive import IMAGE_NAME, REF_NAME, ArchivedImage, ArchiveError, ImageArchive, LayerBlob
+from windlass_oci.formats.streams import MAGIC, MAGIC_BYTES, PIECE_BYTES, as_archive_errors
+
+MANIFEST_TYPE = "application/vnd.oci.image.manifest.v1+json"
+CONFIG_TYPE = "application/vnd.oci.image.config.v1+json"
+LAYER_TYPE = "application/vnd.oci.image.layer.v1.tar"
+GZIP_LEVEL = 4
+"""Much faster than the usual level 6, and only a little larger."""
+MAX_UNPACKED_BYTES = 64 << 30
+"""The maximum decompressed size of one stream in a user's own archive."""
+
+
+@dataclass(frozen=True, slots=True)
+class Blob:
+    """A file, and the digest of its content."""
+
+    digest: str
+    size: int
+    path: Path
+
+    @classmethod
+    def stored(cls, data: bytes, directory: Path) -> Self:
+        """Write a small blob to a directory."""
+        blob = cls(digest_of(data), len(data), blob_path(directory, digest_of(data)))
+        with atomic_file(blob.path) as file:
+            file.write(data)
+        return blob
+
+    def open(self) -> IO[bytes]:
+        """Open the file."""
+        return self.path.open("rb")
+
+
+@dataclass(frozen=True, slots=True)
+class Layer:
+    """A layer's blob, and the digest of its uncompressed tar."""
+
+    blob: Blob
+    diff_id: str
+
+
+@dataclass(frozen=True, slots=True)
+class Image:
+    """An OCI manifest, and its blobs: the configuration, then the layers from the lowest up."""
+
+    manifest: bytes
+    blobs: Sequence[Blob]
+
+    @classmethod
+    def of(cls, config: Blob, layers: Sequence[Blob]) -> Self:
+        """Return the image that consists of these blobs."""
+        manifest = {
+            "schemaVersion": 2,
+            "mediaType": MANIFEST_TYPE,
+            "config": _descriptor(config, CONFIG_TYPE),
+            "layers": [_descriptor(layer, _layer_type(layer)) for layer in layers],
+        }
+        return cls(canonical_json(manifest), [config, *layers])
+
+    @property
+    def digest(self) -> str:
+        """The digest of the manifest."""
+        return digest_of(self.manifest)
+
+
+def digest_of(data: bytes) -> str:
+    """Return `sha256:HEX`."""
+    return f"sha256:{hashlib.sha256(data).hexdigest()}"
+
+
+def canonical_json(value: Any) -> bytes:
+    """Encode a value so that equal values give equal bytes."""
+    return json.dumps(value, sort_keys=True, separators=(",", ":")).encode()
+
+
+def blob_path(directory: Path, digest: str) -> Path:
+    """Return the file for a valid digest in a directory of blobs."""
+    return directory / digest.replace(":", "-")
+
+
+def _descriptor(blob: Blob, media_type: str) -> dict[str, Any]:
+    return {"mediaType": media_type, "digest": blob.digest, "size": blob.size}
+
+
+def _layer_type(layer: Blob) -> str:
+    with layer.open() as file:
+        compression = MAGIC.match(file.read(MAGIC_BYTES))
+    return f"{LAYER_TYPE}+{compression.lastgroup}" if compression else LAYER_TYPE
+
+
+class _HashingWriter:
+    """Hashes what it passes on to another stream."""
+
+    def __init__(self, target: IO[bytes] | gzip.GzipFile) -> None:
+        self._target = target
+        self._hash = hashlib.sha256()
+        self._size = 0
+
+    def write(self, data: bytes) -> int:
+        self._hash.update(data)
+        self._size += len(data)
+        return self._target.write(data)
+
+    def tell(self) -> int:
+        return self._size
+
+    @property
+    def digest(self) -> str:
+        return f"sha256:{self._hash.hexdigest()}"
+
+
+class LayerWriter:
+    """Compresses a tar into a directory of blobs. `layer` is set once the block of `opened` has succeeded."""
+
+    layer: Layer
+
+    def __init__(self, directory: Path) -> None:
+        self._directory = directory
+
+    @contextmanager
+    def opened(self) -> Iterator[IO[bytes]]:
+        """Yield the stream for the uncompressed tar."""
+        with tempfile.TemporaryDirectory(prefix=".", dir=self._directory) as scratch:
+            unnamed = Path(scratch, "layer")
+            with unnamed.open("wb") as file:
+                packed = _HashingWriter(file)
+                with gzip.GzipFile("", "wb", GZIP_LEVEL, cast("IO[bytes]", packed), mtime=0) as compressor:
+                    plain = _HashingWriter(compressor)
+                    yield cast("IO[bytes]", plain)
+            path = unnamed.replace(blob_path(self._directory, packed.digest))
+        self.layer = Layer(Blob(packed.digest, packed.tell(), path), plain.digest)
+
+
+def copy_layer(archive: ImageArchive, layer: LayerBlob, directory: Path) -> Layer:
+    """Write an archive's layer to a directory. Its digest does not depend on its compression there. Raises ArchiveError."""
+    writer = LayerWriter(directory)
+    with as_archive_errors(), writer.opened() as tar:
+        shutil.copyfileobj(archive.open_layer(layer), tar, PIECE_BYTES)
+    if writer.layer.diff_id != layer.diff_id:
+        raise ArchiveError(f"digest mismatch: layer {layer.diff_id!r} has digest {writer.layer.diff_id}")
+    return writer.layer
+
+
+def from_archive(archive: ImageArchive, image: ArchivedImage, directory: Path) -> Image:
+    """Write the blobs of an archive's image to a directory. Raises ArchiveError and OSError."""
+    config = Blob.stored(archive.read_document(image.config_file), directory)
+    return Image.of(config, [copy_layer(archive, layer, directory).blob for layer in image.layers])
+
+
+def write_archive(image: Image, name: str, file: IO[bytes]) -> None:
+    """Write an image as `NAME:TAG`, in a tar that is both an OCI layout and the format of `docker save`."""
+    entry = {
+        "mediaType": MANIFEST_TYPE,
+        "digest": image.digest,
+        "size": len(image.manifest),
+        "annotations": {IMAGE_NAME: name, REF_NAME: name},
+    }
+    config, *layers = (_member_name(blob.digest) for blob in image.blobs)
+    documents: Mapping[str, bytes] = {
+        "oci-layout": canonical_json({"imageLayoutVersion": "1.0.0"}),
+        "index.json": canonical_json({"schemaVersion": 2, "manifests": [entry]}),
+        "manifest.json": canonical_json([{"Config": config, "RepoTags": [name], "Layers": layers}]),
+        _member_name(image.digest): image.manifest,
+    }
+    with tarfile.open(fileobj=file, mode="w") as tar:
+        for member_name, data in documents.items():
+            add_file(tar, member_name, len(data), io.BytesIO(data))
+        for blob in dict.fromkeys(image.blobs):
+            with blob.open() as content:
+                add_file(tar, _member_name(blob.digest), blob.size, content)
+
+
+def _member_name(digest: str) -> str:
+    return f"blobs/{digest.replace(':', '/')}"
+
+
+def add_file(tar: tarfile.TarFile, name: str, size: int, content: IO[bytes]) -> None:
+    """Add a file to an image archive."""
+    info = tarfile.TarInfo(name)
+    info.size = size
+    tar.addfile(info, content)

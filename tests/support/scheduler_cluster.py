@@ -79,17 +79,19 @@ class FakeCluster:
         await (self.hold.wait() if self.hold else asyncio.sleep(0))
         self.busy -= 1
 
-    async def bind(self, namespace, pod_name, node_name, uid=""):
+    async def bind(self, namespace, pod_name, node_name, uid="", annotations=None):
         await self.take_request()
-        self.put_on_node(namespace, pod_name, node_name, uid)
+        self.put_on_node(namespace, pod_name, node_name, uid, annotations)
 
-    def put_on_node(self, namespace, pod_name, node_name, uid):
+    def put_on_node(self, namespace, pod_name, node_name, uid, annotations=None):
         if self.refuse.get(pod_name):
             raise self.refuse[pod_name].pop(0)
         assert (namespace, pod_name) not in self.bound, "bound twice"
         pod = copy.deepcopy(self.pods.objects[namespace, pod_name])
         assert pod["metadata"]["uid"] == uid
         pod["spec"]["nodeName"] = node_name
+        if annotations:
+            pod["metadata"].setdefault("annotations", {}).update(annotations)
         self.bound[namespace, pod_name] = node_name
         self.pods.put(pod)
 

@@ -222,12 +222,14 @@ class Client:
         options = delete_options(None, propagation_policy, "", "")
         return await self._object("DELETE", path_of(resource, namespace), params=params, body=options)
 
-    async def bind(self, namespace: str, pod_name: str, node_name: str, uid: str = "") -> Obj:
-        """Bind a pod to a node."""
-        body = _binding(namespace, pod_name, node_name, uid)
+    async def bind(
+        self, namespace: str, pod_name: str, node_name: str, uid: str = "", annotations: Mapping[str, str] | None = None
+    ) -> Obj:
+        """Bind a pod to a node, and add the annotations to it in the same write."""
+        body = _binding(namespace, pod_name, node_name, uid, annotations)
         return await self.create(_PODS, body, namespace, subresource="binding", name=pod_name)
 
-    async def bind_all(self, bindings: Sequence[tuple[str, str, str, str]]) -> Sequence[ApiError | None]:
+    async def bind_all(self, bindings: Sequence[tuple[Any, ...]]) -> Sequence[ApiError | None]:
         """Bind many pods in one request. Each item has the arguments of `bind`; each result is None or that pod's error.
 
         Raises NotFoundError or ForbiddenError, with nothing bound, if the server is not Windlass or the caller may not
@@ -307,8 +309,12 @@ _PODS = Resource("", "v1", "pods")
 _POD_BINDINGS = Resource("windlass.dev", "v1", "podbindings", namespaced=False)
 
 
-def _binding(namespace: str, pod_name: str, node_name: str, uid: str) -> Obj:
-    metadata = {"name": pod_name, "namespace": namespace, **({"uid": uid} if uid else {})}
+def _binding(
+    namespace: str, pod_name: str, node_name: str, uid: str, annotations: Mapping[str, str] | None = None
+) -> Obj:
+    metadata: Obj = {"name": pod_name, "namespace": namespace, **({"uid": uid} if uid else {})}
+    if annotations:
+        metadata["annotations"] = dict(annotations)
     target = {"apiVersion": "v1", "kind": "Node", "name": node_name}
     return {"apiVersion": "v1", "kind": "Binding", "metadata": metadata, "target": target}
 

@@ -6,6 +6,7 @@ from typing import Any
 
 import numpy as np
 
+from windlass.apis.core.v1.nodes.devices import DeviceShare
 from windlass.plugin.interfaces.arrays import Scores
 from windlass.plugin.interfaces.cluster_view import NodeColumns, PodInfo
 from windlass.plugin.interfaces.scheduler import MAX_SCORE, Rejection
@@ -19,7 +20,7 @@ MAX_SHAPE_SCORE = 10.0
 
 
 class NodeResourcesFit:
-    """Filter: every requested resource and the number of pods. Score: the resulting utilization of the node.
+    """Filter: every requested resource, a share of a device and the number of pods. Score: the node's utilization.
 
     Options: `scoring_strategy` is `LeastAllocated` (the default, which spreads pods), `MostAllocated` (bin packing) or
     `RequestedToCapacityRatio`. The last needs a `shape`, a list of {utilization: 0-100, score: 0-10} points that are
@@ -50,6 +51,8 @@ class NodeResourcesFit:
                 never = allocatable < amount
                 rejections.append(Rejection(reason, (nodes.requested(resource) > allocatable - amount) & ~never))
                 rejections.append(Rejection(reason, never, unresolvable=True))
+        if (share := pod.requirements.device_share) is not None:
+            rejections += _share_rejections(share, nodes)
         return rejections
 
     def score(self, pod: PodInfo, nodes: NodeColumns) -> Scores:
@@ -75,6 +78,15 @@ class NodeResourcesFit:
             return share * MAX_SCORE
         scores: Scores = np.interp(share, self._utilizations, self._scores)
         return scores
+
+
+def _share_rejections(share: DeviceShare, nodes: NodeColumns) -> list[Rejection]:
+    never = nodes.allocatable(share.resource) == 0
+    is_full = nodes.free_shares(share.resource).max(axis=1) < share.thousandths
+    return [
+        Rejection(f"node(s) had no {share.resource} with {share.thousandths} thousandths free", is_full & ~never),
+        Rejection(f"Insufficient {share.resource}", never, unresolvable=True),
+    ]
 
 
 def _read_weights(given: Mapping[str, Any]) -> dict[str, float]:

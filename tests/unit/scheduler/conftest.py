@@ -54,7 +54,7 @@ class Core:
     def __init__(self, nodes=(), registrations=REGISTRATIONS, config=None, seed=0):
         self.table = NodeTable()
         self.framework = Framework(load_plugins(registrations, config or {}))
-        self.parser = PodParser(self.framework.equivalence_keys)
+        self.parser = PodParser(self.framework.equivalence_keys, lambda _pod: self.framework.has("choose_device"))
         self.planner = BatchPlanner(self.framework, self.table, seed)
         for node in nodes:
             self.table.set_node(node)

@@ -133,8 +133,8 @@ async def test_a_failed_bind_frees_capacity_and_is_retried(cluster, error):
 async def test_a_lost_bind_response_is_resolved_by_reading_the_pod(cluster):
     """The node's room is not given away while the pod may be on it, and the pod is not bound a second time."""
 
-    async def bind(namespace, pod_name, node_name, uid=""):
-        await FakeCluster.bind(cluster, namespace, pod_name, node_name, uid)
+    async def bind(*binding):
+        await FakeCluster.bind(cluster, *binding)
         raise OSError("connection lost after the request")
 
     cluster.bind = bind

@@ -11,6 +11,7 @@ from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any, NamedTuple, Protocol
 
 if TYPE_CHECKING:
+    from windlass.apis.core.v1.nodes.devices import DeviceShare
     from windlass.plugin.interfaces.arrays import Counts, Mask, Scores
 
 
@@ -91,6 +92,8 @@ class PodRequirements:
     scheduler_name: str = "default-scheduler"
     without_claims: PodRequirements | None = None
     """The requirements shared by pods that differ only in their claims. None if the pod has no claims."""
+    device_share: DeviceShare | None = None
+    """The part of one device that the pod needs. `requests` then lacks that resource."""
 
     @property
     def row_class(self) -> PodRequirements:
@@ -123,6 +126,8 @@ class PodInfo:
     created: str
     requirements: PodRequirements
     obj: Mapping[str, Any] = field(repr=False)
+    device: int | None = None
+    """For a pod with a `device_share` that is on a node: its column in `NodeColumns.free_shares`."""
 
     @property
     def key(self) -> str:
@@ -187,7 +192,14 @@ class NodeColumns(Protocol):
         ...
 
     def requested(self, resource: str) -> Counts:
-        """Return the total request of each node's pods for a resource."""
+        """Return the total request of each node's pods for a resource. A shared device counts once."""
+        ...
+
+    def free_shares(self, resource: str) -> Counts:
+        """Return the free thousandths of each device, with one row per node and one column per device.
+
+        An idle device has 1000. One that a pod has whole, or that the node lacks, has 0.
+        """
         ...
 
     def nonzero_requested(self, resource: str) -> Counts:

@@ -1,9 +1,9 @@
 """The extension points of the scheduler. Plugins evaluate all nodes at once, as columns with one row per node.
 
 A scheduling cycle handles a batch of pods with equal requirements. It calls `pre_filter`, `filter` and `score`. Then,
-for each pod, it selects the best node and calls `reserve`, `permit`, `pre_bind`, `bind` and `post_bind`. If no node
-fits, it calls `post_filter`. A plugin is any object with one or more of these methods, and the Protocols below are
-their contracts. `windlass.plugin.interfaces.per_node` adapts a plain function of one node.
+for each pod, it selects the best node and calls `choose_device`, `reserve`, `permit`, `pre_bind`, `bind` and
+`post_bind`. If no node fits, it calls `post_filter`. A plugin is any object with one or more of these methods, and the
+Protocols below are their contracts. `windlass.plugin.interfaces.per_node` adapts a plain function of one node.
 
 Filters and scores must be pure functions of a row. The scheduler caches their results and evaluates only the rows that
 changed. It evaluates some rows in advance: `NodeColumns` then shows the node as it would be with more pods of the
@@ -242,6 +242,17 @@ class ScorePlugin(Protocol):
 
     def score(self, pod: PodInfo, nodes: NodeColumns) -> Scores | None:
         """Return one float per row; None when all are equal."""
+        ...
+
+
+class DeviceChoicePlugin(Protocol):
+    """`choose_device`: which device a pod's `device_share` is put on. Without such a plugin, pods get whole devices."""
+
+    def choose_device(self, pod: PodInfo, nodes: NodeColumns) -> int | None:
+        """Return a column of `free_shares` with enough left, or None to defer to the plugin with the next lower weight.
+
+        `nodes` has one row, the selected node. If all plugins defer, the pod gets the first device that fits.
+        """
         ...
 
 

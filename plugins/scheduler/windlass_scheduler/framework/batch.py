@@ -14,6 +14,7 @@ node. Evaluating the changed row immediately costs about 60 microseconds of NumP
 
 from collections import OrderedDict
 from collections.abc import Sequence
+from dataclasses import replace
 
 import numpy as np
 from numpy.random import default_rng
@@ -92,7 +93,7 @@ class BatchPlanner:
             row = self._best_row(state, pod)
             if row is not None:
                 state.streak = state.streak + 1 if state.placed_at == self._table.version else 0
-                self._table.assume(pod, row)
+                self._assume(pod, row, state.skipped)
                 state.placed_at = self._table.version
                 self._advance(state, pod, row, max(more, state.streak) if state.is_shared else more)
                 return row
@@ -105,8 +106,14 @@ class BatchPlanner:
         """
         found = self._framework.pre_filter(pod, TableView(self._table, pod.requirements))
         if not found.rejected_by:
-            self._table.assume(pod, row)
+            self._assume(pod, row, found.skipped)
         return found
+
+    def _assume(self, pod: PodInfo, row: int, skipped: frozenset[str]) -> None:
+        if pod.requirements.device_share is not None:
+            node = TableView(self._table, pod.requirements, np.array([row]))
+            pod = replace(pod, device=self._framework.choose_device(pod, node, skipped))
+        self._table.assume(pod, row)
 
     def _best_row(self, state: _ClassState, pod: PodInfo) -> int | None:
         if state.named is not None:
@@ -192,7 +199,7 @@ class BatchPlanner:
         if found.rejected_by:
             return [False] * len(rows)
         view = TableView(
-            self._table, pod.requirements, np.array(rows, dtype=np.int64), removed=self._table.removed(without)
+            self._table, pod.requirements, np.array(rows, dtype=np.int64), removed=self._table.removed(rows, without)
         )
         fits: list[bool] = framework.feasible(pod, view, found.skipped).tolist()
         return fits
@@ -302,7 +309,7 @@ class BatchPlanner:
 
     def _advance(self, state: _ClassState, pod: PodInfo, row: int, more: int) -> None:
         """Update the row that received a pod from the look-ahead's results."""
-        if state.named is not None:
+        if state.named is not None or pod.requirements.device_share is not None:
             return
         level = int(state.level[row]) + 1
         if level > len(state.levels):

@@ -7,11 +7,11 @@ from typing import TYPE_CHECKING
 from windlass.aio import within
 from windlass.apis.resources import PODS
 from windlass.clock import Clock
-from windlass.errors import ConflictError, ForbiddenError, InvalidError, NotFoundError
+from windlass.errors import ConflictError, ForbiddenError, InvalidError, NotFoundError, WindlassError
 from windlass.logs import get_logger
 from windlass.plugin.interfaces.cluster_view import PodInfo
 from windlass.plugin.interfaces.scheduler import SUCCESS, Code, PluginStatus
-from windlass_scheduler.framework.binding_writer import Assumed, BindingWriter
+from windlass_scheduler.framework.binding_writer import Assumed, BindingWriter, annotations_for
 from windlass_scheduler.framework.cache.columns import NodeTable
 from windlass_scheduler.framework.runtime import Framework
 
@@ -50,11 +50,22 @@ class Binder:
             return status
         if self._framework.has("bind") and self._table.has_node(node_name):
             async with self._writes:
-                status = await self._framework.run_async("bind", pod, node_name)
+                status = await self._bind_with_plugins(pod, node_name)
             if status.code is not Code.SKIP:
                 return status
         [error] = await self.post([Assumed(pod, node_name)])
         return SUCCESS if error is None else await self.settle(pod, node_name, error)
+
+    async def _bind_with_plugins(self, pod: PodInfo, node_name: str) -> PluginStatus:
+        if annotations := annotations_for(pod):  # a plugin's own Binding would lack them
+            patch = {"metadata": {"uid": pod.uid, "annotations": annotations}}
+            try:
+                await self._client.patch(
+                    PODS, pod.name, patch, pod.namespace, subresource="status"
+                )  # schedulers may write only this
+            except (WindlassError, OSError) as error:
+                return PluginStatus(Code.ERROR, f"the pod's device was not recorded: {error}")
+        return await self._framework.run_async("bind", pod, node_name)
 
     async def post(self, pods: Sequence[Assumed]) -> list[Exception | None]:
         """Post Bindings, which is the whole cycle for `is_plain` pods.

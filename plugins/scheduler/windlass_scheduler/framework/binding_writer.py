@@ -4,8 +4,9 @@ import asyncio
 from collections import deque
 from collections.abc import Sequence
 from itertools import islice
-from typing import TYPE_CHECKING, NamedTuple
+from typing import TYPE_CHECKING, Any, NamedTuple
 
+from windlass.apis.core.v1.nodes.devices import NUMBER_ANNOTATION
 from windlass.errors import ForbiddenError, NotFoundError
 from windlass.plugin.interfaces.cluster_view import PodInfo
 
@@ -23,6 +24,11 @@ class Assumed(NamedTuple):
 
     pod: PodInfo
     node_name: str
+
+
+def annotations_for(pod: PodInfo) -> dict[str, str]:
+    """Return the annotations that pass the scheduler's choices on to the pod's node."""
+    return {} if pod.device is None else {NUMBER_ANNOTATION: str(pod.device)}
 
 
 class _Request(NamedTuple):
@@ -76,7 +82,7 @@ class BindingWriter:
 
     async def _post(self, pods: Sequence[Assumed]) -> Sequence[Exception | None]:
         """Post bindings, in one request if possible. Return each one's error, or None."""
-        bindings = [(pod.namespace, pod.name, node_name, pod.uid) for pod, node_name in pods]
+        bindings = [(pod.namespace, pod.name, node_name, pod.uid, annotations_for(pod)) for pod, node_name in pods]
         if self._batching and len(pods) > 1:
             try:
                 return await self._client.bind_all(bindings)
@@ -87,7 +93,7 @@ class BindingWriter:
                 return [error] * len(pods)
         return await asyncio.gather(*(self._post_one(*binding) for binding in bindings))
 
-    async def _post_one(self, *binding: str) -> Exception | None:
+    async def _post_one(self, *binding: Any) -> Exception | None:
         async with self._single:
             try:
                 await self._client.bind(*binding)

@@ -8,6 +8,7 @@ from the table.
 import asyncio
 from collections.abc import AsyncIterator, Callable, Iterator, Mapping, Sequence
 from contextlib import asynccontextmanager, suppress
+from dataclasses import replace
 from functools import partial
 from itertools import islice
 from typing import TYPE_CHECKING, Any, NamedTuple
@@ -77,6 +78,12 @@ class _Reserved(NamedTuple):
     queued: QueuedPod
     node_name: str
     skipped: frozenset[str]
+    device: int | None
+
+    @property
+    def pod(self) -> PodInfo:
+        """The newest version of the pod, with the device that was chosen for its share."""
+        return self.queued.pod if self.device is None else replace(self.queued.pod, device=self.device)
 
 
 class Scheduler:
@@ -127,7 +134,7 @@ class Scheduler:
         self._tracker = ClusterTracker(
             self.table,
             self.queue,
-            PodParser(self.profiles.equivalence_keys),
+            PodParser(self.profiles.equivalence_keys, self.profiles.shares_devices),
             scheduler_names=self.profiles.names(),
             on_gated=self._reporter.gated,
             on_unreadable=self._reporter.unreadable,
@@ -332,16 +339,17 @@ class Scheduler:
 
     def _reserve(self, queued: QueuedPod, row: int, skipped: frozenset[str]) -> None:
         node_name, profile = self.table.names[row], self.profiles.of(queued.pod)
-        status = profile.framework.reserve(queued.pod, node_name, skipped)
+        pod = self.table.placements.get(queued.pod.uid) or queued.pod  # with its device
+        status = profile.framework.reserve(pod, node_name, skipped)
         if status.code is not Code.SUCCESS:
             self.table.forget(queued.pod.uid)
             self._reject(queued, status)
         elif profile.binder.is_plain(skipped):
-            self._plain.append(_Reserved(queued, node_name, skipped))
+            self._plain.append(_Reserved(queued, node_name, skipped, pod.device))
         else:
             if profile.binder.waits(skipped):
                 self.queue.hold(queued)
-            self._start(partial(self._bind, _Reserved(queued, node_name, skipped)))
+            self._start(partial(self._bind, _Reserved(queued, node_name, skipped, pod.device)))
 
     def _reject(self, queued: QueuedPod, status: PluginStatus) -> None:
         if status.code is Code.ERROR:
@@ -406,12 +414,12 @@ class Scheduler:
         self._group.create_task(self._run_job(job))
 
     async def _bind(self, reserved: _Reserved) -> None:
-        queued, node_name, skipped = reserved
-        self._end_cycle(reserved, await self.profiles.of(queued.pod).binder.bind(queued.pod, node_name, skipped))
+        binder = self.profiles.of(reserved.pod).binder
+        self._end_cycle(reserved, await binder.bind(reserved.pod, reserved.node_name, reserved.skipped))
 
     async def _bind_all(self, reserved: Sequence[_Reserved]) -> None:
         binder = self.profiles.of(reserved[0].queued.pod).binder
-        errors = await binder.post([Assumed(queued.pod, node_name) for queued, node_name, _ in reserved])
+        errors = await binder.post([Assumed(reservation.pod, reservation.node_name) for reservation in reserved])
         async for reservation, error in each(list(zip(reserved, errors, strict=True)), POD_COST):
             if error is None:
                 self._end_cycle(reservation, SUCCESS)
@@ -419,12 +427,12 @@ class Scheduler:
                 self._start(partial(self._resolve_binding_error, reservation, error))
 
     async def _resolve_binding_error(self, reserved: _Reserved, error: Exception) -> None:
-        queued, node_name, _ = reserved
-        self._end_cycle(reserved, await self.profiles.of(queued.pod).binder.settle(queued.pod, node_name, error))
+        binder = self.profiles.of(reserved.pod).binder
+        self._end_cycle(reserved, await binder.settle(reserved.pod, reserved.node_name, error))
 
     def _end_cycle(self, reserved: _Reserved, status: PluginStatus) -> None:
-        queued, node_name, skipped = reserved
-        pod, framework = queued.pod, self.profiles.of(queued.pod).framework
+        queued, node_name, skipped, _ = reserved
+        pod, framework = reserved.pod, self.profiles.of(queued.pod).framework
         if status.code is Code.SUCCESS:
             metrics.SCHEDULED.inc()
             metrics.POD_SECONDS.observe(self._clock.monotonic() - queued.admitted_at)

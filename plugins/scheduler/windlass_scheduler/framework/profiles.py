@@ -79,6 +79,11 @@ class Profiles:
         """Return whether the pod may enter the queue."""
         return self.of(pod).framework.pre_enqueue(pod)
 
+    def shares_devices(self, obj: Mapping[str, Any]) -> bool:
+        """Return whether a pod's profile chooses devices for shares."""
+        profile = self._profiles.get(scheduler_name_of(obj))
+        return profile is not None and profile.framework.has("choose_device")
+
     def equivalence_keys(self, obj: Mapping[str, Any]) -> Sequence[str]:
         """Return a pod's equivalence keys for its profile's plugins. A pod of another scheduler has none."""
         profile = self._profiles.get(scheduler_name_of(obj))

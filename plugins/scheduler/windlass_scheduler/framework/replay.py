@@ -23,7 +23,7 @@ class Replay:
         self._framework = Framework(load_plugins([registration], {}))
         self._table = NodeTable()
         self._table.followers.append(self._framework)
-        self._parser = PodParser(self._framework.equivalence_keys)
+        self._parser = PodParser(self._framework.equivalence_keys, lambda _pod: self._framework.has("choose_device"))
         self._planner = BatchPlanner(self._framework, self._table)
         for node in nodes:
             self._table.set_node(node)

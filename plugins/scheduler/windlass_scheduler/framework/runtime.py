@@ -366,6 +366,22 @@ class Framework:
             self._not_skipped[extension_point, skipped] = found
         return found
 
+    def choose_device(self, pod: PodInfo, node: TableView, skipped: frozenset[str]) -> int | None:
+        """Return the device for a pod's share on the view's one node. None if none fits, which filters should prevent."""
+        share = pod.requirements.device_share
+        assert share is not None
+        fitting: list[int] = np.flatnonzero(node.free_shares(share.resource)[0] >= share.thousandths).tolist()
+        if not fitting:
+            return None
+        for loaded in sorted(self._active_plugins("choose_device", skipped), key=lambda loaded: -loaded.weight):
+            device = self._call(loaded, "choose_device", pod, node)
+            if device is None:
+                continue
+            if not isinstance(device, int | np.integer) or device not in fitting:
+                raise self.failure(loaded.name, "choose_device", f"returned {device!r}, but only {fitting} fit the pod")
+            return int(device)
+        return fitting[0]
+
     def reserve(self, pod: PodInfo, node_name: str, skipped: frozenset[str]) -> PluginStatus:
         """Run the Reserve plugins. The first rejection unreserves all of them."""
         for loaded in self._active_plugins("reserve", skipped):

@@ -19,6 +19,7 @@ from windlass_scheduler.framework.cache.images import ImageColumns
 from windlass_scheduler.framework.cache.labels import LabelColumns
 from windlass_scheduler.framework.cache.placements import Placements, grown
 from windlass_scheduler.framework.cache.podinfo import MEMORY
+from windlass_scheduler.framework.cache.shares import SharedDevices
 
 PODS_RESOURCE = "pods"
 POD_COUNT, NONZERO, REQUESTED = 0, {CPU: 1, MEMORY: 2}, 3
@@ -80,6 +81,7 @@ class NodeTable:
         self.taint_sets: list[tuple[Taint, ...]] = [()]
         self.labels = LabelColumns()
         self.images = ImageColumns()
+        self.shares = SharedDevices()
         self.placements = Placements(self.labels)
         self.namespace_labels: dict[str, Mapping[str, str]] = {}
         self.followers: list[PodFollower] = []
@@ -245,8 +247,8 @@ class NodeTable:
                 vector[line] = amount
         return vector
 
-    def removed(self, pods: Sequence[Sequence[PodInfo]]) -> RemovedPods:
-        """Return the sum of the pods' resources for each row."""
+    def removed(self, rows: Sequence[int], pods: Sequence[Sequence[PodInfo]]) -> RemovedPods:
+        """Return the resources that the removal of some pods would free on each row."""
         by_class: defaultdict[PodRequirements, list[int]] = defaultdict(list)
         for index, some in enumerate(pods):
             for pod in some:
@@ -254,6 +256,9 @@ class NodeTable:
         held = np.zeros((len(self.held), len(pods)), dtype=np.int64)
         for requirements, indexes in by_class.items():
             held += np.outer(self._vector(requirements), np.bincount(indexes, minlength=len(pods)))
+        for resource in {requirements.device_share.resource for requirements in by_class if requirements.device_share}:
+            freed = [self.shares.freed(resource, row, some) for row, some in zip(rows, pods, strict=True)]
+            held[REQUESTED + self.resources[resource]] += freed
         return RemovedPods(held, pods)
 
     # -- pods
@@ -277,7 +282,7 @@ class NodeTable:
         if (
             in_place
             and current is not None
-            and (current.requirements, current.priority) == (pod.requirements, pod.priority)
+            and (current.requirements, current.priority, current.device) == (pod.requirements, pod.priority, pod.device)
         ):
             self.placements.replace(pod)
             return
@@ -294,7 +299,7 @@ class NodeTable:
         pod, row = self.placements.remove(uid)
         for follower in self.followers:
             follower.remove_pod(pod, self.names[row])
-        self._account(pod.requirements, row, -1)
+        self._account(pod, row, -1)
         self._release(row)
         return row
 
@@ -302,12 +307,15 @@ class NodeTable:
         self.placements.add(pod, row)
         for follower in self.followers:
             follower.add_pod(pod, self.names[row])
-        self._account(pod.requirements, row, 1)
+        self._account(pod, row, 1)
 
-    def _account(self, requirements: PodRequirements, row: int, sign: int) -> None:
-        vector = self._vector(requirements)
+    def _account(self, pod: PodInfo, row: int, sign: int) -> None:
+        vector = self._vector(pod.requirements)
         held = self.held[:, row]
         held += vector if sign > 0 else -vector
+        if (share := pod.requirements.device_share) is not None:
+            line = REQUESTED + self.resource_row(share.resource)
+            self.held[line, row] += self.shares.change(share, row, pod.device, sign)
         self._touch(row)
 
     def is_assumed(self, uid: str) -> bool:

@@ -7,6 +7,7 @@ from weakref import WeakValueDictionary
 
 import orjson
 
+from windlass.apis.core.v1.nodes.devices import DeviceShare, device_number, device_share
 from windlass.objects import get_controller_of
 from windlass.objects.pods import CPU, is_sidecar, pod_requests, reserved_spec
 from windlass.objects.volumes import claims_of
@@ -74,11 +75,17 @@ def _key(value: Any) -> str:
 class PodParser:
     """Converts API objects to `PodInfo`. Pods with equal requirements share one `PodRequirements`.
 
-    `equivalence_keys` returns additional values that must be equal.
+    `equivalence_keys` returns additional values that must be equal. `shares_devices` returns whether a pending pod's
+    scheduler chooses a device for its share.
     """
 
-    def __init__(self, equivalence_keys: Callable[[Mapping[str, Any]], Sequence[str]] = lambda _pod: ()) -> None:
+    def __init__(
+        self,
+        equivalence_keys: Callable[[Mapping[str, Any]], Sequence[str]] = lambda _pod: (),
+        shares_devices: Callable[[Mapping[str, Any]], bool] = lambda _pod: False,
+    ) -> None:
         self._equivalence_keys = equivalence_keys
+        self._shares_devices = shares_devices
         self._classes: WeakValueDictionary[str, PodRequirements] = WeakValueDictionary()
         self._neighbours: WeakValueDictionary[str, Neighbour] = WeakValueDictionary()
 
@@ -86,18 +93,30 @@ class PodParser:
         """Parse one pod. Raises ValueError for an invalid quantity."""
         metadata, spec = obj["metadata"], reserved_spec(obj)
         namespace, name = metadata.get("namespace", ""), metadata["name"]
+        share, device = self._share(obj) if "annotations" in metadata else (None, None)
         return PodInfo(
             namespace=namespace,
             name=name,
             uid=metadata.get("uid") or f"{namespace}/{name}",
             priority=spec.get("priority") or 0,
             created=metadata.get("creationTimestamp") or "",
-            requirements=self._requirements(obj, metadata, spec),
+            requirements=self._requirements(obj, metadata, spec, share),
             obj=obj,
+            device=device,
         )
 
+    def _share(self, obj: Mapping[str, Any]) -> tuple[DeviceShare | None, int | None]:
+        """Return a pod's share and, once it is bound, its device. A pod that was bound without one has a whole device."""
+        share = device_share(obj)
+        if share is None or pod_requests(obj["spec"]).get(share.resource) != 1:
+            return None, None
+        if not obj["spec"].get("nodeName"):
+            return (share if self._shares_devices(obj) else None), None
+        device = device_number(obj)
+        return (None if device is None else share), device
+
     def _requirements(
-        self, obj: Mapping[str, Any], metadata: Mapping[str, Any], spec: Mapping[str, Any]
+        self, obj: Mapping[str, Any], metadata: Mapping[str, Any], spec: Mapping[str, Any], share: DeviceShare | None
     ) -> PodRequirements:
         owner_uid = str((get_controller_of(obj) or {}).get("uid", ""))
         get = spec.get
@@ -119,6 +138,7 @@ class PodParser:
                 get("overhead"),
                 get("hostNetwork"),
                 bool(claims),
+                share and list(share),
                 get("schedulerName"),
                 self._equivalence_keys(obj),
             ),
@@ -126,7 +146,7 @@ class PodParser:
         requirements = self._classes.get(key)
         if requirements is None:
             neighbour = self._neighbour(metadata, spec.get("affinity") or {}, terminating=terminating)
-            requirements = self._classes[key] = _read_requirements(neighbour, spec, owner_uid)
+            requirements = self._classes[key] = _read_requirements(neighbour, spec, owner_uid, share)
         return self._with_claims(requirements, key, claims) if claims else requirements
 
     def _with_claims(self, shared: PodRequirements, key: str, claims: tuple[str, ...]) -> PodRequirements:
@@ -152,11 +172,16 @@ class PodParser:
         return neighbour
 
 
-def _read_requirements(neighbour: Neighbour, spec: Mapping[str, Any], owner_uid: str) -> PodRequirements:
+def _read_requirements(
+    neighbour: Neighbour, spec: Mapping[str, Any], owner_uid: str, share: DeviceShare | None
+) -> PodRequirements:
+    requests = pod_requests(spec)
+    if share is not None:
+        del requests[share.resource]
     return PodRequirements(
         neighbour=neighbour,
         owner_uid=owner_uid,
-        requests=pod_requests(spec),
+        requests=requests,
         nonzero_requests=pod_requests(spec, _nonzero),
         node_selector=spec.get("nodeSelector") or {},
         node_affinity=(spec.get("affinity") or {}).get("nodeAffinity") or {},
@@ -168,4 +193,5 @@ def _read_requirements(neighbour: Neighbour, spec: Mapping[str, Any], owner_uid:
             for container in (*(spec.get("initContainers") or ()), *(spec.get("containers") or ()))
         ),
         scheduler_name=spec.get("schedulerName") or DEFAULT_SCHEDULER_NAME,
+        device_share=share,
     )

@@ -8,6 +8,7 @@ import numpy as np
 from windlass.plugin.interfaces.arrays import Counts, Mask, Scores
 from windlass.plugin.interfaces.cluster_view import HostPort, Neighbour, NodeInfo, PodRequirements, Taint, Tally, Weigh
 from windlass_scheduler.framework.cache.columns import NONZERO, POD_COUNT, REQUESTED, NodeTable, RemovedPods
+from windlass_scheduler.framework.cache.shares import free_shares, subtract_shares
 from windlass_scheduler.framework.cache.tallies import RunningTally
 
 
@@ -71,6 +72,16 @@ class TableView:
         if index is None:
             return np.zeros(self.size, dtype=np.int64)
         return self._held(REQUESTED + index, self._requirements.requests.get(resource, 0))
+
+    def free_shares(self, resource: str) -> Counts:
+        """See `NodeColumns`. Pods with a share are never simulated ahead, because plugins choose their devices."""
+        allocatable = self.allocatable(resource)
+        used = self._pick(self._table.shares.used(resource, self._table.size, int(allocatable.max(initial=0))))
+        if self._removed is not None:
+            used = used.copy()
+            for row, pods in zip(used, self._removed.pods, strict=True):
+                subtract_shares(row, resource, pods)
+        return free_shares(used, allocatable, self.requested(resource))
 
     def nonzero_requested(self, resource: str) -> Counts:
         """See `NodeColumns`."""

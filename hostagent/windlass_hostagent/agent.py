@@ -35,6 +35,7 @@ from windlass_hostagent.dns_server.view import InformerView
 from windlass_hostagent.extensions import Extension
 from windlass_hostagent.fetch import ObjectFetcher
 from windlass_hostagent.node.cpu_weights import CpuWeights
+from windlass_hostagent.node.devices import NodeDevices
 from windlass_hostagent.node.dns import START_SECONDS, NodeDns
 from windlass_hostagent.node.fingerprint import read_capacity, read_node_info
 from windlass_hostagent.node.lease import DURATION_SECONDS, NodeLease
@@ -282,7 +283,6 @@ class HostAgent:
             await self._start_dns(group, node)
             self.maintenance.start(group)
             self._start_cpu_weights(group, informer)
-            group.create_task(self.context.devices.run(self._clock, self.context.count_devices), name="devices")
             if self.settings.maintenance.static_pods is not None:
                 await self._start_static_pods(group, self.settings.maintenance.static_pods)
             group.create_task(mirrors.run(), name="mirrors")
@@ -290,6 +290,8 @@ class HostAgent:
             if self.settings.maintenance.shutdown.grace_seconds > 0:
                 self._watch_shutdown(group, reporter)
             group.create_task(self.context.images.run(), name="images")
+            # Together with the volume broker: they share the plugin watcher, which rejects a type that none serves.
+            NodeDevices(self.context, self.pods.pods, reporter.poke).start(group)
             if self.context.volumes is not None:
                 group.create_task(self.context.volumes.run(), name="volumes")
                 drivers = self.settings.volumes.values()
@@ -465,5 +467,5 @@ class HostAgent:
             problems += [f"container runtime network not ready: {problem}"] if problem else []
         drivers = self._runtime, self._network, self.settings.proxy, self.settings.policies
         others = *self.settings.volumes.values(), self.context.devices, self.context.listeners
-        degraded = await self.context.degraded.collect((*drivers, *others))
+        degraded = await self.context.degraded.collect((*drivers, *others, *self.context.devices.brokers.drivers))
         return NodeHealth(self.maintenance.pressure(), problems, degraded)

@@ -11,13 +11,13 @@ from typing import Any
 from windlass import Clock
 from windlass.apimachinery.quantity import parse_quantity
 from windlass.plugin import hookspecs
-from windlass.plugin.interfaces.devices import DeviceDriver
+from windlass.plugin.interfaces.devices import DeviceBroker, DeviceDriver
 from windlass.plugin.interfaces.runtime import RuntimeDriver
 from windlass.plugin.interfaces.volume import NodeVolumeDriver
 from windlass.plugin.isolation.guarding import PluginCalls
 from windlass.plugin.loading.manager import PluginManager
 from windlass_hostagent.agent import NodeSettings
-from windlass_hostagent.devices.manager import CALL_SECONDS
+from windlass_hostagent.devices.calls import CALL_SECONDS
 from windlass_hostagent.eviction.manager import EvictionPolicy
 from windlass_hostagent.extensions import Extension, build_extensions
 from windlass_hostagent.hollow.agent import HollowAgent
@@ -55,6 +55,8 @@ def build_hollow_node(  # noqa: PLR0913 - the node's settings, by keyword
         build_extensions(plugins, hook, name, directory) if plugins else []
         for hook in (hookspecs.register_device_drivers, hookspecs.register_container_listeners)
     )
+    # A broker would serve this machine's own directories.
+    device_drivers = [extension for extension in device_drivers if not isinstance(extension.driver, DeviceBroker)]
     if devices:
         device_drivers.append(_simulated_devices(devices))
     settings = NodeSettings(

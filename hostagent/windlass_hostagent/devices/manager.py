@@ -1,31 +1,36 @@
-"""The node's devices: what the drivers report, and which pod has which.
+"""Assigns the node's devices to pods, and gets from their drivers what the containers need.
 
 An assignment is written to disk before its container is created, and removed after the pod's containers have stopped.
 So a crash can only leave a device reserved for too long, which `collect` corrects.
+
+A driver may take part in the choice, so an assignment is not one step. The lock of its resource covers all of it.
 """
 
 import asyncio
-import json
-from collections import Counter
+from collections import Counter, defaultdict
 from collections.abc import Awaitable, Callable, Mapping, Sequence
-from dataclasses import replace
 from pathlib import Path
 from typing import Any, TypeVar
 
-from windlass import Clock, Obj, RuntimeDriverError, WindlassError
-from windlass.apis.core.v1.containers.resource_validation import is_extended
-from windlass.clock import housekeeping
+from windlass import Obj, RuntimeDriverError
 from windlass.logs import get_logger
-from windlass.plugin.hostfs.files import write_atomically
-from windlass.plugin.interfaces.degradation import Degradation, DegradedCondition
-from windlass.plugin.interfaces.devices import DeviceAllocation, DeviceDriver, DeviceInfo
-from windlass_hostagent.devices.plan import assign, container_slots, requested
+from windlass.plugin.interfaces.degradation import Degradation
+from windlass.plugin.interfaces.devices import (
+    DeviceAllocation,
+    DeviceBroker,
+    DeviceDriver,
+    DeviceInfo,
+    DevicePreferring,
+    DevicePreStarting,
+)
+from windlass_hostagent.devices.brokers import Brokers
+from windlass_hostagent.devices.calls import PRE_START_SECONDS, CallError, call
+from windlass_hostagent.devices.checkpoint import Assignment, Assignments, Checkpoint
+from windlass_hostagent.devices.inventory import Inventory
+from windlass_hostagent.devices.plan import container_slots, device_ids, free_units, pick, requested
 from windlass_hostagent.extensions import Extension
 
 T = TypeVar("T")
-CHECKPOINT = "devices.json"
-POLL_SECONDS = 5.0
-CALL_SECONDS = 10.0
 WAITING_REASON = "CreateContainerConfigError"
 """The worker retries this reason every few seconds, without back-off."""
 log = get_logger(__name__)
@@ -35,34 +40,15 @@ class DeviceManager:
     """Call `discover` before the first pod. Without `data_dir` nothing is stored."""
 
     def __init__(self, drivers: Sequence[Extension[DeviceDriver]] = (), data_dir: Path | None = None) -> None:
-        self._drivers = drivers
-        self._path = data_dir / CHECKPOINT if data_dir else None
-        self._saved = self._read()
-        self._pods: dict[str, dict[str, list[str]]] = dict(self._saved["pods"])
-        self._devices: dict[str, dict[str, DeviceInfo]] = {resource: {} for resource in self._saved["resources"]}
-        """By resource and id. A resource that is no longer offered stays, so that the Node reports 0 of it."""
-        self._owners: dict[str, Extension[DeviceDriver]] = {}
-        self._failures: dict[str, str] = {}
+        self._checkpoint = Checkpoint(data_dir)
+        self._pods = dict(self._checkpoint.pods)
+        self._locks: defaultdict[str, asyncio.Lock] = defaultdict(asyncio.Lock)
+        self.inventory = Inventory(drivers, self._checkpoint.resources)
+        self.brokers = Brokers(drivers)
 
-    def _read(self) -> dict[str, Any]:
-        try:
-            if self._path is not None and self._path.exists():
-                found = json.loads(self._path.read_bytes())
-                return {"resources": list(found["resources"]), "pods": dict(found["pods"])}
-        except (ValueError, KeyError, TypeError) as error:  # a power failure, which no container has survived
-            log.warning("device_checkpoint_damaged", path=str(self._path), error=repr(error))
-        return {"resources": [], "pods": {}}
-
-    def _save(self, pods: Mapping[str, Mapping[str, Sequence[str]]]) -> None:
+    def _save(self, pods: Assignments) -> None:
         """Write the checkpoint. While a driver fails, keep all earlier resources: it may own them. Raises OSError."""
-        resources = {
-            *(self._devices if self._failures else self._owners),
-            *(device_id for pod in pods.values() for device_id in pod),
-        }
-        state = {"resources": sorted(resources), "pods": dict(pods)}
-        if self._path is not None and state != self._saved:
-            write_atomically(self._path, json.dumps(state))
-            self._saved = state
+        self._checkpoint.save(self.inventory.devices if self.inventory.failures() else self.inventory.owners, pods)
 
     def _try_save(self) -> None:
         try:
@@ -74,94 +60,118 @@ class DeviceManager:
         """Return the units of each resource."""
         return {
             resource: sum(device.count for device in devices.values() if device.healthy or not only_healthy)
-            for resource, devices in self._devices.items()
+            for resource, devices in self.inventory.devices.items()
         }
 
-    async def run(self, clock: Clock, on_update: Callable[[], None]) -> None:
-        """Poll the drivers until cancelled."""
-        while self._drivers:
-            await housekeeping(clock).sleep(POLL_SECONDS)
-            await self.discover()
-            on_update()
+    def awaited(self) -> list[str]:
+        """Return the resources whose devices a broker does not know yet."""
+        empty = (resource for resource in self.inventory.owners if not self.inventory.devices[resource])
+        return [resource for resource in empty if isinstance(self.inventory.owners[resource].driver, DeviceBroker)]
 
-    async def discover(self) -> None:
-        """Query every driver once."""
-        await asyncio.gather(*map(self._discover, self._drivers))
+    async def discover(self, *drivers: Extension[DeviceDriver]) -> None:
+        """Query these drivers once, or all of them."""
+        await asyncio.gather(*map(self.inventory.query, drivers or self.inventory.drivers))
         self._try_save()
-
-    async def _discover(self, extension: Extension[DeviceDriver]) -> None:
-        owned = [resource for resource, owner in self._owners.items() if owner is extension]
-        try:
-            found = await _call(extension, "list_devices", self._list(extension))
-        except _CallError as error:
-            if self._failures.get(extension.name) != str(error):
-                error.report()
-            self._failures[extension.name] = str(error)
-            for resource in owned:
-                known = self._devices[resource].values()
-                self._devices[resource] = {device.id: replace(device, healthy=False) for device in known}
-            return
-        self._failures.pop(extension.name, None)
-        for resource in set(owned) - found.keys():
-            self._devices[resource] = {}
-            del self._owners[resource]
-        self._devices |= found
-        self._owners |= dict.fromkeys(found, extension)
-
-    async def _list(self, extension: Extension[DeviceDriver]) -> dict[str, dict[str, DeviceInfo]]:
-        found = {}
-        for resource, devices in (await extension.driver.list_devices()).items():
-            if not is_extended(resource):
-                raise RuntimeDriverError(f"{resource!r} is not an extended resource name such as example.com/gpu")
-            if (owner := self._owners.get(resource, extension)) is not extension:
-                raise RuntimeDriverError(f"{resource} is already offered by {owner.title}")
-            found[resource] = {device.id: device for device in devices if _is_valid(device)}
-            if len(found[resource]) != len(devices):
-                raise RuntimeDriverError(f"each device of {resource} must be a DeviceInfo with an id of its own")
-        return found
 
     async def degradations(self) -> Sequence[Degradation]:
         """Return the failing drivers and the unhealthy devices."""
-        found = [
-            ("DeviceDriverFailing", f"{message}. Its devices are not allocated.") for message in self._failures.values()
-        ]
-        for resource, owner in self._owners.items():
-            unhealthy = [device for device in self._devices[resource].values() if not device.healthy]
-            if unhealthy and owner.name not in self._failures:
-                names = ", ".join(f"{one.id} ({one.message})" if one.message else one.id for one in unhealthy)
-                found.append(("DevicesUnhealthy", f"These devices of {resource} are not allocated: {names}."))
-        return [Degradation(DegradedCondition.RUNTIME, reason, message) for reason, message in found]
+        return self.inventory.degradations()
+
+    def assigned(self, pod: Obj, container: Obj) -> dict[str, list[DeviceInfo]]:
+        """Return a container's devices by resource, including those that their driver no longer lists."""
+        found = {}
+        for resource, held in self._pods.get(pod["metadata"]["uid"], {}).items():
+            slot = container_slots(pod["spec"], resource).get(container["name"], range(0))
+            known = self.inventory.devices.get(resource, {})
+            if ids := device_ids(held.units, slot):
+                found[resource] = [known.get(device_id, DeviceInfo(device_id, healthy=False)) for device_id in ids]
+        return found
 
     async def allocate(self, pod: Obj, container: Obj) -> DeviceAllocation:
         """Return what a container needs for its devices. Raises RuntimeDriverError, and OSError for the checkpoint."""
-        parts = []
-        for resource in [resource for resource in self._devices if requested(container, resource)]:
-            device_ids = self._assign(pod, container["name"], resource)
-            owner = self._owners[resource]
-            try:
-                parts.append(await _call(owner, "allocate", _allocation(owner.driver, resource, device_ids)))
-            except _CallError as error:
-                error.report()
-                raise RuntimeDriverError(str(error), reason="CreateContainerError") from error
+        resources = [resource for resource in self.inventory.devices if requested(container, resource)]
+        parts = [await self._allocate(pod, container["name"], resource) for resource in resources]
+        parts += [DeviceAllocation(cdi_devices=device.cdi_devices) for device in self.brokers.claimed(pod, container)]
         return DeviceAllocation(
-            list(dict.fromkeys(device for part in parts for device in part.devices)),
-            list(dict.fromkeys(mount for part in parts for mount in part.mounts)),
-            {name: value for part in parts for name, value in part.env.items()},
+            devices=list(dict.fromkeys(device for part in parts for device in part.devices)),
+            mounts=list(dict.fromkeys(mount for part in parts for mount in part.mounts)),
+            env={name: value for part in parts for name, value in part.env.items()},
+            cdi_devices=list(dict.fromkeys(name for part in parts for name in part.cdi_devices)),
+            annotations={key: value for part in parts for key, value in part.annotations.items()},
         )
 
-    def _assign(self, pod: Obj, name: str, resource: str) -> list[str]:
+    async def _allocate(self, pod: Obj, name: str, resource: str) -> DeviceAllocation:
         uid, slots = pod["metadata"]["uid"], container_slots(pod["spec"], resource)
-        used = Counter(device_id for held in self._pods.values() for device_id in held.get(resource, ()))
-        own = self._pods.get(uid, {})
-        assigned = assign(self._devices[resource], used, own.get(resource, ()), slots, name)
-        if assigned is None:
-            total, healthy = self.counts()[resource], self.counts(only_healthy=True)[resource]
-            message = f"not enough free {resource}: the node has {total}, {healthy} healthy, {used.total()} in use"
-            raise RuntimeDriverError(message, reason=WAITING_REASON)
-        pods = {**self._pods, uid: {**own, resource: assigned}}
-        self._save(pods)
-        self._pods = pods
-        return list(dict.fromkeys(assigned[index] for index in slots[name]))
+        async with self._locks[resource]:
+            owner = self.inventory.owners.get(resource)
+            if owner is None:
+                raise self._shortage(resource)
+            held = self._pods.get(uid, {}).get(resource)
+            if held is None or held.driver != owner.name or name not in held.allocations:
+                held = await self._assign(owner, resource, uid, slots, name)
+                pods = {**self._pods, uid: {**self._pods.get(uid, {}), resource: held}}
+                self._save(pods)
+                self._pods = pods
+        ids = device_ids(held.units, slots[name])
+        if not isinstance(owner.driver, DevicePreStarting):
+            return await _call(owner, "allocate", _allocation(owner.driver, resource, ids))
+        await _call(owner, "pre_start", owner.driver.pre_start(resource, ids), PRE_START_SECONDS)
+        return held.allocations[name]
+
+    async def _assign(
+        self, owner: Extension[DeviceDriver], resource: str, uid: str, slots: Mapping[str, range], name: str
+    ) -> Assignment:
+        """Return the pod's assignment, with healthy devices for container `name`. Raises RuntimeDriverError.
+
+        A pod gets its whole list at once, so that two pods cannot each wait for the other's half.
+        """
+        devices, free = self.inventory.devices[resource], self._free(resource)
+        size = max(slot.stop for slot in slots.values())
+        before = self._pods.get(uid, {}).get(resource) or Assignment([""] * size)
+        healthy = {device.id for device in devices.values() if device.healthy}
+        units = [
+            "" if index in slots[name] and unit not in healthy else unit for index, unit in enumerate(before.units)
+        ]
+        if units.count("") > free.total():
+            raise self._shortage(resource)
+        if "" in units:
+            self._check_takeover(owner, resource, uid)
+        allocations = {}
+        for container, slot in slots.items():
+            free -= Counter(await _fill(owner, resource, units, slot, free))
+            ids = device_ids(units, slot)
+            is_unchanged = ids == device_ids(before.units, slot) and before.driver == owner.name
+            if is_unchanged and container in before.allocations:
+                allocations[container] = before.allocations[container]
+            elif ids and healthy.issuperset(ids) and isinstance(owner.driver, DevicePreStarting):
+                work = _allocation(owner.driver, resource, ids)
+                allocations[container] = await _call(owner, "allocate", work, PRE_START_SECONDS)
+        return Assignment(units, owner.name if devices.keys() >= set(units) else before.driver, allocations)
+
+    def _used(self, resource: str) -> Counter[str]:
+        return Counter(unit for held in self._pods.values() if resource in held for unit in held[resource].units)
+
+    def _free(self, resource: str) -> Counter[str]:
+        return free_units(self.inventory.devices[resource], self._used(resource))
+
+    def _shortage(self, resource: str) -> RuntimeDriverError:
+        total, healthy = self.counts()[resource], self.counts(only_healthy=True)[resource]
+        used = self._used(resource).total()
+        message = f"not enough free {resource}: the node has {total}, {healthy} healthy, {used} in use"
+        return RuntimeDriverError(message, reason=WAITING_REASON)
+
+    def _check_takeover(self, owner: Extension[DeviceDriver], resource: str, uid: str) -> None:
+        """Raise RuntimeDriverError while another pod has a device under an earlier driver's id, which may be any of them."""
+        for other, assignments in self._pods.items():
+            held = assignments.get(resource)
+            if other == uid or held is None or held.driver in ("", owner.name):
+                continue
+            if unknown := set(held.units) - self.inventory.devices[resource].keys():
+                raise RuntimeDriverError(
+                    f"{resource} is not assigned until the pod with the uid {other} is deleted: it has the device "
+                    f"{min(unknown)} of {held.driver}, which {owner.name} does not list",
+                    reason=WAITING_REASON,
+                )
 
     def release(self, uid: str) -> None:
         """Free the devices of a pod whose containers will not run again."""
@@ -172,37 +182,43 @@ class DeviceManager:
         """Free the devices of all other pods."""
         for uid in [uid for uid in self._pods if not is_kept(uid)]:
             self.release(uid)
+        self.brokers.collect(is_kept)
 
 
-def _is_valid(device: Any) -> bool:
-    is_typed = isinstance(device, DeviceInfo) and isinstance(device.id, str) and isinstance(device.count, int)
-    return is_typed and bool(device.id) and device.count >= 0
+async def _fill(
+    owner: Extension[DeviceDriver], resource: str, units: list[str], slot: range, free: Counter[str]
+) -> list[str]:
+    """Put free devices into the empty positions of a container's part of `units`, and return them."""
+    empty = [index for index in slot if not units[index]]
+    preferred: Sequence[str] = ()
+    if empty and isinstance(owner.driver, DevicePreferring):
+        required = device_ids(units, slot)
+        available = list(dict.fromkeys([*required, *free]))
+        work = _preference(owner.driver, resource, available, required, len(slot))
+        preferred = await _call(owner, "preferred_devices", work)
+    picked = pick(free, len(empty), preferred)
+    for index, device_id in zip(empty, picked, strict=True):
+        units[index] = device_id
+    return picked
 
 
-async def _allocation(driver: DeviceDriver, resource: str, device_ids: Sequence[str]) -> DeviceAllocation:
-    found: Any = await driver.allocate(resource, device_ids)
+async def _preference(
+    driver: DevicePreferring, resource: str, available: Sequence[str], required: Sequence[str], count: int
+) -> list[str]:
+    found = await driver.preferred_devices(resource, available, required, count)
+    return [device_id for device_id in found if device_id in available and device_id not in required]
+
+
+async def _allocation(driver: DeviceDriver, resource: str, ids: Sequence[str]) -> DeviceAllocation:
+    found: Any = await driver.allocate(resource, ids)
     if not isinstance(found, DeviceAllocation):
         raise RuntimeDriverError(f"expected a DeviceAllocation, not {type(found).__name__}")
     return found
 
 
-class _CallError(Exception):
-    """A driver's call failed or timed out."""
-
-    def __init__(self, extension: Extension[DeviceDriver], method: str, why: str) -> None:
-        super().__init__(f"{extension.title}: {method} failed: {why}")
-        self._calls, self._method = extension.calls, method
-
-    def report(self) -> None:
-        """Log and count the failure."""
-        self._calls.failure(self._method, str(self), self.__cause__)
-
-
-async def _call(extension: Extension[DeviceDriver], method: str, work: Awaitable[T]) -> T:
+async def _call(owner: Extension[DeviceDriver], method: str, work: Awaitable[T], seconds: float | None = None) -> T:
     try:
-        async with asyncio.timeout(CALL_SECONDS):
-            return await work
-    except TimeoutError as error:
-        raise _CallError(extension, method, f"no result within {CALL_SECONDS:g} s") from error
-    except Exception as error:
-        raise _CallError(extension, method, str(error) if isinstance(error, WindlassError) else repr(error)) from error
+        return await call(owner, method, work, seconds)
+    except CallError as error:
+        error.report()
+        raise

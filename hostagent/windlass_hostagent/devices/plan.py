@@ -29,21 +29,21 @@ def container_slots(spec: Obj, resource: str) -> dict[str, range]:
     return slots
 
 
-def assign(
-    devices: Mapping[str, DeviceInfo], used: Counter[str], held: Sequence[str], slots: Mapping[str, range], name: str
-) -> list[str] | None:
-    """Return the pod's list, with healthy devices in the slots of container `name`; None if too few are free.
+def device_ids(units: Sequence[str], slot: range) -> list[str]:
+    """Return the distinct devices in a container's part of the pod's list, without its empty positions."""
+    return list(dict.fromkeys(filter(None, units[slot.start : slot.stop])))
 
-    `held` is the pod's list so far, and `used` counts the units of all pods. A pod gets its whole list at once, so that two
-    pods cannot each wait for the other's half.
-    """
-    free = Counter({device.id: max(device.count - used[device.id], 0) for device in devices.values() if device.healthy})
-    size = max(slot.stop for slot in slots.values())
-    open_slots = [index for index in slots[name] if held[index] not in free] if held else range(size)
-    if len(open_slots) > free.total():
-        return None
-    assigned = list(held) or [""] * size
-    for index in open_slots:
-        assigned[index] = max(free, key=free.__getitem__)
-        free[assigned[index]] -= 1
-    return assigned
+
+def free_units(devices: Mapping[str, DeviceInfo], used: Counter[str]) -> Counter[str]:
+    """Return the unused units of the healthy devices. `used` counts the units of all pods."""
+    return Counter({device.id: device.count for device in devices.values() if device.healthy}) - used
+
+
+def pick(free: Counter[str], count: int, preferred: Sequence[str] = ()) -> list[str]:
+    """Return `count` of the free units, which must suffice: the preferred devices first, then the least used ones."""
+    picked = [device_id for device_id in dict.fromkeys(preferred) if free[device_id]][:count]
+    left = free - Counter(picked)
+    while len(picked) < count:
+        picked.append(max(left, key=left.__getitem__))
+        left[picked[-1]] -= 1
+    return picked

@@ -187,7 +187,10 @@ class PodManager:
         if self.closed():
             return TerminationReason("NodeShutdown", "Pod was rejected as the node is shutting down.")
         never = unsupported(pod, self._context.options, self._context.features.of())
-        return never or rejection_of(pod, self._workers.values(), self._context.allocatable, self._context.node)
+        allocatable = self._context.allocatable
+        if awaited := self._context.devices.awaited():  # a device plugin needs a moment to notice a new agent
+            allocatable = {name: amount for name, amount in allocatable.items() if name not in awaited}
+        return never or rejection_of(pod, self._workers.values(), allocatable, self._context.node)
 
     async def _work(self, uid: str, worker: PodWorker, earlier: asyncio.Task[None] | None) -> None:
         if earlier is not None:

@@ -27,7 +27,7 @@ from windlass_hostagent.pods.starter import Starter
 from windlass_hostagent.pods.status.announcer import Announcer
 from windlass_hostagent.pods.status.pod import PodTermination, build_status
 from windlass_hostagent.pods.status.reporter import StatusReporter
-from windlass_hostagent.pods.steps import network, sandbox, teardown, volumes
+from windlass_hostagent.pods.steps import claims, network, sandbox, teardown, volumes
 from windlass_hostagent.pods.steps.containers import CONFIG_ERROR
 from windlass_hostagent.pods.steps.node_files import SIMULATED
 from windlass_hostagent.pods.steps.termination import MIN_GRACE_SECONDS, Terminator, deletion_grace, pod_grace
@@ -225,6 +225,8 @@ class PodWorker:
             await self._unless_interrupted(network.wait_until_ready(self._context, self.pod))
             return 0.0
         if plan.needs_sandbox:
+            if not await self._ensure_claims():
+                return 0.0
             plan = await self._replace_sandbox(plan)
         if not (await self._ensure_network() and await self._kill(plan.kill) and await self._ensure_volumes()):
             return 0.0
@@ -290,6 +292,13 @@ class PodWorker:
             self._history.save(restart_policy(self.pod))
         except OSError as error:
             log.warning("pod_history_not_saved", pod_uid=self._uid, error=str(error))
+
+    async def _ensure_claims(self) -> bool:
+        """Prepare the pod's ResourceClaims. Return False if the pod must terminate instead."""
+        if not self.pod["spec"].get("resourceClaims"):
+            return True
+        self._reporter.announce()
+        return await self._unless_hung(claims.prepare(self._context, self.pod))
 
     async def _replace_sandbox(self, plan: PodPlan) -> PodPlan:
         """Release the stopped sandboxes, and run a new one."""
@@ -420,6 +429,7 @@ class PodWorker:
                 raise RuntimeDriverError("containers are still running after the runtime reported them stopped")
         self._probes.forget(self._uid)
         self._context.devices.release(self._uid)  # before the scheduler sees them as free
+        await claims.unprepare(self._context, self.pod, is_gone=self.is_gone)
         self._ending = PodTermination(self._cause)
 
     async def _report_final_status(self) -> None:

@@ -8,7 +8,14 @@ from typing import Any, Union, get_args, get_origin, get_type_hints
 
 from windlass.errors import NetworkDriverError, RuntimeDriverError, VolumeDriverError, WindlassError
 from windlass.plugin.interfaces.degradation import DegradationReporting
-from windlass.plugin.interfaces.devices import DeviceDriver
+from windlass.plugin.interfaces.devices import (
+    DeviceDriver,
+    DevicePreferring,
+    DevicePreStarting,
+    DeviceWatching,
+    FallbackOffering,
+    NodeLabeling,
+)
 from windlass.plugin.interfaces.network import (
     DamageWatching,
     DnsAddressing,
@@ -95,7 +102,10 @@ KINDS: Mapping[str, DriverKind] = {
     "register_policy_drivers": DriverKind(
         (PolicyDriver, DamageWatching, DegradationReporting), NetworkDriverError, ("setup",)
     ),
-    "register_device_drivers": DriverKind((DeviceDriver,), RuntimeDriverError),
+    "register_device_drivers": DriverKind(
+        (DeviceDriver, DeviceWatching, DevicePreferring, DevicePreStarting, NodeLabeling, FallbackOffering),
+        RuntimeDriverError,
+    ),
     "register_volume_drivers": DriverKind(
         (NodeVolumeDriver, VolumeProvisioner, VolumeLimiter, VolumeExpander, NodeVolumeExpander, VolumeSnapshotter),
         VolumeDriverError,

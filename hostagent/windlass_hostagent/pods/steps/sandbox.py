@@ -82,10 +82,9 @@ def _check_support(context: AgentContext, spec: Obj, handler: str) -> None:
     features = context.features.of(handler)
     runtime = f"the runtime {context.runtime_name}" + (f" with the handler {handler}" if handler else "")
     # A claim that no container uses gives it no device. Earlier releases stored and ran such pods.
-    if any((container.get("resources") or {}).get("claims") for container in declared_containers(spec)):
-        raise UnsupportedError(
-            "Windlass does not allocate devices for resourceClaims; request them as extended resources instead"
-        )
+    uses_claims = any((container.get("resources") or {}).get("claims") for container in declared_containers(spec))
+    if uses_claims and context.devices.brokers.claims is None and context.runtime_name != SIMULATED:
+        raise UnsupportedError("no plugin on this node prepares resourceClaims; enable device_drivers/dra")
     if spec.get("hostUsers") is False and not features.user_namespaces:
         raise UnsupportedError(
             f"{runtime} does not support user namespaces on this node; remove hostUsers: false, or use a node "
@@ -111,6 +110,7 @@ async def _config(context: AgentContext, pod: Obj, attempt: int) -> SandboxConfi
     """Resolve the sandbox's configuration. Raises RuntimeDriverError."""
     handler = await runtime_handler_of(context, pod)
     _check_support(context, pod["spec"], handler)
+    await context.devices.brokers.prepare_node(pod)
     try:
         config = sandbox_config(pod, attempt, context.node_name, context.options, handler)
         return replace(config, first_host_id=_first_host_id(context, pod))

@@ -1,7 +1,6 @@
 """Devices: the built-in driver, and their allocation to pods."""
 
 import asyncio
-from collections import Counter
 
 import pytest
 from hypothesis import given
@@ -10,17 +9,17 @@ from hypothesis import strategies as st
 from tests.support.agent import extension, make_pod
 from windlass.apis.resources import NODES, PODS
 from windlass.config import PluginsConfig
-from windlass.errors import ConfigError
+from windlass.errors import ConfigError, RuntimeDriverError
 from windlass.plugin import hookspecs
 from windlass.plugin.interfaces.devices import DeviceAllocation, DeviceInfo
 from windlass.plugin.interfaces.runtime import Device, Mount
 from windlass.plugin.loading.manager import PluginManager
 from windlass.rules.pod_resources import pod_requests
 from windlass.testing.conformance.devices import DeviceConformance
-from windlass_hostagent.devices import manager
+from windlass_hostagent.devices import calls
 from windlass_hostagent.devices.files import DeviceFiles
 from windlass_hostagent.devices.manager import DeviceManager
-from windlass_hostagent.devices.plan import assign, container_slots
+from windlass_hostagent.devices.plan import container_slots
 from windlass_hostagent.node.status import NodeHealth, NodeStatusReporter
 
 GPU = "example.com/gpu"
@@ -190,13 +189,25 @@ async def test_a_faulty_driver_is_named_and_does_not_affect_others(gpus, monkeyp
         async def list_devices(self):
             return listed or await asyncio.Event().wait()
 
-    monkeypatch.setattr(manager, "CALL_SECONDS", 0.01)
+    monkeypatch.setattr(calls, "CALL_SECONDS", 0.01)
     devices = DeviceManager([extension("device_drivers/gpus", gpus), extension("device_drivers/faulty", Faulty())])
     await devices.discover()
     (degraded,) = await devices.degradations()
     assert degraded.message.startswith("device_drivers/faulty of plugin toy")
     assert problem in degraded.message
     assert devices.counts(only_healthy=True) == {GPU: 2}
+
+
+async def devices_of_last(ids, *pods):
+    """Start the first container of each pod, and return the devices of all containers of the last."""
+    gpus = Gpus()
+    gpus.devices = [DeviceInfo(device_id) for device_id in ids]
+    devices = DeviceManager([extension("device_drivers/gpus", gpus)])
+    await devices.discover()
+    for pod in pods:
+        await devices.allocate(pod, pod["spec"]["containers"][0])
+    containers = [*pod["spec"].get("initContainers", ()), *pod["spec"]["containers"]]
+    return {device.id for spec in containers for device in devices.assigned(pod, spec).get(GPU, ())}
 
 
 @given(
@@ -212,9 +223,11 @@ def test_a_pod_takes_its_request_and_concurrent_containers_share_nothing(inits, 
         "containers": [container(f"c{index}", count) for index, count in enumerate(mains)],
     }
     slots, needed = container_slots(spec, GPU), pod_requests(spec)[GPU]
-    devices = {str(number): DeviceInfo(str(number)) for number in range(needed)}
-    assert sorted(assign(devices, Counter(), (), slots, "c0")) == sorted(devices)
-    assert assign(devices, Counter("0"), (), slots, "c0") is None
+    ids = {str(number) for number in range(needed)}
+    pod = gpu_pod("a", **spec)
+    assert asyncio.run(devices_of_last(ids, pod)) == ids
+    with pytest.raises(RuntimeDriverError, match="not enough free"):
+        asyncio.run(devices_of_last(ids, gpu_pod("first"), pod))
     running = set()
     for one in (*spec["initContainers"], *spec["containers"]):
         assert running.isdisjoint(slots[one["name"]])

@@ -43,11 +43,13 @@ def released(boxes):
         ({"resources": LIMITS}, "cannot enforce pod-level limits"),
         (
             {"resourceClaims": [{"name": "gpu", "resourceClaimName": "gpu"}], "containers": [CLAIMING]},
-            "does not allocate devices",
+            "no plugin on this node prepares resourceClaims",
         ),
     ],
 )
-async def test_a_pod_that_cannot_be_obeyed_stays_pending(released, spec, words):
+async def test_a_pod_that_cannot_be_obeyed_stays_pending(released, spec, words, tmp_path):
+    released.context.runtime_name = "released"  # a simulated node runs pods with claims
+    released.context.data_dir = tmp_path
     status = await run(released, make_pod(**spec))
     assert status["phase"] == "Pending"
     assert words in status["containerStatuses"][0]["state"]["waiting"]["message"]

@@ -1,0 +1,75 @@
+"""Runs the device drivers that serve other programs, and prepares the ResourceClaims of pods through them."""
+
+import asyncio
+from collections.abc import Callable, Sequence
+from typing import Any
+
+from windlass import Obj, RuntimeDriverError
+from windlass.logs import get_logger
+from windlass.plugin.interfaces.devices import ClaimedDevice, ClaimPreparing, DeviceAccess, DeviceBroker
+from windlass_hostagent.devices.calls import CallError, call
+from windlass_hostagent.extensions import Extension
+
+RESTART_SECONDS = 5.0
+log = get_logger(__name__)
+
+
+class Brokers:
+    """The drivers that are a `DeviceBroker`. `claims` is None if none of them prepares claims."""
+
+    def __init__(self, drivers: Sequence[Extension[Any]]) -> None:
+        self._brokers = [extension for extension in drivers if isinstance(extension.driver, DeviceBroker)]
+        self.drivers: list[DeviceBroker] = [extension.driver for extension in self._brokers]
+        self.claims = next((driver for driver in self.drivers if isinstance(driver, ClaimPreparing)), None)
+        self._orphans: list[str] = []
+        self._has_orphans = asyncio.Event()
+
+    def start(self, group: asyncio.TaskGroup, access: DeviceAccess) -> None:
+        """Start the brokers' tasks."""
+        for extension in self._brokers:
+            group.create_task(_serve(extension, access), name=extension.name)
+        if self.claims is not None:
+            group.create_task(self._unprepare_orphans(), name="orphaned-claims")
+
+    async def prepare_node(self, pod: Obj) -> None:
+        """Let the brokers prepare for a pod that may be one of their clients. Raises RuntimeDriverError."""
+        if any(volume.get("hostPath") for volume in pod["spec"].get("volumes") or ()):
+            for extension in self._brokers:
+                await call(extension, "prepare_pod", extension.driver.prepare_pod(pod))
+
+    def claimed(self, pod: Obj, container: Obj) -> Sequence[ClaimedDevice]:
+        """Return the devices of a container's claims. Raises RuntimeDriverError."""
+        if self.claims is None or not (container.get("resources") or {}).get("claims"):
+            return ()
+        return self.claims.claimed_devices(pod, container)
+
+    async def unprepare(self, uid: str) -> None:
+        """Release a pod's claims, if it has any. Raises RuntimeDriverError."""
+        if self.claims is not None and uid in self.claims.claiming_pods():
+            await self.claims.unprepare_claims(uid)
+
+    def collect(self, is_kept: Callable[[str], bool]) -> None:
+        """Release the claims of all other pods, in the background: a driver that hangs must not delay the caller."""
+        self._orphans = [uid for uid in self.claims.claiming_pods() if not is_kept(uid)] if self.claims else []
+        if self._orphans:
+            self._has_orphans.set()
+
+    async def _unprepare_orphans(self) -> None:
+        while True:
+            await self._has_orphans.wait()
+            self._has_orphans.clear()
+            for uid in self._orphans:
+                try:
+                    await self.unprepare(uid)
+                except Exception as error:
+                    trace = None if isinstance(error, RuntimeDriverError) else error
+                    log.warning("orphaned_claims_kept", pod_uid=uid, error=str(error), exc_info=trace)
+
+
+async def _serve(extension: Extension[DeviceBroker], access: DeviceAccess) -> None:
+    while True:
+        try:
+            await extension.driver.serve(access)
+        except Exception as error:  # noqa: BLE001 - a plugin may raise anything
+            extension.calls.failure("serve", str(CallError(extension, "serve", repr(error))), error)
+        await access.clock.sleep(RESTART_SECONDS)

@@ -1,0 +1,84 @@
+"""Follows the device drivers while the agent runs, and passes their changes on to the Node."""
+
+import asyncio
+from collections.abc import Callable, Sequence
+
+from windlass import ApiError, Obj
+from windlass.aio import wait_event
+from windlass.clock import housekeeping
+from windlass.logs import get_logger
+from windlass.plugin.interfaces.devices import DeviceAccess, DeviceDriver, DeviceWatching
+from windlass_hostagent.devices.labels import DeviceLabels
+from windlass_hostagent.extensions import Extension
+from windlass_hostagent.pod_fields import is_terminal
+from windlass_hostagent.pods.context import AgentContext
+
+POLL_SECONDS = 5.0
+LABEL_RETRY_SECONDS = 30.0
+log = get_logger(__name__)
+
+
+class NodeDevices:
+    """The tasks of the node's devices. `on_change` is called when the Node's status is outdated."""
+
+    def __init__(self, context: AgentContext, pods: Callable[[], Sequence[Obj]], on_change: Callable[[], None]) -> None:
+        self._context, self._pods, self._on_change = context, pods, on_change
+        self._queried = asyncio.Event()
+
+    def start(self, group: asyncio.TaskGroup) -> None:
+        """Start the tasks."""
+        context, manager = self._context, self._context.devices
+        access = DeviceAccess(
+            client=context.client,
+            clock=context.clock,
+            pods=lambda: [pod for pod in self._pods() if not is_terminal(pod)],
+            devices=lambda: {resource: list(known.values()) for resource, known in manager.inventory.devices.items()},
+            assigned=manager.assigned,
+            claimed=manager.brokers.claimed,
+        )
+        manager.brokers.start(group, access)
+        for extension in manager.inventory.drivers:
+            group.create_task(self._follow(extension), name=f"follow-{extension.name}")
+        group.create_task(self._keep_labels(), name="device-labels")
+
+    async def _follow(self, extension: Extension[DeviceDriver]) -> None:
+        context, inventory, changed = self._context, self._context.devices.inventory, asyncio.Event()
+        async with asyncio.TaskGroup() as group:
+            watching = group.create_task(_watch(extension, changed))
+            while True:
+                must_poll = not isinstance(extension.driver, DeviceWatching) or watching.done()
+                is_failing = extension.name in inventory.failures()
+                await wait_event(
+                    changed, housekeeping(context.clock), POLL_SECONDS if must_poll or is_failing else None
+                )
+                changed.clear()
+                before = inventory.devices
+                await context.devices.discover(extension)
+                context.count_devices()
+                self._queried.set()
+                if inventory.devices != before:
+                    self._on_change()
+
+    async def _keep_labels(self) -> None:
+        context = self._context
+        labels = DeviceLabels(context.client, context.node_name, context.data_dir)
+        while True:
+            self._queried.clear()
+            try:
+                await labels.update(context.devices.inventory.labels())
+            except (ApiError, OSError) as error:
+                log.warning("device_labels_not_set", error=str(error))
+                await housekeeping(context.clock).sleep(LABEL_RETRY_SECONDS)
+            else:
+                await self._queried.wait()
+
+
+async def _watch(extension: Extension[DeviceDriver], changed: asyncio.Event) -> None:
+    if not isinstance(extension.driver, DeviceWatching):
+        return
+    try:
+        async for _ in extension.driver.watch_devices():
+            changed.set()
+    except Exception as error:  # noqa: BLE001 - a plugin may raise anything, and polling takes over
+        extension.calls.failure("watch_devices", f"{extension.title}: watch_devices failed: {error!r}", error)
+    changed.set()

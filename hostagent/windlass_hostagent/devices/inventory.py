@@ -41,6 +41,11 @@ class Inventory:
         """Return the labels of all drivers."""
         return {key: value for report in self._reports.values() for key, value in report.labels.items()}
 
+    def superseded(self, name: str, resource: str) -> Extension[DeviceDriver] | None:
+        """Return the driver with this name if it lists a resource, but has given way to another driver."""
+        listing = (extension for extension in self.drivers if resource in self._reports[extension.name].devices)
+        return next((other for other in listing if other.name == name and other is not self.owners[resource]), None)
+
     async def query(self, extension: Extension[DeviceDriver]) -> None:
         """Query one driver."""
         try:

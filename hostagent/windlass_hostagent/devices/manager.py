@@ -103,20 +103,32 @@ class DeviceManager:
     async def _allocate(self, pod: Obj, name: str, resource: str) -> DeviceAllocation:
         uid, slots = pod["metadata"]["uid"], container_slots(pod["spec"], resource)
         async with self._locks[resource]:
-            owner = self.inventory.owners.get(resource)
-            if owner is None:
-                raise self._shortage(resource)
-            held = self._pods.get(uid, {}).get(resource)
-            if held is None or held.driver != owner.name or name not in held.allocations:
-                held = await self._assign(owner, resource, uid, slots, name)
-                pods = {**self._pods, uid: {**self._pods.get(uid, {}), resource: held}}
-                self._save(pods)
-                self._pods = pods
+            owner, held = await self._hold(resource, uid, slots, name)
         ids = device_ids(held.units, slots[name])
         if not isinstance(owner.driver, DevicePreStarting):
             return await _call(owner, "allocate", _allocation(owner.driver, resource, ids))
         await _call(owner, "pre_start", owner.driver.pre_start(resource, ids), PRE_START_SECONDS)
         return held.allocations[name]
+
+    async def _hold(
+        self, resource: str, uid: str, slots: Mapping[str, range], name: str
+    ) -> tuple[Extension[DeviceDriver], Assignment]:
+        """Return the driver for container `name`, and the pod's stored assignment, which is created or changed as needed."""
+        owner, held = self.inventory.owners.get(resource), self._pods.get(uid, {}).get(resource)
+        if owner is None:
+            raise self._shortage(resource)
+        if held is not None:
+            is_known = self.inventory.devices[resource].keys() >= set(held.units)
+            former = None if is_known else self.inventory.superseded(held.driver, resource)
+            if former is not None and not isinstance(former.driver, DevicePreStarting):
+                return former, held
+            if held.driver == owner.name and name in held.allocations:
+                return owner, held
+        held = await self._assign(owner, resource, uid, slots, name)
+        pods = {**self._pods, uid: {**self._pods.get(uid, {}), resource: held}}
+        self._save(pods)
+        self._pods = pods
+        return owner, held
 
     async def _assign(
         self, owner: Extension[DeviceDriver], resource: str, uid: str, slots: Mapping[str, range], name: str

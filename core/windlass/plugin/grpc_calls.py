@@ -1,5 +1,6 @@
 """Unary gRPC calls to CRI runtimes and CSI drivers, whose responses are not trusted to be well-formed."""
 
+from collections.abc import Mapping
 from typing import Any
 
 from google.protobuf.message import DecodeError  # type: ignore[import-untyped]
@@ -12,12 +13,19 @@ class ResponseError(WindlassError):
     """A response is missing, too large or undecodable. The call may have had its effect."""
 
 
-async def call_unary(
-    channel: Channel, path: str, request: Any, response_type: Any, *, timeout_seconds: float | None, max_bytes: int
+async def call_unary(  # noqa: PLR0913 - the options are keywords
+    channel: Channel,
+    path: str,
+    request: Any,
+    response_type: Any,
+    *,
+    timeout_seconds: float | None,
+    max_bytes: int,
+    metadata: Mapping[str, str] | None = None,
 ) -> Any:
     """Send a protobuf message and return the response. Raises ResponseError, and the errors of grpclib."""
     method = UnaryUnaryMethod(channel, path, type(request), response_type)
-    async with method.open(timeout=timeout_seconds) as stream:
+    async with method.open(timeout=timeout_seconds, metadata=metadata) as stream:
         await stream.send_message(request, end=True)
         _limit_response(stream, max_bytes)
         try:

@@ -1,4 +1,4 @@
-"""A gRPC client of the two CRI services."""
+"""A gRPC client of the two CRI services, and of containerd's own service for containers."""
 
 from typing import Any
 
@@ -16,9 +16,12 @@ CHANGE_SECONDS = 120.0
 MAX_RESPONSE_BYTES = 16 << 20
 """The kubelet's limit."""
 UNAVAILABLE = "RuntimeUnavailable"
+CONTAINERD_SERVICE = "containerd.services.containers.v1.Containers"
+CONTAINERD_METADATA = {"containerd-namespace": "k8s.io"}
+"""The namespace in which containerd keeps the containers of CRI."""
 
 _METHODS: dict[str, dict[str, tuple[Any, Any]]] = {
-    "RuntimeService": {
+    "runtime.v1.RuntimeService": {
         "Version": (messages.Empty, messages.VersionResponse),
         "Status": (messages.Empty, messages.StatusResponse),
         "RuntimeConfig": (messages.Empty, messages.RuntimeConfigResponse),
@@ -40,17 +43,21 @@ _METHODS: dict[str, dict[str, tuple[Any, Any]]] = {
         "Exec": (messages.ExecRequest, messages.StreamResponse),
         "Attach": (messages.AttachRequest, messages.StreamResponse),
     },
-    "ImageService": {
+    "runtime.v1.ImageService": {
         "ImageStatus": (messages.ImageRequest, messages.ImageStatusResponse),
         "ListImages": (messages.Empty, messages.ListImagesResponse),
         "PullImage": (messages.PullImageRequest, messages.Id),
         "RemoveImage": (messages.ImageRequest, messages.Empty),
         "ImageFsInfo": (messages.Empty, messages.ImageFsInfoResponse),
     },
+    CONTAINERD_SERVICE: {
+        "Get": (messages.Id, messages.StoredContainerRequest),
+        "Update": (messages.StoredContainerRequest, messages.Empty),
+    },
 }
 # `pb` is the protobuf class inside a proto-plus one. It takes nested dictionaries, and reads fields without a wrapper.
 _SIGNATURES = {
-    name: (f"/runtime.v1.{service}/{name}", request.pb(), response.pb())
+    name: (f"/{service}/{name}", request.pb(), response.pb())
     for service, methods in _METHODS.items()
     for name, (request, response) in methods.items()
 }
@@ -84,9 +91,16 @@ class CriClient:
         except ValueError as error:
             raise RuntimeDriverError(f"{method}: a value cannot be sent to the runtime: {error}") from error
         self._channel = self._channel or Channel(path=self.socket_path)  # it needs the running event loop
+        metadata = CONTAINERD_METADATA if method in _METHODS[CONTAINERD_SERVICE] else None
         try:
             return await call_unary(
-                self._channel, path, request, response_type, timeout_seconds=seconds, max_bytes=MAX_RESPONSE_BYTES
+                self._channel,
+                path,
+                request,
+                response_type,
+                timeout_seconds=seconds,
+                max_bytes=MAX_RESPONSE_BYTES,
+                metadata=metadata,
             )
         except ResponseError as error:
             raise RuntimeDriverError(f"{method} to the runtime at {self.endpoint}: {error}") from error

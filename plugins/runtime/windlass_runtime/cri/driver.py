@@ -33,7 +33,7 @@ from windlass.plugin.interfaces.runtime import (
 )
 from windlass.plugin.interfaces.runtime_features import RuntimeFeatures
 from windlass_oci.registries.settings import RegistrySettings
-from windlass_runtime.cri import cni, containerd, messages, translate
+from windlass_runtime.cri import cdi, cni, containerd, messages, translate
 from windlass_runtime.cri.client import CHANGE_SECONDS, CriClient, CriError
 from windlass_runtime.cri.images import Images
 from windlass_runtime.cri.inventory import Inventory
@@ -172,7 +172,9 @@ class CriDriver:
 
     async def runtime_features(self) -> Mapping[str, RuntimeFeatures]:
         """Return the features that the runtime reports. It would ignore a field that is newer than itself."""
-        return translate.features_of(await self._client.call("Status"))
+        handlers = translate.features_of(await self._client.call("Status"))
+        is_containerd = self._identity.name == "containerd"
+        return {name: replace(features, cdi=is_containerd) for name, features in handlers.items()}
 
     async def run_pod_sandbox(self, config: SandboxConfig) -> str:
         """Create the pod's cgroup, and run the sandbox in it."""
@@ -295,7 +297,7 @@ class CriDriver:
     async def _check_features(self, config: ContainerConfig, handler: str) -> None:
         """Reject a restriction that the runtime would ignore. The agent's list of features may be ten seconds old."""
         is_recursive = any(mount.recursive_readonly for mount in config.mounts)
-        if not (is_recursive or config.strict_groups):
+        if not (is_recursive or config.strict_groups or config.cdi):
             return
         handlers, runtime = await self.runtime_features(), f"{self._identity.name} {self._identity.version}"
         features = handlers.get(handler, handlers[""])
@@ -303,11 +305,14 @@ class CriDriver:
             raise RuntimeDriverError(f"{runtime} does not support supplementalGroupsPolicy: Strict")
         if is_recursive and not features.recursive_readonly_mounts:
             raise RuntimeDriverError(f"{runtime} does not support recursive read-only mounts")
+        if config.cdi and not features.cdi:
+            raise RuntimeDriverError(f"the hooks and mount options of CDI devices need containerd, not {runtime}")
 
     async def start_container(self, container_id: str) -> None:
         """Start a container, and watch it. A runtime whose caller is cancelled would record a failed start."""
         async with self._slots.take():
             with _failing_as("RunContainerError"):
+                await self._apply_cdi_edits(container_id)
                 try:
                     await shielded(self._client.call("StartContainer", CHANGE_SECONDS, id=container_id))
                 except CriError:
@@ -315,6 +320,13 @@ class CriDriver:
                     if found is None or not found.started_at:
                         raise
         await self.container_status(container_id)
+
+    async def _apply_cdi_edits(self, container_id: str) -> None:
+        """Apply the recorded edits. Doing it after the creation would lose them if the agent exits in between."""
+        for listed in await self._inventory.listed_containers(id=container_id):
+            edits = translate.record_of(listed).get("cdi")
+            if edits and listed.state == messages.CONTAINER_CREATED:
+                await cdi.apply_edits(self._client, container_id, edits)
 
     async def update_container_resources(self, container_id: str, resources: ContainerResources) -> None:
         """Change a container's limits."""

@@ -435,3 +435,29 @@ class PullImageRequest(Message):
 
 class ImageFsInfoResponse(Message):
     image_filesystems = RepeatedField(FilesystemUsage, number=1)
+
+
+# The rest is from containerd's `containers.proto`.
+
+
+class TypedValue(Message):
+    """`google.protobuf.Any`. The value of an OCI configuration is JSON."""
+
+    type_url = Field(STRING, number=1)
+    value = Field(BYTES, number=2)
+
+
+class FieldMask(Message):
+    paths = RepeatedField(STRING, number=1)
+
+
+class StoredContainer(Message):
+    id = Field(STRING, number=1)
+    spec = Field(TypedValue, number=5)
+
+
+class StoredContainerRequest(Message):
+    """`UpdateContainerRequest` and `GetContainerResponse`."""
+
+    container = Field(StoredContainer, number=1)
+    update_mask = Field(FieldMask, number=2)

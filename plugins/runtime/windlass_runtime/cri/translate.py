@@ -2,6 +2,7 @@
 
 import json
 from collections.abc import Mapping, Sequence
+from dataclasses import asdict
 from typing import Any
 
 from windlass.plugin.interfaces.runtime import (
@@ -31,7 +32,7 @@ SANDBOX_RECORD = (
     "privileged",
     "first_host_id",
 )
-CONTAINER_RECORD = ("image", "tty", "stdin_once")
+CONTAINER_RECORD = ("image", "tty", "stdin_once", "cdi")
 NANOSECONDS = 1e9
 MIN_CPU_QUOTA_MICROS = 1000
 """The kernel rejects a smaller one."""
@@ -49,7 +50,7 @@ Fields = dict[str, Any]
 
 
 def _record(config: SandboxConfig | ContainerConfig, names: tuple[str, ...]) -> dict[str, str]:
-    return {RECORD: json.dumps({name: getattr(config, name) for name in names})}
+    return {RECORD: json.dumps({name: getattr(config, name) for name in names}, default=asdict)}
 
 
 def record_of(listed: Any) -> Fields:
@@ -188,7 +189,7 @@ def container_fields(config: ContainerConfig, sandbox: SandboxConfig, node_name:
             for device in config.devices
         ],
         "labels": {**config.labels, NODE: node_name},
-        "annotations": _record(config, CONTAINER_RECORD),
+        "annotations": {**config.device_annotations, **_record(config, CONTAINER_RECORD)},
         "log_path": config.log_path,
         "stdin": config.stdin,
         "stdin_once": config.stdin_once,

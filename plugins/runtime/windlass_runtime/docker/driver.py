@@ -33,7 +33,7 @@ from windlass.plugin.interfaces.runtime import (
     SandboxStatus,
 )
 from windlass.plugin.interfaces.runtime_features import RuntimeFeatures
-from windlass_runtime.docker import mount_check, signals, translate
+from windlass_runtime.docker import cdi, mount_check, signals, translate
 from windlass_runtime.docker.engine import DEFAULT_ENDPOINT, DockerApiError, DockerEngine, NotFound
 from windlass_runtime.docker.image_store import image_directory
 from windlass_runtime.docker.images import PULL_PROGRESS_SECONDS, Images
@@ -234,6 +234,9 @@ class DockerDriver:
         place = translate.placement_in(
             sandbox, replace(self._place, seccomp=await read_profile(config.seccomp_profile))
         )
+        if config.cdi:
+            info = await self._engine.request("GET", "/info")  # the daemon's settings may have changed since the start
+            config = await asyncio.to_thread(cdi.for_daemon, config, config.cdi, info)
         config = replace(config, mounts=[await with_possible_propagation(mount) for mount in config.mounts])
         body = translate.container_body(await self._users.resolve(config), place)
         async with self._slots.take():

@@ -216,6 +216,10 @@ def host_config(config: ContainerConfig, place: Place) -> dict[str, Any]:
             {"PathOnHost": d.host_path, "PathInContainer": d.container_path, "CgroupPermissions": d.permissions}
             for d in config.devices
         ]
+    if config.cdi:
+        host["DeviceRequests"] = [{"Driver": "cdi", "DeviceIDs": list(config.cdi.names)}]
+    if config.device_annotations:
+        host["Annotations"] = dict(config.device_annotations)
     if place.runtime:
         host["Runtime"] = place.runtime
     if place.ulimits:
@@ -232,7 +236,7 @@ def features_of(info: Mapping[str, Any], *, is_root: bool) -> RuntimeFeatures:
     # An older daemon ignores the option.
     is_recursive = version("ServerVersion") >= (25,) and version("KernelVersion") >= (5, 12)
     return RuntimeFeatures(
-        recursive_readonly_mounts=is_recursive, strict_groups=True, pod_limits=is_root, resizing=True
+        recursive_readonly_mounts=is_recursive, strict_groups=True, pod_limits=is_root, resizing=True, cdi=True
     )
 
 

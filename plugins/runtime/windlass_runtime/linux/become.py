@@ -9,7 +9,7 @@ import socket
 import stat
 import struct
 import termios
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
 from typing import Any
 
@@ -49,7 +49,7 @@ def reset_signals() -> None:
         signal.signal(number, signal.SIG_DFL)
 
 
-def become(config: Config, argv: Sequence[str]) -> None:
+def become(config: Config, argv: Sequence[str], before_exec: Callable[[], None] | None = None) -> None:
     """Execute the program, with the steps and messages of runc. Never returns. Raises OSError if it cannot be found."""
     isolated = bool(config["namespaces"])
     if isolated:
@@ -79,6 +79,8 @@ def become(config: Config, argv: Sequence[str]) -> None:
         sys_.no_new_privileges()
         if program:
             sys_.seccomp_filter(program)
+    if before_exec is not None:
+        before_exec()
     _exec(path, argv, env)
 
 

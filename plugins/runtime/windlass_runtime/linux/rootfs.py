@@ -5,7 +5,7 @@ import errno
 import os
 import re
 import stat
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
 from typing import Any
 
@@ -29,7 +29,12 @@ VISIBLE_CONTROLLERS = frozenset({*cgroups.V1_CONTROLLERS, "cpuset"})
 """Java ignores all of a container's limits unless `cpuset` is mounted too."""
 
 
-def enter(directory: Path, config: Mapping[str, Any], user_namespace: int | None = None) -> None:
+def enter(
+    directory: Path,
+    config: Mapping[str, Any],
+    user_namespace: int | None = None,
+    before_pivot: Callable[[], None] | None = None,
+) -> None:
     """Build the container's root file system and pivot into it. Raises OSError that names the mount that failed.
 
     With a `user_namespace`, the files have the owners in that namespace that they would have on the host without it.
@@ -50,14 +55,19 @@ def enter(directory: Path, config: Mapping[str, Any], user_namespace: int | None
     _kernel_file_systems(root, config)
     if not (config.get("privileged") or config.get("unmasked_proc")):
         _mask(root)  # before the volumes, whose symlinks could redirect it
+    options = (config.get("cdi") or {}).get("mount_options") or {}
     # Parents first, so that a nested mount is not hidden by the one above it.
     for mount, copy in sorted(mounts, key=lambda pair: len(_parts(pair[0]["container_path"]))):
         with sys_.describing(f"cannot mount {mount['container_path']}"):
+            for option in options.get(mount["container_path"], ()):
+                sys_.restrict_mount(copy, option)
             _bind(top, mount, copy)
     with sys_.describing(f"cannot create the working directory {config['working_dir']}"):
         os.close(open_or_create(top, config["working_dir"], directory=True))
     os.close(top)
     os.chdir(root)
+    if before_pivot is not None:
+        before_pivot()
     sys_.pivot_root()
     if config.get("readonly_rootfs"):
         sys_.mount("none", "/", flags=sys_.MS_REMOUNT | sys_.MS_BIND | sys_.MS_RDONLY)

@@ -23,6 +23,7 @@ IN_MODIFY, IN_CREATE, IN_MOVED_TO = 0x2, 0x100, 0x80
 _AT_FDCWD, _AT_EMPTY_PATH, _AT_RECURSIVE, _OPEN_TREE_CLONE, _RESOLVE_IN_ROOT = -100, 0x1000, 0x8000, 1, 0x10
 _MOVE_FROM_FD, _MOVE_TO_FD = 0x4, 0x40
 _MOUNT_ATTR_RDONLY, _MOUNT_ATTR_IDMAP = 1, 0x100000
+_MOUNT_RESTRICTIONS = {"nosuid": 2, "nodev": 4, "noexec": 8}
 _SECCOMP_SET_MODE_FILTER = 1
 _KEYCTL_JOIN_SESSION_KEYRING = 1
 _OWN_CAPABILITIES = struct.pack("=II", 0x20080522, 0)
@@ -132,6 +133,12 @@ def set_mount(mounted: int, *, readonly: bool = False, recursive: bool = False, 
     if propagation:
         attributes = struct.pack("=QQQQ", 0, 0, propagation, 0)
         _call("mount_setattr", mounted, b"", _AT_EMPTY_PATH | _AT_RECURSIVE, attributes, ctypes.c_size_t(32))
+
+
+def restrict_mount(mounted: int, option: str) -> None:
+    """Set `nosuid`, `nodev` or `noexec` on a cloned mount. Raises OSError."""
+    attributes = struct.pack("=QQQQ", _MOUNT_RESTRICTIONS[option], 0, 0, 0)
+    _call("mount_setattr", mounted, b"", _AT_EMPTY_PATH, attributes, ctypes.c_size_t(32))
 
 
 def map_mount(mounted: int, namespace: int) -> None:

@@ -147,6 +147,7 @@ class ProcessDriver:
             strict_groups=True,
             pod_limits=True,
             resizing=True,
+            cdi=True,
         )
         return {"": features}
 

@@ -2,7 +2,8 @@
 
 A shim is a fork of the launcher (`launcher.py`). It reports to the driver over a socket whether the container started. It then
 becomes a waiter, and leaves the log and the exit status to the monitor (`monitor.py`). A terminal or an open stdin cannot be
-passed from one monitor to the next, so the shim of such a container does that work itself, as do all shims without root.
+passed from one monitor to the next, so the shim of such a container does that work itself, as do all shims without root
+and those that have hooks to run after the exit.
 
 All state is in atomically written files in the container's directory: `config.json`, `run.json` and `exit.json`.
 """
@@ -22,6 +23,7 @@ from typing import Any
 
 from windlass_runtime.linux import become, cgroups, defaults, pausing, rootfs, user_namespaces, waiter
 from windlass_runtime.linux import syscalls as sys_
+from windlass_runtime.linux.hooks import Hooks
 from windlass_runtime.process import frames
 from windlass_runtime.process.console import Console, send_exit
 from windlass_runtime.process.crilog import LogWriter
@@ -125,7 +127,7 @@ def _log_writer(config: Config) -> LogWriter:
     return LogWriter(Path(config["log_path"]), rotate_bytes=config["log_max_bytes"], max_files=config["log_max_files"])
 
 
-def _spawn(directory: Path, config: Config, lock: int) -> tuple[Child, Streams]:
+def _spawn(directory: Path, config: Config, lock: int, hooks: Hooks | None) -> tuple[Child, Streams]:
     """Fork the container, and return it with the shim's ends of its streams. Raises OSError."""
 
     def enter() -> None:
@@ -135,7 +137,7 @@ def _spawn(directory: Path, config: Config, lock: int) -> tuple[Child, Streams]:
         os.close(lock)
         users = user_namespaces.of_process(config["sandbox_pid"]) if config.get("first_host_id") else None
         if config["namespaces"]:
-            rootfs.enter(directory, config, users)
+            rootfs.enter(directory, config, users, hooks.before_pivot if hooks else None)
         if users is not None:
             user_namespaces.join(users, config["first_host_id"], theirs)
             sys_.unshare(sys_.CLONE_NEWNS)  # a copy that the pod owns: it may add mounts, but not undo ours
@@ -151,8 +153,20 @@ def _spawn(directory: Path, config: Config, lock: int) -> tuple[Child, Streams]:
     if config["namespaces"]:
         _join_namespaces(config)
     ours, theirs = ((-1, -1, -1), ()) if config.get("tty") else open_pipes(stdin=bool(config.get("stdin")))
-    child = spawn(config, config["argv"], theirs, enter=enter)
+    child = spawn(config, config["argv"], theirs, enter=enter, hooks=hooks)
+    if hooks and not child.problem:
+        child = _after_start(child, hooks)
     return child, Streams(*ours) if theirs else Streams(child.terminal, child.terminal, terminal=True)
+
+
+def _after_start(child: Child, hooks: Hooks) -> Child:
+    """Run the poststart hooks. As with runc, the start fails if one of them does."""
+    try:
+        hooks.after_start()
+    except OSError as error:
+        os.kill(child.pid, signal.SIGKILL)
+        return child._replace(problem=become.failure(error))
+    return child
 
 
 class Pump:
@@ -243,20 +257,26 @@ class Pump:
 
 def run_container(directory: Path, config: Config, report: socket.socket, lock: int) -> None:
     """Start the container, release the launch lock, report, and stay until the container has exited."""
+    stages = {hook["stage"] for hook in (config.get("cdi") or {}).get("hooks", ())}
+    hooks = Hooks(directory, config) if stages else None
     try:
-        child, streams = _spawn(directory, config, lock)
+        child, streams = _spawn(directory, config, lock, hooks)
     except OSError as error:
         child, streams = Child(0, -1, become.failure(error)), Streams()
     if problem := child.problem:
         if child.pid:
             child.wait()
+        if child.pid and hooks:
+            kill_leftovers(config)
+            hooks.after_exit()
         _write_exit(directory, START_ERROR, "StartError", problem.decode(errors="replace"))
         report.send(problem)
         return
     mine = os.getpid()
     run = {"pid": child.pid, "start": start_time(child.pid), "shim": mine, "shim_start": start_time(mine)}
     started = {**run, "boot": boot_id(), "started_at": time.time()}
-    if config["namespaces"] and streams.stdin < 0 and resource.getrlimit(resource.RLIMIT_NOFILE)[0] >= MONITOR_FILES:
+    has_own_work = streams.stdin >= 0 or "poststop" in stages
+    if config["namespaces"] and not has_own_work and resource.getrlimit(resource.RLIMIT_NOFILE)[0] >= MONITOR_FILES:
         status, status_writer = os.pipe()
         pipes = [streams.stdout, streams.stderr, status]
         write_json(directory / "run.json", {**started, "pipes": pipes})
@@ -265,10 +285,10 @@ def run_container(directory: Path, config: Config, report: socket.socket, lock: 
     write_json(directory / "run.json", started)
     os.close(lock)
     report.close()
-    _serve(directory, config, child, pump)
+    _serve(directory, config, child, pump, hooks)
 
 
-def _serve(directory: Path, config: Config, child: Child, pump: Pump) -> None:
+def _serve(directory: Path, config: Config, child: Child, pump: Pump, hooks: Hooks | None) -> None:
     """Do the monitor's work for this shim's own container."""
     while pump.step(CONGESTED_POLL_SECONDS if pump.console.congested else None):
         pass
@@ -278,7 +298,8 @@ def _serve(directory: Path, config: Config, child: Child, pump: Pump) -> None:
     kill_leftovers(config)
     pump.drain()
     code = child.wait()
-    record_exit(directory, config, code)
+    hook_failures = hooks.after_exit() if hooks else ""
+    record_exit(directory, config, code, hook_failures)
     if clients := pump.console.release():
         if config["namespaces"]:  # children would go into the container's pid namespace, which is gone
             sys_.setns("/proc/self/ns/pid")
@@ -294,11 +315,11 @@ def kill_leftovers(config: Config) -> None:
             cgroups.kill(cgroups.folder(config["cgroup"], cgroups.TRACKING))
 
 
-def record_exit(directory: Path, config: Config, code: int) -> None:
+def record_exit(directory: Path, config: Config, code: int, message: str = "") -> None:
     """Write the exit status. As in containerd, the OOM kill of any process is the reason, whatever the exit code."""
     oom = config["cgroups"] and cgroups.oom_kills(config["cgroup"]) > 0
     reason = "Completed" if code == 0 else "Error"
-    _write_exit(directory, code, "OOMKilled" if oom else reason, "")
+    _write_exit(directory, code, "OOMKilled" if oom else reason, message)
 
 
 def _write_exit(directory: Path, code: int, reason: str, message: str) -> None:

@@ -6,6 +6,7 @@ from collections.abc import Callable, Mapping, Sequence
 from typing import Any, NamedTuple
 
 from windlass_runtime.linux import become
+from windlass_runtime.linux.hooks import Hooks
 from windlass_runtime.process.files import receive
 
 
@@ -28,7 +29,12 @@ def exit_code(status: int) -> int:
 
 
 def spawn(
-    config: Mapping[str, Any], command: Sequence[str], streams: Sequence[int], *, enter: Callable[[], None]
+    config: Mapping[str, Any],
+    command: Sequence[str],
+    streams: Sequence[int],
+    *,
+    enter: Callable[[], None],
+    hooks: Hooks | None = None,
 ) -> Child:
     """Run a command with three standard streams, which this call closes. Without `streams` it gets a terminal.
 
@@ -42,7 +48,7 @@ def spawn(
             os.setsid()
             enter()
             _connect(streams, report)
-            become.become(config, command)
+            become.become(config, command, hooks.before_exec if hooks else None)
         except BaseException as error:  # noqa: BLE001 - the parent reports any failure
             report.send(b"E" + become.failure(error)[:4000])
         finally:
@@ -50,6 +56,8 @@ def spawn(
     report.close()
     for descriptor in streams:
         os.close(descriptor)
+    if hooks:
+        hooks.attend(pid)
     terminal, problem = -1, b""
     with reports:  # exec closes the other end
         while (received := receive(reports, 4096, 1))[0]:

@@ -121,6 +121,8 @@ def _check_unisolated(config: ContainerConfig, image: LocalImage) -> None:
         raise RuntimeDriverError("without root, the process runtime runs only the image `host`", reason=FAILED)
     if any(mount.container_path not in AGENT_FILES for mount in config.mounts):
         raise RuntimeDriverError("the process runtime requires root to mount volumes", reason=FAILED)
+    if config.cdi:
+        raise RuntimeDriverError("the process runtime requires root for the hooks of CDI devices", reason=FAILED)
     uid = config.user.partition(":")[0]
     if uid and os.geteuid() != 0 and uid != str(os.geteuid()):
         raise RuntimeDriverError(f"the process runtime requires root to run a container as user {uid}", reason=FAILED)

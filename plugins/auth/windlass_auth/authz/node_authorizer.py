@@ -1,9 +1,8 @@
 """The node authorizer: an agent may access its own Node, Lease and pods and the objects they refer to, and read all Nodes."""
 
-from collections.abc import Iterator, Mapping
-from typing import Any
 
 from windlass.plugin.interfaces.authn import Attributes, Decision, ObjectReader, Rules, UserInfo
+from windlass.rules.pod_references import referenced_names
 from windlass_auth.authz.node_devices import authorize_devices
 from windlass_auth.authz.node_storage import (
     STORAGE,
@@ -157,35 +156,8 @@ def _referenced(attributes: Attributes, node: str, reader: ObjectReader) -> Deci
     name = requested_name(attributes)
     if attributes.verb in READ_VERBS and name and attributes.namespace:
         for pod in pods_of(node, attributes.namespace, reader):
-            if name in set(_references(pod["spec"], kind)):
+            if name in set(referenced_names(pod["spec"], kind)):
                 return ALLOWED
         if kind == "secrets" and is_volume_secret(attributes.namespace, name, node, reader):
             return ALLOWED
     return _denied(f"no pod on node {node} refers to {kind} {attributes.namespace}/{name}")
-
-
-def _references(spec: Mapping[str, Any], resource: str) -> Iterator[str]:
-    """Yield the names of ConfigMaps or Secrets that a pod refers to."""
-    key, source_key, volume = (
-        ("configMapKeyRef", "configMapRef", "configMap")
-        if resource == "configmaps"
-        else ("secretKeyRef", "secretRef", "secret")
-    )
-    for container in (
-        *spec.get("initContainers", ()),
-        *spec.get("containers", ()),
-        *spec.get("ephemeralContainers", ()),
-    ):
-        for variable in container.get("env", ()):
-            yield variable.get("valueFrom", {}).get(key, {}).get("name", "")
-        for source in container.get("envFrom", ()):
-            yield source.get(source_key, {}).get("name", "")
-    for declared in spec.get("volumes", ()):
-        for source in (declared, *declared.get("projected", {}).get("sources", ())):
-            named = source.get(volume, {})
-            yield named.get("secretName") or named.get("name", "")
-    if resource == "secrets":
-        for reference in spec.get("imagePullSecrets", ()):
-            yield reference.get("name", "")
-        for declared in spec.get("volumes", ()):
-            yield declared.get("csi", {}).get("nodePublishSecretRef", {}).get("name", "")

@@ -13,6 +13,7 @@ from windlass.cli.local.recall import recall_plugins
 from windlass.cli.manifest_files import read_files
 from windlass.cli.options import config_option, data_dir_option, log_level_option
 from windlass.cli.results import show_results
+from windlass.cli.submission import read_submission, submission_options
 from windlass.cli.terminal import echo_styled, unfiltered_output
 from windlass.config import load_config
 from windlass.errors import PluginError
@@ -33,7 +34,9 @@ __all__ = [
     "log_level_option",
     "plugin_options",
     "read_files",
+    "read_submission",
     "show_results",
+    "submission_options",
     "unfiltered_output",
 ]
 

@@ -16,7 +16,7 @@ from windlass.errors import WindlassError
 if TYPE_CHECKING:
     from windlass.client.manifests import ObjectResult
 
-ACTION_STYLES = {"created": "green", "configured": "yellow", "deleted": "red"}
+ACTION_STYLES = {"created": "green", "configured": "yellow", "deleted": "red", "pruned": "red", "kept": "cyan"}
 
 
 def show_results(results: "Sequence[ObjectResult]", *, dry_run: bool = False) -> None:
@@ -28,7 +28,8 @@ def show_results(results: "Sequence[ObjectResult]", *, dry_run: bool = False) ->
             report(f"warning: {result.location}: {result.label}: {warning}", err=True)
         if result.error is None:
             action = (result.action, ACTION_STYLES.get(result.action, "dim"))
-            echo_styled(f"{result.label} ", action, " (dry run)" if dry_run else "")
+            reason = f": {result.hint}" if result.hint else ""
+            echo_styled(f"{result.label} ", action, " (dry run)" if dry_run else "", reason)
     raise_for_failures(results)
 
 

@@ -31,8 +31,21 @@ class ManifestError(WindlassError):
 
 
 @dataclass(frozen=True, slots=True)
+class ApplySet:
+    """Identifies files from one apply to the next, by a name in the request's namespace."""
+
+    name: str
+    prune: bool = False
+    """Delete the objects that the files created earlier and no longer contain."""
+    delete_data: bool = False
+    """Also prune claims, volumes, snapshots, namespaces, CRDs and their owners."""
+    selector: str = ""
+    """Prune only the objects that match this label selector."""
+
+
+@dataclass(frozen=True, slots=True)
 class ObjectResult:
-    """The outcome for one object. `action` is created, configured, unchanged, deleted, absent or failed."""
+    """The outcome for one object. `action` is created, configured, unchanged, deleted, absent, pruned, kept or failed."""
 
     resource: Resource
     kind: str
@@ -44,7 +57,7 @@ class ObjectResult:
     warnings: Sequence[str]
     error: ApiError | None
     hint: str = ""
-    """Advice on how to correct the manifest, or ''."""
+    """Advice on how to correct the manifest, why the object was kept, or ''."""
     object: Obj | None = None
     """The object as it was or would be stored, if `include_object` was set."""
 
@@ -64,23 +77,33 @@ async def apply_manifests(  # noqa: PLR0913 - the endpoint's parameters, each by
     force: bool = False,
     field_manager: str = "",
     include_object: bool = False,
+    apply_set: ApplySet | None = None,
 ) -> list[ObjectResult]:
     """Apply every object server-side and return a result for each, including those that failed.
 
     Objects without a namespace go to `namespace` or `default_namespace`; `namespace` also rejects objects in another.
     Raises ApiError if the request as a whole is rejected, for example for a syntax error.
     """
-    params = _params(namespace, default_namespace, dry_run=dry_run)
+    params = _params(namespace, default_namespace, apply_set, dry_run=dry_run)
     params |= {"fieldManager": field_manager, "force": "true" if force else ""}
     params["includeObject"] = "true" if include_object else ""
     return await _send(client, "POST", files, params)
 
 
 async def delete_manifests(
-    client: Client, files: Files, *, namespace: str = "", default_namespace: str = "", dry_run: bool = False
+    client: Client,
+    files: Files,
+    *,
+    namespace: str = "",
+    default_namespace: str = "",
+    dry_run: bool = False,
+    apply_set: ApplySet | None = None,
 ) -> list[ObjectResult]:
-    """Delete every object and return a result for each. The options and errors are those of `apply_manifests`."""
-    return await _send(client, "DELETE", files, _params(namespace, default_namespace, dry_run=dry_run))
+    """Delete every object and return a result for each. The options and errors are those of `apply_manifests`.
+
+    To delete all members of an ApplySet, pass no files and set its `prune`.
+    """
+    return await _send(client, "DELETE", files, _params(namespace, default_namespace, apply_set, dry_run=dry_run))
 
 
 def raise_for_failures(results: Sequence[ObjectResult]) -> None:
@@ -94,8 +117,13 @@ def raise_for_failures(results: Sequence[ObjectResult]) -> None:
         raise ManifestError("\n".join(lines))
 
 
-def _params(namespace: str, default_namespace: str, *, dry_run: bool) -> dict[str, str]:
-    return {"namespace": namespace, "defaultNamespace": default_namespace, "dryRun": "All" if dry_run else ""}
+def _params(namespace: str, default_namespace: str, apply_set: ApplySet | None, *, dry_run: bool) -> dict[str, str]:
+    params = {"namespace": namespace, "defaultNamespace": default_namespace, "dryRun": "All" if dry_run else ""}
+    if apply_set is not None:
+        params |= {"applySet": apply_set.name, "pruneSelector": apply_set.selector}
+        params["prune"] = "true" if apply_set.prune else ""
+        params["deleteData"] = "true" if apply_set.delete_data else ""
+    return params
 
 
 async def _send(client: Client, method: str, files: Files, params: Mapping[str, str]) -> list[ObjectResult]:
@@ -104,7 +132,8 @@ async def _send(client: Client, method: str, files: Files, params: Mapping[str, 
     query = [(name, value) for name, value in params.items() if value]
     response = await client.transport.request(HttpRequest(method, PATH, query, headers, body))
     try:
-        entries = orjson.loads(response.body)["results"]
+        summary = orjson.loads(response.body)
+        entries = summary["results"]
     except (orjson.JSONDecodeError, KeyError, TypeError):
         if response.status == 404:
             raise NotFoundError(
@@ -112,10 +141,14 @@ async def _send(client: Client, method: str, files: Files, params: Mapping[str, 
                 "Windlass; check [plugins] in its configuration, or the kubeconfig and its current context"
             ) from None
         raise error_of(response) from None
+    if params.get("prune") and "applySet" not in summary:
+        raise ManifestError("nothing was pruned, because the server is too old; upgrade it, or apply without pruning")
     return [_result(entry) for entry in entries]
 
 
 def _encode(files: Files) -> tuple[str, bytes]:
+    if not files:
+        return "application/yaml", b""
     if isinstance(files, str | bytes):
         return "application/yaml", files.encode() if isinstance(files, str) else files
     boundary = secrets.token_hex(16)
@@ -131,7 +164,7 @@ def _encode(files: Files) -> tuple[str, bytes]:
 
 def _result(entry: Obj) -> ObjectResult:
     group, _, version = entry["apiVersion"].rpartition("/")
-    place = f"document {entry['document']}, line {entry['line']}"
+    place = f"document {entry['document']}, line {entry['line']}" if "document" in entry else "ApplySet"
     return ObjectResult(
         resource=Resource(group, version, entry.get("resource", ""), namespaced="namespace" in entry),
         kind=entry["kind"],

@@ -171,6 +171,16 @@ def register_server_controllers() -> Sequence[ServerRegistration[Controller]]:
 
 
 @hookspec
+def register_manifest_formats() -> Sequence[DriverRegistration]:
+    """Return `ManifestFormat` builders. Runs in the API server and the `windlass` command. See docs/manifests.md.
+
+    A format converts another tool's files to objects, for `apply`, `diff`, `delete` and the manifests endpoint.
+
+    Built-in: `windlass_compose.plugin`. Example: `examples/plugins/one-file/env_files.py`.
+    """
+
+
+@hookspec
 def register_schedulers() -> Sequence[DriverRegistration]:
     """Return schedulers. Runs in the manager, unless it has `--no-scheduler`.
 

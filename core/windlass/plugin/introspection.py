@@ -16,6 +16,7 @@ NEWER_HOOKS = (
     "register_api_resources",
     "register_commit_wrappers",
     "register_kind_sources",
+    "register_manifest_formats",
     "register_server_controllers",
 )
 """Hooks whose names a plugin may have declared before Windlass did. Such a plugin keeps its hook."""

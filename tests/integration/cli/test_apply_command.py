@@ -84,10 +84,8 @@ def test_json_output_has_the_results_and_their_hints(cluster):
     printed = json.loads(result.stdout)
     assert (result.exit_code, printed["status"]) == (1, "Failure")
     assert [(one["action"], one.get("hint")) for one in printed["results"]] == [("created", None), ("failed", hint)]
-    Path("compose.yaml").write_text("services: {}")
-    assert (
-        "kompose" in json.loads(CliRunner().invoke(cli, ["apply", "-f", "compose.yaml", "-o", "json"]).stdout)["hint"]
-    )
+    Path("Chart.yaml").write_text("appVersion: 1")
+    assert "helm" in json.loads(CliRunner().invoke(cli, ["apply", "-f", "Chart.yaml", "-o", "json"]).stdout)["hint"]
 
 
 def test_the_guestbook_example_is_accepted(cluster):

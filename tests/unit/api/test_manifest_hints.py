@@ -118,10 +118,6 @@ OTHER_TOOLS = [
     ({"<stdin>": "resources: [a.yaml]"}, "kubectl kustomize DIRECTORY"),
     ({"web/Chart.yaml": "apiVersion: v2\nname: web", "web/values.yaml": "a: 1"}, "helm template NAME web"),
     ({"web/templates/a.yaml": "kind: {{ .Values.kind }}"}, "helm template NAME web"),
-    (
-        {"a.yaml": DEPLOYMENT, "compose.yaml": "services:\n  web: {image: a}"},
-        "kompose convert --stdout -f compose.yaml",
-    ),
 ]
 
 

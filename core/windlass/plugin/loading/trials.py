@@ -17,6 +17,7 @@ from unittest.mock import MagicMock
 from windlass.clock import SystemClock
 from windlass.errors import ConfigError, PluginError
 from windlass.plugin import hookspecs
+from windlass.plugin.formats import ManifestFormat
 from windlass.plugin.interfaces.authn import Authenticator, Authorizer, RulesResolver
 from windlass.plugin.interfaces.controller import Controller, ControllerContext
 from windlass.plugin.interfaces.devices import DeviceDriver
@@ -42,6 +43,7 @@ MANDATORY: Mapping[str, Sequence[type]] = {
     hookspecs.register_authenticators.__name__: (Authenticator,),
     hookspecs.register_authorizers.__name__: (Authorizer, RulesResolver),
     hookspecs.register_controllers.__name__: (Controller,),
+    hookspecs.register_manifest_formats.__name__: (ManifestFormat,),
     ADMISSION: protocols_of(ADMISSION),
 }
 """The Protocols of the hooks whose drivers need every method of the first one."""

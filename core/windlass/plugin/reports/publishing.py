@@ -42,6 +42,7 @@ CONTROL_PLANE = {
         "api_resources",
         "kind_sources",
         "commit_wrappers",
+        "manifest_formats",
         "server_controllers",
     },
     "manager": {"controllers", "schedulers", "scheduler_plugins", "metrics_sources"},

@@ -23,14 +23,18 @@ from windlass.errors import (
     NotFoundError,
     RequestTimeoutError,
 )
+from windlass.objects import labels_of
 from windlass.registry.kind_sources import KindSources
 from windlass_api.manifests import dry_run
+from windlass_api.manifests.applyset import MARK, PART_OF, ApplySet, membership
 from windlass_api.manifests.conflicts import takeover_warnings
 from windlass_api.manifests.results import Result, UnknownKindError
 from windlass_api.manifests.subrequests import Subrequests
 
 NAMESPACE = ("v1", "Namespace")
 CRD = ("apiextensions.k8s.io/v1", "CustomResourceDefinition")
+INHERIT_LABELS = (("batch/v1", "Job"), ("v1", "ReplicationController"))
+"""The kinds whose objects get the labels of their pod template if they are created without labels."""
 ACCESS_REVIEWS = "/apis/authorization.k8s.io/v1/selfsubjectaccessreviews"
 ESTABLISH_SECONDS = 20.0
 POLL_SECONDS = 0.05
@@ -50,6 +54,7 @@ class Options:
     include_object: bool = False
     overrides_edits: bool = False
     """Whether conflicts with manual changes are resolved in favour of the file."""
+    apply_set: ApplySet | None = None
 
 
 class Batch:
@@ -109,7 +114,7 @@ class Batch:
         path = self._place(result, resource)
         before = await self._read(path)
         try:
-            response = await self._write(path, result, is_new=before == {})
+            response = await self._write_member(path, result, before)
         except ApiError as error:
             if not (self._options.dry_run and await self._is_dry_run_artifact(result, error)):
                 raise
@@ -129,6 +134,31 @@ class Batch:
         if applied["metadata"].get("deletionTimestamp"):
             result.warnings.append("the object is being deleted; apply it again once the deletion has finished")
 
+    async def _write_member(self, path: str, result: Result, before: Obj | None) -> HttpResponse:
+        """Write an object with the labels of its ApplySet."""
+        options, manifest = self._options, result.manifest
+        labels = membership(
+            options.apply_set, result.identity, before, field_manager=options.field_manager, force=options.force
+        )
+        if (
+            options.apply_set
+            and options.apply_set.prune
+            and before
+            and MARK not in labels
+            and manifest.kind != "Namespace"
+        ):
+            result.warnings.append("other files created it, so these do not prune it; --force-conflicts takes it over")
+        inherits_labels = (manifest.api_version, manifest.kind) in INHERIT_LABELS and not manifest.obj["metadata"].get(
+            "labels"
+        )
+        if labels and before == {} and inherits_labels and not options.dry_run:
+            created = await self._write(path, result, is_new=True)
+            result.membership = labels
+            await self._write(path, result, is_new=True)
+            return created
+        result.membership = labels
+        return await self._write(path, result, is_new=before == {})
+
     async def _write(self, path: str, result: Result, *, is_new: bool) -> HttpResponse:
         body = orjson.dumps(_placed_object(result, is_new=is_new))
         try:
@@ -143,7 +173,7 @@ class Batch:
     async def _read(self, path: str) -> Obj | None:
         """Return the stored object, {} if there is none, or None if that is unknown: the caller may lack `get`."""
         try:
-            return dict(orjson.loads((await self._subrequests.send(HttpRequest("GET", path))).body))
+            return await self._subrequests.get(path)
         except ApiError as error:
             return {} if isinstance(error, NotFoundError) else None
 
@@ -227,15 +257,9 @@ class Batch:
 
     async def _discover(self, api_version: str) -> dict[str, Resource]:
         group, _, version = api_version.rpartition("/")
-        path = f"/apis/{api_version}" if group else f"/api/{version}"
-        try:
-            response = await self._subrequests.send(HttpRequest("GET", path))
-        except NotFoundError:
-            return {}
         return {
             entry["kind"]: Resource(group, version, entry["name"], entry["namespaced"])
-            for entry in orjson.loads(response.body).get("resources") or ()
-            if "/" not in entry["name"]
+            for entry in await self._subrequests.discover(api_version)
         }
 
     def _note_definition(self, manifest: Manifest, obj: Obj) -> None:
@@ -300,12 +324,16 @@ def _placed_object(result: Result, *, is_new: bool) -> Obj:
     obj = result.manifest.obj
     dropped = {"namespace", "managedFields", *(("uid", "resourceVersion") if is_new else ())}
     metadata = {key: value for key, value in obj["metadata"].items() if key not in dropped}
+    labels = metadata.get("labels") or {}
+    if isinstance(labels, dict) and (result.membership or MARK in labels):
+        metadata["labels"] = {key: value for key, value in labels.items() if key != MARK} | result.membership
     return {**obj, "metadata": metadata | ({"namespace": result.namespace} if result.namespace else {})}
 
 
 def _desired_state(obj: Obj) -> Obj:
     """Return an object without the parts that controllers and the server change on their own."""
     metadata = {key: value for key, value in obj["metadata"].items() if key not in ("resourceVersion", "managedFields")}
+    metadata["labels"] = {key: value for key, value in labels_of(obj).items() if key not in (PART_OF, MARK)}
     return {**obj, "metadata": metadata, "status": None}
 
 

@@ -1,6 +1,8 @@
 """Parse the body of a manifests request: one file, or several as `multipart/form-data`."""
 
-from collections.abc import Iterator
+import asyncio
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass, replace
 from io import BytesIO
 
 import falcon
@@ -8,21 +10,56 @@ import falcon.media
 
 from windlass.apimachinery.parsing.manifests import Manifest, parse_manifests
 from windlass.apimachinery.parsing.yamlparse import Budget
-from windlass.errors import BadRequestError, TooLargeError
+from windlass.apimachinery.parsing.yamlwrite import to_yaml_stream
+from windlass.errors import ApiError, BadRequestError, TooLargeError, WindlassError
+from windlass.plugin.converting import choose_format, converted_name
+from windlass.plugin.formats import Conversion, FormatRequest, ManifestFormat
 
 MAX_OBJECTS = 2000
 MAX_NODES = 600_000
 CURL_HINT = "; with curl, use --data-binary @FILE, because -d removes line breaks"
 
 
-def parse_body(body: bytes, content_type: str, max_bytes: int) -> list[Manifest]:
+@dataclass(frozen=True, slots=True)
+class Converter:
+    """The server's manifest formats, and what a request tells them besides its files."""
+
+    formats: Mapping[str, ManifestFormat]
+    request: FormatRequest
+
+    def convert(self, files: Mapping[str, bytes]) -> Conversion | None:
+        """Return the conversion of the files, or None if they are manifests. Blocks. Raises ApiError."""
+        try:
+            chosen = choose_format(self.formats, files, self.request.options)
+            return chosen and asyncio.run(chosen.convert(replace(self.request, files=files)))
+        except ApiError:
+            raise
+        except WindlassError as error:
+            raise BadRequestError(str(error)) from None
+
+
+def read_body(
+    body: bytes, content_type: str, max_bytes: int, converter: Converter
+) -> tuple[list[Manifest], Conversion | None]:
     """Return the objects of all files, in order. CPU-bound: call it in a thread. Raises 400 and 413.
 
     The format is detected from the content, because curl labels any file as a URL-encoded form.
     """
-    budget = Budget(MAX_NODES, max_bytes)
     hint = CURL_HINT if b"\n" not in body and content_type.startswith(falcon.MEDIA_URLENCODED) else ""
     files = list(_files(body, content_type))
+    conversion = converter.convert(dict(files))
+    if conversion is None:
+        return _parse(files, max_bytes, hint), None
+    if len(dict(files)) < len(files):
+        raise BadRequestError("two files have the same name; give each part its own `filename`")
+    if converter.request.is_deletion and conversion.apply_set:
+        return [], conversion
+    text = to_yaml_stream(conversion.objects)
+    return _parse([(converted_name(dict(files)), text.encode())], max_bytes, ""), conversion
+
+
+def _parse(files: Sequence[tuple[str, bytes]], max_bytes: int, hint: str) -> list[Manifest]:
+    budget = Budget(MAX_NODES, max_bytes)
     manifests: list[Manifest] = []
     for name, data in files:
         try:

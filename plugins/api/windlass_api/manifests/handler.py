@@ -1,6 +1,7 @@
 """The HTTP handler of the manifests endpoint: POST applies, DELETE deletes."""
 
 import asyncio
+from collections.abc import Mapping
 
 import orjson
 
@@ -10,15 +11,17 @@ from windlass.api.http.body import read_bytes
 from windlass.api.http.request import ApiRequest
 from windlass.api.http.response import ApiResponse
 from windlass.api.resources.endpoints import RawResource
-from windlass.api.resources.handler import context_of
 from windlass.apiserver.context import Server
+from windlass.errors import BadRequestError, ConfigError
+from windlass.plugin import hookspecs
+from windlass.plugin.converting import parse_options
+from windlass.plugin.formats import FormatRequest, ManifestFormat
 from windlass.registry.kind_sources import KindSources
 from windlass_api.flowcontrol.levels import Pool
 from windlass_api.flowcontrol.ticket import Ticket
-from windlass_api.manifests.body import parse_body
-from windlass_api.manifests.results import MANIFESTS, summarize
+from windlass_api.manifests.body import Converter, read_body
+from windlass_api.manifests.results import MANIFESTS
 
-FIELD_MANAGER = "windlass-apply"
 BODY_LIMIT_FACTOR = 3
 """Operators ship bundles of CRDs that are larger than one object may be."""
 TIME_SHARE = 0.9
@@ -28,7 +31,8 @@ TIME_SHARE = 0.9
 class ManifestsHandler:
     """Serves `manifests` with one subrequest per object."""
 
-    def __init__(self, config: ApiConfig, sources: KindSources) -> None:
+    def __init__(self, config: ApiConfig, sources: KindSources, formats: Mapping[str, ManifestFormat]) -> None:
+        self._formats = formats
         self._sources = sources
         self._max_bytes = config.max_body_bytes * BODY_LIMIT_FACTOR
         self._seconds = config.request_timeout_seconds * TIME_SHARE
@@ -36,39 +40,34 @@ class ManifestsHandler:
         self._batches = Pool("manifests requests", max(1, config.max_write_requests // 8))
 
     async def handle(self, request: ApiRequest) -> ApiResponse:
-        """Respond with a result per object. Raises 400, 413 and 429 before any object is written."""
-        from windlass_api.manifests.batch import Batch, Options  # noqa: PLC0415 - the client imports aiohttp, which is slow
-        from windlass_api.manifests.subrequests import Subrequests  # noqa: PLC0415
+        """Respond with a result per object. Raises 400, 409, 413 and 429 before any object is written."""
+        from windlass_api.manifests.submission import Submission  # noqa: PLC0415 - the client imports aiohttp, which is slow
 
-        context = context_of(request)
-        options = Options(
-            namespace=request.value("namespace") or request.value("defaultNamespace") or "default",
-            enforce_namespace=bool(request.value("namespace")),
-            field_manager=request.value("fieldManager") or FIELD_MANAGER,
-            field_validation=context.field_validation,
-            force=bool(request.flag("force")),
-            dry_run=context.dry_run,
-            include_object=bool(request.flag("includeObject")),
-            overrides_edits=request.value("fieldManager") in ("", FIELD_MANAGER),
-        )
         deadline = asyncio.get_running_loop().time() + self._seconds
         request.connection.limit = self._max_bytes
         body = await read_bytes(request)
         if isinstance(request.connection.ticket, Ticket):
             request.connection.ticket.enter(self._batches)
-        manifests = await offload(parse_body, body, request.header(b"content-type"), self._max_bytes)
-        subrequests = Subrequests(request)
-        batch = Batch(subrequests, options, deadline, self._sources)
-        results = await (batch.apply(manifests) if request.method == "POST" else batch.delete(manifests))
-        if any(result.error for result in results):
-            from windlass_api.manifests.hints.advisor import Advisor  # noqa: PLC0415 - only a failure needs it
-
-            await Advisor(subrequests).advise(results, deadline)
-        status, summary = summarize(results, dry_run=options.dry_run)
+        if not body and request.method == "DELETE" and request.flag("prune"):
+            submission = Submission(request, [], None)
+        else:
+            converter = Converter(self._formats, _format_request(request))
+            parsed = await offload(read_body, body, request.header(b"content-type"), self._max_bytes, converter)
+            submission = Submission(request, *parsed)
+        status, summary = await submission.run(self._sources, deadline)
         return ApiResponse(orjson.dumps(summary, option=orjson.OPT_INDENT_2 | orjson.OPT_APPEND_NEWLINE), status)
+
+
+def _format_request(request: ApiRequest) -> FormatRequest:
+    try:
+        options = parse_options(request.values("option"))
+    except ConfigError as error:
+        raise BadRequestError(str(error)) from None
+    return FormatRequest({}, request.value("namespace"), options, is_deletion=request.method == "DELETE")
 
 
 def endpoints(server: Server) -> list[RawResource]:
     """Return `manifests`."""
-    handler = ManifestsHandler(server.settings, server.registries.sources)
+    formats = server.plugins.build_all(hookspecs.register_manifest_formats, {})
+    handler = ManifestsHandler(server.settings, server.registries.sources, formats)
     return [RawResource(MANIFESTS, {"create": handler.handle, "deletecollection": handler.handle})]

@@ -10,6 +10,7 @@ from windlass.apimachinery.scheme import KindDefinition, Resource
 from windlass.apimachinery.status import to_status
 from windlass.apimachinery.types import Obj
 from windlass.errors import ApiError, BadRequestError
+from windlass_api.manifests.applyset import Identity
 
 _UNDECLARED_FIELD = re.compile(r"(\S+): field not declared in schema")
 
@@ -30,12 +31,14 @@ class ManifestResult(ObjectSchema):
     name = Str("Name of the object.")
     uid = Str("UID of the object that was written or deleted.")
     file = Str("Name of the file, in a multipart request.")
-    document = Int("Number of the document in its file, from 1. Empty documents are not counted.")
+    document = Int(
+        "Number of the document in its file, from 1. Empty documents are not counted. Absent if it is in no file."
+    )
     line = Int("Line of the invalid field if it is known, otherwise the first line of the object.")
-    action = Str("One of created, configured, unchanged, deleted, absent and failed.")
+    action = Str("One of created, configured, unchanged, deleted, absent, pruned, kept and failed.")
     warnings = ListOf("Warnings about the object.", Str("A warning."))
     error = AnyValue("The Status of a failed object.")
-    hint = Str("How to correct a failed object, one item per line. Absent if there is no advice.")
+    hint = Str("How to correct a failed object, one item per line, or why an object was kept.")
     object = AnyValue("The object as it was or would be stored. Only with includeObject=true.")
 
 
@@ -49,6 +52,7 @@ class Manifests(ObjectSchema):
     status = Str("Success if every object succeeded, otherwise Failure.")
     message = Str("How many objects failed, and why the first one did.")
     dry_run = Bool("True if nothing was stored.")
+    apply_set = Str("ID of the ApplySet of the files, if they have one.")
     results = ListOf("One result per object, in the order in which the objects were processed.", ManifestResult)
 
 
@@ -77,6 +81,14 @@ class Result:
     error: ApiError | None = None
     hint: str = ""
     applied: Obj | None = None
+    membership: dict[str, str] = field(default_factory=dict)
+    """The labels of the object's ApplySet."""
+
+    @property
+    def identity(self) -> Identity:
+        """The object's name in any version of its group."""
+        manifest = self.manifest
+        return Identity(manifest.api_version.rpartition("/")[0], manifest.kind, self.namespace, manifest.name)
 
     @property
     def invalid_field(self) -> str:
@@ -117,7 +129,8 @@ def summarize(results: Sequence[Result], *, dry_run: bool) -> tuple[int, Obj]:
     failed = [(result, result.error) for result in results if result.error is not None]
     if failed:
         first, error = failed[0]
-        where = first.manifest.locate(first.invalid_field)
+        manifest = first.manifest
+        where = manifest.locate(first.invalid_field) if manifest.document else f'{manifest.kind} "{manifest.name}"'
         body |= {"status": "Failure", "message": f"{len(failed)} of {len(results)} objects failed; {where}: {error}"}
         code = error.code
     return code, body | {"dryRun": dry_run, "results": [result.to_json() for result in results]}

@@ -1,11 +1,16 @@
 """Send requests to this server's own application on behalf of the caller of another request."""
 
+from collections.abc import Sequence
 from urllib.parse import urlencode
 
+import orjson
+
 from windlass.api.http.request import ApiRequest
+from windlass.apimachinery.types import Obj
 from windlass.client.asgi import asgi_scope, call_application
 from windlass.client.client import error_of
 from windlass.client.transport import HttpRequest, HttpResponse
+from windlass.errors import NotFoundError
 
 FORWARDED_HEADERS = ("user-agent", "windlass-fence")
 
@@ -25,3 +30,16 @@ class Subrequests:
         if response.status >= 300:
             raise error_of(response)
         return response
+
+    async def get(self, path: str, params: Sequence[tuple[str, str]] = ()) -> Obj:
+        """Return the document at a path. Raises ApiError."""
+        response = await self.send(HttpRequest("GET", path, params))
+        return dict(orjson.loads(response.body))
+
+    async def discover(self, api_version: str) -> list[Obj]:
+        """Return the discovery entries of a version's resources, without subresources. A missing version has none."""
+        try:
+            document = await self.get(f"/apis/{api_version}" if "/" in api_version else f"/api/{api_version}")
+        except NotFoundError:
+            return []
+        return [entry for entry in document.get("resources") or () if "/" not in entry["name"]]

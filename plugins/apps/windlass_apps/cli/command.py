@@ -10,7 +10,7 @@ from typing import Any
 import click
 
 from windlass import WindlassError
-from windlass.commands import Connection, Seconds, plugin_options
+from windlass.commands import Connection, Seconds, plugin_options, submission_options
 from windlass_apps.cli.completion import complete_containers, complete_namespaces
 from windlass_apps.cli.scope import Scope
 
@@ -107,7 +107,7 @@ def app_command(name: str | None = None, cls: type[AppCommand] = AppCommand) -> 
 
 
 def file_options(*, required: bool) -> Callable[[Callable[..., None]], Callable[..., None]]:
-    """Add `-f`, which is passed as `paths`, and `-R`."""
+    """Add `-f`, which is passed as `paths`, `-R`, and the options of `read_submission`."""
     files = click.option(
         "-f",
         "--filename",
@@ -116,10 +116,10 @@ def file_options(*, required: bool) -> Callable[[Callable[..., None]], Callable[
         required=required,
         type=click.Path(),
         metavar="FILE|DIR|-",
-        help="A manifest file, a directory of .yaml, .yml and .json files, or - for standard input. Repeatable.",
+        help="A manifest or Compose file, a directory, or - for standard input. Repeatable.",
     )
     recursive = click.option("-R", "--recursive", is_flag=True, help="Also read subdirectories.")
-    return lambda command: files(recursive(command))
+    return lambda command: files(recursive(submission_options(command)))
 
 
 def given_namespace() -> str:

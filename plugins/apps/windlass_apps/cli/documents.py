@@ -1,63 +1,23 @@
-"""Writes objects as JSON and YAML that `windlass apply` and kubectl read back unchanged.
+"""Writes objects as JSON that `windlass apply` and kubectl read back unchanged.
 
 Control characters are written as escapes of the format. The text is then safe on a terminal, and the output filter
 has nothing to change.
 """
 
 import json
-import re
-
-import yaml
 
 from windlass import Obj
+from windlass.apimachinery.parsing.yamlwrite import escape_controls
 
 LAST_APPLIED = "kubectl.kubernetes.io/last-applied-configuration"
 """The annotation in which kubectl keeps a copy of the manifest. That of a Secret contains the values."""
-UNSAFE = re.compile(r"[\x7f-\x9f\u2028-\u202e\u2066-\u2069]")
-"""The control characters and line separators that JSON or YAML allow in a string."""
-NOT_A_STRING = re.compile(
-    r"""
-    [-+]? ( [0-9][0-9_]* (:[0-5]?[0-9])* (\.[0-9_]*)? | \.[0-9][0-9_]* ) (e[-+]?[0-9]+)?
-    | [-+]? ( 0x[0-9a-f_]+ | 0o[0-7_]+ | 0b[-+01_]+ | \.inf | \.nan )
-    | [0-9]{4}-[0-9]{1,2}-[0-9]{1,2} ([t ].*)?
-    | y | n | yes | no | on | off | true | false | null | ~ |
-    """,
-    re.VERBOSE | re.IGNORECASE,
-)
-"""What some YAML parser reads as another type. PyYAML alone would not quote `12e3456`, `0o17` or `y`."""
-NO_WRAPPING = 2**30
-
-
-class _Dumper(getattr(yaml, "CSafeDumper", yaml.SafeDumper)):  # type: ignore[misc]  # libyaml is optional
-    """Writes no aliases, quotes ambiguous strings, and writes text of several lines as a block."""
-
-    def ignore_aliases(self, _data: object) -> bool:
-        return True
-
-    def represent_text(self, text: str) -> yaml.Node:
-        needs_quotes = NOT_A_STRING.fullmatch(text) or UNSAFE.search(text)
-        unquoted_style = "|" if "\n" in text else None
-        style = '"' if needs_quotes else unquoted_style
-        return yaml.ScalarNode("tag:yaml.org,2002:str", text, style=style)
-
-
-_Dumper.add_representer(str, _Dumper.represent_text)
-
-
-def to_yaml(obj: Obj) -> str:
-    """Return a YAML document with sorted keys."""
-    return _escaped(yaml.dump(obj, Dumper=_Dumper, allow_unicode=True, width=NO_WRAPPING))
 
 
 def to_json(obj: Obj) -> str:
     """Return a JSON document with sorted keys."""
-    return _escaped(json.dumps(obj, indent=4, sort_keys=True, ensure_ascii=False)) + "\n"
+    return escape_controls(json.dumps(obj, indent=4, sort_keys=True, ensure_ascii=False)) + "\n"
 
 
 def without_managed_fields(obj: Obj) -> Obj:
     """Return an object without the record of its fields' owners, which is often longer than the rest."""
     return {**obj, "metadata": {key: value for key, value in obj["metadata"].items() if key != "managedFields"}}
-
-
-def _escaped(document: str) -> str:
-    return UNSAFE.sub(lambda found: f"\\u{ord(found.group()):04x}", document)

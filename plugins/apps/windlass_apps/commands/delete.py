@@ -8,7 +8,7 @@ import click
 from windlass import NotFoundError, Obj
 from windlass.client.manifests import ObjectResult, delete_manifests
 from windlass.client.rollout import wait_until_deleted
-from windlass.commands import Seconds, read_files, show_results
+from windlass.commands import Seconds, read_submission, show_results
 from windlass_apps.cli.command import app_command, dry_run_option, file_options, given_namespace, selector_option
 from windlass_apps.cli.completion import complete_targets
 from windlass_apps.cli.results import result_of
@@ -53,7 +53,7 @@ def delete(  # noqa: PLR0913 - one per option
 ) -> None:
     """Delete objects by name, by label, or as manifest files list them.
 
-    With -f, an object that does not exist is not an error.
+    With -f, an object that does not exist is not an error. The volumes of a Compose file are kept without --delete-data.
     """
     if paths and (arguments or selector or everything or force or grace_period >= 0 or cascade != "background"):
         raise click.UsageError("-f cannot be combined with names, -l, --all, --force, --grace-period or --cascade")
@@ -80,13 +80,21 @@ def _grace(seconds: int, force: bool) -> Obj:  # noqa: FBT001
 
 
 def _delete_files(scope: Scope, paths: Sequence[str], *, recursive: bool, dry_run: bool) -> list[ObjectResult]:
-    files, namespace = read_files(paths, recursive=recursive), given_namespace()
+    namespace = given_namespace()
+    submission = read_submission(paths, recursive=recursive, namespace=namespace, is_deletion=True)
     results = scope.run(
         lambda client: delete_manifests(
-            client, files, namespace=namespace, default_namespace=scope.namespace, dry_run=dry_run
+            client,
+            submission.files,
+            namespace=namespace,
+            default_namespace=submission.namespace or scope.namespace,
+            dry_run=dry_run,
+            apply_set=submission.apply_set,
         )
     )
     show_results(results, dry_run=dry_run)
+    if not results:
+        click.echo(f"nothing to delete in namespace {submission.namespace or scope.namespace}")
     return results
 
 

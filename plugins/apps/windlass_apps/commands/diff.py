@@ -7,15 +7,18 @@ from collections.abc import Sequence
 import click
 
 from windlass import NotFoundError, Obj
+from windlass.apimachinery.parsing.yamlwrite import to_yaml
 from windlass.client.manifests import ObjectResult, apply_manifests
-from windlass.commands import echo_styled, read_files, show_results
-from windlass.objects import annotations_of
+from windlass.commands import echo_styled, read_submission, show_results
+from windlass.objects import annotations_of, labels_of
 from windlass_apps.cli.command import AppCommand, app_command, file_options, given_namespace
-from windlass_apps.cli.documents import LAST_APPLIED, to_yaml, without_managed_fields
+from windlass_apps.cli.documents import LAST_APPLIED, without_managed_fields
 from windlass_apps.cli.scope import Scope
 
 STYLES = (("---", "bold"), ("+++", "bold"), ("@@", "cyan"), ("-", "red"), ("+", "green"))
 GENERATED = ("uid", "creationTimestamp", "resourceVersion", "generation")
+APPLYSET_LABELS = ("applyset.kubernetes.io/part-of", "windlass.dev/applyset-member")
+"""They depend on where the files are, so two checkouts of the same files would always differ."""
 MASK = "***"
 
 
@@ -25,30 +28,39 @@ class _DiffCommand(AppCommand):
 
 @app_command(cls=_DiffCommand)
 @file_options(required=True)
+@click.option("--prune", is_flag=True, help="Also show what `windlass apply --prune` would delete.")
 @click.option("--force-conflicts", is_flag=True, help="Compare with `windlass apply --force-conflicts`.")
 @click.option("--field-manager", default="", help="Owner of the applied fields.  [default: windlass-apply]")
 @click.option("--server-side", is_flag=True, hidden=True, expose_value=False)
-def diff(*, scope: Scope, paths: Sequence[str], recursive: bool, force_conflicts: bool, field_manager: str) -> None:
+def diff(
+    *, scope: Scope, paths: Sequence[str], recursive: bool, prune: bool, force_conflicts: bool, field_manager: str
+) -> None:
     """Show what `windlass apply` would change. The values of Secrets are masked.
 
     Exits with 0 if nothing would change, 1 if something would, and 2 after an error.
     """
-    files, namespace = read_files(paths, recursive=recursive), given_namespace()
+    namespace = given_namespace()
+    submission = read_submission(paths, recursive=recursive, namespace=namespace, prune=prune)
     results = scope.run(
         lambda client: apply_manifests(
             client,
-            files,
+            submission.files,
             namespace=namespace,
-            default_namespace=scope.namespace,
+            default_namespace=submission.namespace or scope.namespace,
             dry_run=True,
             force=force_conflicts,
             field_manager=field_manager,
             include_object=True,
+            apply_set=submission.apply_set,
         )
     )
-    differences = [line for result in results if result.error is None for line in _compare(scope, result)]
+    changes = [result for result in results if result.action not in ("failed", "kept")]
+    differences = [line for result in changes for line in _compare(scope, result)]
     for line in differences:
         echo_styled(next(((line, style) for start, style in STYLES if line.startswith(start)), line))
+    for result in results:
+        if result.action == "kept":
+            click.echo(f"{result.label} would be kept: {result.hint}", err=True)
     show_results([result for result in results if result.error is not None], dry_run=True)
     sys.exit(1 if differences else 0)
 
@@ -71,7 +83,9 @@ def _comparable(obj: Obj) -> Obj:
     """Leave out what applying does not set. Controllers can change it between the dry run and the read."""
     metadata = without_managed_fields(obj)["metadata"]
     kept = {key: value for key, value in obj.items() if key != "status"}
-    return {**kept, "metadata": {key: value for key, value in metadata.items() if key not in GENERATED}}
+    labels = {key: value for key, value in labels_of(obj).items() if key not in APPLYSET_LABELS}
+    metadata = {key: value for key, value in metadata.items() if key not in (*GENERATED, "labels")}
+    return {**kept, "metadata": metadata | ({"labels": labels} if labels else {})}
 
 
 def _masked(secret: Obj, other: Obj, side: str) -> Obj:

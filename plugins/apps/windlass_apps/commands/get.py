@@ -147,7 +147,8 @@ def _print_objects(request: Request, targets: Sequence[Target]) -> bool:
 
 
 def _document(request: Request, objects: list[Obj], *, as_list: bool = False) -> str:
-    from windlass_apps.cli.documents import to_json, to_yaml, without_managed_fields  # noqa: PLC0415 - tables need no YAML
+    from windlass.apimachinery.parsing.yamlwrite import to_yaml  # noqa: PLC0415 - tables need no YAML
+    from windlass_apps.cli.documents import to_json, without_managed_fields  # noqa: PLC0415
 
     items = objects if request.show_managed_fields else [without_managed_fields(obj) for obj in objects]
     listed = {"apiVersion": "v1", "kind": "List", "metadata": {"resourceVersion": ""}, "items": items}

@@ -52,8 +52,7 @@ def _of_tool(name: str, text: str, others: Iterable[str]) -> str:
         root = roots.get("chart") or (file.parent.parent if file.parent.name == "templates" else file.parent)
         return _converted("part of a Helm chart", f"helm template NAME {_argument(root)}")
     if _COMPOSE.search(text):
-        source = _argument(file).removeprefix("DIRECTORY/")
-        return _converted("a Docker Compose file", f"kompose convert --stdout -f {source}")
+        return "this is a Compose file, which needs the plugin windlass-compose; `windlass plugins list` shows why it is not loaded"
     if "kustomization" in roots or _KUSTOMIZATION.search(text):
         root = roots.get("kustomization") or file.parent
         return _converted("input for Kustomize", f"kubectl kustomize {_argument(root)}")

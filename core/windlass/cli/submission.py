@@ -1,0 +1,171 @@
+"""Turn `-f` into what the manifests endpoint receives: the files themselves, or a manifest format's objects."""
+
+import asyncio
+import hashlib
+import os
+import re
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import dataclass, replace
+from functools import partial, wraps
+from pathlib import Path
+from typing import TYPE_CHECKING, Any
+
+import click
+
+from windlass.cli.connection import Connection
+from windlass.cli.local.recall import recall_plugins
+from windlass.cli.manifest_files import read_files
+from windlass.cli.terminal import report
+from windlass.config import load_config
+from windlass.errors import ConfigError
+from windlass.plugin import hookspecs
+from windlass.plugin.converting import choose_format, converted_name, is_manifest, parse_options
+from windlass.plugin.formats import Conversion, FormatRequest, ManifestFormat
+
+if TYPE_CHECKING:
+    from windlass.client.manifests import ApplySet
+
+_STREAM = re.compile(r"/dev/stdin$|/dev/fd/|/proc/")
+_OPTIONS = (
+    click.option(
+        "-O",
+        "--option",
+        "options",
+        multiple=True,
+        metavar="NAME=VALUE",
+        help="An option of the files' format, such as profile=debug for a Compose file. Repeatable.",
+    ),
+    click.option(
+        "--applyset", default="", metavar="NAME", help="Identifies the files for pruning.  [default: their paths]"
+    ),
+    click.option("--delete-data", is_flag=True, help="Also delete the claims, namespaces and CRDs that pruning keeps."),
+)
+
+
+@dataclass(frozen=True, slots=True)
+class Submission:
+    """The arguments for `apply_manifests` or `delete_manifests`. `namespace` replaces the context's, unless it is ''."""
+
+    files: Mapping[str, bytes]
+    apply_set: "ApplySet | None"
+    namespace: str = ""
+
+
+def submission_options(command: Callable[..., None]) -> Callable[..., None]:
+    """Add `--option`, `--applyset` and `--delete-data`. `read_submission` reads them, so the command does not get them."""
+
+    @wraps(command)
+    def run(*, options: Sequence[str], applyset: str, delete_data: bool, **arguments: Any) -> None:  # noqa: ARG001
+        command(**arguments)
+
+    for option in reversed(_OPTIONS):
+        run = option(run)
+    return run
+
+
+def read_submission(
+    paths: Sequence[str],
+    *,
+    recursive: bool = False,
+    namespace: str = "",
+    prune: bool = False,
+    is_deletion: bool = False,
+    upload_to: Connection | None = None,
+) -> Submission:
+    """Read the files of `-f`, and convert them if a manifest format claims them. Raises WindlassError.
+
+    The command needs `submission_options` and `--data-dir`. Only with `upload_to` can a format change the cluster.
+    """
+    from windlass.client.manifests import ApplySet  # noqa: PLC0415 - imports aiohttp
+
+    given = click.get_current_context().params
+    if given["delete_data"] and not (prune or is_deletion):
+        raise click.UsageError("--delete-data needs --prune")
+    request = FormatRequest(
+        read_files(paths, recursive=recursive),
+        namespace,
+        parse_options(given["options"]),
+        is_local=True,
+        is_deletion=is_deletion,
+        report=partial(report, err=True),
+    )
+    files, conversion = _convert(paths, request, upload_to)
+    name = given["applyset"] or conversion.apply_set or _name_of_paths(paths, recursive=recursive)
+    if is_deletion and conversion.apply_set:
+        return Submission({}, ApplySet(name, prune=True, delete_data=given["delete_data"]), conversion.namespace)
+    if prune and not name:
+        raise click.UsageError("--prune cannot recognize a pipe the next time; name its objects with --applyset NAME")
+    apply_set = ApplySet(name, prune, prune and given["delete_data"], conversion.prune_selector) if name else None
+    return Submission(files, apply_set, conversion.namespace)
+
+
+def _convert(
+    paths: Sequence[str], request: FormatRequest, upload_to: Connection | None
+) -> tuple[Mapping[str, bytes], Conversion]:
+    """Return the manifests by file name, and the conversion that produced them. It is empty if there was none."""
+    if not request.options and all(is_manifest(content) or not content.strip() for content in request.files.values()):
+        return request.files, Conversion(())
+    formats = _load_formats()
+    request = replace(request, files=_with_directories_resolved(paths, request.files, formats, request.options))
+    chosen = choose_format(formats, request.files, request.options)
+    if chosen is None:
+        return request.files, Conversion(())
+    if upload_to is None:
+        conversion = asyncio.run(chosen.convert(request))
+    else:
+        conversion = upload_to.run(lambda client: chosen.convert(replace(request, client=client)))
+    for warning in conversion.warnings:
+        report(f"warning: {warning}", err=True)
+    from windlass.apimachinery.parsing.yamlwrite import to_yaml_stream  # noqa: PLC0415 - manifests are sent unparsed
+
+    return {converted_name(request.files): to_yaml_stream(conversion.objects).encode()}, conversion
+
+
+def _name_of_paths(paths: Sequence[str], *, recursive: bool) -> str:
+    """Return the name of the ApplySet of these paths, or '' if one is a stream. Many projects have an `app.yaml`."""
+    absolute = sorted({os.path.abspath(path) for path in paths})  # noqa: PTH100 - a link such as `current` keeps its name
+    is_stream = "-" in paths or any(_STREAM.match(path) or Path(path).is_fifo() for path in absolute)
+    if is_stream:
+        return ""
+    scopes = [f"{path}/**" if recursive and Path(path).is_dir() else path for path in absolute]
+    digest = hashlib.sha256(os.fsencode("\0".join(scopes))).hexdigest()[:16]
+    words = re.findall(r"[a-z0-9]+", Path(absolute[0]).stem.lower()[:40])
+    return "-".join([*words, digest])
+
+
+def _load_formats() -> dict[str, ManifestFormat]:
+    from windlass.plugin.loading.manager import PluginManager  # noqa: PLC0415 - manifests need no plugin
+
+    data_dir = click.get_current_context().params["data_dir"]
+    plugins = PluginManager(load_config(recall_plugins(data_dir)).plugins)
+    plugins.load()
+    return plugins.build_all(hookspecs.register_manifest_formats, {})
+
+
+def _with_directories_resolved(
+    paths: Sequence[str],
+    files: Mapping[str, bytes],
+    formats: Mapping[str, ManifestFormat],
+    options: Mapping[str, Sequence[str]],
+) -> dict[str, bytes]:
+    """Let formats choose the files of directories. A project's other files, such as `package.json`, are not input."""
+    resolved: dict[str, bytes] = {}
+    for path in paths:
+        if path == "-" or not Path(path).is_dir():
+            name = "<stdin>" if path == "-" else str(Path(path))
+            resolved[name] = files[name]
+            continue
+        listed = {name: content for name, content in files.items() if Path(name).is_relative_to(path)}
+        chosen = [str(file) for candidate in formats.values() for file in candidate.files_in(Path(path), options)]
+        if chosen:
+            report(f"using {', '.join(chosen)}", err=True)
+            for skipped in (name for name, content in listed.items() if is_manifest(content)):
+                report(f"warning: {skipped} is skipped; submit manifests with a separate command", err=True)
+            resolved |= read_files(chosen)
+            continue
+        for name, content in listed.items():
+            # Unrelated files that happen to share a directory must not be merged.
+            if choose_format(formats, {name: content}, {}):
+                raise ConfigError(f"{name} is not a manifest; submit it separately, with `-f {name}`")
+        resolved |= listed
+    return resolved

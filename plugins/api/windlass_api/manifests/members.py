@@ -1,0 +1,150 @@
+"""Find the members of an ApplySet, and what depends on them, with the caller's permissions."""
+
+from collections.abc import Collection
+from contextlib import suppress
+from dataclasses import dataclass
+
+from windlass.apimachinery.scheme import Resource
+from windlass.apimachinery.types import Obj
+from windlass.apis.resources import PODS, REPLICASETS
+from windlass.client.client import path_of
+from windlass.errors import ApiError, ForbiddenError, NotFoundError
+from windlass.rules.pod_references import referenced_names
+from windlass_api.manifests.applyset import Identity
+from windlass_api.manifests.subrequests import Subrequests
+
+DATA_KINDS = {
+    "Namespace": "everything in it",
+    "CustomResourceDefinition.apiextensions.k8s.io": "all objects of its kind",
+    "PersistentVolumeClaim": "the data in its volume",
+    "PersistentVolume": "the data in it",
+    "VolumeSnapshot.snapshot.storage.k8s.io": "the data in it",
+    "VolumeSnapshotContent.snapshot.storage.k8s.io": "the data in it",
+}
+"""What is deleted along with an object of each kind."""
+
+
+@dataclass(frozen=True, slots=True)
+class Member:
+    """A stored object that has the label of a set."""
+
+    identity: Identity
+    resource: Resource
+    obj: Obj
+
+
+class MemberSearch:
+    """Searches every kind, because an apply without `prune` does not add its kinds to the parent.
+
+    A kind that cannot be listed is skipped, unless it is one of `known_kinds`. `namespaces` are searched if the caller
+    may not list all namespaces.
+    """
+
+    def __init__(self, subrequests: Subrequests, known_kinds: Collection[str], namespaces: Collection[str]) -> None:
+        self._subrequests = subrequests
+        self._known_kinds = known_kinds
+        self._namespaces = namespaces
+        self._resources: dict[str, tuple[str, Resource]] = {}
+        """Each kind and its resource, by `Kind.group`."""
+        self._workloads: dict[str, list[tuple[str, Obj]]] = {}
+
+    async def find(self, selector: str) -> list[Member]:
+        """Return the objects that match a label selector. Raises ApiError."""
+        await self._discover()
+        members = []
+        for group_kind, (kind, resource) in self._resources.items():
+            try:
+                objects = await self._list(resource, selector)
+            except ApiError:
+                if group_kind in self._known_kinds:
+                    raise
+                continue
+            for obj in objects:
+                identity = Identity(resource.group, kind, obj["metadata"].get("namespace", ""), obj["metadata"]["name"])
+                members.append(Member(identity, resource, obj))
+        return members
+
+    async def owners_of_data(self) -> set[str]:
+        """Return the UIDs of the objects whose deletion the garbage collector would extend to data. Call `find` first."""
+        pending: list[Obj] = []
+        for group_kind in DATA_KINDS.keys() & self._resources.keys():
+            try:
+                pending += await self._list(self._resources[group_kind][1], "")
+            except ForbiddenError:
+                continue
+        owners: set[str] = set()
+        while pending:
+            metadata = pending.pop()["metadata"]
+            for reference in metadata.get("ownerReferences") or ():
+                # The claim of a pod is an ephemeral volume, which no rollout keeps.
+                if reference["uid"] not in owners and reference["kind"] != "Pod":
+                    owners.add(reference["uid"])
+                    pending += await self._read_owner(reference, metadata.get("namespace", ""))
+        return owners
+
+    async def users_of(self, member: Member, *, except_of: Collection[str]) -> set[str]:
+        """Return which of Pod and ReplicaSet refer to a ConfigMap or Secret, except the dependents of some UIDs."""
+        namespace = member.identity.namespace
+        if namespace not in self._workloads:
+            self._workloads[namespace] = await self._list_workloads(namespace)
+        ignored = set(except_of)
+        kinds = set()
+        for kind, obj in self._workloads[namespace]:
+            metadata = obj["metadata"]
+            owners = {reference["uid"] for reference in metadata.get("ownerReferences") or ()}
+            has_exited = obj.get("status", {}).get("phase") in ("Succeeded", "Failed")
+            if metadata["uid"] in ignored or owners & ignored or has_exited:
+                ignored.add(metadata["uid"])
+                continue
+            pod = obj if kind == "Pod" else obj["spec"]["template"]
+            if member.identity.name in referenced_names(pod["spec"], member.resource.plural):
+                kinds.add(kind)
+        return kinds
+
+    async def _list_workloads(self, namespace: str) -> list[tuple[str, Obj]]:
+        """Return the ReplicaSets, then the pods, so that an owner comes before its dependents."""
+        workloads = []
+        for kind, resource in (("ReplicaSet", REPLICASETS), ("Pod", PODS)):
+            with suppress(ForbiddenError, NotFoundError):
+                page = await self._subrequests.get(path_of(resource, namespace))
+                workloads += [(kind, obj) for obj in page["items"]]
+        return workloads
+
+    async def _read_owner(self, reference: Obj, namespace: str) -> list[Obj]:
+        group = reference["apiVersion"].rpartition("/")[0]
+        found = self._resources.get(Identity(group, reference["kind"], "", "").group_kind)
+        if found is None:
+            return []
+        _, resource = found
+        try:
+            return [await self._subrequests.get(path_of(resource, namespace, reference["name"]))]
+        except (NotFoundError, ForbiddenError):
+            return []
+
+    async def _list(self, resource: Resource, selector: str) -> list[Obj]:
+        params = [("labelSelector", selector)]
+        try:
+            pages = [await self._subrequests.get(path_of(resource), params)]
+        except ForbiddenError:
+            if not resource.namespaced:
+                raise
+            pages = [await self._subrequests.get(path_of(resource, name), params) for name in sorted(self._namespaces)]
+        return [obj for page in pages for obj in page.get("items") or ()]
+
+    async def _discover(self) -> None:
+        groups = (await self._subrequests.get("/apis"))["groups"]
+        versions = [("", "v1"), *((group["name"], entry["version"]) for group in groups for entry in group["versions"])]
+        known_groups = {group_kind.partition(".")[2] for group_kind in self._known_kinds}
+        for group, version in versions:
+            try:
+                entries = await self._subrequests.discover(f"{group}/{version}".removeprefix("/"))
+            except ApiError:
+                if group in known_groups:
+                    raise
+                continue
+            for entry in entries:
+                # Events are served in two groups, so the files' own would look like members that they do not contain.
+                if {"list", "delete"} <= set(entry.get("verbs") or ()) and entry["kind"] != "Event":
+                    resource = Resource(group, version, entry["name"], entry["namespaced"])
+                    group_kind = Identity(group, entry["kind"], "", "").group_kind
+                    self._resources.setdefault(group_kind, (entry["kind"], resource))

@@ -1,0 +1,90 @@
+"""Carry out one request: apply or delete its objects, then prune its ApplySet."""
+
+from collections.abc import Sequence
+
+from windlass.api.http.request import ApiRequest
+from windlass.api.resources.handler import context_of
+from windlass.apimachinery.parsing.manifests import Manifest
+from windlass.apimachinery.types import Obj
+from windlass.errors import BadRequestError
+from windlass.plugin.formats import Conversion
+from windlass.registry.kind_sources import KindSources
+from windlass_api.manifests.applyset import ApplySet
+from windlass_api.manifests.batch import Batch, Options
+from windlass_api.manifests.pruning import Pruner
+from windlass_api.manifests.results import Result, summarize
+from windlass_api.manifests.subrequests import Subrequests
+
+FIELD_MANAGER = "windlass-apply"
+
+
+class Submission:
+    """The objects of a request, and the conversion that produced them, if any. Raises 400 for invalid parameters."""
+
+    def __init__(self, request: ApiRequest, manifests: Sequence[Manifest], conversion: Conversion | None) -> None:
+        self._manifests = manifests
+        self._conversion = conversion or Conversion(())
+        self._is_deletion = request.method == "DELETE"
+        self._subrequests = Subrequests(request)
+        namespace = (
+            request.value("namespace") or self._conversion.namespace or request.value("defaultNamespace") or "default"
+        )
+        context = context_of(request)
+        self._options = Options(
+            namespace=namespace,
+            enforce_namespace=bool(request.value("namespace")),
+            field_manager=request.value("fieldManager") or FIELD_MANAGER,
+            field_validation=context.field_validation,
+            force=bool(request.flag("force")),
+            dry_run=context.dry_run,
+            include_object=bool(request.flag("includeObject")),
+            overrides_edits=request.value("fieldManager") in ("", FIELD_MANAGER),
+            apply_set=self._apply_set(request, namespace),
+        )
+
+    def _apply_set(self, request: ApiRequest, namespace: str) -> ApplySet | None:
+        name = request.value("applySet") or self._conversion.apply_set
+        prune = bool(request.flag("prune")) or not self._manifests
+        delete_data = bool(request.flag("deleteData"))
+        if prune and not name:
+            raise BadRequestError("prune needs applySet=NAME, which identifies the files from one request to the next")
+        if prune and self._is_deletion and self._manifests:
+            raise BadRequestError("DELETE with prune deletes the whole ApplySet, and takes no manifests")
+        if delete_data and not prune:
+            raise BadRequestError("deleteData has no effect without prune")
+        selector = request.value("pruneSelector") or self._conversion.prune_selector
+        return ApplySet(name, namespace, prune, delete_data, selector) if name else None
+
+    async def run(self, sources: KindSources, deadline: float) -> tuple[int, Obj]:
+        """Return the HTTP status and the body of the response."""
+        apply_set = self._options.apply_set
+        results = await self._process(Batch(self._subrequests, self._options, deadline, sources), deadline)
+        if failed := [result for result in results if result.error and result.manifest.document]:
+            from windlass_api.manifests.hints.advisor import Advisor  # noqa: PLC0415 - only a failure needs it
+
+            await Advisor(self._subrequests).advise(results, deadline)
+            if apply_set and apply_set.prune:
+                failed[0].warnings.append("nothing was pruned, because this object failed")
+        if results:
+            results[0].warnings += self._conversion.warnings
+        status, summary = summarize(results, dry_run=self._options.dry_run)
+        return status, summary | ({"applySet": apply_set.id} if apply_set else {})
+
+    async def _process(self, batch: Batch, deadline: float) -> list[Result]:
+        process = batch.delete if self._is_deletion else batch.apply
+        apply_set = self._options.apply_set
+        if apply_set is None:
+            return await process(self._manifests)
+        pruner = Pruner(self._subrequests, apply_set, deadline, dry_run=self._options.dry_run)
+        if apply_set.prune:
+            await pruner.check()
+        results = await process(self._manifests)
+        if apply_set.prune and _succeeded(results):
+            results += await pruner.prune(results)
+        if self._is_deletion and _succeeded(results):
+            await pruner.remove_parent()
+        return results
+
+
+def _succeeded(results: Sequence[Result]) -> bool:
+    return all(result.error is None for result in results)

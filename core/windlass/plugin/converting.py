@@ -7,7 +7,7 @@ from windlass.config.text import EncodingError, decode_text
 from windlass.errors import ConfigError
 from windlass.plugin.formats import ManifestFormat
 
-_JSON_START = re.compile(r"\s*[{\[]")
+_FLOW_STYLE = re.compile(r"\s*[{\[]")
 
 
 def is_manifest(content: bytes) -> bool:
@@ -16,7 +16,7 @@ def is_manifest(content: bytes) -> bool:
         text = decode_text(content)
     except EncodingError:
         return False
-    template = r'"{}"\s*:' if _JSON_START.match(text) else "(?m)^{} *:"
+    template = r'\b{}"?\s*:' if _FLOW_STYLE.match(text) else "(?m)^{} *:"
     return all(re.search(template.format(key), text) for key in ("apiVersion", "kind"))
 
 

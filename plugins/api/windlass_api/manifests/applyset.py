@@ -13,6 +13,7 @@ from dataclasses import dataclass
 from typing import NamedTuple
 
 from windlass import __version__
+from windlass.apimachinery.selectors import parse_label_selector
 from windlass.apimachinery.types import Obj
 from windlass.errors import BadRequestError, ConflictError
 from windlass.objects import annotations_of, labels_of
@@ -55,6 +56,10 @@ class ApplySet:
     def __post_init__(self) -> None:
         if not _NAME.fullmatch(self.name):
             raise BadRequestError(f"ApplySet {self.name[:200]!r}: use at most 200 lowercase letters, digits and '-'")
+        try:
+            parse_label_selector(self.selector)
+        except BadRequestError as error:
+            raise BadRequestError(f"pruneSelector: {error}") from None
 
     @property
     def parent_name(self) -> str:

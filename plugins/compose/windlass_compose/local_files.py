@@ -46,6 +46,8 @@ def _files_below(directory: Path) -> Iterator[Path]:
     """Yield files in a stable order. In a container, a link out of the mount would not lead to this machine's file."""
     root = directory.resolve()
     for path in sorted(directory.iterdir()):
+        if path.name == ".git":
+            continue
         if path.is_dir() and not path.is_symlink():
             yield from _files_below(path)
         elif path.is_file() and path.resolve().is_relative_to(root):

@@ -1,6 +1,21 @@
-"""Translates the model of a Compose project into manifests."""
+"""Translates the model of a Compose project into manifests. Pure, except for what a `LocalReader` reads.
 
+`project` gives each service a `Draft`, and the other modules each add one aspect to it. `keys` classifies every key of
+the specification. The manifests are plain Kubernetes objects. What Kubernetes cannot express is in annotations
+(`windlass_compose.markers`), so that they still run there, with less of Compose's meaning.
+"""
+
+from windlass_compose.markers import SERVICE_LABEL
 from windlass_compose.translation.inputs import LocalReader, Translation, TranslationError
+from windlass_compose.translation.names import namespace_of, service_label_value
 from windlass_compose.translation.project import translate
 
-__all__ = ["LocalReader", "Translation", "TranslationError", "translate"]
+__all__ = [
+    "SERVICE_LABEL",
+    "LocalReader",
+    "Translation",
+    "TranslationError",
+    "namespace_of",
+    "service_label_value",
+    "translate",
+]

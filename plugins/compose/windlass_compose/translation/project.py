@@ -1,30 +1,88 @@
 """Translates a whole project."""
 
 from collections.abc import Mapping
+from graphlib import CycleError, TopologicalSorter
 
 from windlass import Obj
-from windlass_compose.translation.inputs import LocalReader, Translation
+from windlass_compose.translation.checking import check_keys
+from windlass_compose.translation.discovery import add_names
+from windlass_compose.translation.drafts import Draft, Project
+from windlass_compose.translation.health import add_readiness
+from windlass_compose.translation.inputs import LocalReader, Translation, TranslationError
+from windlass_compose.translation.mounts import add_mounts
+from windlass_compose.translation.names import namespace_of
+from windlass_compose.translation.networks import add_networks
+from windlass_compose.translation.placement import add_placement, colocate
+from windlass_compose.translation.process import add_lifecycle, add_process
+from windlass_compose.translation.resources import add_resources
+from windlass_compose.translation.security import add_security
+from windlass_compose.translation.workloads import add_metadata, build_workload, choose_kind
+
+MAX_SERVICES = 500
 
 
 def translate(
-    model: Obj,
-    *,
-    namespace: str = "",
-    images: Mapping[str, str] | None = None,
-    local: LocalReader | None = None,  # noqa: ARG001
+    model: Obj, *, namespace: str = "", images: Mapping[str, str] | None = None, local: LocalReader | None = None
 ) -> Translation:
-    """Return the manifests of a model, which is what `docker compose config --format json` prints.
+    """Return the manifests of the loader's model.
 
     `namespace` replaces the one that is named after the project. `images` has the images of the services that were
     built. Without `local`, a key that needs the user's files or variables is rejected. Raises TranslationError.
     """
-    namespace = namespace or model["name"].replace("_", "-")
-    manifests: list[Obj] = [{"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": namespace}}]
-    for name, service in model["services"].items():
-        labels = {"compose.windlass.dev/service": name}
-        container = {"name": name, "image": (images or {}).get(name) or service.get("image")}
-        template = {"metadata": {"labels": labels}, "spec": {"containers": [container]}}
-        spec = {"selector": {"matchLabels": labels}, "template": template}
-        metadata = {"name": name, "namespace": namespace}
-        manifests.append({"apiVersion": "apps/v1", "kind": "Deployment", "metadata": metadata, "spec": spec})
-    return Translation(manifests, [])
+    project = Project(model, namespace or namespace_of(model), local)
+    services = model.get("services") or {}
+    if len(services) > MAX_SERVICES:
+        project.reject("services", f"a project can have at most {MAX_SERVICES}; split it")
+    if not namespace and project.namespace.startswith("kube-"):
+        project.reject("name", f"the namespace {project.namespace} is reserved for the cluster; choose another name")
+    check_keys(project)
+    _raise_errors(project)
+    project.drafts.update({name: Draft(project, name, source) for name, source in services.items()})
+    for draft in project.drafts.values():
+        _assemble(draft, (images or {}).get(draft.name, ""))
+    shared_names = add_names(project)
+    colocate(project)
+    revisions: dict[str, str] = {}
+    workloads = [build_workload(draft, revisions) for draft in _in_start_order(project)]
+    _raise_errors(project)
+    manifests = [
+        {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": project.namespace}},
+        *project.claims.values(),
+        *shared_names,
+        *(manifest for draft in project.drafts.values() for manifest in draft.objects),
+        *workloads,
+    ]
+    return Translation(manifests, list(dict.fromkeys(project.warnings)))
+
+
+def _assemble(draft: Draft, built_image: str) -> None:
+    choose_kind(draft)
+    add_metadata(draft)
+    add_process(draft, built_image)
+    add_security(draft)
+    add_resources(draft)
+    add_mounts(draft)
+    add_networks(draft)
+    add_placement(draft)
+    # These depend on whether the steps above have set `stops_first`.
+    add_readiness(draft)
+    add_lifecycle(draft)
+
+
+def _in_start_order(project: Project) -> list[Draft]:
+    """Return the services, each after its dependencies. An optional one may be missing, if its profile is off."""
+    graph = {
+        name: [dependency for dependency in draft.section("depends_on") if dependency in project.drafts]
+        for name, draft in project.drafts.items()
+    }
+    try:
+        return [project.drafts[name] for name in TopologicalSorter(graph).static_order()]
+    except CycleError as error:
+        cycle = error.args[1]
+        project.drafts[cycle[0]].reject("depends_on", f"remove one step of the cycle {' -> '.join(cycle)}")
+        return []
+
+
+def _raise_errors(project: Project) -> None:
+    if project.errors:
+        raise TranslationError("\n".join(dict.fromkeys(project.errors)))

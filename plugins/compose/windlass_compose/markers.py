@@ -1,0 +1,29 @@
+"""The labels and annotations in the manifests. Kubernetes ignores the annotations, and docs/api.md describes them."""
+
+PROJECT_LABEL = "compose.windlass.dev/project"
+SERVICE_LABEL = "compose.windlass.dev/service"
+NETWORK_PREFIX = "network.compose.windlass.dev/"
+ALIAS_PREFIX = "alias.compose.windlass.dev/"
+
+# Read by this plugin's controller.
+REVISION = "compose.windlass.dev/revision"
+DEPENDS_ON = "compose.windlass.dev/depends-on"
+PULLS_FOR = "compose.windlass.dev/pulls-for"
+LISTENING = "compose.windlass.dev/listening"
+MUST_LISTEN = "compose.windlass.dev/must-listen"
+
+# Read by the controllers of Deployments and Jobs, and by the diagnosis.
+GATE = "windlass.dev/gate"
+GATE_OPENED = "windlass.dev/gate-opened"
+GATE_WAITING = "windlass.dev/gate-waiting"
+GATE_FAILED = "windlass.dev/gate-failed"
+
+# Read by the host agent.
+READINESS_GATE = "windlass.dev/readiness-gate"
+OWN_NAMES = "windlass.dev/own-names"
+USERS = "windlass.dev/users"
+STOP_SIGNAL = "windlass.dev/stop-signal"
+FILL_VOLUMES = "windlass.dev/fill-volumes"
+ALL_PORTS = "windlass.dev/all-ports"
+ADDRESS_FROM = "windlass.dev/address-from"
+UNREADY_FALLBACK = "windlass.dev/unready-fallback"

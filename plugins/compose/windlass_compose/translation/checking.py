@@ -1,0 +1,58 @@
+"""Reports the keys of a model that are not obeyed, and checks the values of `x-windlass`, which the loader passes on."""
+
+from typing import Any
+
+from windlass_compose.translation.drafts import Project
+from windlass_compose.translation.keys import KEYS, NAMED, Treatment
+
+PARENTS = {path.rpartition(".")[0] for path in KEYS}
+EXTENSION = "x-windlass"
+TYPES: dict[str, tuple[tuple[type, ...], str]] = {
+    EXTENSION: ((dict,), "a mapping"),
+    "host": ((str, list), "a DNS name, or a list of them"),
+    "port": ((int, str), "a number"),
+    "pull_secret": ((str,), "the name of a Secret"),
+    "host_path": ((bool,), "true or false"),
+    "size": ((str,), "a quantity such as 10Gi"),
+    "storage_class": ((str,), "the name of a StorageClass"),
+}
+
+
+def check_keys(project: Project) -> None:
+    """Add a warning or an error for each key that has no effect."""
+    _check_content(project, project.model, "", "")
+
+
+def _check_content(project: Project, value: Any, path: str, shown: str) -> None:
+    """Check a mapping, or a list of them. `path` is as in the table, and `shown` includes the user's names."""
+    for mapping in value if isinstance(value, list) else [value]:
+        for key, content in mapping.items() if isinstance(mapping, dict) else ():
+            is_foreign = key.startswith("x-") and key != EXTENSION
+            if not is_foreign and content not in (None, {}, []):
+                _check_key(project, content, f"{path}.{key}".lstrip("."), f"{shown}.{key}".lstrip("."))
+
+
+def _check_key(project: Project, value: Any, path: str, shown: str) -> None:
+    rule = KEYS.get(path)
+    is_extension = EXTENSION in path.split(".")
+    if rule is None:
+        report = project.reject if is_extension else project.warn
+        report(shown, "Windlass does not know this key; correct or remove it")
+    elif rule.treatment in (Treatment.WARNED, Treatment.REJECTED):
+        report = project.warn if rule.treatment is Treatment.WARNED else project.reject
+        if value not in rule.harmless:
+            report(shown, rule.text)
+    elif is_extension and (expected := _mismatch(path.rpartition(".")[2], value)):
+        project.reject(shown, f"it must be {expected}")
+    elif path in NAMED:
+        for name, content in value.items():
+            _check_content(project, content, path, f"{shown}.{name}")
+    elif path in PARENTS:
+        _check_content(project, value, path, shown)
+
+
+def _mismatch(key: str, value: object) -> str:
+    """Return what a key of `x-windlass` must be, or '' if it is that. An interpolated port is a string."""
+    types, expected = TYPES[key]
+    is_valid = isinstance(value, types) and (key != "port" or (str(value).isdecimal() and len(str(value)) <= 5))
+    return "" if is_valid else expected

@@ -1,0 +1,135 @@
+"""The names by which services reach each other.
+
+Each name is a headless Service, which works on any port and on any cluster. Clients such as nginx resolve a name only
+once, though, and would lose a redeployed service. So a service also has a cluster IP that forwards all ports, and the
+cluster DNS returns that instead of the pods' addresses.
+"""
+
+import ipaddress
+import re
+from collections import defaultdict
+
+from windlass import Obj
+from windlass.objects.access import service_name_for
+from windlass_compose.markers import ADDRESS_FROM, ALIAS_PREFIX, ALL_PORTS, OWN_NAMES, UNREADY_FALLBACK
+from windlass_compose.translation.drafts import Draft, Project
+from windlass_compose.translation.names import LABEL, SUBDOMAIN
+from windlass_compose.translation.ports import declared_ports, service_port
+
+PLACEHOLDER_PORT = {"name": "all", "port": 9, "protocol": "TCP", "targetPort": 9}
+"""A Service with a cluster IP must have a port. This one is for `discard`."""
+CLUSTER_NDOTS = 5
+_HOST = re.compile(r"(?=.{1,200}$)[\w-]{1,63}(\.[\w-]{1,63})*", re.ASCII)
+
+
+def add_names(project: Project) -> list[Obj]:
+    """Give the services their names. Return the Services of those names that several services share."""
+    owners: dict[str, dict[str, Draft]] = defaultdict(dict)
+    spellings: dict[str, set[str]] = defaultdict(set)
+    for draft in project.drafts.values():
+        for key, host in _hosts_of(draft):
+            if _HOST.fullmatch(host):
+                owners[host.lower()][draft.name] = draft
+                spellings[host.lower()] |= {host, host.lower()}
+            else:
+                draft.warn(key, f"{host!r} is not a host name, so it does not resolve")
+    shared = []
+    own_names: dict[str, set[str]] = defaultdict(set)
+    for host, by_name in owners.items():
+        first, *others = by_name.values()
+        if others:
+            shared.append(_shared_name(project, host, [first, *others]))
+        else:
+            first.objects.append(_name(first, service_name_for(host)))
+            own_names[first.name] |= spellings[host]
+    dots = max((host.count(".") for host in owners), default=0)
+    for draft in project.drafts.values():
+        _add_address(draft)
+        _configure_resolver(draft, own_names[draft.name], dots)
+    return shared
+
+
+def _hosts_of(draft: Draft) -> list[tuple[str, str]]:
+    """Return a service's names, each with the key that gives it."""
+    source = draft.source
+    hosts = [("networks", draft.name)]
+    hosts += [(key, source[key]) for key in ("container_name", "hostname") if source.get(key)]
+    for network in draft.section("networks"):
+        hosts += [("networks", alias) for alias in draft.section("networks", network).get("aliases") or ()]
+    for other in draft.project.drafts.values():
+        links = (link.partition(":") for link in other.source.get("links") or ())
+        hosts += [("links", alias) for target, _, alias in links if target == draft.name and alias]
+    return hosts
+
+
+def _has_address(draft: Draft) -> bool:
+    is_round_robin = draft.section("deploy").get("endpoint_mode") == "dnsrr"
+    return not (is_round_robin or draft.is_one_off or draft.source.get("network_mode") in ("host", "none"))
+
+
+def _name(draft: Draft, name: str) -> Obj:
+    spec: Obj = {"clusterIP": "None", "selector": draft.selector}
+    if ports := declared_ports(draft):
+        spec["ports"] = [service_port(port) for port in ports]
+    service = draft.manifest("v1", "Service", name, spec=spec)
+    address = {ADDRESS_FROM: f"{draft.object_name}--address"} if _has_address(draft) else {}
+    service["metadata"]["annotations"] = {UNREADY_FALLBACK: "true", **address}
+    return service
+
+
+def _shared_name(project: Project, host: str, drafts: list[Draft]) -> Obj:
+    """Return a Service for all pods with that name. A project has one DNS zone, whatever its networks are."""
+    label = {ALIAS_PREFIX + service_name_for(host): "true"}
+    for draft in drafts:
+        draft.labels.update(label)
+    names = " and ".join(draft.name for draft in drafts)
+    project.warn(f"services.{drafts[-1].name}.networks", f"{host} resolves to the pods of {names}, on every network")
+    spec = {"clusterIP": "None", "selector": label}
+    service = project.manifest("v1", "Service", service_name_for(host), spec=spec)
+    service["metadata"]["annotations"] = {UNREADY_FALLBACK: "true"}
+    return service
+
+
+def _add_address(draft: Draft) -> None:
+    if _has_address(draft):
+        spec = {"selector": draft.selector, "ports": [PLACEHOLDER_PORT]}
+        service = draft.manifest("v1", "Service", f"{draft.object_name}--address", spec=spec)
+        service["metadata"]["annotations"] = {ALL_PORTS: "true", UNREADY_FALLBACK: "true"}
+        draft.objects.append(service)
+
+
+def _configure_resolver(draft: Draft, own_names: set[str], dots: int) -> None:
+    """Resolve a pod's own names to its own address, so that it can listen on them and check its health through them."""
+    if own_names and draft.source.get("network_mode") != "host":
+        draft.annotations[OWN_NAMES] = " ".join(sorted(own_names))
+    if hostname := draft.source.get("hostname"):
+        short = hostname.lower().replace("_", "-").partition(".")[0]
+        if LABEL.fullmatch(short):
+            draft.pod["hostname"] = short
+        if draft.pod.get("hostname") != hostname:
+            draft.warn("hostname", f"the container's own host name is {draft.pod.get('hostname', 'that of its pod')}")
+    options = dict(option.partition(":")[::2] for option in draft.source.get("dns_opt") or ())
+    if dots >= CLUSTER_NDOTS:
+        options["ndots"] = str(dots + 1)
+    elif options.pop("ndots", None):
+        draft.warn("dns_opt", "ndots has no effect, because the names of services depend on it")
+    for name, value in options.items():
+        option = {"name": name, "value": value} if value else {"name": name}
+        draft.pod.setdefault("dnsConfig", {}).setdefault("options", []).append(option)
+    if searches := [domain.lower() for domain in draft.source.get("dns_search") or () if domain != "."]:
+        draft.pod.setdefault("dnsConfig", {})["searches"] = searches
+    for entry in draft.source.get("extra_hosts") or ():
+        _add_extra_host(draft, entry)
+
+
+def _add_extra_host(draft: Draft, entry: str) -> None:
+    host, _, address = entry.partition("=" if "=" in entry else ":")
+    try:
+        address = str(ipaddress.ip_address(address.strip("[]")))
+    except ValueError:
+        draft.warn("extra_hosts", f"{host} does not resolve, because a cluster has no single host; give an IP address")
+        return
+    if SUBDOMAIN.fullmatch(host.lower()):
+        draft.pod.setdefault("hostAliases", []).append({"ip": address, "hostnames": [host.lower()]})
+    else:
+        draft.warn("extra_hosts", f"{host} does not resolve; use only letters, digits, dashes and dots")

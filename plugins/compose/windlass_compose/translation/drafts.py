@@ -1,0 +1,134 @@
+"""The state of a translation: the project, and for each service the pod that is being assembled."""
+
+from collections.abc import Iterator
+from dataclasses import dataclass, field
+
+from windlass import Obj
+from windlass_compose.markers import PROJECT_LABEL, SERVICE_LABEL
+from windlass_compose.translation.inputs import LocalReader
+from windlass_compose.translation.names import object_name
+
+
+@dataclass
+class Project:
+    """A model, and what its services share. Errors are collected, so that one attempt reports all of them."""
+
+    model: Obj
+    namespace: str
+    local: LocalReader | None
+    drafts: dict[str, "Draft"] = field(default_factory=dict)
+    claims: dict[str, Obj] = field(default_factory=dict)
+    warnings: list[str] = field(default_factory=list)
+    errors: list[str] = field(default_factory=list)
+
+    def warn(self, key: str, text: str) -> None:
+        """Record that a key has less effect than in Compose."""
+        self.warnings.append(f"{key}: {text}")
+
+    def reject(self, key: str, text: str) -> None:
+        """Record that a key keeps the project from running."""
+        self.errors.append(f"{key}: {text}")
+
+    def definition(self, section: str, name: str) -> Obj:
+        """Return a top-level volume, network, secret or config."""
+        return (self.model.get(section) or {}).get(name) or {}
+
+    @property
+    def labels(self) -> dict[str, str]:
+        """The labels of all objects."""
+        return {PROJECT_LABEL: object_name(self.model["name"])}
+
+    def manifest(self, api_version: str, kind: str, name: str, **fields: object) -> Obj:
+        """Return an object in the project's namespace."""
+        metadata = {"name": name, "namespace": self.namespace, "labels": self.labels}
+        return {"apiVersion": api_version, "kind": kind, "metadata": metadata, **fields}
+
+
+@dataclass
+class Draft:
+    """One service. `source` is its part of the model, and `objects` are those that precede its workload.
+
+    - `is_one_off`: it becomes a Job.
+    - `stops_first`: an old pod must have stopped before a new one starts.
+    - `writes`: it has a writable volume.
+    """
+
+    project: Project
+    name: str
+    source: Obj
+    container: Obj = field(default_factory=dict)
+    pod: Obj = field(default_factory=dict)
+    labels: dict[str, str] = field(default_factory=dict)
+    annotations: dict[str, str] = field(default_factory=dict)
+    objects: list[Obj] = field(default_factory=list)
+    is_one_off: bool = False
+    stops_first: bool = False
+    writes: bool = False
+
+    @property
+    def object_name(self) -> str:
+        """The name of its Deployment and container, and the start of its other objects' names."""
+        return object_name(self.name)
+
+    @property
+    def selector(self) -> dict[str, str]:
+        """The labels that select its pods."""
+        return {**self.project.labels, SERVICE_LABEL: self.object_name}
+
+    @property
+    def replicas(self) -> int:
+        """The number of its pods."""
+        return int(self.source.get("scale", self.section("deploy").get("replicas", 1)))
+
+    @property
+    def is_global(self) -> bool:
+        """Whether it runs on every node."""
+        return self.section("deploy").get("mode") == "global" and not self.is_one_off
+
+    def section(self, *keys: str) -> Obj:
+        """Return a nested mapping of the service, or an empty one."""
+        found = self.source
+        for key in keys:
+            found = found.get(key) or {}
+        return found
+
+    def dependents(self, condition: str) -> Iterator["Draft"]:
+        """Yield the services that wait for this one with a condition."""
+        for other in self.project.drafts.values():
+            if other.section("depends_on", self.name).get("condition") == condition:
+                yield other
+
+    def warn(self, key: str, text: str) -> None:
+        """Warn about a key of the service."""
+        self.project.warn(f"services.{self.name}.{key}", text)
+
+    def reject(self, key: str, text: str) -> None:
+        """Reject a key of the service."""
+        self.project.reject(f"services.{self.name}.{key}", text)
+
+    def manifest(self, api_version: str, kind: str, name: str, **fields: object) -> Obj:
+        """Return an object that exists only for this service."""
+        manifest = self.project.manifest(api_version, kind, name, **fields)
+        manifest["metadata"]["labels"] = self.selector
+        return manifest
+
+    def add_volume(self, source: Obj) -> str:
+        """Add a volume to the pod unless it has it, and return its name."""
+        volumes = self.pod.setdefault("volumes", [])
+        for volume in volumes:
+            if volume == {"name": volume["name"], **source} and "emptyDir" not in source:
+                return str(volume["name"])
+        name = f"volume-{len(volumes) + 1}"
+        volumes.append({"name": name, **source})
+        return name
+
+    def mount(self, source: Obj, target: str, *, read_only: bool = False, sub_path: str = "") -> Obj:
+        """Mount a volume in the container, in place of an earlier mount at that path. Return the mount."""
+        mount: Obj = {"name": self.add_volume(source), "mountPath": target}
+        if read_only:
+            mount["readOnly"] = True
+        if sub_path:
+            mount["subPath"] = sub_path
+        others = [other for other in self.container.get("volumeMounts", ()) if other["mountPath"] != target]
+        self.container["volumeMounts"] = [*others, mount]
+        return mount

@@ -1,0 +1,54 @@
+"""All mounts of a service."""
+
+from collections.abc import Iterator
+
+from windlass import Obj
+from windlass_compose.translation.binds import mount_bind
+from windlass_compose.translation.drafts import Draft
+from windlass_compose.translation.files import add_secrets_and_configs
+from windlass_compose.translation.volumes import add_tmpfs, memory, mount_volume
+
+
+def add_mounts(draft: Draft) -> None:
+    """Mount volumes, files and devices."""
+    by_target = {use["target"]: (use, owner) for use, owner in _uses(draft, set())}
+    for use, owner in by_target.values():
+        if use["type"] == "volume":
+            mount_volume(draft, use, owner)
+        elif use["type"] == "bind":
+            mount_bind(draft, use)
+        elif use["type"] == "tmpfs":
+            size_bytes = int((use.get("tmpfs") or {}).get("size") or 0)
+            draft.mount(memory(size_bytes), use["target"], read_only=bool(use.get("read_only")))
+        else:
+            draft.reject("volumes", f"the type {use['type']} is not supported; use volume, bind or tmpfs")
+    add_tmpfs(draft)
+    add_secrets_and_configs(draft)
+    for device in draft.source.get("devices") or ():
+        _mount_device(draft, device)
+    draft.stops_first |= draft.writes
+
+
+def _uses(draft: Draft, visited: set[str]) -> Iterator[tuple[Obj, Draft]]:
+    """Yield the entries of `volumes` with the service that lists each, those of `volumes_from` first."""
+    visited.add(draft.name)
+    for entry in draft.source.get("volumes_from") or ():
+        name, _, mode = entry.partition(":")
+        if name not in draft.project.drafts:
+            draft.reject("volumes_from", f"{entry} is not a service of the project; share a named volume instead")
+        elif name not in visited:
+            for use, owner in _uses(draft.project.drafts[name], visited):
+                yield {**use, "read_only": use.get("read_only") or mode == "ro"}, owner
+    for use in draft.source.get("volumes") or ():
+        yield use, draft
+
+
+def _mount_device(draft: Draft, device: Obj) -> None:
+    path = device["source"]
+    if not path.startswith("/"):
+        draft.reject("devices", f"{path} is not a path; request a GPU with `gpus`")
+        return
+    draft.mount({"hostPath": {"path": path}}, device.get("target") or path)
+    draft.stops_first = True  # many devices can be opened only once
+    if not draft.source.get("privileged"):
+        draft.warn("devices", f"{path} is mounted, but the container can open it only with `privileged: true`")

@@ -1,0 +1,39 @@
+"""Turns Compose's names into those of objects. No name depends on another one, so adding a service renames nothing."""
+
+import hashlib
+import json
+import re
+from typing import Any
+
+from windlass import ObjView
+
+MAX_LENGTH = 40
+"""Leaves space for suffixes within the 63 characters of a label."""
+LABEL = re.compile(r"[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?")
+SUBDOMAIN = re.compile(rf"(?=.{{1,253}}$){LABEL.pattern}(\.{LABEL.pattern})*")
+_PLAIN = re.compile(r"[a-z][a-z0-9]*(-[a-z0-9]+)*")
+
+
+def digest_of(value: Any) -> str:
+    """Return a short hash of JSON data."""
+    return hashlib.sha256(json.dumps(value, sort_keys=True).encode()).hexdigest()[:10]
+
+
+def object_name(name: str) -> str:
+    """Return a name as it is if every kind accepts it. Otherwise a hash after two dashes keeps it distinct."""
+    if len(name) <= MAX_LENGTH and _PLAIN.fullmatch(name):
+        return name
+    words = "-".join(re.findall("[a-z0-9]+", name.lower()))
+    readable = words if words[:1].isalpha() else f"x{words}"
+    return f"{readable[: MAX_LENGTH - 8].rstrip('-')}--{digest_of(name)[:6]}"
+
+
+def service_label_value(service: str) -> str:
+    """Return the value of `SERVICE_LABEL` for a service, which is also the name of its Deployment."""
+    return object_name(service)
+
+
+def namespace_of(model: ObjView) -> str:
+    """Return a project's namespace. Users type it, so an underscore just becomes a dash."""
+    name: str = model["name"].replace("_", "-").strip("-")
+    return name if LABEL.fullmatch(name) else object_name(model["name"])

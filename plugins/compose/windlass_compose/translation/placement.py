@@ -1,0 +1,108 @@
+"""The nodes that a service may run on."""
+
+import re
+
+from windlass import Obj
+from windlass_compose.markers import SERVICE_LABEL
+from windlass_compose.translation.binds import is_system_path
+from windlass_compose.translation.drafts import Draft, Project
+from windlass_compose.translation.volumes import claim
+
+HOSTNAME, OS, ARCHITECTURE = "kubernetes.io/hostname", "kubernetes.io/os", "kubernetes.io/arch"
+ATTRIBUTES = {"node.hostname": HOSTNAME, "node.platform.os": OS, "node.platform.arch": ARCHITECTURE}
+ARCHITECTURES = {"x86_64": "amd64", "aarch64": "arm64"}
+HOST_CLAIM = "host--paths"
+_CONSTRAINT = re.compile(r"\s*([\w./-]+)\s*(==|!=)\s*(\S+)\s*")
+
+
+def add_placement(draft: Draft) -> None:
+    """Restrict a service's nodes. Call it once its mounts are known."""
+    key = "deploy.placement.constraints"
+    constraints = draft.section("deploy", "placement").get("constraints") or ()
+    expressions = [found for text in constraints if (found := _expression(draft, key, text))]
+    if platform := draft.source.get("platform"):
+        system, _, architecture = platform.partition("/")
+        if system != "linux":
+            draft.reject("platform", "nodes run only Linux containers; use an image for Linux")
+        elif architecture:
+            expressions.append(_requirement(ARCHITECTURE, "In", architecture.partition("/")[0]))
+    if expressions:
+        _affinity(draft, "nodeAffinity", {"nodeSelectorTerms": [{"matchExpressions": expressions}]})
+    if runtime := draft.source.get("runtime"):
+        _set_runtime(draft, runtime)
+    if not (draft.is_global or any(found["key"] == HOSTNAME and found["operator"] == "In" for found in expressions)):
+        _stay_with_host_paths(draft)
+    _keep_apart(draft)
+
+
+def _expression(draft: Draft, key: str, constraint: str) -> Obj | None:
+    if parsed := _CONSTRAINT.fullmatch(constraint):
+        attribute, operator, value = parsed.groups()
+        if attribute in ATTRIBUTES or attribute.startswith("node.labels."):
+            label = ATTRIBUTES.get(attribute) or attribute.removeprefix("node.labels.")
+            return _requirement(label, "In" if operator == "==" else "NotIn", value)
+    draft.warn(key, f"`{constraint}` has no effect; use node.hostname, node.platform or node.labels")
+    return None
+
+
+def _requirement(label: str, operator: str, value: str) -> Obj:
+    value = ARCHITECTURES.get(value, value) if label == ARCHITECTURE else value
+    return {"key": label, "operator": operator, "values": [value]}
+
+
+def _affinity(draft: Draft, kind: str, required: object) -> None:
+    draft.pod.setdefault("affinity", {})[kind] = {"requiredDuringSchedulingIgnoredDuringExecution": required}
+
+
+def _set_runtime(draft: Draft, runtime: str) -> None:
+    if runtime == "nvidia":
+        draft.warn("runtime", "nvidia has no effect; request a GPU with `gpus`")
+    elif runtime != "runc":
+        draft.pod["runtimeClassName"] = runtime
+        draft.warn("runtime", f"the cluster needs a RuntimeClass named {runtime}")
+
+
+def _stay_with_host_paths(draft: Draft) -> None:
+    """Keep all users of host paths on one node for good, where they find what was written. A claim's node never changes."""
+    paths = [volume["hostPath"]["path"] for volume in draft.pod.get("volumes", ()) if "hostPath" in volume]
+    if paths := [path for path in paths if not is_system_path(path)]:
+        draft.add_volume(claim(draft.project, HOST_CLAIM, {"size": "1Mi"}))
+        advice = "to choose it, add `node.hostname == NAME` to deploy.placement.constraints"
+        draft.warn("volumes", f"the service uses {', '.join(paths)} on the node where it first runs; {advice}")
+
+
+def _keep_apart(draft: Draft) -> None:
+    """Keep a writer's replacement from starting while it terminates, as a ReplicaSet allows after an eviction."""
+    per_node = draft.section("deploy", "placement").get("max_replicas_per_node")
+    if per_node and int(per_node) > 1:
+        draft.warn("deploy.placement.max_replicas_per_node", "only the value 1 has an effect")
+    if draft.writes and draft.replicas > 1:
+        draft.warn("volumes", f"its {draft.replicas} replicas write to the same volume at the same time")
+    is_single_writer = draft.writes and draft.replicas <= 1 and not draft.is_global
+    if is_single_writer or str(per_node) == "1":
+        draft.stops_first = True
+        # All nodes have the same operating system, so that topology is the whole cluster.
+        term = {"labelSelector": {"matchLabels": draft.selector}, "topologyKey": OS if is_single_writer else HOSTNAME}
+        _affinity(draft, "podAntiAffinity", [term])
+
+
+def colocate(project: Project) -> None:
+    """Keep services on one node if one of them would otherwise find two of its claims on different nodes."""
+    claims = {draft.object_name: _local_claims(draft) for draft in project.drafts.values()}
+    groups: list[set[str]] = []
+    for service, own in claims.items():
+        linked = [group for group in groups if any(claims[member] & own for member in group)]
+        groups = [group for group in groups if group not in linked]
+        groups.append({service}.union(*linked))
+    for group in groups:
+        if set.intersection(*(claims[member] for member in group)) or len(group) == 1:
+            continue  # one claim that all of them use already has that effect
+        selector = {"matchExpressions": [{"key": SERVICE_LABEL, "operator": "In", "values": sorted(group)}]}
+        for draft in project.drafts.values():
+            if draft.object_name in group:
+                _affinity(draft, "podAffinity", [{"labelSelector": selector, "topologyKey": HOSTNAME}])
+
+
+def _local_claims(draft: Draft) -> set[str]:
+    sources = (volume.get("persistentVolumeClaim") for volume in draft.pod.get("volumes", ()))
+    return {source["claimName"] for source in sources if source} & draft.project.claims.keys()

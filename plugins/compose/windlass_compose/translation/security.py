@@ -1,0 +1,92 @@
+"""A container's user, privileges and kernel namespaces."""
+
+import re
+
+from windlass import Obj
+from windlass_compose.markers import USERS
+from windlass_compose.translation.drafts import Draft
+
+SAFE_SYSCTLS = re.compile(
+    r"kernel\.shm_rmid_forced|net\.ipv4\.(ip_local_(port_range|reserved_ports)|ip_unprivileged_port_start"
+    r"|ping_group_range|tcp_(syncookies|keepalive_(time|intvl|probes)|fin_timeout|rmem|wmem))"
+)
+_USER = re.compile(r"[\w.@$-]{1,64}(:[\w.@$-]{1,64})?", re.ASCII)
+
+
+def add_security(draft: Draft) -> None:
+    """Set the security contexts. As in Docker, the default seccomp profile applies."""
+    source = draft.source
+    context: Obj = {"seccompProfile": {"type": "RuntimeDefault"}}
+    draft.container["securityContext"] = context
+    set_user(draft, draft.container, source.get("user") or "")
+    for key, field in (("privileged", "privileged"), ("read_only", "readOnlyRootFilesystem")):
+        if source.get(key):
+            context[field] = True
+    for key, field in (("cap_add", "add"), ("cap_drop", "drop")):
+        if names := source.get(key):
+            context.setdefault("capabilities", {})[field] = [name.upper().removeprefix("CAP_") for name in names]
+    for option in source.get("security_opt") or ():
+        _add_option(draft, context, option)
+    _add_groups(draft)
+    _add_sysctls(draft)
+    _share_namespaces(draft)
+
+
+def set_user(draft: Draft, container: Obj, user: str) -> None:
+    """Set a container's user. Names other than root are in the image, so the node resolves them."""
+    if not user:
+        return
+    ids = ["0" if part == "root" else part for part in user.split(":")]
+    if not _USER.fullmatch(user):
+        draft.reject("user", "use USER or USER:GROUP, by name or number")
+    elif all(map(str.isdecimal, ids)):
+        container["securityContext"].update(zip(("runAsUser", "runAsGroup"), map(int, ids), strict=False))
+    else:
+        draft.annotations[USERS] = f"{draft.annotations.get(USERS, '')} {container['name']}={user}".lstrip()
+
+
+def _add_option(draft: Draft, context: Obj, option: str) -> None:
+    match re.split("[:=]", option, maxsplit=1):
+        case ["no-new-privileges"] | ["no-new-privileges", "true"]:
+            if context.get("privileged"):
+                draft.warn("security_opt", "no-new-privileges has no effect on a privileged container")
+            else:
+                context["allowPrivilegeEscalation"] = False
+        case ["no-new-privileges", "false"]:
+            pass
+        case ["seccomp", "unconfined"]:
+            context["seccompProfile"] = {"type": "Unconfined"}
+        case ["apparmor", "unconfined"]:
+            context["appArmorProfile"] = {"type": "Unconfined"}
+        case ["apparmor", profile]:
+            context["appArmorProfile"] = {"type": "Localhost", "localhostProfile": profile}
+        case _:
+            draft.warn("security_opt", f"{option} has no effect")
+
+
+def _add_groups(draft: Draft) -> None:
+    for group in map(str, draft.source.get("group_add") or ()):
+        if group.isdecimal():
+            draft.pod.setdefault("securityContext", {}).setdefault("supplementalGroups", []).append(int(group))
+        else:
+            draft.warn("group_add", f"{group} is not added; use the group's number")
+
+
+def _add_sysctls(draft: Draft) -> None:
+    for name, value in draft.section("sysctls").items():
+        sysctl = {"name": name, "value": str(value)}
+        draft.pod.setdefault("securityContext", {}).setdefault("sysctls", []).append(sysctl)
+        if not SAFE_SYSCTLS.fullmatch(name):
+            draft.warn("sysctls", f"a node rejects the pod unless its agent has `--allowed-unsafe-sysctls {name}`")
+
+
+def _share_namespaces(draft: Draft) -> None:
+    for key, field in (("pid", "hostPID"), ("ipc", "hostIPC")):
+        mode = draft.source.get(key)
+        if mode == "host":
+            draft.pod[field] = True
+        elif mode and mode not in ("private", "shareable"):
+            draft.reject(key, "services cannot share this namespace; use `host`, or run both programs in one service")
+    if draft.source.get("init") and not draft.pod.get("hostPID"):
+        # The sandbox's process becomes PID 1 and reaps orphans.
+        draft.pod["shareProcessNamespace"] = True

@@ -1,0 +1,118 @@
+"""Named, anonymous and temporary volumes, and the claims behind them."""
+
+import posixpath
+import re
+
+from windlass import Obj
+from windlass.objects import from_bytes, int_value
+from windlass_compose.markers import FILL_VOLUMES
+from windlass_compose.translation.drafts import Draft, Project
+from windlass_compose.translation.names import SUBDOMAIN, digest_of, object_name
+
+DEFAULT_SIZE = "1Gi"
+"""The default StorageClass reserves this much, but does not limit a volume to it."""
+_SIZE = re.compile(r"(\d{1,15})([kmg]?)b?", re.IGNORECASE)
+_UNITS = {"": 1, "k": 1 << 10, "m": 1 << 20, "g": 1 << 30}
+_DEFAULT_TMPFS_OPTIONS = ("", "rw", "exec", "mode=1777", "mode=777", "mode=0777")
+
+
+def claim(project: Project, name: str, settings: Obj | None = None) -> Obj:
+    """Add a claim to the project, and return the volume source that uses it. `settings` is a volume's `x-windlass`."""
+    settings = settings or {}
+    spec: Obj = {
+        "accessModes": ["ReadWriteOnce"],
+        "resources": {"requests": {"storage": settings.get("size", DEFAULT_SIZE)}},
+    }
+    if "storage_class" in settings:
+        spec["storageClassName"] = settings["storage_class"]
+    project.claims.setdefault(name, project.manifest("v1", "PersistentVolumeClaim", name, spec=spec))
+    return {"persistentVolumeClaim": {"claimName": name}}
+
+
+def mount_volume(draft: Draft, use: Obj, owner: Draft) -> None:
+    """Mount a named or anonymous volume. `owner` is the service that lists it, which differs with `volumes_from`."""
+    if use.get("source"):
+        source = _named(draft, use["source"])
+    else:
+        # Compose keeps an anonymous volume when it recreates a container.
+        source = claim(draft.project, f"{owner.object_name}--{digest_of(posixpath.normpath(use['target']))}")
+    options = use.get("volume") or {}
+    read_only = bool(use.get("read_only"))
+    mount = draft.mount(source, use["target"], read_only=read_only, sub_path=options.get("subpath", ""))
+    if read_only or "emptyDir" in source:
+        return
+    draft.writes = True
+    if "persistentVolumeClaim" in source and not options.get("nocopy"):
+        filled = {*draft.annotations.get(FILL_VOLUMES, "").split(), mount["name"]}
+        draft.annotations[FILL_VOLUMES] = " ".join(sorted(filled))
+
+
+def _named(draft: Draft, key: str) -> Obj:
+    project = draft.project
+    definition = project.definition("volumes", key)
+    if options := definition.get("driver_opts"):
+        return _with_options(draft, key, options)
+    name = _claim_name(project, key)
+    if definition.get("external"):
+        return {"persistentVolumeClaim": {"claimName": name}}
+    for other in project.model.get("volumes") or ():
+        is_distinct = project.definition("volumes", other).get("name") != definition.get("name")
+        if is_distinct and _claim_name(project, other) == name:
+            project.reject(f"volumes.{key}.name", f"it would share the claim {name} with volume {other}; rename one")
+    settings = definition.get("x-windlass") or {}
+    try:
+        int_value(settings.get("size", DEFAULT_SIZE))
+    except ValueError:
+        project.reject(f"volumes.{key}.x-windlass.size", "use a quantity such as 10Gi")
+    return claim(project, name, settings)
+
+
+def _claim_name(project: Project, key: str) -> str:
+    definition = project.definition("volumes", key)
+    name: str = definition.get("name") or key
+    if definition.get("external"):
+        return name if SUBDOMAIN.fullmatch(name) else object_name(name)
+    return object_name(key if name == f"{project.model['name']}_{key}" else name)
+
+
+def _with_options(draft: Draft, key: str, options: Obj) -> Obj:
+    """Translate the options of Docker's driver `local`, which are those of mount(8)."""
+    flags = dict(flag.partition("=")[::2] for flag in str(options.get("o", "")).split(","))
+    device, where = str(options.get("device", "")), f"volumes.{key}.driver_opts"
+    if "bind" in flags and device.startswith("/"):
+        return {"hostPath": {"path": posixpath.normpath(device), "type": "Directory"}}
+    if options.get("type") in ("nfs", "nfs4") and flags.get("addr") and ":/" in device:
+        if ignored := sorted(flags.keys() - {"addr", "rw"}):
+            draft.project.warn(where, f"the options {', '.join(ignored)} have no effect")
+        return {"nfs": {"server": flags["addr"], "path": device[device.index(":/") + 1 :]}}
+    if options.get("type") == "tmpfs":
+        draft.project.warn(where, "each pod gets a tmpfs of its own")
+        return memory(_bytes(flags.get("size", "")))
+    draft.project.reject(where, "only bind, nfs and tmpfs are supported; create a claim, and set `external: true`")
+    return {"emptyDir": {}}
+
+
+def memory(size_bytes: int) -> Obj:
+    """Return the source of a tmpfs. The size 0 is no limit."""
+    limit = {"sizeLimit": from_bytes(size_bytes)} if size_bytes else {}
+    return {"emptyDir": {"medium": "Memory", **limit}}
+
+
+def add_tmpfs(draft: Draft) -> None:
+    """Mount what the keys `tmpfs` and `shm_size` request."""
+    for entry in draft.source.get("tmpfs") or ():
+        target, _, text = entry.partition(":")
+        size_bytes = 0
+        for option in text.split(","):
+            if option.startswith("size=") and _SIZE.fullmatch(option.removeprefix("size=")):
+                size_bytes = _bytes(option.removeprefix("size="))
+            elif option not in (*_DEFAULT_TMPFS_OPTIONS, "ro"):
+                draft.warn("tmpfs", f"{option} has no effect: every user can write to {target}")
+        draft.mount(memory(size_bytes), target, read_only="ro" in text.split(","))
+    if size_bytes := int(draft.source.get("shm_size") or 0):
+        draft.mount(memory(size_bytes), "/dev/shm")  # noqa: S108 - in the container
+
+
+def _bytes(text: str) -> int:
+    size = _SIZE.fullmatch(text)
+    return int(size[1]) * _UNITS[size[2].lower()] if size else 0

@@ -41,6 +41,10 @@ class Position(NamedTuple):
     members: "dict[str | int, Position] | None" = None
     text: str = ""
     """A scalar as it was written, such as `yes` or `1.10`."""
+    tag: str = ""
+    """Only from `parse_untyped_documents`: the value's tag, `!` for a quoted scalar, or ''."""
+    key_tag: str = ""
+    """The same for the key that the value belongs to."""
 
 
 class Document(NamedTuple):
@@ -86,6 +90,18 @@ def parse_documents(text: str, budget: Budget) -> Iterator[Document]:
 
     Raises BadRequestError and TooLargeError, whose messages start with the line.
     """
+    return _documents(text, budget, _Builder)
+
+
+def parse_untyped_documents(text: str, budget: Budget) -> Iterator[Document]:
+    """Yield the documents of a format that has its own types and tags. Errors are those of `parse_documents`.
+
+    Every scalar stays text, and its position has its tag. Unlike in kubectl, `<<` never replaces a mapping's own keys.
+    """
+    return _documents(text, budget, _UntypedBuilder)
+
+
+def _documents(text: str, budget: Budget, builder: "type[_Builder]") -> Iterator[Document]:
     if len(text) > budget.nodes:
         _reject_too_many_nodes(text, budget.nodes)
     events = _events(text)
@@ -96,7 +112,7 @@ def parse_documents(text: str, budget: Budget) -> Iterator[Document]:
             if document and document.value is not None and not isinstance(event, yaml.DocumentEndEvent):
                 yield document
             if isinstance(event, yaml.DocumentStartEvent):
-                document = _Builder(events, budget).document()
+                document = builder(events, budget).document()
     except yaml.MarkedYAMLError as error:
         raise BadRequestError(_describe_syntax_error(error, text)) from None
     except yaml.reader.ReaderError as error:
@@ -182,7 +198,7 @@ class _Builder:
         line = event.start_mark.line + 1
         if isinstance(event, yaml.ScalarEvent):
             self._charge(event, 1, len(event.value))
-            node = _Node(_scalar(event), Position(line, None, event.value))
+            node = self._scalar(event, line)
         else:
             self._charge(event, 1, 0)
             _check_depth(event, depth + 1)
@@ -193,6 +209,13 @@ class _Builder:
                 node, nodes - self._budget.nodes, characters - self._budget.characters
             )
         return node
+
+    def _scalar(self, event: Any, line: int) -> _Node:
+        try:
+            value = scalar_value(event.value, event.tag, is_plain=not event.style)
+        except ValueError as error:
+            raise _invalid(event, str(error)) from None
+        return _Node(value, Position(line, None, event.value))
 
     def _alias(self, event: Any, depth: int) -> _Node:
         anchor = self._anchors.get(event.anchor)
@@ -210,15 +233,16 @@ class _Builder:
             raise TooLargeError(f"{_place(event)}: the YAML is too large, counting each alias as a copy of its anchor")
 
     def _sequence(self, start: Any, path: str, depth: int) -> _Node:
-        _check_tag(start, "seq")
+        tag = self._collection_tag(start, "seq")
         items: list[_Node] = []
         while not isinstance(event := next(self._events), yaml.SequenceEndEvent):
             items.append(self._node(event, f"{path}[{len(items)}]", depth))
-        position = Position(start.start_mark.line + 1, {index: item.position for index, item in enumerate(items)})
+        members: dict[str | int, Position] = {index: item.position for index, item in enumerate(items)}
+        position = Position(start.start_mark.line + 1, members, "", tag)
         return _Node([item.value for item in items], position, 1 + max((item.height for item in items), default=0))
 
     def _mapping(self, start: Any, path: str, depth: int) -> _Node:
-        _check_tag(start, "map")
+        self._collection_tag(start, "map")
         values: dict[str, Any] = {}
         positions: dict[str | int, Position] = {}
         height = 0
@@ -242,9 +266,55 @@ class _Builder:
             positions[key] = Position(event.start_mark.line + 1, node.position.members, node.position.text)
         return _Node(values, Position(start.start_mark.line + 1, positions), height + 1)
 
+    def _collection_tag(self, start: Any, expected: str) -> str:
+        if start.tag not in (None, "!", TAG + expected):
+            raise _invalid(start, f"the tag {start.tag!r} is not supported")
+        return ""
+
     def _note_duplicate(self, path: str) -> None:
         if len(self._duplicates) < MAX_DUPLICATES:
             self._duplicates.append(path)
+
+
+class _UntypedBuilder(_Builder):
+    """Leaves scalars and tags to the caller, and rejects a repeated key."""
+
+    def _scalar(self, event: Any, line: int) -> _Node:
+        return _Node(event.value, Position(line, None, event.value, event.tag or ("!" if event.style else "")))
+
+    def _collection_tag(self, start: Any, expected: str) -> str:  # noqa: ARG002
+        return str(start.tag or "")
+
+    def _mapping(self, start: Any, path: str, depth: int) -> _Node:
+        members: dict[str, _Node] = {}
+        own_keys: set[str] = set()
+        while not isinstance(event := next(self._events), yaml.MappingEndEvent):
+            key_node = self._node(event, path, depth)
+            key = _key(event, key_node.value)
+            if key in own_keys:
+                raise _invalid(event, f"the key {key[:80]!r} is repeated; join the two entries or remove one")
+            own_keys.add(key)
+            node = self._node(next(self._events), path, depth)
+            if key == "<<" and _is_merge_key(event):
+                members = _merged_members(event, node) | members
+            else:
+                position = node.position._replace(line=key_node.position.line, key_tag=key_node.position.tag)
+                members[key] = node._replace(position=position)
+        values = {key: node.value for key, node in members.items()}
+        positions: dict[str | int, Position] = {key: node.position for key, node in members.items()}
+        height = 1 + max((node.height for node in members.values()), default=0)
+        return _Node(values, Position(start.start_mark.line + 1, positions, "", start.tag or ""), height)
+
+
+def _merged_members(event: Any, merged: _Node) -> dict[str, _Node]:
+    """Return the members that `<<` adds. The first mapping that has a key wins."""
+    sources = _merge_sources(event, merged.value)
+    positions = (merged.position.members or {}).values() if isinstance(merged.value, list) else [merged.position]
+    members: dict[str, _Node] = {}
+    for source, position in zip(sources, positions, strict=True):
+        for key, member in (position.members or {}).items():
+            members.setdefault(str(key), _Node(source[str(key)], member, merged.height - 1))
+    return members
 
 
 def _place(event: Any) -> str:
@@ -258,11 +328,6 @@ def _invalid(event: Any, problem: str) -> BadRequestError:
 def _check_depth(event: Any, depth: int) -> None:
     if depth > MAX_DEPTH:
         raise _invalid(event, f"nested deeper than {MAX_DEPTH} levels")
-
-
-def _check_tag(event: Any, expected: str) -> None:
-    if event.tag not in (None, "!", TAG + expected):
-        raise _invalid(event, f"the tag {event.tag!r} is not supported")
 
 
 def _merge_sources(event: Any, value: Any) -> list[dict[str, Any]]:
@@ -285,10 +350,3 @@ def _key(event: Any, value: Any) -> str:
 def _is_merge_key(event: Any) -> bool:
     is_plain = isinstance(event, yaml.ScalarEvent) and not event.style and event.tag is None
     return is_plain or getattr(event, "tag", None) == TAG + "merge"
-
-
-def _scalar(event: Any) -> Any:
-    try:
-        return scalar_value(event.value, event.tag, is_plain=not event.style)
-    except ValueError as error:
-        raise _invalid(event, str(error)) from None

@@ -1,11 +1,20 @@
 """Load a project from its files."""
-# ruff: noqa: ARG001
 
+import posixpath
+import re
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import Any
 
+from windlass_compose.loading import consistency, normalization
+from windlass_compose.loading.assembly import Assembler
+from windlass_compose.loading.discovery import absolute_path, project_variables
+from windlass_compose.loading.documents import Evaluation, File, parse_file
+from windlass_compose.loading.session import Session, shown
 from windlass_compose.loading.source import ComposeError, Source
+from windlass_compose.loading.specification import PROJECT
+
+_NAME_VARIABLE = "COMPOSE_PROJECT_NAME"
 
 
 @dataclass(frozen=True, slots=True)
@@ -16,13 +25,16 @@ class Project:
     """What `docker compose config --format json` prints, except that `$` is not doubled and all `x-` keys are kept."""
     directory: str
     """The absolute path that relative paths were resolved against."""
-    variables: Mapping[str, str]
+    variables: Mapping[str, str] = field(repr=False)
     """The source's variables and those of `.env`. A secret or config with `environment` takes its value from here."""
     warnings: Sequence[str]
+    disabled_services: Sequence[str]
+    """The services that are not in the model, because none of their profiles is active."""
+    _session: Session = field(repr=False)
 
     def locate(self, *keys: str | int) -> str:
         """Return where a key of the model was written, such as `compose.yaml: line 7`, or its closest parent."""
-        raise NotImplementedError
+        return self._session.locate(keys)
 
 
 def load_project(
@@ -34,5 +46,70 @@ def load_project(
     profiles: Sequence[str] = (),
     env_files: Sequence[str] = (),
 ) -> Project:
-    """Load Compose files, given by path and content. Later files override earlier ones. Raises ComposeError."""
-    raise ComposeError("Compose files cannot be loaded yet")
+    """Load Compose files, given by path and content. Later files override earlier ones. Raises ComposeError.
+
+    `name`, `profiles` and `env_files` are Compose's `-p`, `--profile` and `--env-file`. `default_name` takes the place
+    of the directory's name, for a project that has no other.
+    """
+    session = Session(source)
+    parsed = [parse_file(absolute_path(path, source), path, content, session) for path, content in files.items()]
+    if not any(document.value for file in parsed for document in file.documents):
+        raise ComposeError(f"{', '.join(files)}: the file is empty; add `services`")
+    directory = posixpath.dirname(parsed[0].path)
+    variables = project_variables(directory, env_files, session)
+    name = _checked_name(name or variables.get(_NAME_VARIABLE, ""))
+    if not name:
+        written = _written_name(parsed, variables, session)
+        name = _normalized((default_name or posixpath.basename(directory)) if written is None else written)
+    if not name:
+        raise ComposeError(f"{parsed[0].name}: the project has no name; add `name: NAME` at the top of the file")
+    variables[_NAME_VARIABLE] = name
+    merged = Assembler(session, directory, variables).assemble(parsed)
+    profiles = profiles or [profile.strip() for profile in variables.get("COMPOSE_PROFILES", "").split(",")]
+    with session.locating():
+        model = _completed(merged | {"name": name}, variables, profiles, session)
+    disabled = [service for service in merged["services"] if service not in model["services"]]
+    return Project(model, directory, session.included_variables | variables, session.warnings, disabled, session)
+
+
+def _completed(
+    merged: dict[str, Any], variables: dict[str, str], profiles: Sequence[str], session: Session
+) -> dict[str, Any]:
+    consistency.check_declarations(merged)
+    model: dict[str, Any] = PROJECT.render(normalization.with_default_network(merged))
+    model.pop("version", None)
+    normalization.add_implied_keys(model, variables)
+    normalization.name_resources(model)
+    disabled = normalization.select_profiles(model, profiles)
+    consistency.check_services(model, disabled)
+    for name, service in model["services"].items():
+        normalization.resolve_environment(service, ("services", name), variables, session)
+        normalization.resolve_labels(service, ("services", name), session)
+    normalization.drop_unused_resources(model)
+    if session.source.files is None:
+        normalization.reject_local_files(model)
+    return model
+
+
+def _written_name(files: Sequence[File], variables: Mapping[str, str], session: Session) -> str | None:
+    """Return the last `name` of the files. It is needed first, because the other keys may refer to it."""
+    for file in reversed(files):
+        for document in reversed(file.documents):
+            written = document.value.get("name")
+            if written and isinstance(written, str):
+                position = (document.position.members or {})["name"]
+                with session.locating((file.name, document.position)):
+                    return str(Evaluation(variables, session).value(written, position, ("name",)) or "")
+    return None
+
+
+def _normalized(name: str) -> str:
+    return re.sub("[^a-z0-9_-]", "", name.lower()).lstrip("_-")
+
+
+def _checked_name(name: str) -> str:
+    if name != _normalized(name):
+        raise ComposeError(
+            f"invalid project name {shown(name)}: use lowercase letters, digits, `-` and `_`, and start with a letter or digit"
+        )
+    return name

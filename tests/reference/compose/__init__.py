@@ -1,0 +1,1 @@
+"""Compare the loading of Compose files with `docker compose config`."""

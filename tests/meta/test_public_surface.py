@@ -87,6 +87,7 @@ def public_modules():
         "windlass.testing",
         "windlass_dashboard",
         "windlass_apps.diagnosis",
+        "windlass_extensions.cel.devices",
     }
 
 

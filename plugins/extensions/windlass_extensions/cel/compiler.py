@@ -44,11 +44,11 @@ class Program:
             raise EvaluationError(f"a value does not match its schema: {error}") from None
 
 
-def compile_expression(source: str, variables: Mapping[str, Type]) -> Program:
-    """Compile a stored expression. Any error in it is reported when it runs."""
+def compile_expression(source: str, variables: Mapping[str, Type], *, can_bind: bool = False) -> Program:
+    """Compile a stored expression. Any error in it is reported when it runs. `can_bind` enables `cel.bind`."""
     try:
         with suppress(CompileError):
-            checked = check_types(source, variables)
+            checked = check_types(source, variables, can_bind=can_bind)
             return _Compiler(checked.overloads).program(checked.tree, checked.type)
         return _Compiler({}).program(parse(source), DYN)
     except (CompileError, RecursionError) as error:
@@ -66,6 +66,7 @@ class _Compiler:
     def __init__(self, overloads: Mapping[Node, Sequence[Overload]]) -> None:
         self._overloads = overloads
         self._names: set[str] = set()
+        self._bind_names: set[str] = set()
 
     def program(self, tree: Node, result: Type) -> Program:
         return Program(self._compile(tree, frozenset())[0], result, frozenset(self._names))
@@ -76,6 +77,8 @@ class _Compiler:
             return self._name(node.value, bound), 1
         inner, parts, steps = bound.union(node.variables), [], []
         is_call = node.kind in ("call", "method")
+        if node.kind == "bind":
+            self._bind_names.update(node.variables)
         for index, part in enumerate(node.parts):
             run, count = self._compile(part, inner if index else bound)
             if index and is_call and node.value in LAZY and count > _MAX_PREPAID_STEPS:
@@ -93,6 +96,8 @@ class _Compiler:
             if name in TYPE_NAMES:
                 return _constant(TypeName(name))
             self._names.add(name)
+        elif name in self._bind_names:
+            return _bound_value(name)
         return lambda variables: variables[name]
 
     def _call(self, node: Node, arguments: list[Run]) -> Run:
@@ -185,6 +190,30 @@ def _entry(_node: Node, parts: list[Run]) -> Run:
     return entry
 
 
+def _bind(node: Node, parts: list[Run]) -> Run:
+    (name,), (value, body) = node.variables, parts
+
+    def bind(variables: Scope) -> Any:
+        inner = {**variables}
+        try:
+            inner[name] = value(variables)
+        except EvaluationError as error:
+            inner[name] = error  # it counts only if the body reads the variable
+        return body(inner)
+
+    return bind
+
+
+def _bound_value(name: str) -> Run:
+    def read(variables: Scope) -> Any:
+        value = variables[name]
+        if type(value) is EvaluationError:
+            raise value
+        return value
+
+    return read
+
+
 _OMITTED = object()
 _BUILDERS: dict[str, Callable[[Node, list[Run]], Run]] = {
     "literal": lambda node, _parts: _constant(node.value),
@@ -194,6 +223,7 @@ _BUILDERS: dict[str, Callable[[Node, list[Run]], Run]] = {
     "list": _list,
     "map": _map,
     "entry": _entry,
+    "bind": _bind,
 }
 
 

@@ -90,6 +90,12 @@ class KeyedList(list[Any]):
         return {_frozen(item): item for item in items}
 
 
+class MapOfMaps(dict[str, Any]):
+    """A map in which any other key has an empty map as its value."""
+
+    cel_type = "map"
+
+
 def _frozen(value: Any) -> Hashable:
     if isinstance(value, dict):
         return frozenset((key, _frozen(item)) for key, item in value.items())
@@ -168,7 +174,9 @@ def has_key(entries: dict[Any, Any], key: Any) -> bool:
 def lookup(container: Any, key: Any) -> Optional:
     """Return an item of a list, a value of a map, or that of an optional list or map."""
     if isinstance(container, dict):
-        return Optional(container[key]) if has_key(container, key) else NONE
+        if has_key(container, key):
+            return Optional(container[key])
+        return Optional({}) if type(container) is MapOfMaps else NONE
     if isinstance(container, list):
         if type(key) not in NUMBERS or key % 1:
             raise EvaluationError(f"unsupported index value in list: {type_name(key)}")

@@ -37,7 +37,8 @@ class Quantity:
 
 
 @overload(f"quantity(string) -> {QUANTITY}")
-def _parse(text: str) -> Quantity:
+def parse_quantity(text: str) -> Quantity:
+    """Parse a quantity. Raises EvaluationError."""
     found = _SYNTAX.fullmatch(text) if 0 < len(text) <= MAX_LENGTH else None
     if found is None:
         raise EvaluationError(
@@ -91,7 +92,7 @@ def _sign(value: int) -> int:
     return (value > 0) - (value < 0)
 
 
-declare("isQuantity(string) -> bool", succeeds(_parse))
+declare("isQuantity(string) -> bool", succeeds(parse_quantity))
 declare(f"sign({QUANTITY}) -> int", lambda quantity: _sign(quantity.nanos))
 declare("sign() -> int", lambda quantity: _sign(quantity.nanos), on=QUANTITY, use=Use.LEGACY)
 declare(f"compareTo({QUANTITY}) -> int", lambda first, second: _sign(first.nanos - second.nanos), on=QUANTITY)

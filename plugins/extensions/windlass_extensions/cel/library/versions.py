@@ -41,7 +41,8 @@ def _normalized(text: str) -> str:
 
 
 @overload(f"semver(string) -> {_SEMVER}", f"semver(string, bool) -> {_SEMVER}")
-def _parse(text: str, normalize: bool = False) -> Semver:  # noqa: FBT001, FBT002 - CEL has no keyword arguments
+def parse_semver(text: str, normalize: bool = False) -> Semver:  # noqa: FBT001, FBT002 - CEL has no keyword arguments
+    """Parse a version. Raises EvaluationError."""
     found = _SYNTAX.fullmatch(_normalized(text) if normalize else text)
     if found is None:
         raise EvaluationError(f'"{text}" is not a semantic version')
@@ -59,8 +60,8 @@ def _signed(number: int) -> int:
     return (number - MIN_INT) % (MAX_UINT + 1) + MIN_INT
 
 
-declare("isSemver(string) -> bool", succeeds(_parse))
-declare("isSemver(string, bool) -> bool", succeeds(_parse))
+declare("isSemver(string) -> bool", succeeds(parse_semver))
+declare("isSemver(string, bool) -> bool", succeeds(parse_semver))
 declare("major() -> int", lambda version: _signed(version.numbers[0]), on=_SEMVER)
 declare("minor() -> int", lambda version: _signed(version.numbers[1]), on=_SEMVER)
 declare("patch() -> int", lambda version: _signed(version.numbers[2]), on=_SEMVER)

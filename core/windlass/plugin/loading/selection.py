@@ -46,6 +46,10 @@ def select(
     mistakes = [f"[plugins] disabled: {_unknown(name, names)}" for name in wanted_off if name not in names]
     replaces = [_replaced_names(hook, one) for one in registrations]
     positions = {index: index for index in range(len(names)) if index not in left_out}
+    for placeholder, index in list(_placeholders(names, replaces, positions.keys() - third_party)):
+        left_out[placeholder] = "replaced by another built-in plugin"
+        positions[index] = min(positions[index], placeholder)
+        replaces[index] = []  # third parties can replace or override it like any other built-in
     replacements: dict[str, str] = {}
     for index, target in [(one, name) for one in positions for name in replaces[one]]:
         originals = [other for other, name in enumerate(names) if name == target and target not in replaces[other]]
@@ -61,6 +65,15 @@ def select(
     left_out |= {built_in: OVERRIDDEN for built_in, _ in overrides}
     active = sorted(positions.keys() - left_out, key=lambda one: (positions[one], one))
     return Selection(active, left_out, mistakes, {winner for _, winner in overrides})
+
+
+def _placeholders(
+    names: Sequence[str], replaces: Sequence[list[str]], built_in: Collection[int]
+) -> Iterator[tuple[int, int]]:
+    """Yield the index of each built-in that another built-in replaces under the same name, with the index of that one."""
+    for index in built_in:
+        if replaces[index] == [names[index]]:
+            yield from ((other, index) for other in built_in if names[other] == names[index] and not replaces[other])
 
 
 def _overrides(group: str, registrations: dict[int, Any], third_party: Collection[int]) -> Iterator[tuple[int, int]]:

@@ -1,12 +1,12 @@
-"""Keeps pods with resource claims Pending, because Windlass allocates no devices for them."""
+"""Keeps pods with resource claims Pending, unless `windlass-devices-allocation` replaces this plugin."""
 
 from windlass import ObjView
 from windlass.plugin.interfaces.cluster_view import NodeColumns, PodInfo
 from windlass.plugin.interfaces.scheduler import SKIP, Code, PluginStatus
 
 MESSAGE = (
-    "the pod has spec.resourceClaims, but Windlass does not allocate devices from ResourceClaims; "
-    "remove them, and request the device as an extended resource in resources.limits"
+    "the pod has spec.resourceClaims, but the plugin windlass-devices-allocation is not loaded; "
+    "unblock it, or request the device as an extended resource in resources.limits"
 )
 
 

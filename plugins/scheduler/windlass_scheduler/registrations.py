@@ -75,7 +75,6 @@ def _with_options(
 
 REGISTRATIONS = (
     _plain("SchedulingGates", SchedulingGates),
-    _plain("DynamicResources", DynamicResources),
     _plain("NodeUnschedulable", NodeUnschedulable),
     _plain("TaintToleration", TaintToleration, weight=3.0),
     _plain("NodeAffinity", NodeAffinity, weight=2.0),
@@ -86,6 +85,7 @@ REGISTRATIONS = (
     _with_options("VolumeBinding", VolumeBinding, {"bind_timeout_seconds": _SECONDS}),
     _plain("PodTopologySpread", PodTopologySpread, weight=2.0),
     _plain("InterPodAffinity", InterPodAffinity, weight=2.0),
+    _plain("DynamicResources", DynamicResources),
     _plain("DefaultPreemption", DefaultPreemption),
     _with_options("NodeResourcesBalancedAllocation", NodeResourcesBalancedAllocation, {"resources": _NAMES}),
     _plain("SelectorSpread", SelectorSpread, weight=2.0),

@@ -117,5 +117,5 @@ def test_a_pod_with_a_resource_claim_stays_pending(build):
     core = build.core([build.node("n0")])
     assert core.place(build.pod("before")) == "n0"
     message = core.place(build.pod("p", resourceClaims=[{"name": "gpu", "resourceClaimName": "gpu"}]))
-    assert "Windlass does not allocate devices from ResourceClaims" in message
+    assert "the plugin windlass-devices-allocation is not loaded" in message
     assert core.place(build.pod("after")) == "n0"

@@ -108,6 +108,8 @@ class SchedulerHandle:
     clock: Clock
     activate: Callable[[Iterable[str]], None]
     """Retry waiting pods soon, by UID, whatever they are waiting for. This includes pods gated by `pre_enqueue`."""
+    is_read_only: bool = False
+    """True in `windlass explain`, which places no pod. A plugin then finishes work that it would otherwise defer."""
 
 
 class StartPlugin(Protocol):

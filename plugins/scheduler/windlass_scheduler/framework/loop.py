@@ -152,7 +152,7 @@ class Scheduler:
                     self._group.create_task(task())
 
     @asynccontextmanager
-    async def following(self) -> AsyncIterator[None]:
+    async def following(self, *, is_read_only: bool = False) -> AsyncIterator[None]:
         """Start the plugins and keep the table and the queue up to date, without scheduling any pod."""
         handlers = (
             (NAMESPACES, self._tracker.on_namespace),
@@ -164,7 +164,7 @@ class Scheduler:
         for informer, _ in followed:
             await informer.wait_synced()
         stops: list[Callable[[], None]] = []
-        handle = SchedulerHandle(self._client, self._informers, self._clock, self._tracker.activate)
+        handle = SchedulerHandle(self._client, self._informers, self._clock, self._tracker.activate, is_read_only)
         try:
             for profile in self.profiles.all():
                 stops.append(profile.framework.stop)

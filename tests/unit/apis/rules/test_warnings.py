@@ -54,7 +54,6 @@ SCHEMA = {"type": "object", "properties": {name: {"type": "string", "format": na
         ("v1 Service", {"clusterIP": "None", "sessionAffinity": "ClientIP"}, "spec.sessionAffinity is ignored"),
         ("v1 Node", {"podCIDRs": ["fd00:0::/64"]}, "spec.podCIDRs[0]: IPv6 CIDR value"),
         ("v1 Pod", {**POD, "hostAliases": [{"ip": "0::1"}]}, "spec.hostAliases[0].ip: IPv6 address"),
-        ("v1 Pod", {**POD, "resourceClaims": [{"name": "a"}]}, "spec.resourceClaims: Windlass does not allocate"),
         ("apps/v1 StatefulSet", {"revisionHistoryLimit": -1}, "spec.revisionHistoryLimit: a negative value"),
         (
             "networking.k8s.io/v1 NetworkPolicy",

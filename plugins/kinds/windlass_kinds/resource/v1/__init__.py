@@ -1,4 +1,4 @@
-"""resource.k8s.io/v1: the kinds of dynamic resource allocation. Windlass stores them, but allocates no devices."""
+"""resource.k8s.io/v1: the kinds of dynamic resource allocation."""
 
 from windlass_kinds.resource.v1 import claim, device_class, resource_slice
 

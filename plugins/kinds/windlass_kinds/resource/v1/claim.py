@@ -27,7 +27,7 @@ from windlass_kinds.resource.v1.requests import (
 
 
 class ResourceClaim(ApiObject):
-    """A request for devices that pods can use. Windlass does not allocate them, so such pods stay Pending."""
+    """A request for devices that pods can use. The scheduler allocates them."""
 
     spec = Nested("What the claim requests. Immutable.", ResourceClaimSpec, required=True)
     status = Nested("The allocated devices, and who uses them.", ResourceClaimStatus)
@@ -41,7 +41,7 @@ class ResourceClaimTemplateSpec(ObjectSchema):
 
 
 class ResourceClaimTemplate(ApiObject):
-    """Describes a ResourceClaim of which each pod needs its own. Windlass creates no claims from it."""
+    """Describes a ResourceClaim of which each pod needs its own."""
 
     spec = Nested("The claim to create. Immutable.", ResourceClaimTemplateSpec, required=True)
 

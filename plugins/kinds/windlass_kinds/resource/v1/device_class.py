@@ -29,7 +29,7 @@ class DeviceClassSpec(ObjectSchema):
 
 
 class DeviceClass(ApiObject):
-    """A category of devices that ResourceClaims request by name. Windlass does not allocate devices from it."""
+    """A category of devices that ResourceClaims request by name."""
 
     spec = Nested("The devices of the class, and their configuration.", DeviceClassSpec, required=True)
 

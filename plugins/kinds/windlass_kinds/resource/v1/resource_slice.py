@@ -44,7 +44,7 @@ class ResourceSliceSpec(ObjectSchema):
 
 
 class ResourceSlice(ApiObject):
-    """Devices that a driver publishes for ResourceClaims. Windlass does not allocate them."""
+    """Devices that a driver publishes for ResourceClaims."""
 
     spec = Nested("The published devices.", ResourceSliceSpec, required=True)
 

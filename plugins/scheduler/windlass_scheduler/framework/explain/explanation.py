@@ -81,7 +81,7 @@ async def explain_pod(
     try:
         async with asyncio.timeout(READ_SECONDS), asyncio.TaskGroup() as tasks:
             reading = tasks.create_task(informers.run())
-            async with scheduler.following():
+            async with scheduler.following(is_read_only=True):
                 explanation = explain(scheduler, obj)
             reading.cancel()
     except TimeoutError as error:

@@ -11,7 +11,6 @@ from windlass.apimachinery.quantity import parse_quantity
 from windlass.apis.address_warnings import address_warnings
 from windlass.apis.core.v1.pods.unsupported import IGNORED_FIELDS
 
-UNALLOCATED = "Windlass does not allocate devices from claims, so the pod will not start"
 STEP = re.compile(r"(?P<name>\w+)(?P<each>\[\*\])?")
 
 
@@ -55,7 +54,6 @@ def pod_spec_warnings(spec: Mapping[str, Any], path: str) -> tuple[str, ...]:
         *_fractional_bytes(spec, path),
         *_prefixed_capabilities(spec, path),
         *address_warnings(spec, "dnsConfig.nameservers", "hostAliases.ip", path=path),
-        *([f"{path}.resourceClaims: {UNALLOCATED}"] if spec.get("resourceClaims") else ()),
     )
 
 

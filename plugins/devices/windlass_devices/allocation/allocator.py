@@ -1,0 +1,234 @@
+"""The scheduling of pods that have claims. It is imported and built when the first such pod appears."""
+
+import asyncio
+from collections.abc import Coroutine, Iterator, Sequence
+from typing import Any, NamedTuple
+
+from windlass import Obj, ObjView, WindlassError
+from windlass.apis.resources import DEVICECLASSES, PODS, RESOURCECLAIMS
+from windlass.logs import get_logger
+from windlass.objects import is_being_deleted
+from windlass.plugin.interfaces.cluster_view import NodeColumns, PodInfo
+from windlass.plugin.interfaces.scheduler import SUCCESS, Code, PluginStatus, Rejection, SchedulerHandle
+from windlass_devices.allocation import rejections
+from windlass_devices.allocation.demands import Requests, UnusableClaimError, read_requests
+from windlass_devices.allocation.inventory import Inventory, Survey
+from windlass_devices.allocation.ledger import Hold, ledger_of
+from windlass_devices.allocation.pools import is_selected
+from windlass_devices.allocation.results import build_allocation, used_devices
+from windlass_devices.allocation.selection import AllocationError, LimitError
+from windlass_devices.allocation.surveyor import Surveyor
+from windlass_devices.allocation.writes import ClaimWriter
+from windlass_devices.claims import references
+from windlass_devices.claims.references import MAX_CONSUMERS, POD_INDEX, UNSCHEDULED, allocation_of, consumers_of
+
+SEARCHING = "the search for the devices of the pod's resourceclaims continues in the background"
+WRITE_ERRORS = (WindlassError, OSError, TimeoutError)
+log = get_logger(__name__)
+
+
+class PodClaim(NamedTuple):
+    """A claim with its name in the pod, and its allocation according to the cache or the ledger."""
+
+    entry_name: str
+    obj: ObjView
+    allocation: ObjView | None
+
+
+class Allocator:
+    """Implements the extension points of `DynamicResources` for pods that have claims."""
+
+    def __init__(self, handle: SchedulerHandle) -> None:
+        self._handle = handle
+        self._pods = handle.informers.informer(PODS)
+        self._pods.add_index(POD_INDEX, references.index_pod)
+        self._claims = handle.informers.informer(RESOURCECLAIMS)
+        self._classes = handle.informers.informer(DEVICECLASSES)
+        self._ledger = ledger_of(handle.client)
+        self._inventory = Inventory(handle.informers, self._ledger)
+        self._surveyor = Surveyor(self._inventory, handle, self._spawn)
+        self._writer = ClaimWriter(handle.client, self._claims)
+        self._holds_by_pod: dict[str, list[Hold]] = {}
+        self._tasks: set[asyncio.Task[None]] = set()
+        self._stop_following = self._claims.on_event(self._on_claim)
+        for hold in list(self._ledger.holds.values()):  # left by the previous scheduler of this term
+            self._settle(hold)
+
+    def close(self) -> None:
+        """Cancel the background work. Holds whose writes may still take effect stay in the ledger."""
+        for pod_uid in list(self._holds_by_pod):
+            self.release(pod_uid)
+        for task in self._tasks:
+            task.cancel()
+        self._stop_following()
+        self._inventory.close()
+
+    def _spawn(self, work: Coroutine[Any, Any, None]) -> None:
+        # The extension points that start background work are synchronous, and get no task group.
+        task = asyncio.create_task(work)
+        self._tasks.add(task)
+        task.add_done_callback(self._tasks.discard)
+
+    def _on_claim(self, _event_type: str, old: Obj | None, new: Obj | None) -> None:
+        metadata = (new or old or {})["metadata"]
+        if hold := self._ledger.holds.get(metadata["uid"]):
+            self._settle(hold)
+        if old is None:  # a pod that only waited for its claim need not wait for its back-off too
+            self._activate(references.index_value("ResourceClaim", metadata["namespace"], metadata["name"]))
+
+    def _settle(self, hold: Hold) -> None:
+        is_dropped = self._ledger.settle(hold, self._claims.get(hold.namespace, hold.name))
+        if is_dropped and not all(map(self._inventory.is_used, used_devices(hold.allocation))):
+            self._activate(UNSCHEDULED)  # no event of the API reports that these devices are free
+
+    def _activate(self, index_value: str) -> None:
+        if pods := self._pods.by_index(POD_INDEX, index_value):
+            self._handle.activate([pod["metadata"]["uid"] for pod in pods])
+
+    # -- a pod's claims
+
+    def _claims_of(self, pod: PodInfo) -> list[PodClaim]:
+        """Return a pod's distinct claims. Raises UnusableClaimError."""
+        found: dict[str, PodClaim] = {}
+        for entry in references.entries_of(pod.obj):
+            name = references.claim_name_of(pod.obj, entry)
+            if name is None or name in found:
+                continue
+            claim = self._usable_claim(pod, entry, name)
+            hold = self._ledger.holds.get(claim["metadata"]["uid"])
+            consumers = {consumer["uid"] for consumer in consumers_of(claim)} | (hold.pod_uids if hold else set())
+            if len(consumers - {pod.uid}) >= MAX_CONSUMERS:
+                raise UnusableClaimError(
+                    f'resourceclaim "{name}" is in use by {MAX_CONSUMERS} pods, which is the limit'
+                )
+            allocation = allocation_of(claim)
+            if allocation is None and hold is not None:
+                allocation = hold.allocation
+            found[name] = PodClaim(entry["name"], claim, allocation)
+        return list(found.values())
+
+    def _usable_claim(self, pod: PodInfo, entry: ObjView, name: str) -> ObjView:
+        template = entry.get("resourceClaimTemplateName")
+        claim = self._claims.get(pod.namespace, name)
+        if claim is None and template:
+            raise UnusableClaimError(
+                f'waiting for resourceclaim "{entry["name"]}" to be created from ResourceClaimTemplate "{template}"'
+            )
+        if claim is None:
+            raise UnusableClaimError(f'resourceclaim "{name or entry["name"]}" not found')
+        if is_being_deleted(claim):
+            raise UnusableClaimError(f'resourceclaim "{name}" is being deleted')
+        if template and not references.is_owned_by(claim, pod.obj):
+            raise UnusableClaimError(f'resourceclaim "{name}" was not created for this pod')
+        return claim
+
+    def _find_class(self, name: str) -> ObjView | None:
+        return self._classes.get("", name)
+
+    def _requests(self, claims: Sequence[PodClaim]) -> Requests:
+        unallocated = [(claim.entry_name, claim.obj) for claim in claims if claim.allocation is None]
+        return read_requests(unallocated, self._find_class)
+
+    def _survey(self, pod: PodInfo, claims: Sequence[PodClaim]) -> Survey | None:
+        """Return the survey for the unallocated claims, or None if they request nothing. Raises UnusableClaimError."""
+        requests = self._requests(claims)
+        if not requests:
+            return None
+        survey = self._surveyor.survey(pod, requests)
+        if survey is None:
+            raise UnusableClaimError(SEARCHING)
+        return survey
+
+    # -- the scheduling cycle
+
+    def pre_filter(self, pod: PodInfo) -> PluginStatus:
+        """Check a pod's claims, and bring their survey up to date."""
+        try:
+            self._survey(pod, self._claims_of(pod))
+        except UnusableClaimError as error:
+            return PluginStatus(Code.UNSCHEDULABLE_AND_UNRESOLVABLE, str(error))
+        return SUCCESS
+
+    def filter(self, pod: PodInfo, nodes: NodeColumns) -> Sequence[Rejection]:
+        """Reject the nodes that cannot use the allocated claims, or cannot satisfy the others."""
+        claims = self._claims_of(pod)
+        found = [
+            rejections.outside_allocation(claim.entry_name, claim.allocation, nodes, self._inventory.nodes)
+            for claim in claims
+            if claim.allocation is not None and "nodeSelector" in claim.allocation
+        ]
+        survey = self._survey(pod, claims)
+        if survey is not None:
+            found += rejections.from_survey(survey, pod, nodes, self._inventory.nodes)
+        return found
+
+    def post_filter(self, pod: PodInfo) -> str:
+        """Give up an allocation that keeps an unschedulable pod from other nodes. Return a message, or ''."""
+        try:
+            claims = self._claims_of(pod)
+            requests = self._requests(claims)
+        except UnusableClaimError:
+            return ""
+        if requests and self._surveyor.survey(pod, requests) is None:
+            return ""
+        for claim in self._pinning_claims(pod, claims):
+            self._spawn(self._give_up(claim.obj, pod))
+            return f'Releasing resourceclaim "{claim.entry_name}", so that other nodes can be tried.'
+        return ""
+
+    def _pinning_claims(self, pod: PodInfo, claims: Sequence[PodClaim]) -> Iterator[PodClaim]:
+        for claim in claims:
+            hold = self._ledger.holds.get(claim.obj["metadata"]["uid"])
+            is_others = consumers_of(claim.obj) and not references.is_reserved_for(claim.obj, pod.uid)
+            if claim.allocation is None or is_others or (hold is not None and hold.pod_uids):
+                continue
+            selector = claim.allocation.get("nodeSelector")
+            excluded = (node for node in self._inventory.nodes.list() if not is_selected(node, selector))
+            if selector and any(rejections.is_eligible(pod, node) for node in excluded):
+                yield claim
+
+    async def _give_up(self, claim: ObjView, pod: PodInfo) -> None:
+        try:
+            await self._writer.give_up(claim, pod.obj)
+        except WRITE_ERRORS as error:  # the pod's next attempt repeats it
+            log.info("claim_not_released", pod=pod.key, claim=claim["metadata"]["name"], error=repr(error))
+
+    def reserve(self, pod: PodInfo, node_name: str) -> PluginStatus:
+        """Choose the devices on a node, and hold them."""
+        claims = self._claims_of(pod)
+        node = self._inventory.nodes.get("", node_name)
+        try:
+            solution = self._inventory.search_on(node).solve(self._requests(claims)) if node else None
+        except (AllocationError, LimitError):
+            solution = None
+        if solution is None:
+            return PluginStatus(
+                Code.ERROR, f"the devices of node {node_name} no longer satisfy the pod's resourceclaims"
+            )
+        holds = self._holds_by_pod.setdefault(pod.uid, [])
+        holds += [self._ledger.hold(claim.obj, pod.uid, None) for claim in claims if claim.allocation is not None]
+        unallocated = [claim.obj for claim in claims if claim.allocation is None]
+        for index, claim in enumerate(unallocated):
+            own = [(demand, devices) for demand, devices in solution if demand.claim == index]
+            allocation = build_allocation(claim, own, self._find_class)
+            holds.append(self._ledger.hold(claim, pod.uid, allocation))
+        return SUCCESS
+
+    async def pre_bind(self, pod: PodInfo, node_name: str) -> PluginStatus:
+        """Write a pod's allocations and reservations. They stay if the binding fails, for the pod's next attempt."""
+        node = self._inventory.nodes.get("", node_name)
+        if node is None:
+            return PluginStatus(Code.ERROR, f'node "{node_name}" not found')
+        for hold in self._holds_by_pod[pod.uid]:
+            try:
+                await self._writer.reserve(hold, pod.obj, node)
+            except WRITE_ERRORS as error:
+                return PluginStatus(Code.ERROR, f'cannot reserve resourceclaim "{hold.name}": {error}')
+        self.release(pod.uid)
+        return SUCCESS
+
+    def release(self, pod_uid: str) -> None:
+        """End a pod's part in its holds."""
+        for hold in self._holds_by_pod.pop(pod_uid, ()):
+            hold.pod_uids.discard(pod_uid)
+            self._settle(hold)

@@ -1,0 +1,166 @@
+"""The cluster's devices by node, which of them are in use, and the cached results of searches."""
+
+from collections.abc import Iterable, Sequence
+from itertools import takewhile
+
+from windlass import Obj, ObjView
+from windlass.apis.resources import NODES, RESOURCECLAIMS, RESOURCESLICES
+from windlass.client import InformerFactory
+from windlass.objects import labels_of
+from windlass_devices.allocation.demands import Requests
+from windlass_devices.allocation.ledger import Ledger
+from windlass_devices.allocation.pools import Slice, gather_pools, is_selected, pool_key
+from windlass_devices.allocation.reasons import Verdict, evaluate
+from windlass_devices.allocation.results import used_devices
+from windlass_devices.allocation.search import Search
+from windlass_devices.claims.references import allocation_of
+
+DEVICE_INDEX, NODE_INDEX, POOL_INDEX = "devices", "node", "pool"
+SHARED = ""
+"""In place of a node's name, for slices with `allNodes` or a `nodeSelector`."""
+NODE_COST, SEARCH_COST = 3, 40
+MAX_DELETED_NODES = 1000
+
+
+def _node_of(resource_slice: ObjView) -> str:
+    return str(resource_slice["spec"].get("nodeName", SHARED))
+
+
+def _devices_of(claim: ObjView | None) -> list[str]:
+    return used_devices(allocation_of(claim or {}))
+
+
+class Survey:
+    """The verdict of each node for one set of requests, as of the inventory's `version`. `pending` are still to search."""
+
+    def __init__(self, requests: Requests) -> None:
+        self.requests = requests
+        self.version = -1
+        self.pending: dict[str, None] = {}
+        self.nodes_by_verdict: dict[Verdict, set[str]] = {}
+        self._verdicts: dict[str, Verdict] = {}
+
+    def record(self, node_name: str, verdict: Verdict | None) -> None:
+        """Set a node's verdict, or with None forget it."""
+        old = self._verdicts.pop(node_name, None)
+        if old is not None:
+            self.nodes_by_verdict[old].remove(node_name)
+            if not self.nodes_by_verdict[old]:
+                del self.nodes_by_verdict[old]
+        if verdict is not None:
+            self._verdicts[node_name] = verdict
+            self.nodes_by_verdict.setdefault(verdict, set()).add(node_name)
+
+    def restart(self, node_names: Iterable[str]) -> None:
+        """Forget all verdicts."""
+        self.pending = dict.fromkeys(node_names)
+        self.nodes_by_verdict.clear()
+        self._verdicts.clear()
+
+
+class Inventory:
+    """Follows slices, claims, nodes and the ledger until `close`."""
+
+    def __init__(self, informers: InformerFactory, ledger: Ledger) -> None:
+        self._ledger = ledger
+        self.nodes = informers.informer(NODES)
+        self._slices = informers.informer(RESOURCESLICES)
+        self._slices.add_index(NODE_INDEX, lambda obj: [_node_of(obj)])
+        self._slices.add_index(POOL_INDEX, lambda obj: [pool_key(obj)])
+        claims = informers.informer(RESOURCECLAIMS)
+        claims.add_index(DEVICE_INDEX, _devices_of)
+        self._allocated = claims.index_values(DEVICE_INDEX)
+        self._parsed: dict[str, Slice] = {}
+        self._version = 0
+        self._all_changed_at = 0
+        self._changed_at: dict[str, int] = {}
+        """The version of each node's last change, the oldest first."""
+        ledger.listeners.append(self._on_devices)
+        self._stops = [
+            self._slices.on_event(self._on_slice),
+            claims.on_event(self._on_claim),
+            self.nodes.on_event(self._on_node),
+            lambda: ledger.listeners.remove(self._on_devices),
+        ]
+
+    def close(self) -> None:
+        """Remove the handlers."""
+        for stop in self._stops:
+            stop()
+
+    # -- changes
+
+    def _on_slice(self, _event_type: str, old: Obj | None, new: Obj | None) -> None:
+        resource_slice = new or old or {}
+        self._parsed.pop(resource_slice["metadata"]["name"], None)
+        self._record_change(_node_of(resource_slice))
+
+    def _on_claim(self, _event_type: str, old: Obj | None, new: Obj | None) -> None:
+        if new is None or _devices_of(old) != _devices_of(new):
+            self._on_devices([*_devices_of(old), *_devices_of(new)])
+
+    def _on_node(self, _event_type: str, old: Obj | None, new: Obj | None) -> None:
+        if old is None or new is None or labels_of(old) != labels_of(new):
+            self._record_change((new or old or {})["metadata"]["name"])
+
+    def _on_devices(self, keys: Sequence[str]) -> None:
+        for pool in {key.rpartition("/")[0] for key in keys}:
+            for resource_slice in self._slices.by_index(POOL_INDEX, pool):
+                self._record_change(_node_of(resource_slice))
+
+    def _record_change(self, node_name: str) -> None:
+        self._version += 1
+        if node_name == SHARED or len(self._changed_at) > len(self.nodes.keys) + MAX_DELETED_NODES:
+            self._all_changed_at = self._version
+            self._changed_at.clear()
+        else:
+            self._changed_at.pop(node_name, None)
+            self._changed_at[node_name] = self._version
+
+    # -- searching
+
+    def is_used(self, device_key: str) -> bool:
+        """Return whether a device is allocated, or is about to be."""
+        return device_key in self._allocated or device_key in self._ledger.devices
+
+    def search_on(self, node: ObjView) -> Search:
+        """Return a search of the devices that a node can use."""
+        return Search(gather_pools(self._slices_of(node)), self.is_used)
+
+    def _slices_of(self, node: ObjView) -> tuple[Slice, ...]:
+        local = self._slices.by_index(NODE_INDEX, node["metadata"]["name"])
+        shared = self._slices.by_index(NODE_INDEX, SHARED)
+        reachable = [obj for obj in shared if is_selected(node, obj["spec"].get("nodeSelector"))]
+        return tuple(map(self._parse, (*local, *reachable)))
+
+    def _parse(self, obj: ObjView) -> Slice:
+        name = obj["metadata"]["name"]
+        if name not in self._parsed:
+            self._parsed[name] = Slice(obj)
+        return self._parsed[name]
+
+    def advance(self, survey: Survey, allowance: int) -> int:
+        """Search the nodes that have changed, until `allowance` is spent. Return the cost."""
+        if survey.version < self._all_changed_at:
+            survey.restart(name for _, name in self.nodes.keys)
+        else:
+            recent = takewhile(lambda change: change[1] > survey.version, reversed(self._changed_at.items()))
+            survey.pending.update((name, None) for name, _ in recent)
+        survey.version = self._version
+        spent = 0
+        node_cost = NODE_COST * (1 + self._slices.count(NODE_INDEX, SHARED))
+        by_slices: dict[tuple[Slice, ...], Verdict] = {}  # nodes without devices of their own share a search
+        while survey.pending and spent < allowance:
+            name, _ = survey.pending.popitem()
+            node = self.nodes.get("", name)
+            if node is None:
+                survey.record(name, None)
+                continue
+            slices = self._slices_of(node)
+            if slices not in by_slices:
+                search = Search(gather_pools(slices), self.is_used)
+                by_slices[slices] = evaluate(search, survey.requests)
+                spent += SEARCH_COST + search.meter.spent
+            survey.record(name, by_slices[slices])
+            spent += node_cost
+        return spent

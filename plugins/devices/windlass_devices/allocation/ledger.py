@@ -1,0 +1,75 @@
+"""The allocations that the scheduler has decided, and that the cache of claims does not show yet."""
+
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass, field
+from weakref import WeakKeyDictionary
+
+from windlass import ObjView
+from windlass.client import Client
+from windlass_devices.allocation.results import used_devices
+
+
+@dataclass(slots=True, eq=False)
+class Hold:
+    """A claim that pods are being bound with. `allocation` is None if the claim was allocated before.
+
+    `sent_version` is the claim's resource version on which the last write of the allocation was conditional. That
+    write may take effect, however it failed, until the claim has a later version.
+    """
+
+    namespace: str
+    name: str
+    uid: str
+    allocation: ObjView | None
+    pod_uids: set[str] = field(default_factory=set)
+    sent_version: int = 0
+
+
+class Ledger:
+    """Holds by the UIDs of their claims. `listeners` are called with the devices that are taken or freed."""
+
+    def __init__(self) -> None:
+        self.holds: dict[str, Hold] = {}
+        self.listeners: list[Callable[[Sequence[str]], None]] = []
+        self.devices: set[str] = set()
+
+    def hold(self, claim: ObjView, pod_uid: str, allocation: ObjView | None) -> Hold:
+        """Record that a pod is being bound with a claim, and take the devices of a new allocation."""
+        metadata = claim["metadata"]
+        hold = self.holds.setdefault(
+            metadata["uid"], Hold(metadata["namespace"], metadata["name"], metadata["uid"], None)
+        )
+        hold.pod_uids.add(pod_uid)
+        if allocation is not None:
+            assert hold.allocation is None
+            hold.allocation = allocation
+            self.devices.update(used_devices(allocation))
+            self._notify(allocation)
+        return hold
+
+    def settle(self, hold: Hold, cached: ObjView | None) -> bool:
+        """Drop a hold that no pod needs, once the cached claim shows the outcome of its writes. Return whether it did."""
+        if hold.pod_uids or self.holds.get(hold.uid) is not hold:
+            return False
+        exists = cached is not None and cached["metadata"]["uid"] == hold.uid
+        if cached is not None and exists and int(cached["metadata"]["resourceVersion"]) <= hold.sent_version:
+            return False
+        del self.holds[hold.uid]
+        self.devices.difference_update(used_devices(hold.allocation))
+        self._notify(hold.allocation)
+        return True
+
+    def _notify(self, allocation: ObjView | None) -> None:
+        for listener in self.listeners:
+            listener(used_devices(allocation))
+
+
+_LEDGERS: WeakKeyDictionary[Client, Ledger] = WeakKeyDictionary()
+
+
+def ledger_of(client: Client) -> Ledger:
+    """Return the ledger of a leadership term, which has its own fenced client.
+
+    Each profile and each restart of the scheduler builds a new plugin, and they all allocate the same devices.
+    """
+    return _LEDGERS.setdefault(client, Ledger())

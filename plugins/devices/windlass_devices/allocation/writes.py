@@ -1,0 +1,89 @@
+"""Writes allocations and reservations. Each write is conditional on the claim's resource version."""
+
+import asyncio
+from weakref import WeakValueDictionary
+
+from windlass import ApiError, ConflictError, ObjView, WindlassError
+from windlass.apis.resources import PODS, RESOURCECLAIMS
+from windlass.client import Client, Informer
+from windlass.objects import is_being_deleted
+from windlass_devices.allocation.ledger import Hold
+from windlass_devices.allocation.pools import is_selected
+from windlass_devices.claims import references
+from windlass_devices.claims.references import allocation_of, consumers_of, has_finalizer
+
+MAX_CONCURRENT_WRITES = 32
+CONFLICT_ATTEMPTS = 5
+
+
+class ClaimChangedError(WindlassError):
+    """A claim has changed since its pod was placed."""
+
+
+class ClaimWriter:
+    """Its methods raise WindlassError, OSError and TimeoutError."""
+
+    def __init__(self, client: Client, claims: Informer) -> None:
+        self._client = client
+        self._claims = claims
+        self._writes = asyncio.Semaphore(MAX_CONCURRENT_WRITES)
+        self._locks: WeakValueDictionary[str, asyncio.Lock] = WeakValueDictionary()
+
+    async def reserve(self, hold: Hold, pod: ObjView, node: ObjView) -> None:
+        """Reserve a claim for a pod, and store its allocation if it has none."""
+        # Pods that share a claim take turns, because concurrent writes would only conflict.
+        async with self._locks.setdefault(hold.uid, asyncio.Lock()), self._writes:
+            claim: ObjView | None = self._claims.get(hold.namespace, hold.name)
+            for attempt in range(1, CONFLICT_ATTEMPTS + 1):
+                if claim is None or references.is_reserved_for(claim, pod["metadata"]["uid"]):
+                    # No write follows that would reveal a stale cache.
+                    claim = await self._client.get(RESOURCECLAIMS, hold.name, hold.namespace)
+                try:
+                    await self._reserve(claim, hold, pod, node)
+                except ConflictError:
+                    if attempt == CONFLICT_ATTEMPTS:
+                        raise
+                    claim = None
+                else:
+                    return
+
+    async def _reserve(self, claim: ObjView, hold: Hold, pod: ObjView, node: ObjView) -> None:
+        if claim["metadata"]["uid"] != hold.uid or is_being_deleted(claim):
+            raise ClaimChangedError("it was deleted")
+        allocation = allocation_of(claim)
+        effective = hold.allocation if allocation is None else allocation
+        if effective is None:
+            raise ClaimChangedError("it was deallocated")
+        if not is_selected(node, effective.get("nodeSelector")):
+            raise ClaimChangedError("it was allocated for another node")
+        if allocation is None:
+            await self._allocate(claim, hold, pod)
+        elif not references.is_reserved_for(claim, pod["metadata"]["uid"]):
+            await self._client.update(RESOURCECLAIMS, references.reserved_for(claim, pod), subresource="status")
+
+    async def _allocate(self, claim: ObjView, hold: Hold, pod: ObjView) -> None:
+        if not has_finalizer(claim):
+            claim = await self._client.update(RESOURCECLAIMS, references.with_finalizer(claim, is_present=True))
+        allocated = references.reserved_for({**claim, "status": {"allocation": hold.allocation}}, pod)
+        previous = hold.sent_version
+        hold.sent_version = max(previous, int(claim["metadata"]["resourceVersion"]))
+        try:
+            await self._client.update(RESOURCECLAIMS, allocated, subresource="status")
+        except ApiError as error:
+            if error.code in (400, 403, 422):  # the write is known to have had no effect
+                hold.sent_version = previous
+            raise
+
+    async def give_up(self, claim: ObjView, pod: ObjView) -> None:
+        """Remove an unscheduled pod from a claim's consumers, and deallocate the claim if it has no other."""
+        metadata = pod["metadata"]
+        current = await self._client.get(PODS, metadata["name"], metadata["namespace"])
+        if current["spec"].get("nodeName"):
+            return  # a binding succeeded although its response was lost
+        others = [consumer for consumer in consumers_of(claim) if consumer["uid"] != metadata["uid"]]
+        if allocation_of(claim) is None:
+            # The new version ends the hold of a write whose outcome is unknown.
+            await self._client.update(RESOURCECLAIMS, references.with_finalizer(claim, is_present=False))
+        else:
+            changed = references.with_consumers(claim, others) if others else references.deallocated(claim)
+            await self._client.update(RESOURCECLAIMS, changed, subresource="status")

@@ -1,0 +1,105 @@
+"""How pods and ResourceClaims refer to each other. Pure."""
+
+from collections.abc import Sequence
+
+from windlass import Obj, ObjView
+from windlass.objects import get_controller_of, is_being_deleted
+
+FINALIZER = "resource.kubernetes.io/delete-protection"
+"""Set before a claim is allocated, and removed after it is deallocated."""
+MAX_CONSUMERS = 256
+"""The API's limit for `status.reservedFor`."""
+POD_INDEX = "resource claims"
+UNSCHEDULED = "unscheduled"
+"""The value in POD_INDEX of the pods that have claims and no node."""
+
+
+def entries_of(pod: ObjView) -> Sequence[ObjView]:
+    """Return a pod's `spec.resourceClaims`."""
+    return (pod.get("spec") or {}).get("resourceClaims") or ()
+
+
+def claim_name_of(pod: ObjView, entry: ObjView) -> str | None:
+    """Return the name of an entry's claim: '' if it is not created yet, and None if the pod needs none."""
+    if "resourceClaimName" in entry:
+        return str(entry["resourceClaimName"])
+    for status in (pod.get("status") or {}).get("resourceClaimStatuses") or ():
+        if status["name"] == entry["name"]:
+            return status.get("resourceClaimName") or None
+    return ""
+
+
+def is_done(pod: ObjView) -> bool:
+    """Return whether a pod will never use its devices again."""
+    if (pod.get("status") or {}).get("phase") in ("Succeeded", "Failed"):
+        return True
+    return is_being_deleted(pod) and not pod["spec"].get("nodeName")
+
+
+def index_value(kind: str, namespace: str, name: str) -> str:
+    """Return the value in POD_INDEX of the pods that use a ResourceClaim or a ResourceClaimTemplate."""
+    return f"{kind}/{namespace}/{name}"
+
+
+def index_pod(pod: ObjView) -> Sequence[str]:
+    """Return a pod's values in POD_INDEX. A pod that is done has none."""
+    entries = entries_of(pod)
+    if not entries or is_done(pod):
+        return ()
+    namespace = pod["metadata"]["namespace"]
+    values = [] if pod["spec"].get("nodeName") else [UNSCHEDULED]
+    for entry in entries:
+        if name := claim_name_of(pod, entry):
+            values.append(index_value("ResourceClaim", namespace, name))
+        if template := entry.get("resourceClaimTemplateName"):
+            values.append(index_value("ResourceClaimTemplate", namespace, template))
+    return list(dict.fromkeys(values))
+
+
+def is_owned_by(claim: ObjView, pod: ObjView) -> bool:
+    """Return whether a claim was created for a pod."""
+    return bool((get_controller_of(claim) or {}).get("uid") == pod["metadata"]["uid"])
+
+
+def allocation_of(claim: ObjView) -> ObjView | None:
+    """Return a claim's `status.allocation`, or None. That of a claim without requests is empty."""
+    return (claim.get("status") or {}).get("allocation")
+
+
+def consumers_of(claim: ObjView) -> Sequence[ObjView]:
+    """Return a claim's `status.reservedFor`."""
+    return (claim.get("status") or {}).get("reservedFor") or ()
+
+
+def is_reserved_for(claim: ObjView, pod_uid: str) -> bool:
+    """Return whether a pod is among a claim's consumers."""
+    return any(consumer["uid"] == pod_uid for consumer in consumers_of(claim))
+
+
+def has_finalizer(claim: ObjView) -> bool:
+    """Return whether a claim has FINALIZER."""
+    return FINALIZER in (claim["metadata"].get("finalizers") or ())
+
+
+def with_finalizer(claim: ObjView, *, is_present: bool) -> Obj:
+    """Return a claim with or without FINALIZER."""
+    finalizers = [name for name in claim["metadata"].get("finalizers") or () if name != FINALIZER]
+    if is_present:
+        finalizers.append(FINALIZER)
+    return {**claim, "metadata": {**claim["metadata"], "finalizers": finalizers}}
+
+
+def with_consumers(claim: ObjView, consumers: Sequence[ObjView]) -> Obj:
+    """Return a claim with another `status.reservedFor`."""
+    return {**claim, "status": {**(claim.get("status") or {}), "reservedFor": list(consumers)}}
+
+
+def reserved_for(claim: ObjView, pod: ObjView) -> Obj:
+    """Return a claim with a pod as one more consumer."""
+    consumer = {"resource": "pods", "name": pod["metadata"]["name"], "uid": pod["metadata"]["uid"]}
+    return with_consumers(claim, [*consumers_of(claim), consumer])
+
+
+def deallocated(claim: ObjView) -> Obj:
+    """Return a claim without its allocation, its consumers and its driver's reports."""
+    return {**claim, "status": {}}

@@ -10,6 +10,7 @@ from windlass.logs import get_logger
 from windlass.plugin.hostfs.files import read_or_empty, write_atomically
 from windlass.plugin.interfaces.devices import DeviceAllocation
 from windlass.plugin.interfaces.runtime import Device, Mount
+from windlass_hostagent.devices.shares import Share
 
 FILE = "devices.json"
 BOOT_ID = Path("/proc/sys/kernel/random/boot_id")
@@ -20,12 +21,13 @@ log = get_logger(__name__)
 class Assignment:
     """A pod's units of one resource; see `plan`. `driver` is the one whose ids they are, or '' if that is unknown.
 
-    `allocations` are the results of a `DevicePreStarting` driver, by container.
+    `allocations` are the results of a `DevicePreStarting` driver, by container. With a `share`, other pods may have its unit.
     """
 
     units: Sequence[str]
     driver: str = ""
     allocations: Mapping[str, DeviceAllocation] = field(default_factory=dict)
+    share: Share | None = None
 
 
 Assignments = Mapping[str, Mapping[str, Assignment]]
@@ -56,7 +58,10 @@ class Checkpoint:
                 details = found.get("details", {}).get(uid, {}).get(resource, {})
                 stored = details.get("allocations", {}) if is_same_boot else {}
                 allocations = {name: _decode(allocation) for name, allocation in stored.items()}
-                pods.setdefault(uid, {})[resource] = Assignment(list(units), details.get("driver", ""), allocations)
+                share = Share(*details["share"]) if details.get("share") else None
+                pods.setdefault(uid, {})[resource] = Assignment(
+                    list(units), details.get("driver", ""), allocations, share
+                )
         self.resources = list(found["resources"])
         self.pods = pods
 
@@ -75,7 +80,7 @@ class Checkpoint:
 
 def _details(assignment: Assignment) -> dict[str, Any]:
     allocations = {name: asdict(allocation) for name, allocation in assignment.allocations.items()}
-    return {"driver": assignment.driver, "allocations": allocations}
+    return {"driver": assignment.driver, "allocations": allocations, "share": assignment.share}
 
 
 def _decode(stored: Mapping[str, Any]) -> DeviceAllocation:

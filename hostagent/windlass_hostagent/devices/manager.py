@@ -8,11 +8,12 @@ A driver may take part in the choice, so an assignment is not one step. The lock
 
 import asyncio
 from collections import Counter, defaultdict
-from collections.abc import Awaitable, Callable, Mapping, Sequence
+from collections.abc import Awaitable, Callable, Collection, Sequence
 from pathlib import Path
 from typing import Any, TypeVar
 
 from windlass import Obj, RuntimeDriverError
+from windlass.apis.core.v1.nodes.devices import WHOLE_DEVICE
 from windlass.logs import get_logger
 from windlass.plugin.interfaces.degradation import Degradation
 from windlass.plugin.interfaces.devices import (
@@ -27,7 +28,9 @@ from windlass_hostagent.devices.brokers import Brokers
 from windlass_hostagent.devices.calls import PRE_START_SECONDS, CallError, call
 from windlass_hostagent.devices.checkpoint import Assignment, Assignments, Checkpoint
 from windlass_hostagent.devices.inventory import Inventory
+from windlass_hostagent.devices.listing import device_listing
 from windlass_hostagent.devices.plan import container_slots, device_ids, free_units, pick, requested
+from windlass_hostagent.devices.shares import Share, share_of
 from windlass_hostagent.extensions import Extension
 
 T = TypeVar("T")
@@ -45,12 +48,15 @@ class DeviceManager:
         self._locks: defaultdict[str, asyncio.Lock] = defaultdict(asyncio.Lock)
         self.inventory = Inventory(drivers, self._checkpoint.resources)
         self.brokers = Brokers(drivers)
+        self.changed = asyncio.Event()
+        """Set when `listing` may have changed. Its reader clears it."""
 
     def _save(self, pods: Assignments) -> None:
         """Write the checkpoint. While a driver fails, keep all earlier resources: it may own them. Raises OSError."""
         self._checkpoint.save(self.inventory.devices if self.inventory.failures() else self.inventory.owners, pods)
 
     def _try_save(self) -> None:
+        self.changed.set()
         try:
             self._save(self._pods)
         except OSError as error:
@@ -62,6 +68,10 @@ class DeviceManager:
             resource: sum(device.count for device in devices.values() if device.healthy or not only_healthy)
             for resource, devices in self.inventory.devices.items()
         }
+
+    def listing(self) -> str | None:
+        """Return the Node annotation with the devices and their holders, or None without devices."""
+        return device_listing(self.inventory.devices, self._pods)
 
     def awaited(self) -> list[str]:
         """Return the resources whose devices a broker does not know yet."""
@@ -101,19 +111,17 @@ class DeviceManager:
         )
 
     async def _allocate(self, pod: Obj, name: str, resource: str) -> DeviceAllocation:
-        uid, slots = pod["metadata"]["uid"], container_slots(pod["spec"], resource)
         async with self._locks[resource]:
-            owner, held = await self._hold(resource, uid, slots, name)
-        ids = device_ids(held.units, slots[name])
+            owner, held = await self._hold(resource, pod, name)
+        ids = device_ids(held.units, container_slots(pod["spec"], resource)[name])
         if not isinstance(owner.driver, DevicePreStarting):
             return await _call(owner, "allocate", _allocation(owner.driver, resource, ids))
         await _call(owner, "pre_start", owner.driver.pre_start(resource, ids), PRE_START_SECONDS)
         return held.allocations[name]
 
-    async def _hold(
-        self, resource: str, uid: str, slots: Mapping[str, range], name: str
-    ) -> tuple[Extension[DeviceDriver], Assignment]:
+    async def _hold(self, resource: str, pod: Obj, name: str) -> tuple[Extension[DeviceDriver], Assignment]:
         """Return the driver for container `name`, and the pod's stored assignment, which is created or changed as needed."""
+        uid = pod["metadata"]["uid"]
         owner, held = self.inventory.owners.get(resource), self._pods.get(uid, {}).get(resource)
         if owner is None:
             raise self._shortage(resource)
@@ -124,19 +132,19 @@ class DeviceManager:
                 return former, held
             if held.driver == owner.name and name in held.allocations:
                 return owner, held
-        held = await self._assign(owner, resource, uid, slots, name)
+        held = await self._assign(owner, resource, pod, name)
         pods = {**self._pods, uid: {**self._pods.get(uid, {}), resource: held}}
         self._save(pods)
         self._pods = pods
+        self.changed.set()
         return owner, held
 
-    async def _assign(
-        self, owner: Extension[DeviceDriver], resource: str, uid: str, slots: Mapping[str, range], name: str
-    ) -> Assignment:
+    async def _assign(self, owner: Extension[DeviceDriver], resource: str, pod: Obj, name: str) -> Assignment:
         """Return the pod's assignment, with healthy devices for container `name`. Raises RuntimeDriverError.
 
         A pod gets its whole list at once, so that two pods cannot each wait for the other's half.
         """
+        uid, slots = pod["metadata"]["uid"], container_slots(pod["spec"], resource)
         devices, free = self.inventory.devices[resource], self._free(resource)
         size = max(slot.stop for slot in slots.values())
         before = self._pods.get(uid, {}).get(resource) or Assignment([""] * size)
@@ -144,10 +152,13 @@ class DeviceManager:
         units = [
             "" if index in slots[name] and unit not in healthy else unit for index, unit in enumerate(before.units)
         ]
-        if units.count("") > free.total():
-            raise self._shortage(resource)
         if "" in units:
             self._check_takeover(owner, resource, uid)
+        share = share_of(pod, resource) if "" in units else before.share
+        if share is not None and "" in units:
+            units = [self._shared_unit(resource, share, healthy)]
+        if units.count("") > free.total():
+            raise self._shortage(resource)
         allocations = {}
         for container, slot in slots.items():
             free -= Counter(await _fill(owner, resource, units, slot, free))
@@ -158,10 +169,35 @@ class DeviceManager:
             elif ids and healthy.issuperset(ids) and isinstance(owner.driver, DevicePreStarting):
                 work = _allocation(owner.driver, resource, ids)
                 allocations[container] = await _call(owner, "allocate", work, PRE_START_SECONDS)
-        return Assignment(units, owner.name if devices.keys() >= set(units) else before.driver, allocations)
+        return Assignment(units, owner.name if devices.keys() >= set(units) else before.driver, allocations, share)
+
+    def _shared_unit(self, resource: str, share: Share, healthy: Collection[str]) -> str:
+        """Return the device that has a share's number, or '' if any free one will do. Raises RuntimeDriverError."""
+        for (number, unit), thousandths in self._shared(resource).items():
+            if number != share.number or unit not in healthy:
+                continue
+            if thousandths + share.thousandths > WHOLE_DEVICE:  # a pod was deleted by force, or bound by hand
+                message = f"not enough free {resource}: other pods have {thousandths} thousandths of the device {unit}"
+                raise RuntimeDriverError(message, reason=WAITING_REASON)
+            return unit
+        listed = list(self.inventory.devices[resource])
+        is_idle = share.number < len(listed) and self._free(resource)[listed[share.number]]
+        return listed[share.number] if is_idle else ""
+
+    def _assignments(self, resource: str) -> list[Assignment]:
+        return [held[resource] for held in self._pods.values() if resource in held]
+
+    def _shared(self, resource: str) -> Counter[tuple[int, str]]:
+        """Return the thousandths in use, by the scheduler's number and the unit."""
+        shared: Counter[tuple[int, str]] = Counter()
+        for held in self._assignments(resource):
+            if held.share is not None:
+                shared[held.share.number, held.units[0]] += held.share.thousandths
+        return shared
 
     def _used(self, resource: str) -> Counter[str]:
-        return Counter(unit for held in self._pods.values() if resource in held for unit in held[resource].units)
+        whole = Counter(unit for held in self._assignments(resource) if held.share is None for unit in held.units)
+        return whole + Counter(unit for _, unit in self._shared(resource))
 
     def _free(self, resource: str) -> Counter[str]:
         return free_units(self.inventory.devices[resource], self._used(resource))

@@ -5,6 +5,9 @@ from collections.abc import Callable, Sequence
 
 from windlass import ApiError, Obj
 from windlass.aio import wait_event
+from windlass.apimachinery.meta import annotations_of
+from windlass.apis.core.v1.nodes.devices import DEVICES_ANNOTATION
+from windlass.apis.resources import NODES
 from windlass.clock import housekeeping
 from windlass.logs import get_logger
 from windlass.plugin.interfaces.devices import DeviceAccess, DeviceDriver, DeviceWatching
@@ -14,7 +17,9 @@ from windlass_hostagent.pod_fields import is_terminal
 from windlass_hostagent.pods.context import AgentContext
 
 POLL_SECONDS = 5.0
-LABEL_RETRY_SECONDS = 30.0
+RETRY_SECONDS = 30.0
+LISTING_PAUSE_SECONDS = 1.0
+"""Pods that start together cause one write of the Node, not one each."""
 log = get_logger(__name__)
 
 
@@ -40,6 +45,7 @@ class NodeDevices:
         for extension in manager.inventory.drivers:
             group.create_task(self._follow(extension), name=f"follow-{extension.name}")
         group.create_task(self._keep_labels(), name="device-labels")
+        group.create_task(self._keep_listing(), name="device-listing")
 
     async def _follow(self, extension: Extension[DeviceDriver]) -> None:
         context, inventory, changed = self._context, self._context.devices.inventory, asyncio.Event()
@@ -68,9 +74,27 @@ class NodeDevices:
                 await labels.update(context.devices.inventory.labels())
             except (ApiError, OSError) as error:
                 log.warning("device_labels_not_set", error=str(error))
-                await housekeeping(context.clock).sleep(LABEL_RETRY_SECONDS)
+                await housekeeping(context.clock).sleep(RETRY_SECONDS)
             else:
                 await self._queried.wait()
+
+    async def _keep_listing(self) -> None:
+        context, manager = self._context, self._context.devices
+        while True:
+            manager.changed.clear()
+            listing = manager.listing()
+            if listing == annotations_of(context.node or {}).get(DEVICES_ANNOTATION):
+                await manager.changed.wait()
+                continue
+            patch = {"metadata": {"annotations": {DEVICES_ANNOTATION: listing}}}
+            try:
+                context.note_node(await context.client.patch(NODES, context.node_name, patch))
+            except (ApiError, OSError) as error:
+                log.warning("devices_not_listed", error=str(error))
+                await housekeeping(context.clock).sleep(RETRY_SECONDS)
+            else:
+                await context.clock.sleep(LISTING_PAUSE_SECONDS)
+                await manager.changed.wait()
 
 
 async def _watch(extension: Extension[DeviceDriver], changed: asyncio.Event) -> None:

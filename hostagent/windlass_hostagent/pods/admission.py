@@ -13,6 +13,7 @@ from windlass.plugin.interfaces.cluster_view import HostPort, Taint, Toleration
 from windlass.plugin.interfaces.runtime_features import RuntimeFeatures
 from windlass.rules.node_selection import matches_node
 from windlass.rules.pod_resources import pod_requests, resource_amount
+from windlass_hostagent.devices.shares import saved_by_sharing
 from windlass_hostagent.pod_fields import declared_containers
 from windlass_hostagent.pods.config.security import UNCONFINED, apparmor_of, effective, has_strict_groups
 from windlass_hostagent.pods.config.sysctls import forbidden
@@ -79,6 +80,8 @@ def _shortage(pod: Obj, others: Collection[Admitted], allocatable: Mapping[str, 
             continue  # an administrator or a device plugin added it to the Node, where the scheduler counts it
         capacity = resource_amount(name, allocatable.get(name, "0"))
         used = sum(requests.get(name, 0) for requests in active)
+        if amount and is_extended(name):
+            used -= saved_by_sharing([pod, *(other.pod for other in others if other.is_active)], name)
         if amount and used + amount > capacity:
             return _out_of(name, amount, used, capacity)
     return None

@@ -1,0 +1,39 @@
+"""The Node annotation that lists the devices with their health and their holders, for commands and the dashboard. Pure."""
+
+from collections import Counter, defaultdict
+from collections.abc import Mapping
+from itertools import islice
+
+import orjson
+
+from windlass.apis.core.v1.nodes.devices import WHOLE_DEVICE, NodeDevice
+from windlass.plugin.interfaces.devices import DeviceInfo
+from windlass_hostagent.devices.checkpoint import Assignments
+
+MAX_DEVICES = 128
+MAX_TEXT = 200
+"""Both keep the list below the limit of 256 KiB for an object's annotations."""
+
+
+def device_listing(devices: Mapping[str, Mapping[str, DeviceInfo]], pods: Assignments) -> str | None:
+    """Return the annotation's value, or None without devices. If there are too many, those in use come first."""
+    holders: defaultdict[tuple[str, str], Counter[str]] = defaultdict(Counter)
+    for uid, assignments in pods.items():
+        for resource, held in assignments.items():
+            for unit in held.units:
+                holders[resource, unit][uid] += held.share.thousandths if held.share else WHOLE_DEVICE
+    listed = [
+        NodeDevice(
+            resource=resource,
+            id=device.id[:MAX_TEXT],
+            healthy=bool(device.healthy),
+            message=str(device.message)[:MAX_TEXT],
+            model=str(device.attributes.get("model", ""))[:MAX_TEXT],
+            holders=dict(holders[resource, device.id]),
+        )
+        for resource, known in sorted(devices.items())
+        for device in known.values()
+    ]
+    if len(listed) > MAX_DEVICES:
+        listed.sort(key=lambda device: device.healthy and not device.holders)
+    return orjson.dumps([device._asdict() for device in islice(listed, MAX_DEVICES)]).decode() if listed else None

@@ -1,0 +1,30 @@
+"""Pods that share a device. The scheduler gives each a number, and pods with the same number get the same unit. Pure."""
+
+from collections import Counter
+from collections.abc import Iterable
+from typing import NamedTuple
+
+from windlass import Obj
+from windlass.apis.core.v1.nodes.devices import device_number, device_share
+from windlass.rules.pod_resources import pod_requests
+
+
+class Share(NamedTuple):
+    """A pod's part of a device, and the scheduler's number of that device."""
+
+    number: int
+    thousandths: int
+
+
+def share_of(pod: Obj, resource: str) -> Share | None:
+    """Return a pod's share of a resource, or None if it gets whole units."""
+    share, number = device_share(pod), device_number(pod)
+    if share is None or number is None or share.resource != resource:
+        return None
+    return Share(number, share.thousandths) if pod_requests(pod["spec"]).get(resource) == 1 else None
+
+
+def saved_by_sharing(pods: Iterable[Obj], resource: str) -> int:
+    """Return how many fewer units of a resource the pods need than they request."""
+    sharers = Counter(share.number for pod in pods if (share := share_of(pod, resource)))
+    return sharers.total() - len(sharers)

@@ -1,0 +1,78 @@
+"""Shares of devices in a whole cluster: admission, the scheduler, the Binding and the agent."""
+
+import re
+from pathlib import Path
+from types import ModuleType
+
+import pytest
+
+from windlass.errors import InvalidError
+from windlass.objects.devices import NUMBER_ANNOTATION, SHARE_ANNOTATION, node_devices
+from windlass.testing.cluster import NodeOptions
+
+GPU = "nvidia.com/gpu"
+NODES = [NodeOptions("gpus", devices={GPU: 2})]
+GUIDE = (Path(__file__).parents[3] / "docs" / "node_plugins.md").read_text()
+spread = ModuleType("spread")
+exec(re.search(r"# spread.py\n(.*?)```", GUIDE, re.DOTALL)[1], vars(spread))
+
+
+def pod(name, share, count=1):
+    container = {"name": "main", "image": "app:1", "resources": {"limits": {GPU: count}}}
+    metadata = {"name": name, "annotations": {SHARE_ANNOTATION: share}}
+    return {"apiVersion": "v1", "kind": "Pod", "metadata": metadata, "spec": {"containers": [container]}}
+
+
+def run(cluster, name, thousandths):
+    cluster.apply(pod(name, f"{GPU}={thousandths}"))
+    cluster.wait_for("pods", name, lambda found: found["status"]["phase"] == "Running")
+
+
+def wait_for_shares(cluster, *expected):
+    def shares(node):
+        return tuple(sorted(device.holders.values()) for device in node_devices(node))
+
+    cluster.wait_for("nodes", "gpus", lambda node: shares(node) == expected)
+
+
+def unschedulable_message(cluster, name):
+    found = cluster.wait_for("pods", name, lambda found: found["status"].get("conditions"))
+    return found["status"]["conditions"][0]["message"]
+
+
+@pytest.mark.windlass(nodes=NODES)
+def test_two_pods_of_600_never_share_a_device(windlass_cluster):
+    for name, thousandths in [("a", 600), ("b", 600), ("small", 400)]:
+        run(windlass_cluster, name, thousandths)
+    wait_for_shares(windlass_cluster, [400, 600], [600])
+    windlass_cluster.apply(pod("c", f"{GPU}=600"))
+    assert f"no {GPU} with 600 thousandths free" in unschedulable_message(windlass_cluster, "c")
+    windlass_cluster.delete("pods", "a")
+    windlass_cluster.wait_for("pods", "c", lambda found: found["status"]["phase"] == "Running")
+    wait_for_shares(windlass_cluster, [400, 600], [600])
+
+    for key, value in [(SHARE_ANNOTATION, f"{GPU}=1"), (NUMBER_ANNOTATION, "1"), (NUMBER_ANNOTATION, None)]:
+        with pytest.raises(InvalidError, match="cannot be changed"):
+            windlass_cluster.patch("pods", "c", {"metadata": {"annotations": {key: value}}})
+    for share in ["500", f"{GPU}=0", f"{GPU}=1000", f"{GPU}=0.5", "cpu=500", ""]:
+        with pytest.raises(InvalidError, match=r"from 1 to 999, such as nvidia\.com/gpu=500"):
+            windlass_cluster.create(pod("wrong", share))
+    for share, count in [(f"{GPU}=500", 2), ("amd.com/gpu=500", 1)]:
+        with pytest.raises(InvalidError, match="a part of one device"):
+            windlass_cluster.create(pod("wrong", share, count))
+
+
+@pytest.mark.windlass(nodes=NODES, plugins=[spread])
+def test_the_node_honours_the_choice_of_the_guides_plugin(windlass_cluster):
+    for name, thousandths in [("a", 300), ("b", 100), ("c", 150)]:
+        run(windlass_cluster, name, thousandths)
+    wait_for_shares(windlass_cluster, [300], [100, 150])
+
+
+@pytest.mark.windlass(nodes=NODES, blocked=["windlass-devices-sharing"])
+def test_without_the_plugin_each_pod_has_a_whole_device(windlass_cluster):
+    for name in "ab":
+        run(windlass_cluster, name, 100)
+    wait_for_shares(windlass_cluster, [1000], [1000])
+    windlass_cluster.apply(pod("c", f"{GPU}=100"))
+    assert f"Insufficient {GPU}" in unschedulable_message(windlass_cluster, "c")

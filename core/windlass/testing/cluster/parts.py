@@ -211,6 +211,7 @@ class ClusterParts:
             parts = [*self._manager(), *(part for node in self._nodes for part in self._agent(node))]
             self.plugins.check_required()
             self.unused += without_effect(self.plugins, self._options)
+            await self._create_nodes()
             async with asyncio.TaskGroup() as group:
                 tasks = [group.create_task(part()) for part in parts]
                 await self._wait_nodes()
@@ -221,9 +222,15 @@ class ClusterParts:
                     task.cancel()
             self._notify_shutdown()
 
+    async def _create_nodes(self) -> None:
+        """Create the Nodes that have taints. If these were added later, the scheduler might place a pod before it sees them."""
+        for node in self._nodes:
+            if node.taints:
+                await self.client.create(NODES, {"metadata": {"name": node.name}, "spec": {"taints": taints_of(node)}})
+
     async def _wait_nodes(self) -> None:
-        """Wait until every node is Ready and has no `not-ready` taint, then give it the labels and taints of its options."""
-        missing = {node.name for node in self._nodes}
+        """Wait until every node is Ready and has only the taints of its options, then give it their labels."""
+        missing = {node.name: taints_of(node) for node in self._nodes}
         removes_taints = self._options.controllers is None and NODE_LIFECYCLE in self.plugins.built
         polls = 0
         while missing:
@@ -232,16 +239,17 @@ class ClusterParts:
                 await self.clock.advance(RETRY_SECONDS)
             nodes = [node for node in (await self.client.list(NODES))["items"] if node["metadata"]["name"] in missing]
             for node in nodes:
-                if node["spec"].get("taints") and not removes_taints:
-                    await self.client.patch(NODES, node["metadata"]["name"], {"spec": {"taints": None}})
-            missing -= {node["metadata"]["name"] for node in nodes if _is_schedulable(node)}
+                name = node["metadata"]["name"]
+                added = _taint_keys(node["spec"].get("taints") or ()) - _taint_keys(missing[name])
+                if is_ready(node) and not added:
+                    del missing[name]
+                elif added and not removes_taints:
+                    await self.client.patch(NODES, name, {"spec": {"taints": missing[name]}})
             if missing:
                 await asyncio.sleep(POLL_SECONDS)
         for wanted in self._nodes:
             if wanted.labels:  # a node may not set its own reserved labels, such as its role
                 await self.client.patch(NODES, wanted.name, {"metadata": {"labels": dict(wanted.labels)}})
-            if wanted.taints:
-                await self.client.patch(NODES, wanted.name, {"spec": {"taints": taints_of(wanted)}})
 
 
 def _plugins_config(options: ClusterOptions, entry_points: Sequence[metadata.EntryPoint]) -> PluginsConfig:
@@ -259,9 +267,9 @@ def _plugins_config(options: ClusterOptions, entry_points: Sequence[metadata.Ent
     )
 
 
+def _taint_keys(taints: Sequence[dict[str, str]]) -> set[str]:
+    return {taint["key"] for taint in taints}
+
+
 def _names(option: Sequence[str]) -> tuple[str, ...]:
     return (option,) if isinstance(option, str) else tuple(option)
-
-
-def _is_schedulable(node: dict[str, Any]) -> bool:
-    return is_ready(node) and not node["spec"].get("taints")

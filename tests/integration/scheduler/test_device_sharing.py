@@ -1,6 +1,7 @@
 """Shares of devices in a whole cluster: admission, the scheduler, the Binding and the agent."""
 
 import re
+import sys
 from pathlib import Path
 from types import ModuleType
 
@@ -13,8 +14,6 @@ from windlass.testing.cluster import NodeOptions
 GPU = "nvidia.com/gpu"
 NODES = [NodeOptions("gpus", devices={GPU: 2})]
 GUIDE = (Path(__file__).parents[3] / "docs" / "node_plugins.md").read_text()
-spread = ModuleType("spread")
-exec(re.search(r"# spread.py\n(.*?)```", GUIDE, re.DOTALL)[1], vars(spread))
 
 
 def pod(name, share, count=1):
@@ -40,7 +39,7 @@ def unschedulable_message(cluster, name):
     return found["status"]["conditions"][0]["message"]
 
 
-@pytest.mark.windlass(nodes=NODES)
+@pytest.mark.windlass(virtual_clock=True, nodes=NODES)
 def test_two_pods_of_600_never_share_a_device(windlass_cluster):
     for name, thousandths in [("a", 600), ("b", 600), ("small", 400)]:
         run(windlass_cluster, name, thousandths)
@@ -56,20 +55,23 @@ def test_two_pods_of_600_never_share_a_device(windlass_cluster):
             windlass_cluster.patch("pods", "c", {"metadata": {"annotations": {key: value}}})
     for share in ["500", f"{GPU}=0", f"{GPU}=1000", f"{GPU}=0.5", "cpu=500", ""]:
         with pytest.raises(InvalidError, match=r"from 1 to 999, such as nvidia\.com/gpu=500"):
-            windlass_cluster.create(pod("wrong", share))
+            windlass_cluster.apply(pod("wrong", share))
     for share, count in [(f"{GPU}=500", 2), ("amd.com/gpu=500", 1)]:
         with pytest.raises(InvalidError, match="a part of one device"):
-            windlass_cluster.create(pod("wrong", share, count))
+            windlass_cluster.apply(pod("wrong", share, count))
 
 
-@pytest.mark.windlass(nodes=NODES, plugins=[spread])
-def test_the_node_honours_the_choice_of_the_guides_plugin(windlass_cluster):
+def test_the_node_honours_the_choice_of_the_guides_plugin(windlass_cluster_factory, monkeypatch):
+    spread = ModuleType("spread")
+    exec(re.search(r"# spread.py\n(.*?)```", GUIDE, re.DOTALL)[1], vars(spread))
+    monkeypatch.setitem(sys.modules, "spread", spread)
+    windlass_cluster = windlass_cluster_factory(nodes=NODES, plugins=[spread], virtual_clock=True)
     for name, thousandths in [("a", 300), ("b", 100), ("c", 150)]:
         run(windlass_cluster, name, thousandths)
     wait_for_shares(windlass_cluster, [300], [100, 150])
 
 
-@pytest.mark.windlass(nodes=NODES, blocked=["windlass-devices-sharing"])
+@pytest.mark.windlass(virtual_clock=True, nodes=NODES, blocked=["windlass-devices-sharing"])
 def test_without_the_plugin_each_pod_has_a_whole_device(windlass_cluster):
     for name in "ab":
         run(windlass_cluster, name, 100)

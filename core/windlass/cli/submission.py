@@ -106,7 +106,7 @@ def _convert(
     if not request.options and all(is_manifest(content) or not content.strip() for content in request.files.values()):
         return request.files, Conversion(())
     formats = _load_formats()
-    request = replace(request, files=_with_directories_resolved(paths, request.files, formats, request.options))
+    request = replace(request, files=_with_directories_resolved(paths, request.files, formats))
     chosen = choose_format(formats, request.files, request.options)
     if chosen is None:
         return request.files, Conversion(())
@@ -146,7 +146,6 @@ def _with_directories_resolved(
     paths: Sequence[str],
     files: Mapping[str, bytes],
     formats: Mapping[str, ManifestFormat],
-    options: Mapping[str, Sequence[str]],
 ) -> dict[str, bytes]:
     """Let formats choose the files of directories. A project's other files, such as `package.json`, are not input."""
     resolved: dict[str, bytes] = {}
@@ -156,7 +155,7 @@ def _with_directories_resolved(
             resolved[name] = files[name]
             continue
         listed = {name: content for name, content in files.items() if Path(name).is_relative_to(path)}
-        chosen = [str(file) for candidate in formats.values() for file in candidate.files_in(Path(path), options)]
+        chosen = [str(file) for candidate in formats.values() for file in candidate.files_in(Path(path))]
         if chosen:
             report(f"using {', '.join(chosen)}", err=True)
             for skipped in (name for name, content in listed.items() if is_manifest(content)):

@@ -59,7 +59,7 @@ class ManifestFormat(Protocol):
         """Return whether a file has this format. A format that claims one file of a request gets them all."""
         ...
 
-    def files_in(self, directory: Path, options: Mapping[str, Sequence[str]]) -> Sequence[Path]:
+    def files_in(self, directory: Path) -> Sequence[Path]:
         """Return the files that `-f DIRECTORY` stands for, or nothing if the directory is not of this format."""
         ...
 

@@ -14,7 +14,7 @@ class EnvFiles(ManifestFormat):
     def claims(self, name, _content):
         return name.endswith(".env")
 
-    def files_in(self, _directory, _options):
+    def files_in(self, _directory):
         return []
 
     async def convert(self, request: FormatRequest):

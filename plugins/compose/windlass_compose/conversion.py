@@ -1,23 +1,96 @@
 """Convert Compose files: load the project, build its images, and translate it."""
 
-from collections.abc import Mapping, Sequence
+import json
+import re
 from pathlib import Path
 
+from windlass.client.manifests import ApplySet, apply_manifests
 from windlass.plugin.formats import Conversion, FormatRequest
-from windlass_compose.loading import Source, load_project, local_source
+from windlass_compose.builds import build_images
+from windlass_compose.loading import ComposeError, Project, Source, find_files, load_project, local_source
 from windlass_compose.local_files import LocalFiles
-from windlass_compose.translation import translate
+from windlass_compose.translation import (
+    SERVICE_LABEL,
+    Translation,
+    TranslationError,
+    namespace_of,
+    service_label_value,
+    translate,
+)
+
+UNBUILT_IMAGE = "unbuilt"
 
 
-def files_in(directory: Path, _options: Mapping[str, Sequence[str]]) -> Sequence[Path]:
-    """Return the files that `docker compose` would use in a directory."""
-    return sorted(directory.glob("compose.yaml"))
+def files_in(directory: Path) -> list[Path]:
+    """Return the files that `docker compose` would use in a directory, relative to the working directory if possible."""
+    source = local_source()
+    paths = map(Path, find_files(str(directory), source))
+    return [path.relative_to(source.directory) if path.is_relative_to(source.directory) else path for path in paths]
 
 
 async def convert(request: FormatRequest) -> Conversion:
     """Return the manifests of a project. Raises WindlassError."""
-    project = load_project(request.files, local_source() if request.is_local else Source())
+    project = _load(request)
+    namespace = request.namespace or namespace_of(project.model)
+    apply_set = f"compose-{namespace_of(project.model)}"
+    if request.is_deletion:
+        return Conversion((), namespace=namespace, apply_set=apply_set)
+    # A key that is rejected should not cost a build, or leave an image in the cluster.
+    built = [name for name, service in project.model["services"].items() if service.get("build")]
+    translation = _translate(project, request, dict.fromkeys(built, UNBUILT_IMAGE))
+    if built:
+        await _create_namespace(request, namespace, apply_set)
+        images = await build_images(
+            project.model,
+            request.client,
+            namespace,
+            push=request.client is not None,
+            report=request.report,
+            variables=project.variables,
+        )
+        translation = _translate(project, request, images)
+    warnings = [*project.warnings, *(_located(project, warning) for warning in translation.warnings)]
+    return Conversion(translation.manifests, warnings, namespace, apply_set, _enabled_services(project))
+
+
+def _load(request: FormatRequest) -> Project:
+    options = request.options
+    return load_project(
+        {name or "compose.yaml": content for name, content in request.files.items()},
+        local_source() if request.is_local else Source(),
+        name=options.get("project-name", [""])[-1],
+        default_name="" if request.is_local else request.namespace,
+        profiles=options.get("profile", ()),
+        env_files=options.get("env-file", ()),
+    )
+
+
+def _translate(project: Project, request: FormatRequest, images: dict[str, str]) -> Translation:
     local = LocalFiles(Path(project.directory), project.variables) if request.is_local else None
-    translation = translate(project.model, namespace=request.namespace, local=local)
-    namespace = translation.manifests[0]["metadata"]["name"]
-    return Conversion(translation.manifests, [*project.warnings, *translation.warnings], namespace, "compose")
+    try:
+        return translate(project.model, namespace=request.namespace, images=images, local=local)
+    except TranslationError as error:
+        raise ComposeError("\n".join(_located(project, line) for line in str(error).splitlines())) from None
+
+
+def _located(project: Project, message: str) -> str:
+    """Put the file and the line before a message that starts with a key, such as `services.web.ports[0]: `."""
+    steps = re.findall(r"[^.\[\]]+", message.partition(": ")[0])
+    keys = [int(step) if step.isdecimal() else step for step in steps]
+    return f"{project.locate(*keys)}: {message}"
+
+
+async def _create_namespace(request: FormatRequest, namespace: str, apply_set: str) -> None:
+    """Create the namespace for the images as a member of the project, so that `delete --delete-data` deletes it.
+
+    A failure is not raised here: the Namespace is also among the manifests.
+    """
+    if request.client is not None:
+        manifest = json.dumps({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": namespace}})
+        await apply_manifests(request.client, manifest, namespace=namespace, apply_set=ApplySet(apply_set))
+
+
+def _enabled_services(project: Project) -> str:
+    """Return a selector that leaves out the services whose profiles are off, since the files still contain them."""
+    disabled = ",".join(map(service_label_value, project.disabled_services))
+    return f"{SERVICE_LABEL} notin ({disabled})" if disabled else ""

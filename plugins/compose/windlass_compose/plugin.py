@@ -2,7 +2,7 @@
 
 import re
 from collections.abc import Mapping, Sequence
-from pathlib import Path
+from pathlib import Path, PurePath
 from types import MappingProxyType
 
 from windlass import DriverRegistration, hookimpl
@@ -14,6 +14,9 @@ OPTIONS = {
     "profile": "a profile to enable, instead of COMPOSE_PROFILES; repeatable",
     "env-file": "a file of variables, instead of COMPOSE_ENV_FILES or .env; repeatable",
 }
+_FILE_NAME = re.compile(r"(docker-)?compose\.ya?ml")
+_BLOCK_KEY = re.compile(rb"""^["']?(services|include)["']? *:""", re.MULTILINE)
+_FLOW_KEY = re.compile(rb"""\b(services|include)["']? *:""")
 
 
 class ComposeFormat:
@@ -21,15 +24,18 @@ class ComposeFormat:
 
     options: Mapping[str, str] = MappingProxyType(OPTIONS)
 
-    def claims(self, _name: str, content: bytes) -> bool:
-        """Return whether a file has one of the top-level keys that define services."""
-        return bool(re.search(rb"^(services|include) *:", content, re.MULTILINE))
+    def claims(self, name: str, content: bytes) -> bool:
+        """Return whether a file has Compose's usual name, or a top-level key that defines services."""
+        # Without its NUL bytes, the ASCII text of a UTF-16 file can be searched too.
+        text = content.replace(b"\0", b"").lstrip(b"\xef\xbb\xbf\xfe\xff")
+        key = _FLOW_KEY if text.lstrip().startswith(b"{") else _BLOCK_KEY
+        return bool(_FILE_NAME.fullmatch(PurePath(name).name) or key.search(text))
 
-    def files_in(self, directory: Path, options: Mapping[str, Sequence[str]]) -> Sequence[Path]:
+    def files_in(self, directory: Path) -> Sequence[Path]:
         """Return the files that `docker compose` would use in the directory."""
         from windlass_compose import conversion  # noqa: PLC0415
 
-        return conversion.files_in(directory, options)
+        return conversion.files_in(directory)
 
     async def convert(self, request: FormatRequest) -> Conversion:
         """Return the manifests of the project."""

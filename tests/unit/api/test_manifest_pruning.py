@@ -191,6 +191,7 @@ async def test_pruning_has_only_the_callers_rights(api):
 
     async def allow(*verbs):
         rules = [{"apiGroups": [""], "resources": ["configmaps"], "verbs": ["get", "create", "patch", *verbs]}]
+        rules.append({"apiGroups": [""], "resources": ["namespaces"], "verbs": ["get"]})
         await submit(api, manifest(f"{RBAC}/v1", "Role", "eve", rules=rules), query="")
         await api.get(role)
 
@@ -203,7 +204,9 @@ async def test_pruning_has_only_the_callers_rights(api):
     await allow("list")
     assert "cannot delete" in (await send(api, ANCHOR, query=PRUNE, **eve)).json["message"]
     await allow("list", "delete")
-    assert await submit(api, ANCHOR, **eve) == {"old": "pruned"}
+    namespace = manifest("v1", "Namespace", "default")
+    assert await submit(api, namespace, ANCHOR, **eve) == {"old": "pruned"}
+    assert (await send(api, manifest("v1", "Namespace", "default", {"labels": {"a": "b"}}), **eve)).status == 403
 
 
 @pytest.mark.parametrize(

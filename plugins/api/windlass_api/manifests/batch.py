@@ -116,6 +116,10 @@ class Batch:
         try:
             response = await self._write_member(path, result, before)
         except ApiError as error:
+            if isinstance(error, ForbiddenError) and before and _only_names_a_namespace(manifest):
+                result.action = "unchanged"  # a namespace's own administrator may read it, but not write it
+                result.applied = before if self._options.include_object else None
+                return
             if not (self._options.dry_run and await self._is_dry_run_artifact(result, error)):
                 raise
             result.action = "configured" if before else "created"
@@ -314,6 +318,10 @@ class Batch:
 
 def _rank(manifest: Manifest) -> int:
     return {NAMESPACE: 0, CRD: 1}.get((manifest.api_version, manifest.kind), 2)
+
+
+def _only_names_a_namespace(manifest: Manifest) -> bool:
+    return manifest.obj == {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": manifest.name}}
 
 
 def _placed_object(result: Result, *, is_new: bool) -> Obj:

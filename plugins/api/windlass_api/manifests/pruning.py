@@ -64,6 +64,7 @@ class Pruner:
     async def _prune(self, wanted: Collection[Identity], results: list[Result]) -> None:
         kinds = listed_in(self._parent, KINDS) | {identity.group_kind for identity in wanted}
         namespaces = listed_in(self._parent, NAMESPACES) | {identity.namespace for identity in wanted}
+        kinds.discard("Namespace")  # only cluster administrators may list them
         search = MemberSearch(self._subrequests, kinds, (namespaces | {self._set.namespace}) - {""})
         found = await search.find(",".join(filter(None, (f"{PART_OF}={self._set.id}", self._set.selector))))
         removed = [member for member in found if member.identity not in wanted and self._is_prunable(member)]

@@ -63,18 +63,19 @@ def submission_options(command: Callable[..., None]) -> Callable[..., None]:
     return run
 
 
-def read_submission(
+def read_submission(  # noqa: PLR0913 - each by keyword
     paths: Sequence[str],
     *,
     recursive: bool = False,
     namespace: str = "",
     prune: bool = False,
     is_deletion: bool = False,
-    upload_to: Connection | None = None,
+    connection: Connection | None = None,
+    may_write: bool = False,
 ) -> Submission:
     """Read the files of `-f`, and convert them if a manifest format claims them. Raises WindlassError.
 
-    The command needs `submission_options` and `--data-dir`. Only with `upload_to` can a format change the cluster.
+    The command needs `submission_options` and `--data-dir`. The other arguments are those of a `FormatRequest`.
     """
     from windlass.client.manifests import ApplySet  # noqa: PLC0415 - imports aiohttp
 
@@ -87,9 +88,10 @@ def read_submission(
         parse_options(given["options"]),
         is_local=True,
         is_deletion=is_deletion,
+        may_write=may_write,
         report=partial(report, err=True),
     )
-    files, conversion = _convert(paths, request, upload_to)
+    files, conversion = _convert(paths, request, connection)
     name = given["applyset"] or conversion.apply_set or _name_of_paths(paths, recursive=recursive)
     if is_deletion and conversion.apply_set:
         return Submission({}, ApplySet(name, prune=True, delete_data=given["delete_data"]), conversion.namespace)
@@ -100,7 +102,7 @@ def read_submission(
 
 
 def _convert(
-    paths: Sequence[str], request: FormatRequest, upload_to: Connection | None
+    paths: Sequence[str], request: FormatRequest, connection: Connection | None
 ) -> tuple[Mapping[str, bytes], Conversion]:
     """Return the manifests by file name, and the conversion that produced them. It is empty if there was none."""
     if not request.options and all(is_manifest(content) or not content.strip() for content in request.files.values()):
@@ -110,10 +112,10 @@ def _convert(
     chosen = choose_format(formats, request.files, request.options)
     if chosen is None:
         return request.files, Conversion(())
-    if upload_to is None:
+    if connection is None:
         conversion = asyncio.run(chosen.convert(request))
     else:
-        conversion = upload_to.run(lambda client: chosen.convert(replace(request, client=client)))
+        conversion = connection.run(lambda client: chosen.convert(replace(request, client=client)))
     for warning in conversion.warnings:
         report(f"warning: {warning}", err=True)
     from windlass.apimachinery.parsing.yamlwrite import to_yaml_stream  # noqa: PLC0415 - manifests are sent unparsed

@@ -30,7 +30,9 @@ class FormatRequest:
     is_deletion: bool = False
     """If true, and the result has an `apply_set`, its objects are not used."""
     client: "Client | None" = None
-    """The user's client, to upload what the objects need. None unless a command is about to apply them."""
+    """The user's client. None in the API server, for a deletion, and for `--print` without a kubeconfig."""
+    may_write: bool = False
+    """True if a command is about to apply the objects. Only then may the format upload what they need."""
     report: Callable[[str], None] = lambda _line: None
     """Shows a line of progress to the user of the command."""
 

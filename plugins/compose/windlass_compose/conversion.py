@@ -6,7 +6,6 @@ from pathlib import Path
 
 from windlass.client.manifests import ApplySet, apply_manifests
 from windlass.plugin.formats import Conversion, FormatRequest
-from windlass_compose.builds import build_images
 from windlass_compose.loading import ComposeError, Project, Source, find_files, load_project, local_source
 from windlass_compose.local_files import LocalFiles
 from windlass_compose.translation import (
@@ -39,12 +38,14 @@ async def convert(request: FormatRequest) -> Conversion:
     built = [name for name, service in project.model["services"].items() if service.get("build")]
     translation = _translate(project, request, dict.fromkeys(built, UNBUILT_IMAGE))
     if built:
+        from windlass_compose.builds import build_images  # noqa: PLC0415 - the API server never builds
+
         await _create_namespace(request, namespace, apply_set)
         images = await build_images(
             project.model,
             request.client,
             namespace,
-            push=request.client is not None,
+            push=request.may_write,
             report=request.report,
             variables=project.variables,
         )
@@ -85,7 +86,7 @@ async def _create_namespace(request: FormatRequest, namespace: str, apply_set: s
 
     A failure is not raised here: the Namespace is also among the manifests.
     """
-    if request.client is not None:
+    if request.may_write and request.client is not None:
         manifest = json.dumps({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": namespace}})
         await apply_manifests(request.client, manifest, namespace=namespace, apply_set=ApplySet(apply_set))
 

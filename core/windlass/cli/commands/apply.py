@@ -7,7 +7,7 @@ from pathlib import Path
 
 import click
 
-from windlass.cli.connection import Seconds, connect, kubeconfig_options
+from windlass.cli.connection import Connection, Seconds, connect, kubeconfig_options
 from windlass.cli.local.datadir import DataDir
 from windlass.cli.options import data_dir_option
 from windlass.cli.results import json_output, show_results
@@ -16,6 +16,7 @@ from windlass.cli.terminal import report
 from windlass.client.client import Client
 from windlass.client.manifests import ObjectResult, apply_manifests
 from windlass.client.rollout import wait_until_ready
+from windlass.errors import ConfigError
 
 MAX_PRINTED_VALUES, MAX_PRINTED_BYTES = 2_000_000, 64 * 2**20
 
@@ -64,8 +65,9 @@ def apply(  # noqa: PLR0913 - one per option
 
     Exits with 1 if an object is rejected or, with --wait, if a rollout fails or times out.
     """
+    read = partial(read_submission, paths, recursive=recursive, namespace=namespace, prune=prune)
     if print_only:
-        _print(read_submission(paths, recursive=recursive, namespace=namespace, prune=prune).files)
+        _print(read(connection=_optional_connection(data_dir, kubeconfig, context)).files)
         return
     connection = connect(data_dir, kubeconfig, context)
     results: list[ObjectResult] = []
@@ -88,9 +90,15 @@ def apply(  # noqa: PLR0913 - one per option
             await wait_until_ready(client, results, timeout_seconds=timeout, report=report)
 
     with json_output(results, dry_run=dry_run) if output else nullcontext():
-        upload_to = None if dry_run else connection
-        submission = read_submission(paths, recursive=recursive, namespace=namespace, prune=prune, upload_to=upload_to)
+        submission = read(connection=connection, may_write=not dry_run)
         connection.run(partial(work, submission=submission))
+
+
+def _optional_connection(data_dir: DataDir, kubeconfig: Path | None, context: str) -> Connection | None:
+    try:
+        return connect(data_dir, kubeconfig, context)
+    except ConfigError:
+        return None
 
 
 def _print(files: Mapping[str, bytes]) -> None:

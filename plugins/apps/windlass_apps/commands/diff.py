@@ -40,7 +40,9 @@ def diff(
     Exits with 0 if nothing would change, 1 if something would, and 2 after an error.
     """
     namespace = given_namespace()
-    submission = read_submission(paths, recursive=recursive, namespace=namespace, prune=prune)
+    submission = read_submission(
+        paths, recursive=recursive, namespace=namespace, prune=prune, connection=scope.connection
+    )
     results = scope.run(
         lambda client: apply_manifests(
             client,

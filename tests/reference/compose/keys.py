@@ -79,6 +79,8 @@ command: 'a "b c" ''d e'' f\ g "" h"i"j \n "\t\"" ''\n'''
 command: "a `g h` $(i j) #k $$(l 'm') \"(n)\""
 command: a && b
 command: a 2>b
+command: a 1x>b
+command: '$$(a\b) `c\d`'
 command: a>b
 command: a "b
 command: a (b)
@@ -254,6 +256,12 @@ _FILES = (
     "services: {web: {image: a}}\n---\n",
     "services:\n\tweb: {image: a}",
     "services: {web: {image: *missing}}",
+    "x-a: &a.b/c a\nservices: {web: {image: *a.b/c }}",
+    "%YAML 1.1\n---\nservices: {web: {image: a}}",
+    "services:\n  web:\n    image:\ta\n    user: 'a'#b\n    hostname: \"\\e\\U0001F600\"",
+    "services:\n  web:\n    image: a\n\t\n    ports: [\n  80\n]\n\t# comment",
+    "services:\n  web:\n    image: a\n    command: [a?b, http://a/b?c=d, -a, a:b]",
+    "services:\n  web:\n    image: a\n    command: [a:, b]",
     "x-a: &a {image: a, tty: true}\nservices: {web: {image: b, <<: *a}, db: {<<: *a, tty: false}, same: *a}",
     "x-a: &a {image: a}\nx-b: &b {image: b, user: b}\nservices: {web: {<<: [*a, *b]}}",
     "x-a: &a {image: a}\nx-b: &b {user: b}\nservices: {web: {<<: *a, <<: *b}}",

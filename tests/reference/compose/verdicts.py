@@ -62,9 +62,6 @@ def windlass_verdict(case):
 
 
 def reference_verdict(case):
-    program = shutil.which(os.environ.get("DOCKER_COMPOSE", "docker-compose"), path=f"{PREFIX}:{os.environ['PATH']}")
-    if program is None:
-        raise SystemExit("docker-compose is missing: run `.ci/setup reference`, or set DOCKER_COMPOSE to its path")
     with tempfile.TemporaryDirectory() as root:
         directory = Path(root, "project")
         directory.mkdir()
@@ -72,14 +69,19 @@ def reference_verdict(case):
             (directory / path).parent.mkdir(parents=True, exist_ok=True)
             (directory / path).write_text(text)
         options = [f"--{option}={value}" for option, values in case.options.items() for value in values]
-        command = [program, *options, "config", "--format=json"]
-        result = subprocess.run(
-            command, cwd=directory, env=VARIABLES | case.variables, capture_output=True, text=True, check=False
-        )
+        verdict = run_reference(directory, options, VARIABLES | case.variables)
+    return json.loads(json.dumps(verdict).replace(root, ROOT))
+
+
+def run_reference(directory, options, variables):
+    program = shutil.which(os.environ.get("DOCKER_COMPOSE", "docker-compose"), path=f"{PREFIX}:{os.environ['PATH']}")
+    if program is None:
+        raise SystemExit("docker-compose is missing: run `.ci/setup reference`, or set DOCKER_COMPOSE to its path")
+    command = [program, *options, "config", "--format=json"]
+    result = subprocess.run(command, cwd=directory, env=variables, capture_output=True, text=True, check=False)
     if result.returncode:
-        errors = [line for line in result.stderr.splitlines() if not line.startswith("time=")]
-        return " ".join(errors).replace(root, ROOT)[:300]
-    return comparable(json.loads(result.stdout.replace(root, ROOT).replace("$$", "$")))
+        return " ".join(line for line in result.stderr.splitlines() if not line.startswith("time="))[:300]
+    return comparable(json.loads(result.stdout.replace("$$", "$")))
 
 
 def comparable(model):

@@ -8,10 +8,8 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any
 
-import orjson
-
 from windlass.apimachinery.parsing.yamlparse import Document
-from windlass_compose.loading.documents import Evaluation, File, parse_file
+from windlass_compose.loading.documents import Evaluation, File, Resets, parse_file
 from windlass_compose.loading.dotenv import read_variables
 from windlass_compose.loading.session import InvalidKeyError, Keys, Session, blaming, shown
 from windlass_compose.loading.shapes import Context, Listed
@@ -28,7 +26,7 @@ class _Layer:
 
     path: str
     model: Model
-    resets: Sequence[Keys]
+    resets: Resets
 
 
 @dataclass(slots=True)
@@ -73,9 +71,8 @@ class Assembler:
 
     def _charge_copy(self, value: Model, keys: Keys) -> None:
         """Count the work on a value that was parsed once and is used again."""
-        encoded = orjson.dumps(value)
         with blaming(keys):
-            self.session.charge_copy(len(encoded))
+            self.session.charge_copy(len(repr(value)))
 
     def _with_includes(self, layer: _Layer) -> _Layer:
         model = dict(layer.model)
@@ -133,18 +130,20 @@ class Assembler:
             raise InvalidKeyError(keys, f"{problem}; correct the name, or set `file`")
         inherited = self._extended(other, extends["service"], (*chain, (layer.path, name))) or {}
         self._charge_copy(inherited, keys)
-        resets = [reset[2:] for reset in layer.resets if reset[:2] == ("services", name)]
+        resets = (layer.resets.get("services") or {}).get(name) or {}
         merged: Model = SERVICE.merge(_without(inherited, resets), service)
-        return _without(merged, [("extends",)])
+        return _without(merged, {"extends": None})
 
     def _extended_file(self, path: str, keys: Keys) -> _Layer:
         if path not in self._extended_files:
             file = self._open(path, keys)
-            merged = _Layer(path, {}, ())
+            merged = _Layer(path, {}, {})
             for document in file.documents:
                 # Only the services are used, and Compose does not validate the rest.
-                services = {key: value for key, value in (document.position.members or {}).items() if key == "services"}
-                position = document.position._replace(members=services)
+                members = document.position.members or {}
+                position = document.position._replace(
+                    members={key: members[key] for key in members.keys() & {"services"}}
+                )
                 layer = self._read(file, document._replace(position=position), posixpath.dirname(path))
                 merged = _Layer(path, PROJECT.merge(_without(merged.model, layer.resets), layer.model), layer.resets)
                 self.session.documents.insert(0, (file.name, position))
@@ -166,16 +165,12 @@ class Assembler:
         return model | {"services": services, "volumes": volumes}
 
 
-def _without(model: Model, resets: Sequence[Keys]) -> Model:
+def _without(model: Model, resets: Resets) -> Model:
     """Return a model without the given keys."""
-    inner: dict[str | int, list[Keys]] = {}
-    for keys in resets:
-        if keys:
-            inner.setdefault(keys[0], []).append(keys[1:])
-    kept = {key: value for key, value in model.items() if () not in inner.get(key, ())}
+    kept = {key: value for key, value in model.items() if resets.get(key, {}) is not None}
     for key, value in kept.items():
-        if key in inner and isinstance(value, dict) and not isinstance(value, Listed):
-            kept[key] = _without(value, inner[key])
+        if (inner := resets.get(key)) and isinstance(value, dict) and not isinstance(value, Listed):
+            kept[key] = _without(value, inner)
     return kept
 
 

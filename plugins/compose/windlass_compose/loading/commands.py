@@ -21,7 +21,7 @@ def command(value: Any, keys: Keys, context: Context) -> Any:
             context.warn(
                 keys, f"everything from `{character}` on is ignored, because no shell runs it; use `sh -c '...'`"
             )
-            if character == ">" and words.word and words.word[0].isdigit():
+            if character == ">" and "".join(words.word or ()).isdecimal():
                 words.word = None  # the descriptor of `2>file`
             break
         words.add(character)
@@ -48,7 +48,7 @@ class _Words:
         if self._is_escaped:
             self._is_escaped = False
             self._append(_ESCAPED.get(character, character))
-        elif character == "\\" and self._quote != "'":
+        elif character == "\\" and self._quote != "'" and not (self._in_backquotes or self._in_parentheses):
             self._is_escaped = True
         elif character in _SPACES and self.is_bare():
             self._end_word()

@@ -13,6 +13,8 @@ from windlass_compose.loading.source import ComposeError
 
 _RESET = "!reset"
 _OVERRIDE = "!override"
+Resets = dict[str | int, "Resets | None"]
+"""A tree of keys. None marks one with `!reset` or `!override`, which discards the value of an earlier file or service."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -46,8 +48,7 @@ class Evaluation:
 
     variables: Mapping[str, str]
     session: Session
-    resets: list[Keys] = field(default_factory=list)
-    """The keys with `!reset` or `!override`, which discard what earlier files or an extended service set."""
+    resets: Resets = field(default_factory=dict)
 
     def value(self, written: Any, position: Position, keys: Keys = ()) -> Any:
         """Return a value with its types, and its variables substituted. Raises InvalidKeyError."""
@@ -59,12 +60,19 @@ class Evaluation:
         for key, member in (position.members or {}).items():
             inner = (*keys, key)
             if member.tag in (_RESET, _OVERRIDE):
-                self.resets.append(inner)
+                self._note_reset(inner)
             if isinstance(key, str):
                 _check_key(key, member, inner)
             if member.tag != _RESET:
                 members[key] = self.value(written[key], member, inner)
         return members if isinstance(written, dict) else list(members.values())
+
+    def _note_reset(self, keys: Keys) -> None:
+        parent: Resets | None = self.resets
+        for key in keys[:-1]:
+            parent = None if parent is None else parent.setdefault(key, {})
+        if parent is not None:
+            parent[keys[-1]] = None
 
 
 def _check_key(key: str, member: Position, keys: Keys) -> None:

@@ -15,6 +15,7 @@ from windlass_compose.loading.source import ComposeError, Source
 from windlass_compose.loading.specification import PROJECT
 
 _NAME_VARIABLE = "COMPOSE_PROJECT_NAME"
+_MAX_NAME_LENGTH = 255
 
 
 @dataclass(frozen=True, slots=True)
@@ -63,6 +64,10 @@ def load_project(
         name = _normalized((default_name or posixpath.basename(directory)) if written is None else written)
     if not name:
         raise ComposeError(f"{parsed[0].name}: the project has no name; add `name: NAME` at the top of the file")
+    if len(name) > _MAX_NAME_LENGTH:
+        raise ComposeError(
+            f"{parsed[0].name}: the project's name is longer than {_MAX_NAME_LENGTH} characters; shorten it"
+        )
     variables[_NAME_VARIABLE] = name
     merged = Assembler(session, directory, variables).assemble(parsed)
     profiles = profiles or [profile.strip() for profile in variables.get("COMPOSE_PROFILES", "").split(",")]

@@ -7,13 +7,12 @@
 """
 
 import difflib
+import json
 import posixpath
 import re
 from collections.abc import Callable, Hashable, Mapping
 from dataclasses import dataclass, field
 from typing import Any
-
-import orjson
 
 from windlass_compose.loading.scalars import Timestamp
 from windlass_compose.loading.session import InvalidKeyError, Keys, Session, blaming, dotted, shown
@@ -118,7 +117,7 @@ ANYTHING = Shape(nullable=True, keeps_zero=True)
 
 
 def _content(value: Any) -> Hashable:
-    return orjson.dumps(value, option=orjson.OPT_SORT_KEYS)
+    return value if isinstance(value, str) else (json.dumps(value, sort_keys=True),)
 
 
 @dataclass(frozen=True, slots=True)

@@ -9,6 +9,7 @@ from windlass_compose.loading.shapes import Context, Expander, Listed, clean_pat
 
 _PORT_SYNTAX = "[[IP:]HOST_PORT:]CONTAINER_PORT[/tcp|udp|sctp], with ports up to 65535"
 _MAX_PORT = 65535
+_MAX_HOST_LENGTH = 255
 _PROPAGATIONS = ("rprivate", "private", "rshared", "shared", "rslave", "slave")
 _WINDOWS_PATH = re.compile(r"[a-zA-Z]:[/\\]|\\\\")
 _REMOTE_CONTEXT = re.compile(r".*://|git@|github\.com/|service:")
@@ -118,7 +119,7 @@ def extra_hosts(value: Any, keys: Keys, _context: Context) -> Any:
     else:
         return value
     for host, _address in pairs:
-        if not host or ":" in host or "=" in host:
+        if not 0 < len(host) <= _MAX_HOST_LENGTH or ":" in host or "=" in host:
             raise values.expected("a host name", host)
     return [f"{host}={_without_brackets(address)}" for host, address in pairs]
 

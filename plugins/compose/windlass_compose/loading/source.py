@@ -29,7 +29,7 @@ class Source:
     """The absolute path that the names of the given files are relative to."""
 
 
-class LocalFiles:
+class _Disk:
     """The files of this machine."""
 
     def read(self, path: str, max_bytes: int) -> bytes:
@@ -40,4 +40,5 @@ class LocalFiles:
 
 def local_source() -> Source:
     """Return the files, variables and working directory of this process."""
-    return Source(LocalFiles(), dict(os.environ), os.getcwd())  # noqa: PTH109
+    variables = {name: os.fsencode(value).decode(errors="replace") for name, value in os.environ.items()}
+    return Source(_Disk(), variables, os.getcwd())  # noqa: PTH109

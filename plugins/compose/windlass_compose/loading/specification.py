@@ -227,7 +227,7 @@ HEALTHCHECK = Record(
     {
         "test": ListOf(TEXT, expand=short.health_test, replaces=True),
         **_all(DURATION, "interval timeout start_period start_interval"),
-        "retries": _kept(COUNT),
+        "retries": Scalar(lambda value: values.between(0)(values.truncated(value)), keeps_zero=True),
         "disable": BOOLEAN,
     }
 )
@@ -235,7 +235,7 @@ ATTACHMENT = Record(
     {
         **_all(SET, "aliases link_local_ips"),
         **_all(TEXT, "interface_name ipv4_address ipv6_address mac_address"),
-        **_all(TRUNCATED, "priority gw_priority"),
+        **_all(Scalar(values.unquoted_integer), "priority gw_priority"),
         "driver_opts": OPTIONS,
     },
     nullable=True,

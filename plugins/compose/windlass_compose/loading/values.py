@@ -112,7 +112,7 @@ def between(lowest: int, highest: int = _MAX_INTEGER) -> Callable[[Any], int]:
     """Return a converter for the whole numbers of a range."""
 
     def convert(value: Any) -> int:
-        if not lowest <= (whole := truncated(value)) <= highest:
+        if not lowest <= (whole := integer(value)) <= highest:
             limit = f"at least {lowest}" if highest == _MAX_INTEGER else f"{lowest} to {highest}"
             raise expected(limit, value)
         return whole

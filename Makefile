@@ -70,6 +70,8 @@ test-reference:
 	$(BIN)/python -m tests.reference $(ARGS)
 	$(if $(ARGS),,$(BIN)/pytest tests/reference)
 	$(if $(ARGS),,$(BIN)/python -m tests.reference.cel)
+	$(if $(ARGS),,$(BIN)/python -m tests.reference.compose)
+	$(if $(COMPOSE_FOLDERS),$(BIN)/python -m tests.reference.compose $(COMPOSE_FOLDERS))
 	$(if $(ARGS),,$(BIN)/python -m tests.reference.node --node kubernetes --node docker --node containerd --node process)
 	$(if $(ARGS),,$(BIN)/python -m tests.reference.csi)
 

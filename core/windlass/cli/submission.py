@@ -38,7 +38,7 @@ _OPTIONS = (
     click.option(
         "--applyset", default="", metavar="NAME", help="Identifies the files for pruning.  [default: their paths]"
     ),
-    click.option("--delete-data", is_flag=True, help="Also delete the claims, namespaces and CRDs that pruning keeps."),
+    click.option("--delete-data", is_flag=True, help="Also delete the claims, namespaces and CRDs that would be kept."),
 )
 
 
@@ -157,16 +157,23 @@ def _with_directories_resolved(
             resolved[name] = files[name]
             continue
         listed = {name: content for name, content in files.items() if Path(name).is_relative_to(path)}
-        chosen = [str(file) for candidate in formats.values() for file in candidate.files_in(Path(path))]
-        if chosen:
-            report(f"using {', '.join(chosen)}", err=True)
-            for skipped in (name for name, content in listed.items() if is_manifest(content)):
-                report(f"warning: {skipped} is skipped; submit manifests with a separate command", err=True)
-            resolved |= read_files(chosen)
-            continue
-        for name, content in listed.items():
-            # Unrelated files that happen to share a directory must not be merged.
-            if choose_format(formats, {name: content}, {}):
-                raise ConfigError(f"{name} is not a manifest; submit it separately, with `-f {name}`")
-        resolved |= listed
+        resolved |= _files_of_directory(Path(path), listed, formats)
     return resolved
+
+
+def _files_of_directory(
+    directory: Path, listed: Mapping[str, bytes], formats: Mapping[str, ManifestFormat]
+) -> Mapping[str, bytes]:
+    manifests = [name for name, content in listed.items() if is_manifest(content)]
+    claimed = [name for name, content in listed.items() if choose_format(formats, {name: content}, {})]
+    if manifests and not claimed:
+        return listed
+    chosen = [str(file) for candidate in formats.values() for file in candidate.files_in(directory)]
+    if claimed and not chosen:  # files that only happen to share a directory must not be merged
+        raise ConfigError(f"{claimed[0]} is not a manifest; submit it separately, with `-f {claimed[0]}`")
+    if not chosen:
+        return listed
+    report(f"using {', '.join(chosen)}", err=True)
+    for skipped in manifests:
+        report(f"warning: {skipped} is skipped; submit manifests with a separate command", err=True)
+    return read_files(chosen)

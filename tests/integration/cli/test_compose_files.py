@@ -90,6 +90,17 @@ def test_mistakes_name_the_file_and_what_to_do():
     assert error_of(*main).startswith("apps/shop/compose.yaml: line 1: name: ")
 
 
+@pytest.mark.usefixtures("no_cluster")
+def test_a_directory_of_manifests_may_have_one_named_compose():
+    write("app/compose.yaml", config_map("compose"))
+    write("app/other.yaml", config_map("other"))
+    write("app/unused.yaml", "# nothing")
+    assert [line for line in run("apply", "--print", "-f", "app") if "name" in line] == [
+        "  name: compose",
+        "  name: other",
+    ]
+
+
 def test_a_third_partys_format(cluster, monkeypatch):  # noqa: F811
     write("plugins/env_files.py", (ROOT / "examples/plugins/one-file/env_files.py").read_text())
     monkeypatch.setenv("WINDLASS_PLUGINS_DIR", str(Path("plugins").absolute()))

@@ -16,7 +16,7 @@ from windlass.cli.terminal import report
 from windlass.client.client import Client
 from windlass.client.manifests import ObjectResult, apply_manifests
 from windlass.client.rollout import wait_until_ready
-from windlass.errors import ConfigError
+from windlass.errors import BadRequestError, ConfigError
 
 MAX_PRINTED_VALUES, MAX_PRINTED_BYTES = 2_000_000, 64 * 2**20
 
@@ -108,5 +108,9 @@ def _print(files: Mapping[str, bytes]) -> None:
     from windlass.apimachinery.parsing.yamlwrite import to_yaml_stream  # noqa: PLC0415
 
     budget = Budget(MAX_PRINTED_VALUES, MAX_PRINTED_BYTES)
-    manifests = [manifest for name, content in files.items() for manifest in parse_manifests(content, budget, name)]
+    try:
+        manifests = [manifest for name, content in files.items() for manifest in parse_manifests(content, budget, name)]
+    except BadRequestError as error:
+        error.hint = "if this is not a manifest, the plugin for its format is not loaded; see `windlass plugins list`"
+        raise
     click.echo(to_yaml_stream(manifest.obj for manifest in manifests), nl=False)

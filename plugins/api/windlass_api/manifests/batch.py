@@ -33,8 +33,6 @@ from windlass_api.manifests.subrequests import Subrequests
 
 NAMESPACE = ("v1", "Namespace")
 CRD = ("apiextensions.k8s.io/v1", "CustomResourceDefinition")
-INHERIT_LABELS = (("batch/v1", "Job"), ("v1", "ReplicationController"))
-"""The kinds whose objects get the labels of their pod template if they are created without labels."""
 ACCESS_REVIEWS = "/apis/authorization.k8s.io/v1/selfsubjectaccessreviews"
 ESTABLISH_SECONDS = 20.0
 POLL_SECONDS = 0.05
@@ -140,22 +138,14 @@ class Batch:
 
     async def _write_member(self, path: str, result: Result, before: Obj | None) -> HttpResponse:
         """Write an object with the labels of its ApplySet."""
-        options, manifest = self._options, result.manifest
+        options = self._options
         labels = membership(
             options.apply_set, result.identity, before, field_manager=options.field_manager, force=options.force
         )
-        if (
-            options.apply_set
-            and options.apply_set.prune
-            and before
-            and MARK not in labels
-            and manifest.kind != "Namespace"
-        ):
+        prunes = options.apply_set is not None and options.apply_set.prune
+        if prunes and before and MARK not in labels and result.manifest.kind != "Namespace":
             result.warnings.append("other files created it, so these do not prune it; --force-conflicts takes it over")
-        inherits_labels = (manifest.api_version, manifest.kind) in INHERIT_LABELS and not manifest.obj["metadata"].get(
-            "labels"
-        )
-        if labels and before == {} and inherits_labels and not options.dry_run:
+        if labels and before == {} and _inherits_labels(result.manifest) and not options.dry_run:
             created = await self._write(path, result, is_new=True)
             result.membership = labels
             await self._write(path, result, is_new=True)
@@ -318,6 +308,12 @@ class Batch:
 
 def _rank(manifest: Manifest) -> int:
     return {NAMESPACE: 0, CRD: 1}.get((manifest.api_version, manifest.kind), 2)
+
+
+def _inherits_labels(manifest: Manifest) -> bool:
+    """Return whether an object gets the labels of its pod template, which it does only if it is created without any."""
+    is_inheriting_kind = (manifest.api_version, manifest.kind) in (("batch/v1", "Job"), ("v1", "ReplicationController"))
+    return is_inheriting_kind and not labels_of(manifest.obj)
 
 
 def _only_names_a_namespace(manifest: Manifest) -> bool:

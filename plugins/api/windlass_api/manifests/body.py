@@ -31,7 +31,9 @@ class Converter:
         """Return the conversion of the files, or None if they are manifests. Blocks. Raises ApiError."""
         try:
             chosen = choose_format(self.formats, files, self.request.options)
-            return chosen and asyncio.run(chosen.convert(replace(self.request, files=files)))
+            if chosen is None:
+                return None
+            return asyncio.run(chosen.convert(replace(self.request, files=files)))
         except ApiError:
             raise
         except WindlassError as error:

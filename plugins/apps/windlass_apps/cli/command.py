@@ -130,3 +130,5 @@ def given_namespace() -> str:
 def report(error: object) -> None:
     """Print an error in the form that `windlass` uses."""
     click.echo(f"windlass: {error}", err=True)
+    for line in getattr(error, "hint", "").splitlines():
+        click.echo(f"hint: {line}", err=True)

@@ -57,6 +57,8 @@ def delete(  # noqa: PLR0913 - one per option
     """
     if paths and (arguments or selector or everything or force or grace_period >= 0 or cascade != "background"):
         raise click.UsageError("-f cannot be combined with names, -l, --all, --force, --grace-period or --cascade")
+    if not paths and click.get_current_context().params["delete_data"]:
+        raise click.UsageError("--delete-data needs -f; to delete a volume by name, delete its claim")
     if paths:
         results, succeeded = _delete_files(scope, paths, recursive=recursive, dry_run=dry_run), True
     else:

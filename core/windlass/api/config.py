@@ -15,6 +15,7 @@ class ApiConfig:
     `front_proxy`: the directory of the client certificate for aggregated API servers, or ''.
     `certificate_seconds`: the lifetime of the certificates that the cluster issues to its own processes.
     `stream_idle_seconds`: the idle timeout of exec, attach and port-forward. `proxy_idle_seconds`: that of proxied requests.
+    `data_dir`: the server's data directory, or ''.
     `pki_dir`: the directory of the cluster's keys, or ''. `advertise_address`: the address for other machines, or ''.
     `host`, `port`: the server's own address; `host` is '' if unknown.
     `store_authorities`: `host:port` of the store's servers, which must never be proxied to.
@@ -43,6 +44,7 @@ class ApiConfig:
     port: int = 0
     store_authorities: tuple[str, ...] = ()
     service_cidrs: tuple[str, ...] = ("10.96.0.0/12",)
+    data_dir: str = ""
 
 
 def store_authorities(url: str) -> tuple[str, ...]:

@@ -109,6 +109,7 @@ def _api_config(options: ServerOptions) -> ApiConfig:
         agent_key=str(pki / "apiserver-kubelet-client.key"),
         agent_ca=str(pki / "ca.crt"),
         front_proxy=str(pki / "front-proxy"),
+        data_dir=str(options.data_dir),
         pki_dir=str(pki),
         advertise_address=options.advertise_address or advertised_address(host) or "",
         host=host,

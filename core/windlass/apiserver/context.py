@@ -1,7 +1,9 @@
 """The parts of a running API server. Built-in plugins use all of them, and third parties those of `ServerContext`."""
 
 from collections.abc import Callable, Mapping
+from contextlib import AbstractAsyncContextManager
 from dataclasses import dataclass, field, replace
+from pathlib import Path
 from typing import TYPE_CHECKING, Any, TypeVar
 
 from prometheus_client import CollectorRegistry
@@ -11,13 +13,13 @@ from windlass.api.filters.auth import Authentication, Authorization
 from windlass.api.http.app import ApiApp
 from windlass.api.resources.endpoints import Endpoints
 from windlass.clock import Clock
-from windlass.plugin.interfaces.authn import ObjectReader
+from windlass.plugin.interfaces.authn import Attributes, ObjectReader
 from windlass.plugin.loading.manager import PluginManager
 from windlass.registry.backend import Backend
 from windlass.registry.registries import Registries
 
 if TYPE_CHECKING:
-    from windlass.client import Client
+    from windlass.client import Client, Transport
 
 T = TypeVar("T")
 
@@ -49,6 +51,21 @@ class Server:
     def client(self) -> "Client":
         """An in-process client with an administrator's permissions."""
         return self.shared(_loopback_client)
+
+    @property
+    def data_dir(self) -> Path | None:
+        """The data directory, if the server has one."""
+        return Path(self.settings.data_dir) if self.settings.data_dir else None
+
+    def authorize(self, attributes: Attributes) -> None:
+        """Raise 403 unless the authorizers allow an action."""
+        self.authorization.check(attributes)
+
+    def peers(self) -> AbstractAsyncContextManager[Mapping[str, "Transport"]]:
+        """Yield transports to the other running API servers, by URL."""
+        from windlass.apiserver.peers import open_peers  # noqa: PLC0415 - imports aiohttp
+
+        return open_peers(self.settings, self.reader)
 
     def shared(self, build: Callable[["Server"], T]) -> T:
         """Return `build(self)`, which is called once per server."""

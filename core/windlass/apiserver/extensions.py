@@ -116,11 +116,14 @@ class Extensions:
                     continue
                 routes = _checked_routes({} if built is None else built, owners)
                 for template, resource, suffix in routes:
-                    app.add_route(template, resource, suffix=suffix, run=partial(self._run_responder, owned.owner))
+                    run = partial(self._run_responder, owned.owner, getattr(resource, "is_long_running", False))
+                    app.add_route(template, resource, suffix=suffix, run=run)
                     owners[_prefix(template)] = f"plugin {owned.owner}"
                     if record.is_third_party:
                         third_parties[_prefix(template)] = record
                     self._plugins.note_in_use(hookspecs.register_routes, [owned])
+                if all(getattr(resource, "authorizes_requests", False) for _, resource, _ in routes):
+                    self._server.authorization.delegated += tuple({f"/{_prefix(route[0])}/" for route in routes})
 
     def _claiming_order(self, owned: Owned[DriverRegistration]) -> int:
         if self._plugins.records[owned.owner].is_third_party:
@@ -175,13 +178,23 @@ class Extensions:
                 raise
 
     async def _run_responder(
-        self, plugin: str, responder: Call, req: ApiRequest, resp: falcon.asgi.Response, /, **fields: Any
+        self,
+        plugin: str,
+        is_long_running: bool,  # noqa: FBT001 - keywords are the template's fields
+        responder: Call,
+        req: ApiRequest,
+        resp: falcon.asgi.Response,
+        /,
+        **fields: Any,
     ) -> None:
         async def call() -> None:
             await responder(req, resp, **fields)
             await resp.render_body()  # Falcon would serialize `resp.media` later, outside this guard
 
-        await self.call(plugin, f"on_{req.method.lower()}", call, self._request_timeout_seconds, is_responder=True)
+        seconds = None if is_long_running else self._request_timeout_seconds
+        if is_long_running and req.connection.ticket is not None:
+            req.connection.ticket.release_seat()
+        await self.call(plugin, f"on_{req.method.lower()}", call, seconds, is_responder=True)
         # Falcon keeps iterating after the client has left. As a Stream, the iterator is cancelled at that moment.
         if isinstance(resp.sse, AsyncIterable):
             events, resp.sse = resp.sse, None

@@ -8,15 +8,17 @@ These names are provisional: the next release may change them.
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 from contextlib import AbstractAsyncContextManager
 from dataclasses import dataclass, field
+from pathlib import Path
 from typing import TYPE_CHECKING, Any, Generic, NamedTuple, Protocol, TypeVar
 
 from windlass.apimachinery.scheme import KindDefinition, Resource
 from windlass.apimachinery.types import Obj, ObjView
 from windlass.clock import Clock
-from windlass.plugin.interfaces.authn import ObjectReader, UserInfo
+from windlass.plugin.interfaces.authn import Attributes, ObjectReader, UserInfo
 
 if TYPE_CHECKING:
     from windlass.client.client import Client
+    from windlass.client.transport import Transport
 
 T = TypeVar("T")
 
@@ -33,6 +35,19 @@ class ServerContext(Protocol):
     @property
     def client(self) -> "Client":
         """An in-process client with an administrator's permissions. Use it only after `build` has returned."""
+        ...
+
+    @property
+    def data_dir(self) -> Path | None:
+        """The data directory, if the server has one. Its workers share it, and it is not replicated or backed up."""
+        ...
+
+    def authorize(self, attributes: Attributes) -> None:
+        """Raise ForbiddenError unless the cluster's authorizers allow an action."""
+        ...
+
+    def peers(self) -> AbstractAsyncContextManager[Mapping[str, "Transport"]]:
+        """Yield transports to the other running API servers, by URL. They have an administrator's permissions."""
         ...
 
     def shared(self, build: Callable[[Any], T]) -> T:

@@ -22,10 +22,13 @@ class Authorization:
 
     def __init__(self, authorizers: AuthorizerChain) -> None:
         self._authorizers = authorizers
+        self.delegated: tuple[str, ...] = ()
+        """Prefixes such as `/v2/`, whose routes authorize their requests themselves."""
 
     async def process_request(self, req: ApiRequest, _resp: falcon.asgi.Response) -> None:
         """Authorize the request. Raises 403."""
-        self.check(req.context.attributes)
+        if req.parsed_path.plural or not f"{req.path}/".startswith(self.delegated):
+            self.check(req.context.attributes)
 
     def check(self, attributes: Attributes) -> None:
         """Raise 403 unless the authorizers allow the action."""

@@ -1,7 +1,7 @@
 """Falcon's request, with the parsed path and with query parameters read by Kubernetes' rules."""
 
 import re
-from collections.abc import Sequence
+from collections.abc import AsyncIterator, Sequence
 from typing import Any
 from urllib.parse import parse_qsl
 
@@ -54,6 +54,10 @@ class ApiRequest(falcon.asgi.Request):
         """The path as it was sent, still percent-encoded."""
         raw = self.scope.get("raw_path")
         return str(self.scope["path"]).encode() if raw is None else raw.partition(b"?")[0]
+
+    def body_chunks(self) -> AsyncIterator[bytes]:
+        """Yield the body as it arrives, without a size limit. Raises 400 if it is truncated."""
+        return self.connection.chunks()
 
     def header(self, name: bytes) -> str:
         """Return a header by its lower-case name, '' when absent; the last one wins."""

@@ -23,6 +23,7 @@ from windlass.plugin.interfaces.lifecycle import ContainerListener
 from windlass.plugin.interfaces.network import NetworkDriver, NodeAddressing, NodeNetworkConfig, PeerRouting
 from windlass.plugin.interfaces.policy import PolicyDriver
 from windlass.plugin.interfaces.proxy import NodeProxyConfig, ProxyDriver
+from windlass.plugin.interfaces.pulls import ImageProvider
 from windlass.plugin.interfaces.runtime import CpuWeighting, HostChecking, RuntimeDriver, RuntimeStatus
 from windlass.plugin.interfaces.volume import NodeVolumeDriver, VolumeProvisioner
 from windlass.reachability.monitor import ReachabilityMonitor
@@ -57,6 +58,7 @@ from windlass_hostagent.pods.context import AgentContext, NodeCapacity
 from windlass_hostagent.pods.listeners import ContainerListeners
 from windlass_hostagent.pods.manager import PodManager
 from windlass_hostagent.pods.options import PodOptions
+from windlass_hostagent.pods.providers import ImageProviders
 from windlass_hostagent.pods.status.stale import withdraw_stale_readiness
 from windlass_hostagent.pods.steps.images import ImagePuller
 from windlass_hostagent.pods.steps.node_files import SIMULATED
@@ -107,6 +109,7 @@ class NodeSettings:
     dns: Extension[DnsDriver] | None = None
     devices: Sequence[Extension[DeviceDriver]] = ()
     listeners: Sequence[Extension[ContainerListener]] = ()
+    image_providers: Sequence[Extension[ImageProvider]] = ()
     proxy: ProxyDriver | None = None
     policies: PolicyDriver | None = None
     maintenance: MaintenanceSettings = field(default_factory=MaintenanceSettings)
@@ -149,6 +152,7 @@ class HostAgent:
             clock=clock,
             capacity=capacity,
             images=ImagePuller(runtime, clock),
+            image_providers=ImageProviders(settings.image_providers),
             fetch=ObjectFetcher(client),
             allocatable=allocatable(capacity, settings.maintenance.reserved, settings.maintenance.eviction.hard),
             data_dir=settings.data_dir,

@@ -51,9 +51,13 @@ def build_hollow_node(  # noqa: PLR0913 - the node's settings, by keyword
     `report_unused` is called for each volume driver that cannot be built.
     """
     directory.mkdir(parents=True, exist_ok=True)
-    device_drivers, listeners = (
-        build_extensions(plugins, hook, name, directory) if plugins else []
-        for hook in (hookspecs.register_device_drivers, hookspecs.register_container_listeners)
+    hooks = (
+        hookspecs.register_device_drivers,
+        hookspecs.register_container_listeners,
+        hookspecs.register_image_providers,
+    )
+    device_drivers, listeners, image_providers = (
+        build_extensions(plugins, hook, name, directory) if plugins else [] for hook in hooks
     )
     # A broker would serve this machine's own directories.
     device_drivers = [extension for extension in device_drivers if not isinstance(extension.driver, DeviceBroker)]
@@ -68,6 +72,7 @@ def build_hollow_node(  # noqa: PLR0913 - the node's settings, by keyword
         tls=tls,
         devices=device_drivers,
         listeners=listeners,
+        image_providers=image_providers,
         volumes=_volume_drivers(plugins, name, directory, report_unused) if plugins else {},
         maintenance=MaintenanceSettings(eviction=EvictionPolicy(())),
         pod_options=PodOptions(complete_jobs=complete_jobs),

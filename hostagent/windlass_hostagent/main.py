@@ -293,6 +293,7 @@ def build_agent(config: AgentConfig, client: Any, plugins: PluginManager) -> Hos
         dns=build_dns(config, node_name, plugins) if network is not None else None,
         devices=build_extensions(plugins, hookspecs.register_device_drivers, node_name, config.data_dir),
         listeners=build_extensions(plugins, hookspecs.register_container_listeners, node_name, config.data_dir),
+        image_providers=build_extensions(plugins, hookspecs.register_image_providers, node_name, config.data_dir),
         volumes=build_volume_drivers(config, node_name, plugins),
         rotation_helper=config.rotation_helper,
         daemon_logs=config.daemon_logs,

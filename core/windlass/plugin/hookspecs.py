@@ -321,6 +321,23 @@ def register_container_listeners() -> Sequence[DriverRegistration]:
 
 
 @hookspec
+def register_image_providers() -> Sequence[DriverRegistration]:
+    """Return `ImageProvider` builders. Runs in the host agent.
+
+    `build(config)` also receives `node_name` and `state_dir`. It may return None.
+
+        class Archives:
+            registry = "archives.example"
+
+            async def provide(self, request):
+                (name,) = await request.runtime.import_images(archive_for(request.namespace, request.image))
+                return name
+
+    Built-in: `windlass_images.plugin`.
+    """
+
+
+@hookspec
 def register_prerequisites() -> Sequence[DriverRegistration]:
     """Return builders of `Prerequisites`: what this plugin's drivers need from a machine. Runs in the `windlass` command.
 

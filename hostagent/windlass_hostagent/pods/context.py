@@ -16,6 +16,7 @@ from windlass_hostagent.pods.listeners import ContainerListeners
 from windlass_hostagent.pods.log_files import PodLogFiles
 from windlass_hostagent.pods.observation import NodeFacts
 from windlass_hostagent.pods.options import PodOptions
+from windlass_hostagent.pods.providers import ImageProviders
 from windlass_hostagent.pods.resize_queue import ResizeQueue
 
 if TYPE_CHECKING:
@@ -127,6 +128,7 @@ class AgentContext:
     degraded: Degradations = field(default_factory=Degradations)
     devices: DeviceManager = field(default_factory=DeviceManager)
     listeners: ContainerListeners = field(default_factory=ContainerListeners)
+    image_providers: ImageProviders = field(default_factory=ImageProviders)
     features: NodeFeatures = field(default_factory=NodeFeatures)
     resizes: ResizeQueue = field(default_factory=ResizeQueue)
 

@@ -1,7 +1,12 @@
-"""The progress of image pulls."""
+"""The progress of image pulls, and providers that take the place of the runtime's own pull."""
 
 from dataclasses import dataclass
-from typing import Protocol, runtime_checkable
+from typing import TYPE_CHECKING, Protocol, runtime_checkable
+
+from windlass.plugin.interfaces.runtime import RuntimeDriver
+
+if TYPE_CHECKING:
+    from windlass.client.client import Client
 
 
 @dataclass(frozen=True, slots=True)
@@ -20,4 +25,32 @@ class PullReporting(Protocol):
 
     async def pull_progress(self, image: str) -> PullProgress | None:
         """Return the progress of a running `pull_image`, or None if it is not known."""
+        ...
+
+
+@dataclass(frozen=True, slots=True)
+class ImageRequest:
+    """A container's `image` and its pod's namespace. `client` has the node's permissions."""
+
+    image: str
+    namespace: str
+    client: "Client"
+    runtime: RuntimeDriver
+
+
+class ImageProvider(Protocol):
+    """Gets the images whose names start with `REGISTRY/` into a node's runtime.
+
+    The agent calls it for each pod, whatever the pull policy, so it decides which namespace may use an image. A restart
+    reuses the result, unless the policy is `Always`. No pod can run its images by their ID or by another spelling.
+    """
+
+    registry: str
+
+    async def provide(self, request: ImageRequest) -> str:
+        """Ensure that the runtime has an image, and return its name there, which also starts with `REGISTRY/`.
+
+        Calls run concurrently, without a timeout, and are cancelled with their pod. Raises RuntimeDriverError with a
+        reason such as ErrImagePull.
+        """
         ...

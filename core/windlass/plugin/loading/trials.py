@@ -24,6 +24,7 @@ from windlass.plugin.interfaces.devices import DeviceDriver
 from windlass.plugin.interfaces.dns import DnsDriver
 from windlass.plugin.interfaces.lifecycle import ContainerListener
 from windlass.plugin.interfaces.metrics import MetricsSource
+from windlass.plugin.interfaces.pulls import ImageProvider
 from windlass.plugin.interfaces.scheduler import SchedulerPluginRegistration
 from windlass.plugin.introspection import SPECS
 from windlass.plugin.isolation.startup import call_with_deadline
@@ -37,6 +38,7 @@ NODE_EXTENSIONS: Mapping[str, Sequence[type]] = {
     hookspecs.register_dns_drivers.__name__: (DnsDriver,),
     hookspecs.register_device_drivers.__name__: (DeviceDriver,),
     hookspecs.register_container_listeners.__name__: (ContainerListener,),
+    hookspecs.register_image_providers.__name__: (ImageProvider,),
 }
 MANDATORY: Mapping[str, Sequence[type]] = {
     **NODE_EXTENSIONS,

@@ -129,7 +129,7 @@ async def create_container(
 ) -> str:
     """Create one container and return its id. Raises RuntimeDriverError whose reason is shown as waiting."""
     name = start.spec["name"]
-    image = await ensure_image(context, pod, start.spec, is_restart=start.attempt > 0)
+    image_name, image = await ensure_image(context, pod, start.spec, is_restart=start.attempt > 0)
     fail_point("agent.after_pull_image")
     if image and image.warning:
         context.event(pod, "Warning", "ImageWarning", f'Image "{start.spec["image"]}": {image.warning}', name)
@@ -142,6 +142,7 @@ async def create_container(
         mounts = [*files, *mounts, *message_log]
         mounts += [mount for mount in given.mounts if all(mount.container_path != own.container_path for own in mounts)]
         config = container_config(context, pod, start, {**given.env, **env}, mounts, image.user if image else "")
+        config = replace(config, image=image_name)
         if any(mount.recursive_readonly for mount in mounts):
             config = await _with_possible_recursion(context, pod, start.spec, config)
         if devices := [*container_devices(context, pod, start.spec), *given.devices]:

@@ -8,7 +8,7 @@ from contextlib import suppress
 from windlass import ApiError, Clock, Obj, RuntimeDriverError
 from windlass.aio import first
 from windlass.logs import get_logger
-from windlass.plugin.interfaces.pulls import PullReporting
+from windlass.plugin.interfaces.pulls import ImageRequest, PullReporting
 from windlass.plugin.interfaces.runtime import Image, RegistryAuth, RuntimeDriver
 from windlass_hostagent.pods.config.pull_secrets import credentials
 from windlass_hostagent.pods.context import AgentContext
@@ -134,13 +134,48 @@ async def pull_credentials(context: AgentContext, pod: Obj, image: str) -> list[
     return found.logins
 
 
-async def ensure_image(context: AgentContext, pod: Obj, container: Obj, *, is_restart: bool) -> Image | None:
-    """Pull the image if needed, and describe it. Raises RuntimeDriverError: ErrImageNeverPull, ErrImagePull, InvalidImageName."""
+async def ensure_image(
+    context: AgentContext, pod: Obj, container: Obj, *, is_restart: bool
+) -> tuple[str, Image | None]:
+    """Pull the image if needed. Return its name in the runtime, and its description.
+
+    Raises RuntimeDriverError: ErrImageNeverPull, ErrImagePull, InvalidImageName.
+    """
+    name = container["image"]
     try:
-        return await _ensure_image(context, pod, container, is_restart=is_restart)
+        if context.image_providers.handles(name):
+            return await _ensure_provided(context, pod, container)
+        found = await _ensure_image(context, pod, container, is_restart=is_restart)
+        if found is not None:
+            context.image_providers.check_not_provided(name, found)
     except RuntimeDriverError as error:
         context.event(pod, "Warning", "Failed", f"Error: {error.reason}", container["name"])
         raise
+    return name, found
+
+
+async def _ensure_provided(context: AgentContext, pod: Obj, container: Obj) -> tuple[str, Image | None]:
+    image, name, uid = container["image"], container["name"], pod["metadata"]["uid"]
+    local_name = context.image_providers.remembered(uid, image) if pull_policy(container) != "Always" else ""
+    if local_name and (found := await context.images.status(local_name)):
+        context.event(pod, "Normal", "Pulled", f'Container image "{image}" already present on machine', name)
+        return local_name, found
+    context.event(pod, "Normal", "Pulling", f'Pulling image "{image}"', name)
+    started = context.clock.monotonic()
+    request = ImageRequest(image, pod["metadata"]["namespace"], context.client, context.runtime)
+    try:
+        local_name = await context.image_providers.provide(uid, request)
+    except RuntimeDriverError as error:
+        context.event(pod, "Warning", "Failed", f'Failed to pull image "{image}": {error}', name)
+        raise
+    found = await context.images.status(local_name)
+    context.event(pod, "Normal", "Pulled", _pulled_message(image, context.clock.monotonic() - started, found), name)
+    return local_name, found
+
+
+def _pulled_message(image: str, seconds: float, found: Image | None) -> str:
+    size = found.size_bytes if found else 0
+    return f'Successfully pulled image "{image}" in {seconds:.3f}s. Image size: {size} bytes.'
 
 
 async def _ensure_other_form(context: AgentContext, pod: Obj, container: Obj) -> Image | None:
@@ -197,7 +232,5 @@ async def _ensure_image(context: AgentContext, pod: Obj, container: Obj, *, is_r
         context.event(pod, "Warning", "Failed", f'Failed to pull image "{image}": {error}', name)
         raise
     found = await context.images.status(image)
-    size = found.size_bytes if found else 0
-    message = f'Successfully pulled image "{image}" in {pull.result():.3f}s. Image size: {size} bytes.'
-    context.event(pod, "Normal", "Pulled", message, name)
+    context.event(pod, "Normal", "Pulled", _pulled_message(image, pull.result(), found), name)
     return found

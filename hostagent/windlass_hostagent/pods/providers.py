@@ -1,0 +1,55 @@
+"""The node's image providers. They decide which pod gets an image, so the node's cache must not be a way around them."""
+
+from collections.abc import Sequence
+
+from windlass import RuntimeDriverError
+from windlass.plugin.interfaces.pulls import ImageProvider, ImageRequest
+from windlass.plugin.interfaces.runtime import Image
+from windlass_hostagent.extensions import Extension
+
+MAX_REMEMBERED = 1000
+
+
+class ImageProviders:
+    """Calls the providers, and remembers their results for the restarts of containers."""
+
+    def __init__(self, providers: Sequence[Extension[ImageProvider]] = ()) -> None:
+        self._providers = {provider.driver.registry: provider for provider in providers}
+        self._names: dict[tuple[str, str], str] = {}
+
+    def handles(self, image: str) -> bool:
+        """Return whether an image's registry has a provider."""
+        registry, slash, _ = image.partition("/")
+        return bool(slash) and registry in self._providers
+
+    def remembered(self, pod_uid: str, image: str) -> str:
+        """Return the name that a pod was last given for an image, or ''."""
+        return self._names.get((pod_uid, image), "")
+
+    async def provide(self, pod_uid: str, request: ImageRequest) -> str:
+        """Return the runtime's name for an image that `handles` accepts. Raises RuntimeDriverError."""
+        provider = self._providers[request.image.partition("/")[0]]
+        try:
+            name = await provider.driver.provide(request)
+        except RuntimeDriverError:
+            raise
+        except Exception as error:
+            failure = provider.calls.failure("provide", f"provide raised {type(error).__name__}", error)
+            raise RuntimeDriverError(str(failure), reason="ErrImagePull") from error
+        self._names[pod_uid, request.image] = name
+        if len(self._names) > MAX_REMEMBERED:
+            del self._names[next(iter(self._names))]
+        return name
+
+    def check_not_provided(self, name: str, found: Image) -> None:
+        """Raise RuntimeDriverError if a name that no provider handles has led to a provider's image.
+
+        An image may also be there for another reason: under a name of its own, or pulled by `REPOSITORY@DIGEST`.
+        """
+        provided = [tag for tag in found.repo_tags if self.handles(tag)]
+        is_respelled = any(registry in name.lower() for registry in self._providers)
+        has_other_origin = "@" in name or len(provided) < len(found.repo_tags)
+        if provided and (is_respelled or not has_other_origin):
+            registry = provided[0].partition("/")[0]
+            message = f'access denied: "{name}" is an image of {registry}, which a pod must name in full'
+            raise RuntimeDriverError(message, reason="ErrImagePull")

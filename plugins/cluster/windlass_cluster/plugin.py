@@ -5,7 +5,7 @@ from collections.abc import Sequence
 from windlass import CommandRegistration, hookimpl
 
 windlass_hookspec_versions = (1,)
-PORTABLE = frozenset({"token", "config"})
+PORTABLE = frozenset({"token", "config", "images"})
 """The commands that do not need a cluster on this machine."""
 
 
@@ -26,7 +26,7 @@ COMMANDS = [
     _command("demote", "growth:demote", "Turn this control plane into a worker."),
     _command("remove", "ensemble:remove", "Remove a machine from the cluster."),
     _command("token", "token:token", "Manage tokens for joining and for calling the API."),
-    _command("images", "images:images", "Import image archives and list the nodes' images."),
+    _command("images", "images:images", "Build, push, import and list images."),
     _command("service", "service:service", "Run the cluster or node as a systemd service."),
     _command("config", "config:config", "Inspect the configuration."),
     _command("host", "host:host", "Simulate failures of the hosts of `up --nodes N`."),

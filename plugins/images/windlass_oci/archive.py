@@ -33,6 +33,8 @@ MAX_JSON_VALUES = 1_000_000
 MAX_INDEX_DEPTH = 4
 MAX_LAYERS = 127
 IMAGE_NAME, REF_NAME = "io.containerd.image.name", "org.opencontainers.image.ref.name"
+PARTIAL = "windlass.partial"
+"""An empty file that stands in for the layers that the runtime has already unpacked."""
 TAG = re.compile(r"\w[\w.-]*")
 ATTACHMENT_ANNOTATIONS = ("vnd.docker.reference.type", "io.containerd.manifest.subject")
 """What BuildKit and containerd put on the index entry of an attestation or signature."""
@@ -117,6 +119,11 @@ class ImageArchive:
             if target in self._members:
                 self._members[name] = self._members[target]
         return self
+
+    @property
+    def is_partial(self) -> bool:
+        """Whether an empty layer is one that was left out."""
+        return self._has(PARTIAL)
 
     def _has(self, name: str) -> bool:
         return _key(name.encode()) in self._members

@@ -30,6 +30,7 @@ from windlass_auth.rbac.v1 import GROUP
 AGGREGATE = "rbac.authorization.k8s.io/aggregate-to-"
 METRICS_READER = "windlass:aggregated-metrics-reader"
 WRITE = "create delete deletecollection patch update"
+IMAGES = "images.windlass.dev"
 HEALTH = ("/healthz", "/livez", "/readyz")
 ISSUER = ("/.well-known/openid-configuration", "/openid/v1/jwks")
 VERSION = ("/version", "/version/")
@@ -75,6 +76,10 @@ ADMIN = (
     rule("create", "authorization.k8s.io", "localsubjectaccessreviews"),
     rule(f"{READ} {WRITE}", GROUP, "rolebindings roles"),
 )
+EDIT_IMAGES = (
+    rule("create get", IMAGES, "pushedimages/content"),
+    rule("delete deletecollection", IMAGES, "pushedimages"),
+)
 ROLES: Mapping[str, Sequence[Obj]] = {
     "cluster-admin": (
         {"apiGroups": ["*"], "resources": ["*"], "verbs": ["*"]},
@@ -119,6 +124,8 @@ PARTS: Mapping[str, tuple[Sequence[Obj], Sequence[str]]] = {
     "system:aggregate-to-edit": (EDIT, ("edit",)),
     "system:aggregate-to-view": (VIEW, ("view",)),
     "windlass:aggregate-to-view": ((rule("get", "", "pods/sockets"),), ("view",)),
+    "windlass:images:view": ((rule(READ, IMAGES, "pushedimages"),), ("view",)),
+    "windlass:images:edit": (EDIT_IMAGES, ("edit",)),
     METRICS_READER: ((rule(READ, "metrics.k8s.io", "nodes pods"),), ("view", "edit", "admin")),
 }
 """The roles that are aggregated into others: their rules, and the roles that aggregate them."""

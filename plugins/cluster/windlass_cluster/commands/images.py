@@ -7,10 +7,13 @@ from collections.abc import Sequence
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import Any
+from urllib.parse import quote
 
 import click
 
+from windlass.cli.connection import Connection, connect, kubeconfig_options
 from windlass.cli.local.datadir import DataDir
+from windlass.cli.main import ExtensibleGroup
 from windlass.cli.options import data_dir_option
 from windlass.errors import ConfigError
 from windlass_cluster.api import admin_context, error_message, fetch
@@ -19,6 +22,8 @@ from windlass_cluster.images.upload import ImagesError, images_path, send_archiv
 
 CONCURRENT_UPLOADS = 4
 """All uploads pass through the API server."""
+PUSHED_PATH = "/apis/images.windlass.dev/v1/namespaces/{}/pushedimages"
+AS_TABLE = {"Accept": "application/json;as=Table;v=v1;g=meta.k8s.io"}
 UNITS = ("B", "kB", "MB", "GB")
 
 node_option = click.option(
@@ -30,15 +35,18 @@ node_option = click.option(
 )
 
 
-@click.group()
+@click.group(cls=ExtensibleGroup)
 def images() -> None:
-    """Import image archives to nodes and list the nodes' images."""
+    """Build, push, import and list images."""
 
 
 def _connect(data_dir: DataDir) -> tuple[str, ssl.SSLContext]:
     cluster = Cluster.load(data_dir)
     if cluster is None:
-        raise ConfigError(f"no cluster in {data_dir.root}; start one with `windlass up`")
+        raise ConfigError(
+            f"no cluster in {data_dir.root}; start one with `windlass up`, or use pushed images: "
+            "`windlass images push`, `windlass images list --pushed`"
+        )
     return cluster.server, admin_context(data_dir)
 
 
@@ -105,9 +113,17 @@ def rows_of(node: str, items: Sequence[dict[str, Any]]) -> list[tuple[str, str, 
 
 @images.command("list")
 @node_option
+@click.option("--pushed", is_flag=True, help="List the images that were pushed to a namespace instead.")
+@click.option("-n", "--namespace", default="", help="Namespace. Implies --pushed.  [default: the context's]")
+@kubeconfig_options
 @data_dir_option
-def list_images(nodes: Sequence[str], data_dir: DataDir) -> None:
-    """List the images on every node. Exits with 1 if a node does not respond."""
+def list_images(nodes: Sequence[str], data_dir: DataDir, *, pushed: bool, namespace: str, **access: Any) -> None:
+    """List the images on every node of the local cluster. Exits with 1 if a node does not respond."""
+    if pushed or namespace or any(access.values()):
+        if nodes:
+            raise click.UsageError("--node cannot be combined with the options for pushed images")
+        _list_pushed(connect(data_dir, **access), namespace)
+        return
     server, context = _connect(data_dir)
     rows = [("NODE", "IMAGE", "ID", "SIZE")]
     failed = False
@@ -118,7 +134,20 @@ def list_images(nodes: Sequence[str], data_dir: DataDir) -> None:
             click.echo(f"{node}: {error_message(code, body)}", err=True)
             continue
         rows += rows_of(node, json.loads(body)["items"])
-    widths = [max(len(row[column]) for row in rows) for column in range(3)]
-    for row in rows:
-        click.echo("  ".join([*(cell.ljust(width) for cell, width in zip(row[:3], widths, strict=True)), row[3]]))
+    _print_rows(rows)
     sys.exit(1 if failed else 0)
+
+
+def _list_pushed(connection: Connection, namespace: str) -> None:
+    namespace = namespace or connection.kubeconfig.namespace or "default"
+    table = connection.get(PUSHED_PATH.format(quote(namespace, safe="")), headers=AS_TABLE)
+    # The first column is the name of the object, which no command for images takes.
+    header = [column["name"].upper() for column in table["columnDefinitions"][1:]]
+    rows = [[cell or "<none>" for cell in row["cells"][1:]] for row in table.get("rows") or ()]
+    _print_rows([header, *sorted(rows)])
+
+
+def _print_rows(rows: Sequence[Sequence[str]]) -> None:
+    widths = [max(len(row[column]) for row in rows) for column in range(len(rows[0]) - 1)]
+    for row in rows:
+        click.echo("  ".join([*map(str.ljust, row, widths), row[-1]]))

@@ -134,7 +134,8 @@ class Images:
             scanned = ImageArchive(file, MAX_UNPACKED_BYTES).scan()
             images = scanned.images()
             for layer in {layer for image in images for layer in image.layers}:
-                _verify(scanned, layer)
+                if layer.size or not scanned.is_partial:
+                    _verify(scanned, layer)
             self._ctr_import(file)
         return {name: image.id for image in images for name in map(normal_name, image.names or [image.id])}
 

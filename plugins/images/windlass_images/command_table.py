@@ -1,0 +1,8 @@
+"""The subcommands that this plugin adds to `windlass images`."""
+
+from windlass import CommandRegistration
+
+COMMANDS = [
+    CommandRegistration("images push", "windlass_images.commands:push", "Push a local image to the cluster."),
+    CommandRegistration("images delete", "windlass_images.commands:delete", "Delete pushed images."),
+]

@@ -1,0 +1,122 @@
+"""`windlass images push|delete`."""
+
+import tarfile
+import tempfile
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager
+from pathlib import Path
+
+import click
+
+from windlass import ConfigError
+from windlass.client import Client, HttpRequest
+from windlass.commands import Connection, plugin_options
+from windlass_images.local_docker import saved_image
+from windlass_images.pushing import parse_reference, push_image
+from windlass_images.references import REGISTRY, PushedReference
+from windlass_images.remote import repository_path, send
+from windlass_oci import platforms
+from windlass_oci.archive import ArchivedImage, ImageArchive
+from windlass_oci.image import MAX_UNPACKED_BYTES, from_archive
+
+ARCHIVE_SUFFIXES = (".tar", ".tgz", ".tar.gz", ".tar.xz", ".tar.zst", ".tar.bz2")
+namespace_option = click.option("-n", "--namespace", default="", help="Namespace.  [default: the context's]")
+
+
+def _reference_for(name: str, namespace: str, connection: Connection) -> PushedReference:
+    """Return the reference for a short name, or for a full one, whose namespace `-n` must not contradict."""
+    if name.startswith(f"{REGISTRY}/"):
+        own_namespace, _, name = name.removeprefix(f"{REGISTRY}/").partition("/")
+        if namespace not in ("", own_namespace):
+            raise ConfigError(f"the image is in the namespace {own_namespace}, but -n is {namespace}")
+        namespace = own_namespace
+    return parse_reference(namespace or connection.kubeconfig.namespace or "default", name)
+
+
+def default_name(image: str) -> str:
+    """Return `NAME:TAG` without an image's registry, its user and its digest."""
+    if image.startswith(f"{REGISTRY}/"):
+        return image.partition("@")[0].split("/", 2)[-1]
+    return image.partition("@")[0].rpartition("/")[2]
+
+
+@contextmanager
+def _opened(source: str, machine: str, scratch: Path) -> Iterator[tuple[ImageArchive, ArchivedImage, Sequence[str]]]:
+    """Yield an image with its archive and its names. A project's directory may have the name of its Docker image."""
+    path = Path(source)
+    if (path / "oci-layout").is_file():
+        path = _pack_layout(path, scratch / "layout.tar")
+    elif not (source.endswith(ARCHIVE_SUFFIXES) or source.startswith(("/", "."))):
+        with saved_image(source, machine=machine) as (archive, image):
+            yield archive, image, [source]
+        return
+    if not path.is_file():
+        raise ConfigError(f"{source} is neither an archive nor a directory with an OCI layout")
+    with ImageArchive.opened(path, limit=MAX_UNPACKED_BYTES, machine=machine) as archive:
+        images = archive.images(accept_mislabelled=not machine)
+        if len(images) > 1:
+            raise ConfigError(f"{source} has {len(images)} images; save the one to push by itself")
+        yield archive, images[0], images[0].names
+
+
+def _pack_layout(directory: Path, path: Path) -> Path:
+    with tarfile.open(path, "w", dereference=True) as tar:
+        for name in ("index.json", "blobs"):
+            tar.add(directory / name, name)
+    return path
+
+
+def _machine_of(_context: click.Context, _option: click.Parameter, platform: str) -> str:
+    try:
+        return platforms.machine_of(platform) if platform else ""
+    except ValueError as error:
+        raise click.BadParameter(str(error)) from error
+
+
+@click.command()
+@click.argument("source", metavar="IMAGE")
+@click.argument("name", default="", metavar="[NAME[:TAG]]")
+@click.option("--platform", "machine", default="", callback=_machine_of, help="Platform to take, such as linux/arm64.")
+@namespace_option
+@plugin_options("windlass-images")
+def push(connection: Connection, source: str, name: str, machine: str, namespace: str) -> None:
+    """Push a local image to the cluster, for the pods of one namespace.
+
+    IMAGE is an image in the local Docker, the path of an archive, or a directory with an OCI layout. NAME is by default
+    the last part of its own name. Prints the reference by digest.
+    """
+    with tempfile.TemporaryDirectory(prefix="windlass-") as scratch:
+        try:
+            with _opened(source, machine, Path(scratch)) as (archive, archived, names):
+                if not name and not names:
+                    raise ConfigError(f"the image in {source} has no name; add NAME:TAG to the command")
+                reference = _reference_for(name or default_name(names[0]), namespace, connection)
+                image = from_archive(archive, archived, Path(scratch))
+        except OSError as error:
+            raise ConfigError(f"cannot read {source}: {error}") from error
+        if reference.digest:
+            raise ConfigError(f"{name} has a digest, which only the push can determine; use NAME or NAME:TAG")
+        pushed = connection.run(
+            lambda client: push_image(client, reference.namespace, reference.name, image, tag=reference.tag)
+        )
+    size = len(image.manifest) + sum(blob.size for blob in set(image.blobs))
+    click.echo(f"pushed {reference}: sent {pushed.sent_bytes / 1e6:.2f} of {size / 1e6:.2f} MB", err=True)
+    click.echo(pushed.reference)
+
+
+@click.command()
+@click.argument("names", nargs=-1, required=True, metavar="NAME[:TAG|@DIGEST]...")
+@click.option("--force", is_flag=True, help="Delete an image even if a workload or an old revision uses it.")
+@namespace_option
+@plugin_options("windlass-images")
+def delete(connection: Connection, names: Sequence[str], namespace: str, *, force: bool) -> None:
+    """Delete pushed images. A digest is deleted with all its tags, or with its last tag unless it is in use."""
+    references = [_reference_for(name, namespace, connection) for name in names]
+
+    async def delete_all(client: Client) -> None:
+        for reference in references:
+            path = f"{repository_path(reference.namespace, reference.name)}/manifests/{reference.version}"
+            await send(client.transport, HttpRequest("DELETE", path, [("force", "true")] if force else []))
+            click.echo(f"deleted {reference}")
+
+    connection.run(delete_all)

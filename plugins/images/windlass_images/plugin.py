@@ -1,0 +1,57 @@
+"""The built-in plugin `windlass-images`. Every process loads this module, so it imports the others when they are used."""
+
+from collections.abc import Callable, Mapping, Sequence
+from pkgutil import resolve_name
+from typing import Any
+
+from windlass import CommandRegistration, DriverRegistration, KindDefinition, hookimpl
+from windlass.plugin.apiserver import ServerRegistration
+from windlass_images.command_table import COMMANDS
+
+windlass_hookspec_versions = (1,)
+RECORDS = ("kinds/PushedImage",)
+
+
+def _imported(target: str) -> Callable[[Any], Any]:
+    def build(context: Any) -> Any:
+        return resolve_name(f"windlass_images.{target}")(context)
+
+    return build
+
+
+@hookimpl
+def register_kinds() -> Sequence[KindDefinition]:
+    """Register PushedImage."""
+    return [resolve_name("windlass_images.server.kinds:PUSHED_IMAGE")]
+
+
+@hookimpl
+def register_routes() -> Sequence[ServerRegistration[Any]]:
+    """Register `/v2`."""
+    build = _imported("server.activation:build_routes")
+    return [ServerRegistration("image-registry", build, "the OCI distribution protocol at /v2", requires=RECORDS)]
+
+
+@hookimpl
+def register_server_controllers() -> Sequence[ServerRegistration[Any]]:
+    """Register the replication and the collection of images."""
+    build = _imported("server.activation:build_maintenance")
+    return [ServerRegistration("pushed-images", build, "replicates and collects pushed images", requires=RECORDS)]
+
+
+@hookimpl
+def register_image_providers() -> Sequence[DriverRegistration]:
+    """Register the provider for `windlass.internal`."""
+    return [DriverRegistration("pushed", _imported("node.provider:PushedImages"), "images in the cluster's registry")]
+
+
+@hookimpl
+def register_commands() -> Sequence[CommandRegistration]:
+    """Register the subcommands of `windlass images`."""
+    return COMMANDS
+
+
+@hookimpl
+def register_config_schema() -> Mapping[str, Any]:
+    """Register the section `windlass-images`."""
+    return {"section": "windlass-images", "schema": resolve_name("windlass_images.settings:ImagesSchema")}

@@ -1,0 +1,95 @@
+"""Pushes an image to the cluster. Only the blobs that its namespace lacks are sent."""
+
+import asyncio
+from contextlib import suppress
+from dataclasses import dataclass
+
+from windlass import AlreadyExistsError, ConfigError, ForbiddenError, NotFoundError
+from windlass.aio import every
+from windlass.apis.resources import NAMESPACES
+from windlass.client import Client, HttpRequest, Transport
+from windlass_images.references import MAX_NAME_LENGTH, PushedReference
+from windlass_images.remote import REPLICATION_SECONDS, repository_path, send
+from windlass_oci.image import MANIFEST_TYPE, Blob, Image
+
+CHUNK_BYTES = 1 << 20
+"""aiohttp warns about a larger body."""
+PARALLEL_BLOBS = 6
+BINARY = {"Content-Type": "application/octet-stream"}
+
+
+@dataclass(frozen=True, slots=True)
+class Pushed:
+    """`reference` names the image by its digest. `sent_bytes` counts the manifest and the blobs that were missing."""
+
+    reference: str
+    sent_bytes: int
+
+
+async def push_image(
+    client: Client, namespace: str, name: str, image: Image, *, tag: str = "", create_namespace: bool = False
+) -> Pushed:
+    """Push an image, and return once it is on enough control planes to survive the loss of a minority.
+
+    With `create_namespace`, a missing namespace is created. Raises ConfigError for an invalid name, and ApiError.
+    """
+    reference = parse_reference(namespace, f"{name}:{tag}" if tag else f"{name}@{image.digest}")
+    if create_namespace:
+        await _ensure_namespace(client, namespace)
+    path = repository_path(namespace, name)
+    slots = asyncio.Semaphore(PARALLEL_BLOBS)
+    sent = [len(image.manifest)]
+
+    async def push_blob(blob: Blob) -> None:
+        async with slots:
+            if not await _exists(client.transport, path, blob):
+                await _upload(client.transport, path, blob)
+                sent.append(blob.size)
+
+    await every(*map(push_blob, {blob.digest: blob for blob in image.blobs}.values()))
+    headers = {"Content-Type": MANIFEST_TYPE}
+    request = HttpRequest("PUT", f"{path}/manifests/{reference.version}", (), headers, image.manifest)
+    await send(client.transport, request, REPLICATION_SECONDS)
+    return Pushed(str(reference.pinned(image.digest)), sum(sent))
+
+
+def parse_reference(namespace: str, name: str) -> PushedReference:
+    """Return the reference for `NAME[:TAG][@DIGEST]` in a namespace. Raises ConfigError."""
+    reference = PushedReference.parse(str(PushedReference(namespace, name)))
+    if reference is None or reference.namespace != namespace:
+        raise ConfigError(
+            f"{name!r} in the namespace {namespace!r} is not a valid image name: use NAME or NAME:TAG, "
+            f"with up to {MAX_NAME_LENGTH} lower-case letters, digits and the separators . _ - / in NAME"
+        )
+    return reference
+
+
+async def _ensure_namespace(client: Client, namespace: str) -> None:
+    # A tenant may be allowed to push without being allowed to read its namespace.
+    with suppress(ForbiddenError, AlreadyExistsError):
+        try:
+            await client.get(NAMESPACES, namespace)
+        except NotFoundError:
+            await client.create(NAMESPACES, {"metadata": {"name": namespace}})
+
+
+async def _exists(transport: Transport, path: str, blob: Blob) -> bool:
+    try:
+        await send(transport, HttpRequest("HEAD", f"{path}/blobs/{blob.digest}"))
+    except (NotFoundError, ForbiddenError):  # a response to HEAD has no message, so the upload reports the cause
+        return False
+    return True
+
+
+async def _upload(transport: Transport, path: str, blob: Blob) -> None:
+    """Send a blob in chunks. The first request opens the upload and the last completes it; one may do both."""
+    method, location = "POST", f"{path}/blobs/uploads/"
+    with await asyncio.to_thread(blob.open) as file:
+        for _ in range((blob.size - 1) // CHUNK_BYTES):
+            chunk = await asyncio.to_thread(file.read, CHUNK_BYTES)
+            response = await send(transport, HttpRequest(method, location, (), BINARY, chunk))
+            method, location = "PATCH", response.headers["location"]
+        chunk = await asyncio.to_thread(file.read, CHUNK_BYTES)
+    method = "PUT" if method == "PATCH" else method
+    last = HttpRequest(method, location, [("digest", blob.digest)], BINARY, chunk)
+    await send(transport, last, REPLICATION_SECONDS)  # the server reads the whole blob to verify it

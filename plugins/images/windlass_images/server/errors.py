@@ -1,0 +1,44 @@
+"""The registry's errors. A response is both a Status and an error of the distribution protocol, for either kind of client."""
+
+from windlass import ApiError, NotFoundError, Obj
+from windlass.errors import BadRequestError
+
+DEFAULT_CODES = {403: "DENIED", 404: "NAME_UNKNOWN", 405: "UNSUPPORTED", 413: "SIZE_INVALID", 429: "TOOMANYREQUESTS"}
+
+
+class InvalidContentError(BadRequestError):
+    """400, with a code of the protocol."""
+
+    def __init__(self, oci_code: str, message: str) -> None:
+        super().__init__(message)
+        self.oci_code = oci_code
+
+
+class UnknownContentError(NotFoundError):
+    """404, with a code of the protocol."""
+
+    def __init__(self, oci_code: str, message: str) -> None:
+        super().__init__(message)
+        self.oci_code = oci_code
+
+
+class OutOfOrderError(ApiError):
+    """416: a chunk does not continue its upload."""
+
+    code = 416
+    reason = "RangeNotSatisfiable"
+    oci_code = "BLOB_UPLOAD_INVALID"
+
+
+class NoSpaceError(ApiError):
+    """507: a control plane's disk has only its reserve left."""
+
+    code = 507
+    reason = "InsufficientStorage"
+
+
+def body_of(error: ApiError) -> Obj:
+    """Return the response for an error."""
+    oci_code = getattr(error, "oci_code", DEFAULT_CODES.get(error.code, "UNKNOWN"))
+    status = {"apiVersion": "v1", "kind": "Status", "status": "Failure", "code": error.code, "reason": error.reason}
+    return {**status, "message": error.message, "errors": [{"code": oci_code, "message": error.message}]}

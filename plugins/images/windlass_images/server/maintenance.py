@@ -1,0 +1,123 @@
+"""Fetches the blobs that this server lacks, deletes unused images, and removes the files that no image needs.
+
+Every API server does all three. Its writes are conditional, and it removes only its own files.
+"""
+
+import math
+from collections import defaultdict
+from collections.abc import Sequence
+from contextlib import suppress
+from pathlib import Path
+
+from windlass import ApiError, ConflictError, NotFoundError, Obj
+from windlass.apis.resources import NAMESPACES
+from windlass.clock import housekeeping, parse_rfc3339, rfc3339
+from windlass.logs import get_logger
+from windlass.plugin.apiserver import ServerContext
+from windlass_images.references import PUSHED_IMAGES
+from windlass_images.remote import REPLICATION_SECONDS
+from windlass_images.server.blobs import Blobs, on_disk
+from windlass_images.server.kinds import reference_of
+from windlass_images.server.replicas import Replicas
+from windlass_images.server.usage import find_references, used_records
+
+CATCH_UP_SECONDS = 30.0
+COLLECT_SECONDS = 300.0
+PUSH_SECONDS = 2 * REPLICATION_SECONDS
+"""How long an untouched file may still belong to a push."""
+log = get_logger(__name__)
+
+
+class Maintenance:
+    """The background work of one server."""
+
+    def __init__(self, server: ServerContext, root: Path) -> None:
+        self._server = server
+        self._root = root
+
+    async def run(self) -> None:
+        """Run until cancelled."""
+        clock = self._server.clock
+        collect_at = -math.inf
+        # After a disaster, a server may run on an empty store until its backup is restored.
+        sweep_from = clock.monotonic() + PUSH_SECONDS
+        complete_at_change = -1
+        while True:
+            change, _ = self._server.reader.changed(PUSHED_IMAGES.qualified, complete_at_change)
+            is_due = clock.monotonic() >= collect_at
+            try:
+                if is_due:
+                    collect_at = clock.monotonic() + COLLECT_SECONDS
+                    await self.collect()
+                if is_due and clock.monotonic() >= sweep_from:
+                    await self.sweep()
+                if is_due or change != complete_at_change:
+                    complete_at_change = change if await self.catch_up() else -1
+            except (ApiError, OSError) as error:
+                log.warning("image_maintenance_failed", error=str(error))
+            await housekeeping(clock).sleep(CATCH_UP_SECONDS)
+
+    async def _records_by_namespace(self) -> dict[str, list[Obj]]:
+        """Read through the client, which waits until the cache is current. A sweep must not miss a PushedImage."""
+        grouped = defaultdict(list)
+        for record in (await self._server.client.list(PUSHED_IMAGES))["items"]:
+            grouped[record["metadata"]["namespace"]].append(record)
+        return grouped
+
+    async def _needed_blobs(self) -> dict[str, set[str]]:
+        """Return the digests that the PushedImages list, by the UID of their namespace."""
+        needed = {}
+        for namespace, records in (await self._records_by_namespace()).items():
+            with suppress(NotFoundError):
+                owner = (await self._server.client.get(NAMESPACES, namespace))["metadata"]["uid"]
+                needed[owner] = {digest for record in records for digest in record["spec"]["blobs"]}
+        return needed
+
+    async def catch_up(self) -> bool:
+        """Fetch the missing blobs, and return whether this server has all."""
+        lost = []
+        for owner, digests in (await self._needed_blobs()).items():
+            lost += await self._server.shared(Replicas).fetch(Blobs(self._root, owner, self._server.config), digests)
+        if lost:
+            log.warning("image_blobs_unavailable", count=len(lost), example=lost[0])
+        return not lost
+
+    async def sweep(self) -> None:
+        """Remove abandoned uploads, and the blobs of deleted images and namespaces."""
+        cutoff = self._server.clock.now().timestamp() - PUSH_SECONDS  # first: a later push has newer files
+        needed = await self._needed_blobs()
+        for directory in await on_disk(lambda: list(self._root.glob("*"))):
+            blobs = Blobs(self._root, directory.name, self._server.config)
+            if freed := await on_disk(blobs.sweep, needed.get(blobs.owner, ()), cutoff):
+                log.info("image_blobs_removed", namespace_uid=blobs.owner, bytes=freed)
+
+    async def collect(self) -> None:
+        """Mark the images that nothing refers to, and delete those that have been marked for long enough."""
+        for namespace, records in (await self._records_by_namespace()).items():
+            try:
+                await self._collect_in(namespace, records)
+            except ApiError as error:
+                log.warning("images_not_collected", namespace=namespace, error=str(error))
+
+    async def _collect_in(self, namespace: str, records: Sequence[Obj]) -> None:
+        references = await find_references(self._server.client, namespace)
+        used = {record["metadata"]["name"] for record in used_records(records, references)}
+        for record in records:
+            with suppress(ConflictError, NotFoundError):  # it was pushed again, or another server was faster
+                await self._update(record, is_used=record["metadata"]["name"] in used)
+
+    async def _update(self, record: Obj, *, is_used: bool) -> None:
+        client, now = self._server.client, self._server.clock.now()
+        name, namespace, version = (record["metadata"][key] for key in ("name", "namespace", "resourceVersion"))
+        unused_since = record["spec"].get("unusedSince")
+        if is_used == bool(unused_since):
+            patch = {
+                "metadata": {"resourceVersion": version},
+                "spec": {"unusedSince": None if is_used else rfc3339(now)},
+            }
+            await client.patch(PUSHED_IMAGES, name, patch, namespace)
+        elif unused_since:
+            unused_seconds = (now - parse_rfc3339(unused_since)).total_seconds()
+            if unused_seconds >= self._server.config["keep_unused_seconds"]:
+                await client.delete(PUSHED_IMAGES, name, namespace, resource_version=version)
+                log.info("image_collected", image=str(reference_of(record)))

@@ -1,0 +1,164 @@
+"""The images of a namespace: their PushedImages and their blobs. The caller has authorized each operation."""
+
+from collections.abc import Sequence
+from contextlib import suppress
+from dataclasses import dataclass
+from pathlib import Path
+
+from windlass import AlreadyExistsError, ConflictError, NotFoundError, Obj, ObjView, TooLargeError, UnavailableError
+from windlass.apis.resources import NAMESPACES
+from windlass.clock import rfc3339
+from windlass.plugin.apiserver import ServerContext
+from windlass_images.references import PUSHED_IMAGES, PushedReference
+from windlass_images.server.blobs import Blobs, on_disk
+from windlass_images.server.errors import InvalidContentError, UnknownContentError
+from windlass_images.server.kinds import reference_of
+from windlass_images.server.manifests import MAX_MANIFEST_BYTES, contents_of
+from windlass_images.server.replicas import Replicas
+from windlass_images.server.uploads import as_chunks, receive
+from windlass_images.server.usage import find_references
+from windlass_oci.image import digest_of
+from windlass_oci.registries.manifests import Descriptor
+
+MAX_BLOBS = 1000
+"""For one image with all its platforms. A PushedImage lists them."""
+MAX_RECORDS = 2000
+"""For each namespace, because the store keeps them in memory."""
+
+
+@dataclass(frozen=True, slots=True)
+class Repositories:
+    """All repositories of one namespace, which share their blobs. Every method raises ApiError."""
+
+    server: ServerContext
+    namespace: str
+    blobs: Blobs
+
+    @classmethod
+    async def of(cls, server: ServerContext, root: Path, namespace: str) -> "Repositories":
+        """Return those of an existing namespace."""
+        found = server.reader.get("namespaces", "", namespace) or await server.client.get(NAMESPACES, namespace)
+        return cls(server, namespace, Blobs(root, found["metadata"]["uid"], server.config))
+
+    @property
+    def _replicas(self) -> Replicas:
+        return self.server.shared(Replicas)
+
+    async def record(self, reference: PushedReference) -> Obj | None:
+        """Return the current PushedImage of a tag or a digest."""
+        try:
+            return await self.server.client.get(PUSHED_IMAGES, reference.record_name, self.namespace)
+        except NotFoundError:
+            return None
+
+    async def records(self, name: str) -> list[Obj]:
+        """Return the PushedImages of a repository."""
+        listed = await self.server.client.list(PUSHED_IMAGES, self.namespace)
+        return [record for record in listed["items"] if record["spec"]["repository"] == name]
+
+    def _cached_records(self) -> Sequence[ObjView]:
+        return self.server.reader.list(PUSHED_IMAGES.qualified, self.namespace)
+
+    async def blob_file(self, digest: str) -> Path:
+        """Return a blob's file, after fetching it from another server if necessary."""
+        if not await self._replicas.fetch(self.blobs, [digest]):
+            return self.blobs.path(digest)
+        if any(digest in record["spec"]["blobs"] for record in self._cached_records()):
+            raise UnavailableError(
+                f"no running control plane has blob {digest}; start the others, or push the image again"
+            )
+        raise UnknownContentError("BLOB_UNKNOWN", f"blob {digest} not found")
+
+    async def read_manifest(self, reference: PushedReference) -> bytes:
+        """Return a manifest or an index."""
+        if record := await self.record(reference):
+            return await self._read_document(record["spec"]["digest"])
+        # An index keeps the manifests of its platforms after their own PushedImages have been collected.
+        for other in await self.records(reference.name):
+            if reference.digest in other["spec"]["blobs"]:
+                return await self._read_document(reference.digest)
+        message = f"image {reference} not found; push it with `windlass images push -n {self.namespace}`"
+        raise UnknownContentError("MANIFEST_UNKNOWN", message)
+
+    async def _read_document(self, digest: str) -> bytes:
+        path = await self.blob_file(digest)
+        if (await on_disk(path.stat)).st_size > MAX_MANIFEST_BYTES:
+            raise InvalidContentError("MANIFEST_INVALID", f"blob {digest} is too large for a manifest")
+        return await on_disk(path.read_bytes)
+
+    async def push(self, reference: PushedReference, manifest: bytes) -> str:
+        """Store a manifest whose blobs are uploaded, replicate them, and publish it. Return its digest."""
+        digest = digest_of(manifest)
+        if reference.digest not in ("", digest):
+            raise InvalidContentError("DIGEST_INVALID", f"manifest {reference.digest} has the digest {digest}")
+        sizes = {digest: len(manifest)} | await self._gather(manifest)
+        total, limit = sum(sizes.values()), self.server.config["max_image_bytes"]
+        if total > limit:
+            raise TooLargeError(f"the image has {total} bytes, and `max_image_bytes` is {limit}")
+        if len(self._cached_records()) >= MAX_RECORDS:
+            raise TooLargeError(
+                f"the namespace has {MAX_RECORDS} tags and digests; delete some with `windlass images delete`"
+            )
+        if not await on_disk(self.blobs.renew, [digest]):
+            await receive(await on_disk(self.blobs.start_upload), as_chunks(manifest), digest)
+        await self._replicas.replicate(self.blobs, list(sizes))
+        pushed_at = rfc3339(self.server.clock.now())
+        spec = {"digest": digest, "sizeBytes": total, "blobs": list(sizes), "pushedAt": pushed_at}
+        for published in dict.fromkeys((reference.pinned(digest), reference)):
+            await self._write_record(published, spec)
+        return digest
+
+    async def _gather(self, manifest: bytes) -> dict[str, int]:
+        """Return the size of every blob below a manifest or an index. They are all on this server afterwards."""
+        sizes: dict[str, int] = {}
+        unread = [manifest]
+        followed: set[str] = set()
+        while unread:
+            contents = await on_disk(contents_of, unread.pop())
+            entries = [*contents.blobs, *contents.manifests]
+            sizes |= {entry.digest: entry.size for entry in entries}
+            if len(sizes) > MAX_BLOBS:
+                raise TooLargeError(f"the image has more than {MAX_BLOBS} blobs")
+            await self._check_uploaded(entries)
+            for digest in {entry.digest for entry in contents.manifests} - followed:
+                followed.add(digest)
+                unread.append(await self._read_document(digest))
+        return sizes
+
+    async def _check_uploaded(self, entries: Sequence[Descriptor]) -> None:
+        digests = {entry.digest for entry in entries}
+        await self._replicas.fetch(self.blobs, digests)  # a load balancer may have sent them to another server
+        stored = await on_disk(self.blobs.renew, digests)
+        for entry in entries:
+            if entry.digest not in stored:
+                raise InvalidContentError("MANIFEST_BLOB_UNKNOWN", f"blob {entry.digest} was not uploaded; push again")
+            if entry.size != stored[entry.digest]:
+                message = f"blob {entry.digest} has {stored[entry.digest]} bytes, but the manifest states {entry.size}"
+                raise InvalidContentError("MANIFEST_INVALID", message)
+
+    async def _write_record(self, reference: PushedReference, spec: Obj) -> None:
+        """Replace a PushedImage. That clears `unusedSince`, so a collection that is under way cannot delete it."""
+        tag = {"tag": reference.tag} if reference.tag else {}
+        metadata = {"name": reference.record_name, "namespace": self.namespace}
+        record = {"metadata": metadata, "spec": {**spec, **tag, "repository": reference.name}}
+        try:
+            await self.server.client.update(PUSHED_IMAGES, record)
+        except (AlreadyExistsError, ConflictError):  # another push has created it meanwhile
+            await self.server.client.update(PUSHED_IMAGES, record)
+
+    async def delete(self, reference: PushedReference, *, force: bool) -> None:
+        """Delete a digest with all its tags, or a tag, and with the last tag its digest unless that is in use."""
+        record = await self.record(reference)
+        if record is None:
+            raise UnknownContentError("MANIFEST_UNKNOWN", f"image {reference} not found")
+        pinned = reference.pinned(record["spec"]["digest"])
+        records = await self.records(reference.name)
+        names = {reference_of(other) for other in records if other["spec"]["digest"] == pinned.digest}
+        used = await find_references(self.server.client, self.namespace)
+        keeps_digest = reference.tag and (pinned in used or names - {reference, pinned})
+        deleted = {reference} if keeps_digest else names
+        if deleted & used and not force:
+            raise ConflictError(f"a workload or an old revision uses {reference}; to delete it anyway, pass --force")
+        for name in deleted:
+            with suppress(NotFoundError):
+                await self.server.client.delete(PUSHED_IMAGES, name.record_name, self.namespace)

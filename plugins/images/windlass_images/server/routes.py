@@ -1,0 +1,284 @@
+"""The OCI distribution protocol. The repository `NAMESPACE/NAME` is authorized as `pushedimages` in that namespace."""
+
+import errno
+import re
+from collections import Counter
+from collections.abc import AsyncIterator, Awaitable, Callable
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Any
+
+import orjson
+
+from windlass import (
+    ApiError,
+    Attributes,
+    ForbiddenError,
+    MethodNotAllowedError,
+    NotFoundError,
+    RequestTimeoutError,
+    UnavailableError,
+    UserInfo,
+)
+from windlass.errors import BadRequestError, TooManyRequestsError
+from windlass.plugin.apiserver import ServerContext
+from windlass_images.references import CONTENT, DIGEST, PUSHED_IMAGES, PushedReference
+from windlass_images.remote import OWNER_HEADER, read_limited, repository_path, without_stalls
+from windlass_images.server.access import is_node, node_needs
+from windlass_images.server.blobs import Blobs, Upload, on_disk
+from windlass_images.server.errors import (
+    InvalidContentError,
+    NoSpaceError,
+    OutOfOrderError,
+    UnknownContentError,
+    body_of,
+)
+from windlass_images.server.manifests import MAX_MANIFEST_BYTES, contents_of
+from windlass_images.server.replicas import Replicas
+from windlass_images.server.repositories import Repositories
+from windlass_images.server.uploads import read_pieces, receive
+from windlass_oci.image import digest_of
+
+ENDPOINT = re.compile(
+    r"(?P<namespace>[^/]+)/(?P<name>[^:@]+)/(?:"
+    r"manifests/(?P<manifest>[^/@]+)|blobs/(?P<blob>sha256:[^/]+)|blobs/(?P<uploads>uploads)"
+    r"|blobs/uploads/(?P<upload>[0-9a-f]{32})|tags/(?P<tags>list))"
+)
+REPLICA = re.compile(rf"_replicas/([0-9a-zA-Z-]{{1,64}})(?:/({DIGEST.pattern}))?")
+MAX_REQUESTS_PER_USER = 32
+"""These requests hold no seat of flow control, and an upload buffers a megabyte."""
+DIGEST_HEADER = "Docker-Content-Digest"
+
+
+@dataclass(frozen=True, slots=True)
+class Call:
+    """An authorized request for a repository. `argument` is the last part of its path."""
+
+    req: Any
+    resp: Any
+    repositories: Repositories
+    reference: PushedReference
+    argument: str
+
+    @property
+    def path(self) -> str:
+        """The repository's path."""
+        return repository_path(self.reference.namespace, self.reference.name)
+
+    def respond_created(self, kind: str, digest: str) -> None:
+        """Report that a blob or a manifest is stored."""
+        self.resp.status = 201
+        self.resp.set_headers({"Location": f"{self.path}/{kind}/{digest}", DIGEST_HEADER: digest})
+
+    def respond_progress(self, status: int, upload: Upload) -> None:
+        """Report where an upload continues."""
+        self.resp.status = status
+        self.resp.set_header("Location", f"{self.path}/blobs/uploads/{upload.identifier}")
+        self.resp.set_header("Range", f"0-{max(upload.size - 1, 0)}")
+
+
+def _body(req: Any) -> AsyncIterator[bytes]:
+    return without_stalls(req.body_chunks())
+
+
+def _digest_parameter(req: Any, name: str, *, is_required: bool = False) -> str:
+    digest: str = req.get_param(name) or ""
+    if (digest or is_required) and not DIGEST.fullmatch(digest):
+        raise InvalidContentError("DIGEST_INVALID", f"the parameter `{name}` must be a sha256 digest")
+    return digest
+
+
+async def _get_manifest(call: Call) -> None:
+    manifest = await call.repositories.read_manifest(call.reference)
+    call.resp.content_type = (await on_disk(contents_of, manifest)).media_type
+    call.resp.set_headers({DIGEST_HEADER: digest_of(manifest), OWNER_HEADER: call.repositories.blobs.owner})
+    call.resp.data = manifest
+
+
+async def _put_manifest(call: Call) -> None:
+    manifest = await read_limited(_body(call.req), MAX_MANIFEST_BYTES, "the manifest")
+    call.respond_created("manifests", await call.repositories.push(call.reference, manifest))
+
+
+async def _delete_manifest(call: Call) -> None:
+    await call.repositories.delete(call.reference, force=call.req.get_param("force") == "true")
+    call.resp.status = 202
+
+
+async def _list_tags(call: Call) -> None:
+    records = await call.repositories.records(call.reference.name)
+    tags = sorted(record["spec"]["tag"] for record in records if record["spec"].get("tag"))
+    call.resp.media = {"name": f"{call.reference.namespace}/{call.reference.name}", "tags": tags}
+
+
+async def _head_blob(call: Call) -> None:
+    # No other server is queried: one that is down would delay every push.
+    await _describe_blob(call.resp, call.repositories.blobs, call.reference.digest)
+
+
+async def _describe_blob(resp: Any, blobs: Blobs, digest: str) -> None:
+    sizes = await on_disk(blobs.renew, [digest])
+    if not sizes:
+        raise UnknownContentError("BLOB_UNKNOWN", f"blob {digest} not found")
+    resp.content_type, resp.content_length = "application/octet-stream", sizes[digest]
+    resp.set_header(DIGEST_HEADER, digest)
+
+
+async def _get_blob(call: Call) -> None:
+    path = await call.repositories.blob_file(call.reference.digest)
+    await _describe_blob(call.resp, call.repositories.blobs, call.reference.digest)
+    call.resp.stream = read_pieces(path)
+
+
+async def _start_upload(call: Call) -> None:
+    """Start an upload. A request to mount a blob finds only those of the same namespace."""
+    blobs = call.repositories.blobs
+    mounted = _digest_parameter(call.req, "mount")
+    digest = _digest_parameter(call.req, "digest")
+    found = await on_disk(blobs.renew, [mounted]) if mounted else {}
+    if mounted in found:
+        call.respond_created("blobs", mounted)
+    else:
+        await _receive(call, await on_disk(blobs.start_upload), digest)
+
+
+async def _continue_upload(call: Call) -> None:
+    digest = _digest_parameter(call.req, "digest", is_required=True) if call.req.method == "PUT" else ""
+    start = (call.req.get_header("Content-Range") or "").partition("-")[0]
+    upload = await on_disk(call.repositories.blobs.resume_upload, call.argument)
+    if start not in ("", str(upload.size)):
+        upload.close()
+        call.respond_progress(416, upload)
+        raise OutOfOrderError(f"the upload has {upload.size} bytes, so the next chunk must start there")
+    await _receive(call, upload, digest)
+
+
+async def _receive(call: Call, upload: Upload, digest: str) -> None:
+    await receive(upload, _body(call.req), digest)
+    if digest:
+        call.respond_created("blobs", digest)
+    else:
+        call.respond_progress(202, upload)
+
+
+async def _inspect_or_cancel_upload(call: Call) -> None:
+    upload = await on_disk(call.repositories.blobs.resume_upload, call.argument)
+    await on_disk(lambda: upload.close(discard=call.req.method == "DELETE"))
+    call.respond_progress(204, upload)
+
+
+PULL, PUSH = ("get", CONTENT), ("create", CONTENT)
+OPERATIONS: dict[tuple[str, str | None], tuple[tuple[str, str], Callable[[Call], Awaitable[None]]]] = {
+    ("HEAD", "manifest"): (PULL, _get_manifest),
+    ("GET", "manifest"): (PULL, _get_manifest),
+    ("PUT", "manifest"): (PUSH, _put_manifest),
+    ("DELETE", "manifest"): (("delete", ""), _delete_manifest),
+    ("GET", "tags"): (("list", ""), _list_tags),
+    ("HEAD", "blob"): (PULL, _head_blob),
+    ("GET", "blob"): (PULL, _get_blob),
+    ("POST", "uploads"): (PUSH, _start_upload),
+    ("PATCH", "upload"): (PUSH, _continue_upload),
+    ("PUT", "upload"): (PUSH, _continue_upload),
+    ("GET", "upload"): (PUSH, _inspect_or_cancel_upload),
+    ("DELETE", "upload"): (PUSH, _inspect_or_cancel_upload),
+}
+"""By method and endpoint: the verb and the subresource that are authorized, and the handler."""
+
+
+def _reference_in(endpoint: re.Match[str]) -> PushedReference:
+    version = endpoint["manifest"] or endpoint["blob"] or "latest"
+    tag, digest = ("", version) if ":" in version else (version, "")
+    reference = PushedReference.parse(str(PushedReference(endpoint["namespace"], endpoint["name"], tag, digest)))
+    if reference is None:
+        raise InvalidContentError("NAME_INVALID", "the namespace, the name, the tag or the sha256 digest is invalid")
+    return reference
+
+
+class Routes:
+    """Serves `/v2` to authenticated users."""
+
+    def __init__(self, server: ServerContext, root: Path) -> None:
+        self._server = server
+        self._root = root
+        self._open_requests = Counter[str]()
+
+    async def serve(self, req: Any, resp: Any, path: str) -> None:
+        """Respond to a request for `/v2/PATH`."""
+        resp.set_header("Docker-Distribution-API-Version", "registry/2.0")
+        try:
+            await self._serve_within_limits(req, resp, path)
+        except ApiError as error:
+            resp.status, resp.media = error.code, body_of(error)
+
+    async def _serve_within_limits(self, req: Any, resp: Any, path: str) -> None:
+        user = req.context.user.name
+        if self._open_requests[user] >= MAX_REQUESTS_PER_USER:
+            resp.retry_after = 1
+            raise TooManyRequestsError(f"a user may have {MAX_REQUESTS_PER_USER} registry requests in flight")
+        self._open_requests[user] += 1
+        try:
+            await self._dispatch(req, resp, path)
+        except TimeoutError:
+            raise RequestTimeoutError("the request's body has stopped arriving") from None
+        except OSError as error:
+            if error.errno in (errno.ENOSPC, errno.EDQUOT):
+                raise NoSpaceError("a control plane's disk is full; free some space") from error
+            raise
+        finally:
+            self._open_requests -= Counter([user])  # this drops a count of zero
+
+    async def _dispatch(self, req: Any, resp: Any, path: str) -> None:
+        if not path:
+            resp.media = {}
+        elif replica := REPLICA.fullmatch(path):
+            await self._serve_peer(req, resp, *replica.groups(""))
+        elif endpoint := ENDPOINT.fullmatch(path):
+            await self._serve_repository(req, resp, endpoint)
+        else:
+            raise NotFoundError("the registry has no such path; a repository's name must be NAMESPACE/NAME")
+
+    async def _serve_repository(self, req: Any, resp: Any, endpoint: re.Match[str]) -> None:
+        if (req.method, endpoint.lastgroup) not in OPERATIONS:
+            raise MethodNotAllowedError(f"the registry does not allow the method {req.method} on this path")
+        permission, handle = OPERATIONS[req.method, endpoint.lastgroup]
+        reference = _reference_in(endpoint)
+        await self._authorize(req.context.user, permission, reference)
+        repositories = await Repositories.of(self._server, self._root, reference.namespace)
+        await handle(Call(req, resp, repositories, reference, endpoint["upload"]))
+
+    async def _authorize(self, user: UserInfo, permission: tuple[str, str], reference: PushedReference) -> None:
+        verb, subresource = permission
+        group, version, plural, _ = PUSHED_IMAGES
+        try:
+            self._server.authorize(Attributes(user, verb, group, version, plural, subresource, reference.namespace))
+        except ForbiddenError:
+            if permission != PULL or not is_node(user):
+                raise
+            repositories = await Repositories.of(self._server, self._root, reference.namespace)
+            if not await node_needs(repositories, user, reference):
+                raise ForbiddenError(f"access denied: no pod on this node needs {reference}") from None
+
+    async def _serve_peer(self, req: Any, resp: Any, owner: str, digest: str) -> None:
+        """Send another API server a blob that is here, or fetch the blobs that it lists."""
+        if "system:masters" not in req.context.user.groups:
+            raise ForbiddenError("only API servers may replicate images")
+        blobs = Blobs(self._root, owner, self._server.config)
+        if digest:
+            await _describe_blob(resp, blobs, digest)
+            resp.stream = read_pieces(blobs.path(digest)) if req.method == "GET" else None
+            return
+        digests = _parse_digests(await read_limited(_body(req), MAX_MANIFEST_BYTES, "the list of blobs"))
+        await on_disk(blobs.renew, digests)
+        if lost := await self._server.shared(Replicas).fetch(blobs, digests):
+            raise UnavailableError(f"it cannot fetch blob {lost[0]} from another API server")
+        resp.status = 204
+
+
+def _parse_digests(body: bytes) -> list[str]:
+    try:
+        digests = list(orjson.loads(body))
+        if all(map(DIGEST.fullmatch, digests)):
+            return digests
+    except (ValueError, TypeError) as error:
+        raise BadRequestError(f"the body must be a list of digests: {error}") from error
+    raise BadRequestError("the body must be a list of sha256 digests")

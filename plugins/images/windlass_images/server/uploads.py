@@ -1,0 +1,39 @@
+"""Moves blobs between the network and the disk, a piece at a time."""
+
+from collections.abc import AsyncIterator
+from pathlib import Path
+
+from windlass_images.server.blobs import Upload, on_disk
+
+PIECE_BYTES = 1 << 20
+
+
+async def receive(upload: Upload, chunks: AsyncIterator[bytes], digest: str = "") -> None:
+    """Append to an upload, complete it if a digest is given, and close it. An upload that fails is removed."""
+    has_failed = True
+    try:
+        pending = bytearray()
+        async for chunk in chunks:
+            pending += chunk
+            if len(pending) >= PIECE_BYTES:
+                await on_disk(upload.write, bytes(pending))
+                pending.clear()
+        if pending:
+            await on_disk(upload.write, bytes(pending))
+        if digest:
+            await on_disk(upload.complete, digest)
+        has_failed = False
+    finally:
+        await on_disk(lambda: upload.close(discard=has_failed))
+
+
+async def read_pieces(path: Path) -> AsyncIterator[bytes]:
+    """Yield a file's content."""
+    with await on_disk(lambda: path.open("rb")) as file:
+        while piece := await on_disk(file.read, PIECE_BYTES):
+            yield piece
+
+
+async def as_chunks(data: bytes) -> AsyncIterator[bytes]:
+    """Yield content that is already in memory."""
+    yield data

@@ -1,0 +1,50 @@
+"""Which images of a namespace are in use."""
+
+import asyncio
+from collections.abc import Collection, Sequence
+
+from windlass import NotFoundError, Obj
+from windlass.client import Client
+from windlass.errors import HIDDEN_OBJECTS
+from windlass_images.references import REFERENCE, PushedReference
+from windlass_images.server.kinds import reference_of
+
+WORKLOADS = {
+    "/apis/batch/v1": ("cronjobs", "jobs"),
+    "/apis/apps/v1": ("deployments", "statefulsets", "daemonsets", "replicasets", "controllerrevisions"),
+    "/api/v1": ("replicationcontrollers", "podtemplates", "pods"),
+}
+"""Owners come before what they create, so that a reference that moves during the search is still found."""
+
+
+async def find_references(client: Client, namespace: str) -> set[PushedReference]:
+    """Return every reference in the namespace's workloads, their old revisions and their pods. Raises ApiError.
+
+    The objects are searched as text, so a reference counts in any field, such as a pod's status or a variable.
+    """
+    found: set[PushedReference] = set()
+    for prefix, plurals in WORKLOADS.items():
+        for plural in plurals:
+            try:
+                listed = await client.raw("GET", f"{prefix}/namespaces/{namespace}/{plural}")
+            except NotFoundError as error:
+                if error.has_cause(HIDDEN_OBJECTS):  # the kind's plugin is blocked, and its objects may return
+                    raise
+            else:
+                found |= await asyncio.to_thread(_references_in, listed.body)
+    return found
+
+
+def _references_in(document: bytes) -> set[PushedReference]:
+    texts = {found[0] for found in REFERENCE.finditer(document.decode())}
+    return {reference for text in texts if (reference := PushedReference.parse(text))}
+
+
+def used_records(records: Sequence[Obj], references: Collection[PushedReference]) -> list[Obj]:
+    """Return the PushedImages of each digest that is referred to, directly or through one of its tags. Pure."""
+    used = {_pinned(record) for record in records if reference_of(record) in references}
+    return [record for record in records if _pinned(record) in used]
+
+
+def _pinned(record: Obj) -> PushedReference:
+    return reference_of(record).pinned(record["spec"]["digest"])

@@ -1,0 +1,90 @@
+"""Unused images and their files are removed, but never those of an old revision or of a running push."""
+
+import os
+from dataclasses import replace
+from datetime import UTC, datetime, timedelta
+from types import SimpleNamespace
+
+import pytest
+
+from tests.support.pushed import image_of
+from windlass.apis.resources import CONTROLLERREVISIONS, NAMESPACES, REPLICASETS
+from windlass_images.pushing import push_image
+from windlass_images.references import PUSHED_IMAGES
+from windlass_images.server import maintenance
+
+pytestmark = pytest.mark.asyncio(loop_scope="module")
+
+
+def after(plane, hours):
+    clock = SimpleNamespace(now=lambda: datetime.now(UTC) + timedelta(hours=hours))
+    return maintenance.Maintenance(replace(plane.server, clock=clock), plane.root)
+
+
+async def remaining(admin, namespace):
+    return {item["spec"]["repository"] for item in (await admin.list(PUSHED_IMAGES, namespace))["items"]}
+
+
+async def create_old_revision(admin, namespace, image):
+    template = {"metadata": {"labels": {"app": "web"}}, "spec": {"containers": [{"name": "main", "image": image}]}}
+    spec = {"replicas": 0, "selector": {"matchLabels": {"app": "web"}}, "template": template}
+    await admin.create(REPLICASETS, {"metadata": {"name": "web"}, "spec": spec}, namespace)
+
+
+def digests(image):
+    return {image.digest, *(blob.digest for blob in image.blobs)}
+
+
+async def test_only_unused_images_are_collected(plane, admin, namespace, tmp_path):
+    images = {name: image_of(tmp_path, "base", name) for name in ("tagged", "pinned", "unused")}
+    pushed = {name: await push_image(admin, namespace, name, image, tag="1") for name, image in images.items()}
+    await create_old_revision(admin, namespace, f"windlass.internal/{namespace}/tagged:1")
+    data = {"spec": {"template": {"spec": {"containers": [{"image": pushed["pinned"].reference}]}}}}
+    await admin.create(CONTROLLERREVISIONS, {"metadata": {"name": "db"}, "revision": 1, "data": data}, namespace)
+    for hours in (100, 123):
+        await after(plane, hours).collect()
+    assert await remaining(admin, namespace) == set(images)
+    await after(plane, 125).collect()
+    assert await remaining(admin, namespace) == {"tagged", "pinned"}
+    await after(plane, 0).sweep()
+    assert digests(images["unused"]) <= plane.files()
+    await after(plane, 125).sweep()
+    assert plane.files() == digests(images["tagged"]) | digests(images["pinned"])
+
+
+async def test_an_image_that_is_used_again_starts_its_time_again(plane, admin, namespace, tmp_path):
+    pushed = await push_image(admin, namespace, "web", image_of(tmp_path, "again"))
+    await after(plane, 0).collect()
+    await create_old_revision(admin, namespace, pushed.reference)
+    await after(plane, 30).collect()
+    await admin.delete(REPLICASETS, "web", namespace)
+    await after(plane, 60).collect()
+    assert await remaining(admin, namespace) == {"web"}
+
+
+async def test_a_push_during_a_collection_wins(plane, admin, namespace, tmp_path, monkeypatch):
+    image = image_of(tmp_path, "raced")
+    await push_image(admin, namespace, "web", image)
+    await after(plane, 0).collect()
+
+    async def push_meanwhile(_client, _namespace):
+        await push_image(admin, namespace, "web", image)
+        return set()
+
+    monkeypatch.setattr(maintenance, "find_references", push_meanwhile)
+    await after(plane, 30).collect()
+    assert await remaining(admin, namespace) == {"web"}
+
+
+async def test_a_sweep_spares_a_blob_that_a_push_has_found(plane, admin, namespace, tmp_path):
+    image = image_of(tmp_path, "found", "forgotten")
+    await push_image(admin, namespace, "web", image)
+    await admin.delete_collection(PUSHED_IMAGES, namespace)
+    await admin.raw("POST", f"/v2/{namespace}/web/blobs/uploads/", body=b"abandoned")
+    directory = plane.root / (await admin.get(NAMESPACES, namespace))["metadata"]["uid"]
+    (directory / "notes.txt").touch()
+    for path in directory.iterdir():
+        os.utime(path, (0, 0))
+    await admin.raw("HEAD", f"/v2/{namespace}/web/blobs/{image.blobs[1].digest}")
+    await after(plane, 0).sweep()
+    assert {path.name for path in directory.iterdir()} == {image.blobs[1].path.name, "notes.txt"}

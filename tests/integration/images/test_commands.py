@@ -1,0 +1,111 @@
+"""`windlass images` and skopeo against a cluster with a node."""
+
+import json
+import random
+import shutil
+import subprocess
+
+import pytest
+from click.testing import CliRunner
+
+from tests.support.saved_images import Saved, docker_archive, entry, layer, oci_archive
+from windlass import WindlassError
+from windlass.cli.main import cli
+from windlass.testing.cluster import ClusterOptions, InProcessCluster
+from windlass_images.commands import default_name
+
+
+@pytest.fixture(scope="module")
+def cluster(tmp_path_factory):
+    options = ClusterOptions(config={"windlass-images": {"reserve_bytes": 0}})
+    with InProcessCluster(tmp_path_factory.mktemp("cluster"), options) as running:
+        yield running
+
+
+@pytest.fixture
+def images(cluster):
+    def run(*arguments):
+        words = ["images", *map(str, arguments), "--kubeconfig", str(cluster.kubeconfig)]
+        result = CliRunner().invoke(cli, words, catch_exceptions=False)
+        assert result.exit_code == 0, result.output
+        return result
+
+    return run
+
+
+def run_pod(cluster, name, image, namespace="default"):
+    spec = {"containers": [{"name": "main", "image": image}]}
+    cluster.apply({"apiVersion": "v1", "kind": "Pod", "metadata": {"name": name, "namespace": namespace}, "spec": spec})
+
+
+def test_an_archive_is_pushed_run_listed_and_deleted(cluster, images, tmp_path):
+    archive = tmp_path / "web.tar"
+    archive.write_bytes(docker_archive(Saved([layer(entry("web"))], ["example.com/me/web:1"])))
+    reference = images("push", archive).stdout.strip()
+    assert reference.startswith("windlass.internal/default/web@sha256:")
+    run_pod(cluster, "web", "windlass.internal/default/web:1")
+    pod = cluster.wait_for("pods", "web", lambda pod: pod["status"]["phase"] == "Running")
+    assert pod["status"]["containerStatuses"][0]["image"] == reference.replace("@sha256:", ":sha256-")
+
+    run_pod(cluster, "thief", reference, "kube-public")
+    cluster.wait_for("pods", "thief", lambda pod: "belongs to" in json.dumps(pod["status"]), namespace="kube-public")
+
+    listed = [line.split()[0] for line in images("list", "--pushed").stdout.splitlines()]
+    assert listed == ["IMAGE", "windlass.internal/default/web:1", reference]
+    with pytest.raises(WindlassError, match="--force"):
+        images("delete", "web:1")
+    images("delete", reference, "--force")
+    assert cluster.list("pushedimages") == []
+
+
+def test_a_layout_is_pushed_under_another_name(images, tmp_path):
+    archive = tmp_path / "layout.tar"
+    archive.write_bytes(oci_archive(Saved([layer(entry("api"))], ["v1"])))
+    (tmp_path / "layout").mkdir()
+    subprocess.run(["tar", "-xf", archive, "-C", tmp_path / "layout"], check=True)
+    assert (
+        "pushed windlass.internal/kube-system/api:2"
+        in images("push", tmp_path / "layout", "api:2", "-n", "kube-system").stderr
+    )
+
+
+@pytest.mark.parametrize(
+    ("content", "message"),
+    [
+        (None, "neither an archive"),
+        (b"text", "not an image archive"),
+        (docker_archive(Saved([layer()], [])), "has no name"),
+        (docker_archive(Saved([layer()], ["a:1"]), Saved([layer(entry("b"))], ["b:1"])), "has 2 images"),
+    ],
+    ids=["missing", "text", "unnamed", "several"],
+)
+def test_an_unusable_archive_is_explained(images, tmp_path, content, message):
+    if content:
+        (tmp_path / "image.tar").write_bytes(content)
+    with pytest.raises(WindlassError, match=message):
+        images("push", tmp_path / "image.tar")
+
+
+def test_default_names():
+    names = ("web", "localhost:5000/me/web:1", "web:1@sha256:0", "windlass.internal/shop/team/web:1")
+    assert list(map(default_name, names)) == ["web", "web:1", "web:1", "team/web:1"]
+
+
+@pytest.mark.skipif(not shutil.which("skopeo"), reason="needs skopeo")
+def test_skopeo_pushes_and_pulls(cluster, tmp_path):
+    large = layer(entry("noise", random.Random(0).randbytes(5 << 20)))
+    (tmp_path / "in.tar").write_bytes(docker_archive(Saved([large, layer(entry("code"))])))
+    pki, certificates = cluster.kubeconfig.parent / "pki", tmp_path / "certs"
+    certificates.mkdir()
+    for source, name in (("ca.crt", "ca.crt"), ("admin.crt", "client.cert"), ("admin.key", "client.key")):
+        shutil.copy(pki / source, certificates / name)
+    remote = f"docker://{cluster.server.removeprefix('https://')}/kube-node-lease/tool:1"
+
+    def copy(*arguments):
+        subprocess.run(["skopeo", "--insecure-policy", "copy", "--quiet", *arguments], check=True, timeout=120)
+
+    copy(f"--dest-cert-dir={certificates}", f"docker-archive:{tmp_path}/in.tar", remote)
+    copy(f"--src-cert-dir={certificates}", remote, f"dir:{tmp_path}/out")
+    stored = cluster.list("pushedimages", "kube-node-lease")[0]["spec"]
+    received = {f"sha256:{path.name}" for path in (tmp_path / "out").iterdir()}
+    assert set(stored["blobs"]) - received == {stored["digest"]}

@@ -3,6 +3,9 @@
 from windlass import CommandRegistration
 
 COMMANDS = [
+    CommandRegistration(
+        "images build", "windlass_images.building.command:build", "Build an image of a Python project."
+    ),
     CommandRegistration("images push", "windlass_images.commands:push", "Push a local image to the cluster."),
     CommandRegistration("images delete", "windlass_images.commands:delete", "Delete pushed images."),
 ]

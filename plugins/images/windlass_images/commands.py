@@ -23,7 +23,7 @@ ARCHIVE_SUFFIXES = (".tar", ".tgz", ".tar.gz", ".tar.xz", ".tar.zst", ".tar.bz2"
 namespace_option = click.option("-n", "--namespace", default="", help="Namespace.  [default: the context's]")
 
 
-def _reference_for(name: str, namespace: str, connection: Connection) -> PushedReference:
+def reference_for(name: str, namespace: str, connection: Connection) -> PushedReference:
     """Return the reference for a short name, or for a full one, whose namespace `-n` must not contradict."""
     if name.startswith(f"{REGISTRY}/"):
         own_namespace, _, name = name.removeprefix(f"{REGISTRY}/").partition("/")
@@ -90,7 +90,7 @@ def push(connection: Connection, source: str, name: str, machine: str, namespace
             with _opened(source, machine, Path(scratch)) as (archive, archived, names):
                 if not name and not names:
                     raise ConfigError(f"the image in {source} has no name; add NAME:TAG to the command")
-                reference = _reference_for(name or default_name(names[0]), namespace, connection)
+                reference = reference_for(name or default_name(names[0]), namespace, connection)
                 image = from_archive(archive, archived, Path(scratch))
         except OSError as error:
             raise ConfigError(f"cannot read {source}: {error}") from error
@@ -111,7 +111,7 @@ def push(connection: Connection, source: str, name: str, machine: str, namespace
 @plugin_options("windlass-images")
 def delete(connection: Connection, names: Sequence[str], namespace: str, *, force: bool) -> None:
     """Delete pushed images. A digest is deleted with all its tags, or with its last tag unless it is in use."""
-    references = [_reference_for(name, namespace, connection) for name in names]
+    references = [reference_for(name, namespace, connection) for name in names]
 
     async def delete_all(client: Client) -> None:
         for reference in references:

@@ -1,21 +1,23 @@
 """The user's Docker, reached through the `docker` command so that contexts, logins and builders apply. The calls block."""
 
 import json
+import os
 import shutil
 import subprocess
 import tempfile
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from pathlib import Path
 from typing import Any
 
 from windlass.errors import WindlassError
-from windlass_oci import platforms
 from windlass_oci.archive import ArchivedImage, ImageArchive
 from windlass_oci.image import MAX_UNPACKED_BYTES
 
 INSPECT_SECONDS = 30
 SAVE_SECONDS = 3600
+BUILD_SECONDS = 6 * 3600
+STDERR = 2
 
 
 class DockerError(WindlassError):
@@ -48,9 +50,22 @@ def inspect_image(name: str) -> Mapping[str, Any]:
     return dict(json.loads(_run("image", "inspect", "--", name, timeout_seconds=INSPECT_SECONDS))[0])
 
 
-def platform_of(inspected: Mapping[str, Any]) -> str:
-    """Return the platform of an inspected image, such as `linux/amd64`."""
-    return platforms.describe({key.lower(): inspected.get(key) for key in ("Os", "Architecture", "Variant")})
+def build_image(arguments: Sequence[str], text: str, variables: Mapping[str, str]) -> str:
+    """Run `docker build` with `text` as its input, show its output, and return the image's id. Raises DockerError."""
+    # An attestation has the time of the build, which would give an unchanged image a new id.
+    environment = {"BUILDX_NO_DEFAULT_ATTESTATIONS": "1", **os.environ, **variables}
+    with tempfile.TemporaryDirectory(prefix="windlass-") as scratch:
+        id_file = Path(scratch, "id")
+        command = [find_docker(), "build", f"--iidfile={id_file}", *arguments]
+        try:
+            done = subprocess.run(  # noqa: S603 - no shell
+                command, input=text.encode(), stdout=STDERR, env=environment, check=False, timeout=BUILD_SECONDS
+            )
+        except subprocess.TimeoutExpired:
+            raise DockerError(f"`docker build` did not finish within {BUILD_SECONDS} s") from None
+        if done.returncode:
+            raise DockerError(f"`docker build` failed with status {done.returncode}; its output is above")
+        return id_file.read_text().strip()
 
 
 @contextmanager

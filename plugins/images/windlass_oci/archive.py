@@ -88,11 +88,16 @@ class ImageArchive:
 
     @classmethod
     @contextmanager
-    def opened(cls, path: Path, *, limit: int, machine: str = "") -> Iterator["ImageArchive"]:
-        """Open an archive file, which may be compressed. Raises ArchiveError and OSError."""
+    def opened(
+        cls, path: Path, *, limit: int, machine: str = "", scratch: Path | None = None
+    ) -> Iterator["ImageArchive"]:
+        """Open an archive file, which may be compressed. Raises ArchiveError and OSError.
+
+        A compressed one is unpacked in `scratch`, by default its own directory.
+        """
         with path.open("rb") as file:
             if MAGIC.match(file.read(MAGIC_BYTES)):
-                with tempfile.TemporaryFile(prefix=".", dir=path.parent) as plain:
+                with tempfile.TemporaryFile(prefix=".", dir=scratch or path.parent) as plain:
                     with as_archive_errors():
                         _unpack_whole(file, plain, limit)
                     yield cls(plain, limit, machine).scan()

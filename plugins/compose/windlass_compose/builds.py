@@ -1,0 +1,229 @@
+"""Compose's `build`: the local Docker for a Dockerfile, and otherwise the builder for Python projects."""
+
+import json
+import os
+import re
+from collections.abc import Callable, Iterator, Mapping
+from dataclasses import dataclass, field
+from pathlib import Path
+from typing import Any
+
+from windlass.client import Client
+from windlass.errors import ApiError, WindlassError
+from windlass_compose.loading.source import ComposeError
+from windlass_images.public import Builder, Image, PushedReference, PythonBuild, archive_path, image_name, push_image
+
+Table = Mapping[str, Any]
+DOCKERFILE = "Dockerfile"
+EXTENSION = "x-windlass"
+SERVICE_CONTEXT = "service:"
+REMOTE_CONTEXT = re.compile(r"[a-z][a-z0-9+.-]*://|git@|github\.com/")
+COMPOSE_FILES = ("compose*.y*ml", "docker-compose*.y*ml")
+PYTHON_KEYS = ("context", "dockerfile", "platforms", "pull", "no_cache")
+VALUE_OPTIONS = {"target": "--target", "network": "--network", "shm_size": "--shm-size"}
+LIST_OPTIONS = {
+    "cache_from": "--cache-from",
+    "cache_to": "--cache-to",
+    "entitlements": "--allow",
+    "extra_hosts": "--add-host",
+    "ssh": "--ssh",
+}
+MAPPING_OPTIONS = {"args": "--build-arg", "labels": "--label"}
+SWITCHES = {"no_cache": "--no-cache", "pull": "--pull", "privileged": "--allow=security.insecure"}
+
+
+async def build_images(
+    model: Table,
+    client: Client | None,
+    namespace: str,
+    *,
+    push: bool,
+    report: Callable[[str], None],
+    variables: Mapping[str, str],
+) -> dict[str, str]:
+    """Build the services that have `build`, and return a reference by digest for each service that runs such an image.
+
+    Without `push`, the references are the same, but nothing in the cluster changes and `client` may be None. Nothing is
+    pushed unless all builds succeed. `variables` are the project's, for build secrets. Raises ComposeError and ApiError.
+    """
+    services = model.get("services", {})
+    names = sorted(name for name, service in services.items() if service.get("build"))
+    with Builder.opened(client, report) as builder:
+        builds = _Builds(model, variables, builder, report)
+        built = {name: await builds.image_of(name) for name in names}
+        # A repository for each service keeps its reference unchanged when a service with the same build is removed.
+        references = {
+            name: str(PushedReference(namespace, image_name(name), digest=image.digest))
+            for name, image in built.items()
+        }
+        if push:
+            assert client is not None
+            for name, image in built.items():
+                pushed = await push_image(client, namespace, image_name(name), image, create_namespace=True)
+                report(f"service {name}: pushed {pushed.reference}, sent {pushed.sent_bytes / 1e6:.2f} MB")
+    by_image = {_tagged(_local_name(model, name)): references[name] for name in names}
+    users = {name: by_image.get(_tagged(service.get("image", ""))) for name, service in services.items()}
+    return {name: reference for name, reference in users.items() if reference} | references
+
+
+def _local_name(model: Table, name: str) -> str:
+    """Return the name that Compose gives a service's image, by which other services and Dockerfiles can use it."""
+    return str(model["services"][name].get("image") or f"{model['name']}-{name}".lower())
+
+
+def _tagged(image: str) -> str:
+    return image if ":" in image.rpartition("/")[2] else f"{image}:latest"
+
+
+@dataclass(slots=True)
+class _Builds:
+    """The images of one project. Services with equal settings share a build."""
+
+    model: Table
+    variables: Mapping[str, str]
+    builder: Builder
+    report: Callable[[str], None]
+    _images: dict[str, Image] = field(default_factory=dict)
+
+    async def image_of(self, name: str, dependents: tuple[str, ...] = ()) -> Image:
+        """Return a service's image, and first build those that it may start from."""
+        if name in dependents:
+            raise ComposeError(f"services.{name}.build: the builds form a cycle: {' -> '.join([*dependents, name])}")
+        if self._key(name) not in self._images:
+            for prerequisite in self._prerequisites(name):
+                await self.image_of(prerequisite, (*dependents, name))
+            try:
+                self._images[self._key(name)] = await self._build(name)
+            except ApiError:
+                raise
+            except WindlassError as error:
+                raise ComposeError(f"services.{name}.build: {error}") from error
+        return self._images[self._key(name)]
+
+    def _key(self, name: str) -> str:
+        service = self.model["services"][name]
+        return json.dumps([service.get("build"), service.get("platform")], sort_keys=True)
+
+    def _prerequisites(self, name: str) -> Iterator[str]:
+        services = self.model["services"]
+        for context in services[name]["build"].get("additional_contexts", {}).values():
+            if context.startswith(SERVICE_CONTEXT):
+                other = context.removeprefix(SERVICE_CONTEXT)
+                if not _needs_docker(services.get(other, {}).get("build")):
+                    raise ComposeError(f"services.{name}.build.additional_contexts: {other} has no Dockerfile to build")
+                yield other
+        # A Dockerfile may start `FROM` the image of a service that it depends on.
+        for other in services[name].get("depends_on", ()):
+            if _needs_docker(services.get(other, {}).get("build")):
+                yield other
+
+    async def _build(self, name: str) -> Image:
+        service = self.model["services"][name]
+        build = service["build"]
+        platform = _platform_of(service)
+        if not _needs_docker(build):
+            return await self.builder.from_python(self._python_build(name, build), platform)
+        if EXTENSION in build:
+            raise ComposeError(f"{EXTENSION} applies only without a Dockerfile; set the base image with FROM")
+        self.report(f"service {name}: building with Docker")
+        secrets, variables = self._secret_options(build)
+        arguments = [*_options(build), *self._name_options(name), *secrets, "--", build["context"]]
+        text = build.get("dockerfile_inline", "")
+        return await self.builder.from_dockerfile(arguments, platform, text=text, variables=variables)
+
+    def _python_build(self, name: str, build: Table) -> PythonBuild:
+        directory = Path(build["context"]).resolve()
+        if not any((directory / file).is_file() for file in ("pyproject.toml", "requirements.txt", "pylock.toml")):
+            raise ComposeError(f"{directory} has no {DOCKERFILE}, pyproject.toml or requirements.txt")
+        for key in sorted(build):
+            if key not in PYTHON_KEYS and not key.startswith("x-"):
+                self.report(f"warning: services.{name}.build.{key} has no effect without a Dockerfile")
+        base = _base_of(build)
+        # A changed Compose file should restart only the services that it changes, and it may have passwords.
+        excluded = [path for pattern in COMPOSE_FILES for path in directory.glob(pattern)]
+        secrets = self.model.get("secrets", {}).values()
+        excluded += [Path(secret["file"]).resolve() for secret in secrets if secret.get("file")]
+        return PythonBuild(
+            directory,
+            archive_path(base, directory) or base,
+            pull=build.get("pull", False),
+            no_cache=build.get("no_cache", False),
+            excluded=excluded,
+        )
+
+    def _name_options(self, name: str) -> Iterator[str]:
+        for other in self.model["services"]:
+            if self._key(other) == self._key(name):
+                yield f"--tag={_local_name(self.model, other).partition('@')[0]}"
+        for alias, context in self.model["services"][name]["build"].get("additional_contexts", {}).items():
+            if context.startswith(SERVICE_CONTEXT):
+                image = _local_name(self.model, context.removeprefix(SERVICE_CONTEXT))
+                yield f"--build-context={alias}=docker-image://{image}"
+            else:
+                yield f"--build-context={alias}={context}"
+
+    def _secret_options(self, build: Table) -> tuple[list[str], dict[str, str]]:
+        """Return the options for a build's secrets, and the variables that they refer to."""
+        options = []
+        variables = {}
+        for number, use in enumerate(build.get("secrets", ())):
+            secret = self.model["secrets"][use["source"]]
+            if secret.get("file"):
+                source = f"src={secret['file']}"
+            elif secret.get("environment") in self.variables:
+                # Under its own name, a variable such as DOCKER_HOST would change what the command does.
+                variable = f"WINDLASS_BUILD_SECRET_{number}"
+                variables[variable] = self.variables[secret["environment"]]
+                source = f"env={variable}"
+            else:
+                raise ComposeError(f"the secret {use['source']} needs a `file`, or an `environment` that is set")
+            fields = (f"id={use.get('target') or use['source']}", source)
+            options.append("--secret=" + ",".join(map(_csv_field, fields)))
+        return options, variables
+
+
+def _csv_field(text: str) -> str:
+    return '"' + text.replace('"', '""') + '"'
+
+
+def _needs_docker(build: Table | None) -> bool:
+    if not build:
+        return False
+    if build.get("dockerfile_inline") or build.get("dockerfile", DOCKERFILE) != DOCKERFILE:
+        return True
+    context = build["context"]
+    has_dockerfile = any(os.path.lexists(Path(context, name)) for name in (DOCKERFILE, DOCKERFILE.lower()))
+    return has_dockerfile or bool(REMOTE_CONTEXT.match(context))
+
+
+def _platform_of(service: Table) -> str:
+    platforms = [service["platform"]] if service.get("platform") else service["build"].get("platforms") or [""]
+    if len(platforms) > 1:
+        raise ComposeError("an image is built for only one of its `platforms`; choose it with the service's `platform`")
+    return str(platforms[0])
+
+
+def _base_of(build: Table) -> str:
+    settings = build.get(EXTENSION) or {}
+    base = settings.get("base", "") if isinstance(settings, dict) else None
+    if not isinstance(base, str) or set(settings) - {"base"}:
+        raise ComposeError(f"{EXTENSION} must have the form `{{base: IMAGE}}`")
+    return base
+
+
+def _options(build: Table) -> Iterator[str]:
+    """Yield the options of `docker build` for the keys that need nothing else from the project."""
+    if build.get("dockerfile_inline"):
+        yield "--file=-"
+    elif (dockerfile := build.get("dockerfile", DOCKERFILE)) != DOCKERFILE:
+        is_remote = REMOTE_CONTEXT.match(build["context"])
+        yield f"--file={dockerfile if is_remote else Path(build['context'], dockerfile)}"
+    yield from (f"{option}={build[key]}" for key, option in VALUE_OPTIONS.items() if build.get(key))
+    yield from (option for key, option in SWITCHES.items() if build.get(key))
+    for key, option in LIST_OPTIONS.items():
+        yield from (f"{option}={value}" for value in build.get(key, ()))
+    for key, option in MAPPING_OPTIONS.items():
+        yield from (f"{option}={name}={value}" for name, value in build.get(key, {}).items() if value is not None)
+    for name, limit in build.get("ulimits", {}).items():
+        value = f"{limit.get('soft', 0)}:{limit.get('hard', 0)}" if isinstance(limit, dict) else limit
+        yield f"--ulimit={name}={value}"

@@ -1,0 +1,106 @@
+"""Finds a base image in an archive, in the local Docker, in the cluster or in a registry, and puts it in the cache."""
+
+import asyncio
+import re
+from dataclasses import dataclass
+from pathlib import Path
+
+from windlass.client import Client
+from windlass_images import local_docker
+from windlass_images.building.cache import Cache, Entry
+from windlass_images.building.errors import BuildError, Report
+from windlass_images.references import PushedReference
+from windlass_oci import platforms
+from windlass_oci.archive import ArchivedImage, ImageArchive, LayerBlob
+from windlass_oci.image import MAX_UNPACKED_BYTES, Blob, copy_layer
+
+DOCKER_PREFIX = "docker-daemon:"
+ARCHIVE = re.compile(r"(?:oci|docker)-archive:(.+)|([./].*|.*\.(?:tar|tgz|tar\.\w+))")
+
+
+def archive_path(base: str, directory: Path) -> Path | None:
+    """Return the file that names a base image, or None if it is no archive. A relative path starts at `directory`."""
+    found = ARCHIVE.fullmatch(base)
+    return (directory / (found[1] or found[2])).resolve() if found else None
+
+
+@dataclass(frozen=True, slots=True)
+class Bases:
+    """The sources of base images. An entry's blobs are the configuration and then the layers."""
+
+    cache: Cache
+    client: Client | None
+    report: Report
+
+    async def fetch(self, base: str | Path, machine: str, *, pull: bool) -> Entry:
+        """Return a base image. As in Docker, a registry is asked only for an image that is not here, or with `pull`."""
+        if isinstance(base, Path):
+            return await asyncio.to_thread(self._from_archive, base, machine)
+        return await self._by_name(base, machine, pull=pull)
+
+    async def _by_name(self, base: str, machine: str, *, pull: bool) -> Entry:
+        if base.startswith(DOCKER_PREFIX):
+            return await asyncio.to_thread(self.from_docker, base.removeprefix(DOCKER_PREFIX), machine)
+        if pushed := PushedReference.parse(base):
+            return await self._from_cluster(pushed, machine)
+        key = ["pulled", base, machine]
+        if not pull and (entry := self.cache.load(key)):
+            return entry
+        if not pull and await asyncio.to_thread(_is_in_docker, base, machine):
+            return await asyncio.to_thread(self.from_docker, base, machine)
+        from windlass_images.building.pulling import pull_from_registry  # noqa: PLC0415 - most builds pull nothing
+
+        self.report(f"pulling {base}")
+        return self.cache.save(key, await pull_from_registry(base, machine, self.cache))
+
+    async def _from_cluster(self, reference: PushedReference, machine: str) -> Entry:
+        if self.client is None:
+            raise BuildError("it is in a cluster, and this command does not connect to one")
+        from windlass_images.building.pulling import pull_from_cluster  # noqa: PLC0415 - as above
+
+        return await pull_from_cluster(self.client, reference, machine, self.cache)
+
+    def from_docker(self, name: str, machine: str) -> Entry:
+        """Return an image of the local Docker. Blocks."""
+        image_id = local_docker.inspect_image(name)["Id"]
+        key = ["docker", image_id, machine]
+        if entry := self.cache.load(key):
+            return entry
+        with local_docker.saved_image(image_id, machine=machine) as (archive, image):
+            return self.cache.save(key, self._copy(archive, image))
+
+    def _from_archive(self, path: Path, machine: str) -> Entry:
+        status = path.stat()
+        key = ["archive", str(path), status.st_size, status.st_ctime_ns, machine]
+        if entry := self.cache.load(key):
+            return entry
+        with ImageArchive.opened(
+            path, limit=MAX_UNPACKED_BYTES, machine=machine, scratch=self.cache.directory
+        ) as archive:
+            images = archive.images()
+            if len(images) > 1:
+                raise BuildError(f"the archive has {len(images)} images; save only the base image")
+            return self.cache.save(key, self._copy(archive, images[0]))
+
+    def _copy(self, archive: ImageArchive, image: ArchivedImage) -> Entry:
+        config = Blob.stored(archive.read_document(image.config_file), self.cache.directory)
+        return Entry([config, *(self._copy_layer(archive, layer) for layer in image.layers)])
+
+    def _copy_layer(self, archive: ImageArchive, layer: LayerBlob) -> Blob:
+        key = ["layer", layer.diff_id]
+        entry = self.cache.load(key)
+        if entry is None:
+            copied = copy_layer(archive, layer, self.cache.directory)
+            entry = self.cache.save(key, Entry([copied.blob]))
+        return entry.blobs[0]
+
+
+def _is_in_docker(name: str, machine: str) -> bool:
+    try:
+        inspected = local_docker.inspect_image(name)
+    except local_docker.DockerError:
+        return False
+    return (
+        platforms.preference({"os": inspected.get("Os"), "architecture": inspected.get("Architecture")}, machine)
+        is not None
+    )

@@ -1,0 +1,80 @@
+"""Writes layers that depend only on the names and contents of files, and on whether they are executable. Blocks."""
+
+import io
+import os
+import posixpath
+import stat
+import tarfile
+from collections.abc import Mapping
+from dataclasses import dataclass
+from pathlib import Path
+
+from windlass_oci.image import Layer, LayerWriter
+
+MTIME = 315_619_200
+"""1980-01-02. Python cannot put an older file into a zip archive."""
+CREATED = "1980-01-02T00:00:00Z"
+
+
+@dataclass(frozen=True, slots=True)
+class Directory:
+    """A directory. It needs to be listed only if it may be empty."""
+
+
+@dataclass(frozen=True, slots=True)
+class Link:
+    """A symlink."""
+
+    target: str
+
+
+@dataclass(frozen=True, slots=True)
+class Generated:
+    """A file whose content is in memory."""
+
+    content: bytes
+    is_executable: bool = False
+
+
+Member = Path | Directory | Link | Generated
+"""A path stands for a copy of that regular file."""
+
+
+def write_layer(members: Mapping[str, Member], directory: Path) -> Layer:
+    """Write a layer to a directory of blobs. The keys are absolute paths in the image."""
+    complete = dict(members)
+    for name in members:
+        parent = posixpath.dirname(name)
+        while parent != "/" and parent not in complete:
+            complete[parent] = Directory()
+            parent = posixpath.dirname(parent)
+    writer = LayerWriter(directory)
+    with writer.opened() as stream, tarfile.open(fileobj=stream, mode="w", encoding="utf-8") as tar:
+        for name in sorted(complete):
+            _add(tar, name, complete[name])
+    return writer.layer
+
+
+def _add(tar: tarfile.TarFile, name: str, member: Member) -> None:
+    info = tarfile.TarInfo(name.removeprefix("/"))
+    info.mtime = MTIME
+    info.mode = 0o755
+    match member:
+        case Directory():
+            info.type = tarfile.DIRTYPE
+            tar.addfile(info)
+        case Link(target):
+            info.type = tarfile.SYMTYPE
+            info.linkname = target
+            tar.addfile(info)
+        case Generated(content, is_executable):
+            info.size = len(content)
+            info.mode = 0o755 if is_executable else 0o644
+            tar.addfile(info, io.BytesIO(content))
+        case Path():
+            # The file may have become a symlink since it was selected.
+            with open(member, "rb", opener=lambda path, flags: os.open(path, flags | os.O_NOFOLLOW)) as file:
+                status = os.fstat(file.fileno())
+                info.size = status.st_size
+                info.mode = 0o755 if status.st_mode & stat.S_IXUSR else 0o644
+                tar.addfile(info, file)

@@ -1,0 +1,138 @@
+"""The packages whose source is in the project: what their pyproject.toml declares, and how they are installed.
+
+They are installed in place, as with `pip install -e`, but without a build backend. That keeps a change of code out of the
+dependency layer, and takes no time.
+"""
+
+import posixpath
+import re
+import tomllib
+from collections.abc import Iterator, Mapping
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Any, Self, TypeVar
+
+from windlass_images.building.errors import BuildError
+from windlass_images.building.interpreter import ENVIRONMENT
+from windlass_images.building.layers import Generated
+from windlass_images.building.sources import read_text
+
+T = TypeVar("T")
+SHEBANG = f"#!{ENVIRONMENT}/bin/python\n"
+COMPILING_BACKENDS = ("maturin", "mesonpy", "scikit_build_core")
+NAME = re.compile(r"\w[\w.+-]*")
+ENTRY_POINT = re.compile(r"\s*(?P<module>[\w.]+)\s*:\s*(?P<function>(?P<first>\w+)[\w.]*)\s*(\[.*\]\s*)?")
+
+
+@dataclass(frozen=True, slots=True)
+class Document:
+    """A TOML file. One that does not exist is empty."""
+
+    path: Path
+    content: Mapping[str, Any]
+
+    @classmethod
+    def read(cls, path: Path) -> Self:
+        """Parse a file. Raises BuildError and OSError."""
+        try:
+            return cls(path, tomllib.loads(read_text(path)))
+        except tomllib.TOMLDecodeError as error:
+            raise BuildError(f"{path} is invalid: {error}") from error
+
+    def get(self, key: str, default: T) -> T:
+        """Return the value of a dotted key. Raises BuildError unless it has the type of `default`."""
+        value = self.find(key)
+        if value is None:
+            return default
+        if not isinstance(value, type(default)):
+            raise BuildError(f"{self.path}: {key} must be of type {type(default).__name__}")
+        return value
+
+    def find(self, key: str) -> Any:
+        """Return the value of a dotted key, or None."""
+        value: Any = self.content
+        for name in key.split("."):
+            value = value.get(name) if isinstance(value, dict) else None
+        return value
+
+
+def normalized(name: str) -> str:
+    """Return a package's name as PyPI compares it."""
+    return re.sub(r"[-_.]+", "-", name).lower()
+
+
+class Package:
+    """A directory of the project, with or without a pyproject.toml."""
+
+    def __init__(self, directory: Path) -> None:
+        self.directory = directory
+        self.pyproject = Document.read(directory / "pyproject.toml")
+        self.name = self._field("name", "")
+        if self.name and not NAME.fullmatch(self.name):
+            raise BuildError(f"{self.pyproject.path}: {self.name!r} is not a valid project name")
+        backend = self.pyproject.get("build-system.build-backend", "")
+        if backend.startswith(COMPILING_BACKENDS):
+            raise BuildError(f"{self.pyproject.path}: the backend {backend} compiles code, which needs a Dockerfile")
+
+    def _field(self, key: str, default: T) -> T:
+        return self.pyproject.get(f"project.{key}", default) or self.pyproject.get(f"tool.poetry.{key}", default)
+
+    @property
+    def scripts(self) -> Mapping[str, Any]:
+        """The entry point of each console script."""
+        return self._field("scripts", dict[str, Any]())
+
+    def installed_files(self, location: str, site_packages: str) -> dict[str, Generated]:
+        """Return the files that install the package, whose directory is `location` in the image."""
+        stem = normalized(self.name).replace("-", "_")
+        roots = dict.fromkeys(posixpath.normpath(posixpath.join(location, root)) for root in self._import_roots())
+        texts = {f"_{stem or 'project'}.pth": "".join(f"{root}\n" for root in roots)}
+        if self.name:
+            texts |= self._metadata(stem)
+        files = {f"{site_packages}/{name}": Generated(text.encode()) for name, text in texts.items()}
+        for name, entry_point in self.scripts.items():
+            files[f"{ENVIRONMENT}/bin/{name}"] = Generated(self._script(name, entry_point), is_executable=True)
+        return files
+
+    def _import_roots(self) -> Iterator[str]:
+        """Yield the directories that the build backends would take packages from."""
+        declared = [
+            self.pyproject.get("tool.setuptools.package-dir", dict[str, Any]()).get(""),
+            *self.pyproject.get("tool.setuptools.packages.find.where", list[Any]()),
+            self.pyproject.find("tool.uv.build-backend.module-root"),
+            self.pyproject.find("tool.pdm.build.package-dir"),
+        ]
+        for table in ("tool.hatch.build.targets.wheel", "tool.hatch.build"):
+            packages = self.pyproject.get(f"{table}.packages", list[Any]())
+            declared += [posixpath.dirname(str(package).rstrip("/")) for package in packages]
+        included = self.pyproject.get("tool.poetry.packages", list[Any]())
+        declared += [package.get("from") for package in included if isinstance(package, dict)]
+        yield from (root for root in declared if isinstance(root, str) and root.isprintable())
+        if (self.directory / "src").is_dir() and not (self.directory / "src/__init__.py").exists():
+            yield "src"
+        yield "."
+
+    def _metadata(self, stem: str) -> dict[str, str]:
+        """Return what `importlib.metadata` needs for the version and the entry points."""
+        version = self._field("version", "") or "0"  # only the build backend knows a dynamic one
+        if not re.fullmatch(r"[\w.+!-]+", version):
+            raise BuildError(f"{self.pyproject.path}: {version!r} is not a valid version")
+        groups = {"console_scripts": self.scripts, **self.pyproject.get("project.entry-points", dict[str, Any]())}
+        lines = []
+        for group, entry_points in groups.items():
+            if not isinstance(entry_points, dict):
+                raise BuildError(f"{self.pyproject.path}: the entry point group {group!r} must be a table")
+            lines += [f"[{group}]\n", *(f"{name} = {value}\n" for name, value in entry_points.items())]
+        directory = f"{stem}-{version.replace('-', '_')}.dist-info"
+        return {
+            f"{directory}/METADATA": f"Metadata-Version: 2.1\nName: {self.name}\nVersion: {version}\n",
+            f"{directory}/entry_points.txt": "".join(lines),
+        }
+
+    def _script(self, name: str, entry_point: object) -> bytes:
+        found = ENTRY_POINT.fullmatch(str(entry_point))
+        if found is None or not NAME.fullmatch(name):
+            raise BuildError(f'{self.pyproject.path}: the script {name!r} must have the form NAME = "MODULE:FUNCTION"')
+        # multiprocessing imports the script again in its child processes.
+        body = 'import sys\nfrom {module} import {first}\nif __name__ == "__main__":\n    sys.exit({function}())\n'
+        return (SHEBANG + body.format_map(found.groupdict())).encode()

@@ -1,0 +1,100 @@
+"""The builds of one command, which share the cache and the choice of a platform."""
+
+import asyncio
+import platform
+import re
+import tempfile
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import contextmanager
+from pathlib import Path
+
+from windlass.apis.resources import NODES
+from windlass.client import Client
+from windlass.errors import ForbiddenError, NotFoundError
+from windlass_images import local_docker
+from windlass_images.building.bases import Bases
+from windlass_images.building.builder import PythonBuild, build_python
+from windlass_images.building.cache import Cache, default_directory
+from windlass_images.building.errors import BuildError, Report
+from windlass_images.references import MAX_NAME_LENGTH
+from windlass_oci import platforms
+from windlass_oci.image import Image
+
+ARCHITECTURE_LABEL = "kubernetes.io/arch"
+SAMPLED_NODES = 100
+
+
+def image_name(text: str) -> str:
+    """Return a valid name for the image of a directory or a service."""
+    return re.sub(r"[^a-z0-9]+", "-", text.lower())[:MAX_NAME_LENGTH].strip("-") or "app"
+
+
+@contextmanager
+def _as_build_errors() -> Iterator[None]:
+    try:
+        yield
+    except OSError as error:
+        place = f"{error.filename}: " if error.filename else ""
+        raise BuildError(f"cannot build the image: {place}{error.strerror or error}") from error
+
+
+class Builder:
+    """Builds images for a `platform` such as `linux/arm64`. Without one, they are for the nodes of the client's cluster."""
+
+    def __init__(self, bases: Bases, scratch: Path) -> None:
+        self._bases = bases
+        self._scratch = scratch
+        self._default_platform = ""
+
+    @classmethod
+    @contextmanager
+    def opened(cls, client: Client | None, report: Report) -> Iterator["Builder"]:
+        """Yield a builder, whose images are valid inside the block. An OSError in it becomes a BuildError."""
+        with _as_build_errors():
+            cache = Cache(default_directory())
+            with tempfile.TemporaryDirectory(prefix=".", dir=cache.directory) as scratch:
+                yield cls(Bases(cache, client, report), Path(scratch))
+
+    async def from_python(self, build: PythonBuild, platform: str = "") -> Image:
+        """Build a Python project. Raises WindlassError."""
+        machine = await self._machine(platform)
+        with _as_build_errors():
+            return await build_python(build, machine, self._bases, self._scratch)
+
+    async def from_dockerfile(
+        self, arguments: Sequence[str], platform: str = "", *, text: str = "", variables: Mapping[str, str]
+    ) -> Image:
+        """Run `docker build` with arguments, standard input and more variables. Raises WindlassError."""
+        machine = await self._machine(platform)
+        if platform or platforms.native(machine) != platforms.native():
+            arguments = [f"--platform={platform or platforms.native(machine)}", *arguments]
+        with _as_build_errors():
+            image_id = await asyncio.to_thread(local_docker.build_image, arguments, text, variables)
+            entry = await asyncio.to_thread(self._bases.from_docker, image_id, machine)
+        return Image.of(entry.blobs[0], entry.blobs[1:])
+
+    async def _machine(self, name: str) -> str:
+        if not name and not self._default_platform:
+            self._default_platform = await self._platform_of_nodes() or platform.machine()
+        try:
+            return platforms.machine_of(name or self._default_platform)
+        except ValueError as error:
+            raise BuildError(str(error)) from error
+
+    async def _platform_of_nodes(self) -> str:
+        """Return the most common architecture in the cluster, or '' if there is none or the user may not see it."""
+        if self._bases.client is None:
+            return ""
+        try:
+            nodes = await self._bases.client.list(NODES, limit=SAMPLED_NODES, metadata_only=True)
+        except (ForbiddenError, NotFoundError):
+            self._bases.report(
+                f"warning: cannot list the nodes, so the image is for this machine's {platforms.native()}"
+            )
+            return ""
+        labels = [node["metadata"].get("labels") or {} for node in nodes["items"]]
+        architectures = sorted(found[ARCHITECTURE_LABEL] for found in labels if ARCHITECTURE_LABEL in found)
+        chosen: str = max(architectures, key=architectures.count, default="")
+        if len(set(architectures)) > 1:
+            self._bases.report(f"warning: the nodes have several architectures, and the image runs only on {chosen}")
+        return chosen

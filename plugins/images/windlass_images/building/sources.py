@@ -1,0 +1,116 @@
+"""Selects the files of a project that belong in its image. The calls block."""
+
+import os
+import re
+from collections.abc import Collection, Iterator, Sequence
+from pathlib import Path
+
+from windlass_images.building.errors import BuildError, Report
+from windlass_images.building.ignoring import DockerRules, GitRules, Parts, is_ignored_by_git
+from windlass_images.building.layers import Directory, Link, Member
+
+MAX_FILES = 200_000
+MAX_BYTES = 2 << 30
+MAX_DEPTH = 200
+"""Nodes reject a layer with more than 256 levels."""
+MAX_TEXT_BYTES = 32 << 20
+"""The limit of an ignore file, a pyproject.toml or a lock file."""
+NEVER = re.compile(r"\.env(rc|[._~-].*)?|.*\.env|\.git|\.hg|\.svn|\.venv|__pycache__", re.IGNORECASE | re.DOTALL)
+ENVIRONMENT_MARKERS = ("pyvenv.cfg", "conda-meta")
+
+
+def read_text(path: Path) -> str:
+    """Return a text file, or '' if there is none. PowerShell redirects output, such as `pip freeze`, as UTF-16."""
+    if not path.is_file():
+        return ""
+    if path.stat().st_size > MAX_TEXT_BYTES:
+        raise BuildError(f"{path} exceeds the limit of {MAX_TEXT_BYTES} bytes")
+    data = path.read_bytes()
+    if data.startswith((b"\xff\xfe", b"\xfe\xff")):
+        return data.decode("utf-16", errors="replace")
+    return data.decode("utf-8-sig", errors="surrogateescape")
+
+
+def select_files(root: Path, excluded: Collection[Path], report: Report) -> dict[str, Member]:
+    """Return the members of the code layer by their paths in `root`. `root` and `excluded` are resolved paths."""
+    prefix, outer_rules = _enclosing_rules(root, report)
+    walk = _Walk(root, prefix, excluded, report)
+    return dict(walk.members_of((), outer_rules))
+
+
+def _enclosing_rules(root: Path, report: Report) -> tuple[Parts, list[GitRules]]:
+    """Return the project's path in its repository, and the rules of the directories above it."""
+    repository = next((directory for directory in (root, *root.parents) if (directory / ".git").exists()), root)
+    prefix = root.relative_to(repository).parts
+    rules = [GitRules(read_text(repository / ".git/info/exclude"), 0)]
+    for depth in range(len(prefix)):
+        rules.append(GitRules(read_text(repository.joinpath(*prefix[:depth], ".gitignore")), depth))
+        if is_ignored_by_git(rules, prefix[: depth + 1], is_directory=True):
+            report(f"warning: the repository {repository} ignores {root}, so only the project's own ignore files apply")
+            return (), []
+    return prefix, rules
+
+
+class _Walk:
+    """One pass over a project. It never enters a symlink."""
+
+    def __init__(self, root: Path, prefix: Parts, excluded: Collection[Path], report: Report) -> None:
+        self._root = root
+        self._prefix = prefix
+        self._excluded = set(map(str, excluded))
+        self._report = report
+        self._docker = DockerRules(read_text(root / ".dockerignore"))
+        self._file_count = 0
+        self._total_bytes = 0
+
+    def members_of(self, parent: Parts, outer_rules: Sequence[GitRules]) -> Iterator[tuple[str, Member]]:
+        directory = self._root.joinpath(*parent)
+        if len(parent) > MAX_DEPTH:
+            raise BuildError(f"{directory} is more than {MAX_DEPTH} levels deep; add it to .dockerignore")
+        own_text = read_text(directory / ".gitignore")
+        rules = [*outer_rules, GitRules(own_text, len(self._prefix) + len(parent))] if own_text else outer_rules
+        with os.scandir(directory) as listing:
+            entries = list(listing)
+        for entry in entries:
+            path = (*parent, entry.name)
+            if self._is_left_out(entry, path, rules):
+                continue
+            is_wanted = not self._docker.is_ignored(path)
+            if is_wanted and (member := self._member(entry)) is not None:
+                yield "/".join(path), member
+            if entry.is_dir(follow_symlinks=False) and (is_wanted or self._docker.has_exception_below(path)):
+                yield from self.members_of(path, rules)
+
+    def _is_left_out(self, entry: os.DirEntry[str], path: Parts, rules: Sequence[GitRules]) -> bool:
+        """Return whether an entry is excluded together with everything in it."""
+        is_directory = entry.is_dir(follow_symlinks=False)
+        if NEVER.fullmatch(entry.name) or entry.path in self._excluded:
+            return True
+        if is_ignored_by_git(rules, self._prefix + path, is_directory=is_directory):
+            return True
+        return is_directory and any(os.path.lexists(Path(entry.path, name)) for name in ENVIRONMENT_MARKERS)
+
+    def _member(self, entry: os.DirEntry[str]) -> Member | None:
+        """Return an entry's member, or None for what an image cannot have, such as a socket."""
+        self._count(entry)
+        if entry.is_symlink():
+            return self._link(Path(entry.path))
+        if entry.is_dir():
+            return Directory()
+        return Path(entry.path) if entry.is_file() else None
+
+    def _link(self, path: Path) -> Link | None:
+        target = Path(os.path.realpath(path))
+        if not target.is_relative_to(self._root):
+            self._report(f"warning: {path} is left out of the image, because it links outside the project")
+            return None
+        return Link(os.path.relpath(target, path.parent))
+
+    def _count(self, entry: os.DirEntry[str]) -> None:
+        self._file_count += 1
+        self._total_bytes += entry.stat(follow_symlinks=False).st_size
+        if self._file_count > MAX_FILES or self._total_bytes > MAX_BYTES:
+            raise BuildError(
+                f"{self._root} has more than {MAX_FILES} files or {MAX_BYTES >> 30} GiB, counted up to {entry.path}; "
+                "list what the image does not need in .dockerignore"
+            )

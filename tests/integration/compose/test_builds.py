@@ -1,0 +1,157 @@
+"""Compose's `build`, without a cluster."""
+
+import json
+import os
+import sys
+
+import pytest
+import yaml
+
+from tests.support.python_images import python_base, write_files
+from tests.support.saved_images import docker_archive
+from windlass.testing.dockerd import PrivateDockerd
+from windlass_compose.builds import build_images
+from windlass_compose.loading import ComposeError, load_project, local_source
+
+PYTHON_BUILD = {"context": ".", "x-windlass": {"base": "./base.tar"}}
+FAILING_DOCKER = """\
+import json, os, sys
+with open(sys.argv[0] + ".json", "w") as record:
+    json.dump([sys.argv[3:], sys.stdin.read(), dict(os.environ)], record)
+sys.exit(3)
+"""
+
+
+@pytest.fixture
+def reported():
+    return []
+
+
+@pytest.fixture
+def project(tmp_path):
+    return write_files(tmp_path / "shop", {"requirements.txt": "", "app.py": ""})
+
+
+@pytest.fixture
+def build(tmp_path, project, reported, monkeypatch):
+    monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path / "cache"))
+    monkeypatch.delenv("SUDO_UID", raising=False)
+    (project / "base.tar").write_bytes(docker_archive(python_base()))
+
+    async def build(services, **more):
+        text = yaml.safe_dump({"services": services, **more})
+        write_files(project, {"compose.yaml": text})
+        loaded = load_project({str(project / "compose.yaml"): text.encode()}, local_source())
+        return await build_images(
+            loaded.model, None, "shop", push=False, report=reported.append, variables=loaded.variables
+        )
+
+    return build
+
+
+def digest_in(reference):
+    return reference.partition("@")[2]
+
+
+async def test_services_share_an_image_that_changes_only_with_the_code(build, project):
+    secrets = {"key": {"file": "key.txt"}}
+    web = {"build": PYTHON_BUILD, "image": "shop", "secrets": ["key"]}
+    services = {
+        "web": web,
+        "DB_migrate": {"build": PYTHON_BUILD},
+        "worker": {"image": "shop:latest"},
+        "db": {"image": "pg"},
+    }
+    first = await build(services, secrets=secrets)
+    digest = digest_in(first["web"])
+    assert first == {
+        "web": f"windlass.internal/shop/web@{digest}",
+        "worker": f"windlass.internal/shop/web@{digest}",
+        "DB_migrate": f"windlass.internal/shop/db-migrate@{digest}",
+    }
+    write_files(project, {"key.txt": "secret", ".env": "A=1"})
+    assert await build({"web": web}, secrets=secrets) == {"web": first["web"]}
+    write_files(project, {"app.py": "changed"})
+    assert await build({"web": web}, secrets=secrets) != {"web": first["web"]}
+
+
+async def test_keys_that_need_a_dockerfile_are_reported(build, reported):
+    await build({"web": {"build": PYTHON_BUILD | {"args": {"A": "1"}}}})
+    assert "warning: services.web.build.args has no effect without a Dockerfile" in reported
+
+
+@pytest.mark.parametrize(
+    ("settings", "message"),
+    [
+        ({"context": "empty"}, "has no Dockerfile, pyproject.toml or requirements.txt"),
+        ({"x-windlass": {"image": "a"}}, "must have the form"),
+        ({"x-windlass": {"base": "missing.tar"}}, "missing.tar: No such file"),
+        ({"dockerfile_inline": "FROM a"}, "applies only without a Dockerfile"),
+        ({"platforms": ["linux/amd64", "linux/arm64"]}, "only one of its `platforms`"),
+        ({"platforms": ["windows/amd64"]}, "is not a Linux platform"),
+    ],
+)
+async def test_an_error_names_the_service(build, settings, message):
+    with pytest.raises(ComposeError, match=rf"services\.web\.build: .*{message}"):
+        await build({"web": {"build": PYTHON_BUILD | settings}})
+
+
+async def test_the_keys_become_options_of_docker_build(build, project, tmp_path, monkeypatch):
+    docker = write_files(tmp_path, {"docker": f"#!{sys.executable}\n{FAILING_DOCKER}"}) / "docker"
+    docker.chmod(0o755)
+    monkeypatch.setenv("PATH", str(tmp_path))
+    write_files(project, {".env": "TOKEN=secret"})
+    settings = {
+        "dockerfile_inline": "FROM a",
+        "args": ["A=b c", "UNSET"],
+        "target": "prod",
+        "no_cache": True,
+        "extra_hosts": {"db": "10.0.0.1"},
+        "ulimits": {"nofile": {"soft": 1, "hard": 2}},
+        "additional_contexts": {"docs": "docs"},
+        "secrets": [{"source": "token", "target": "pip"}],
+    }
+    with pytest.raises(ComposeError, match="`docker build` failed with status 3"):
+        await build(
+            {"web": {"build": settings, "platform": "linux/arm64"}}, secrets={"token": {"environment": "TOKEN"}}
+        )
+    arguments, text, variables = json.loads((tmp_path / "docker.json").read_text())
+    assert arguments == [
+        "--platform=linux/arm64",
+        "--file=-",
+        "--target=prod",
+        "--no-cache",
+        "--add-host=db=10.0.0.1",
+        "--build-arg=A=b c",
+        "--ulimit=nofile=1:2",
+        "--tag=shop-web",
+        f"--build-context=docs={project}/docs",
+        '--secret="id=pip","env=WINDLASS_BUILD_SECRET_0"',
+        "--",
+        str(project),
+    ]
+    assert (text, variables["WINDLASS_BUILD_SECRET_0"]) == ("FROM a", "secret")
+
+
+@pytest.mark.docker
+@pytest.mark.long
+async def test_docker_builds_a_shared_context_once_and_provides_base_images(build, project, reported, monkeypatch):
+    with PrivateDockerd.temporary() as daemon:
+        monkeypatch.setenv("DOCKER_HOST", daemon.endpoint)
+        (project / "slim.tar").write_bytes(docker_archive(python_base()))
+        daemon.docker("load", "--input", os.fspath(project / "slim.tar"))
+        write_files(project, {"image/Dockerfile": "FROM python:slim\nCOPY file /\n", "image/file": "1"})
+        derived = {"context": "image", "dockerfile_inline": "FROM shop-second\nENV A=1"}
+        services = {
+            "derived": {"build": derived, "depends_on": ["first"]},
+            "first": {"build": "image"},
+            "second": {"build": "image"},
+            "python": {"build": {"context": ".", "x-windlass": {"base": "python:slim"}}},
+        }
+        built = await build(services)
+        assert digest_in(built["first"]) == digest_in(built["second"])
+        assert len({digest_in(reference) for reference in built.values()}) == 3
+        assert sum("with Docker" in line for line in reported) == 2
+        assert await build(services) == built
+        write_files(project, {"image/file": "2"})
+        assert (await build(services))["derived"] != built["derived"]

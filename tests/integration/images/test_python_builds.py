@@ -1,0 +1,236 @@
+"""Builds of Python projects with the real uv, from wheels in a directory."""
+
+import hashlib
+import os
+import shutil
+import subprocess
+import sys
+import zipfile
+
+import pytest
+from uv import find_uv_bin
+
+from tests.support.python_images import SITE_PACKAGES, BuiltImage, python_base, write_files
+from tests.support.registries import fake_registry
+from tests.support.saved_images import docker_archive, oci_archive
+from tests.support.small_wheels import write_wheel
+from windlass_images.building import cache
+from windlass_images.building.errors import BuildError
+from windlass_images.public import Builder, PythonBuild
+
+PROJECT = '[project]\nname = "my-app"\nversion = "1.2"\nrequires-python = ">=3.11"\ndependencies = [{}]\n'
+NATIVE_TAGS = ("manylinux_2_28_x86_64", "manylinux_2_39_x86_64", "manylinux_2_17_aarch64", "musllinux_1_2_aarch64")
+
+
+@pytest.fixture(autouse=True)
+def wheels(tmp_path, monkeypatch):
+    directory = tmp_path / "wheels"
+    directory.mkdir()
+    for version in ("1", "2"):
+        with zipfile.ZipFile(write_wheel(directory, "tool", version, 'plain; extra == "more"'), "a") as wheel:
+            wheel.writestr(f"tool-{version}.dist-info/entry_points.txt", "[console_scripts]\ntool = tool:main\n")
+    write_wheel(directory, "plain", "1")
+    for tag in NATIVE_TAGS:
+        write_wheel(directory, "native", "1", tag=f"cp312-cp312-{tag}")
+    (tmp_path / "uv.toml").write_text(f'no-index = true\nfind-links = ["{directory}"]\n')
+    monkeypatch.setenv("UV_CONFIG_FILE", str(tmp_path / "uv.toml"))
+    monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path / "cache"))
+    monkeypatch.delenv("SUDO_UID", raising=False)
+    monkeypatch.setenv("PATH", "")  # no Docker
+    return directory
+
+
+@pytest.fixture
+def reported():
+    return []
+
+
+@pytest.fixture
+def project(tmp_path):
+    return tmp_path / "project"
+
+
+@pytest.fixture
+def build(tmp_path, project, reported):
+    default_base = tmp_path / "base.tar"
+    default_base.write_bytes(docker_archive(python_base(architecture="amd64")))
+
+    async def build(files=(), *, directory=project, base=default_base, platform="linux/amd64", **options):
+        write_files(directory, dict(files))
+        with Builder.opened(None, reported.append) as builder:
+            return BuiltImage(await builder.from_python(PythonBuild(directory, base, **options), platform))
+
+    return build
+
+
+def uv(directory, *arguments):
+    subprocess.run([find_uv_bin(), *arguments, "-q", "--python", sys.executable], cwd=directory, check=True)
+
+
+def installed(image):
+    return {name.split("/")[-2].removesuffix(".dist-info") for name in image.dependencies if name.endswith("/METADATA")}
+
+
+async def test_an_image_has_an_environment_with_scripts_and_the_project_in_it(build, tmp_path):
+    pyproject = PROJECT.format('"tool"') + '[project.scripts]\nserve = "my_app.cli:app.run"\n'
+    image = await build({"pyproject.toml": pyproject, "src/my_app/cli.py": "", ".env": "A=1"})
+    assert len(image.layer_digests) == len(image.config["rootfs"]["diff_ids"]) == 4
+    assert image.config["config"]["Env"][0] == "PATH=/venv/bin:/usr/local/bin:/usr/bin"
+    assert (image.config["config"]["Cmd"], image.config["config"]["WorkingDir"]) == (["serve"], "/app")
+    assert image.dependencies["venv/bin/python"] == "/usr/local/bin/python3.12"
+    assert image.dependencies["venv/bin/tool"].startswith("#!/venv/bin/python\n")
+    assert not any(path in text for path in (sys.prefix, str(tmp_path)) for text in image.dependencies.values())
+    assert {name for name in image.code if name.startswith("app/")} == {"app/pyproject.toml", "app/src/my_app/cli.py"}
+    assert image.code[f"{SITE_PACKAGES}/_my_app.pth"] == "/app/src\n/app\n"
+    assert "Version: 1.2" in image.code[f"{SITE_PACKAGES}/my_app-1.2.dist-info/METADATA"]
+    write_files(tmp_path, {"serve.py": image.code["venv/bin/serve"], "my_app/cli.py": "class app:\n run = lambda: 7"})
+    assert subprocess.run([sys.executable, tmp_path / "serve.py"], check=False).returncode == 7
+
+
+async def test_the_digest_does_not_depend_on_the_directory_times_or_umask(build, tmp_path, wheels, monkeypatch):
+    files = {"requirements.txt": "./plain-1-py3-none-any.whl\ntool==1", "a/b.py": "", ".gitignore": "*.whl"}
+    digests = set()
+    for name, umask in (("first", 0o022), ("sec ond", 0o077)):
+        monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path / f"{name}-cache"))
+        previous = os.umask(umask)
+        try:
+            directory = write_files(tmp_path / name, files)
+            shutil.copy(wheels / "plain-1-py3-none-any.whl", directory)
+            os.utime(directory / "a/b.py", (umask, umask))
+            digests.add((await build(directory=directory)).digest)
+        finally:
+            os.umask(previous)
+        # uv writes another kind of script for an interpreter with a space in its path.
+        (tmp_path / f"{name} env").symlink_to(sys.prefix)
+        monkeypatch.setattr(sys, "executable", str(tmp_path / f"{name} env/bin/python"))
+    assert len(digests) == 1
+
+
+async def test_only_a_change_of_the_dependencies_installs_them_again(build, reported):
+    first = await build({"requirements.txt": "-r more/base.txt", "more/base.txt": "tool==1", "app.py": "a = 1"})
+    reported.clear()
+    second = await build({"app.py": "a = 2"})
+    assert not reported
+    assert first.layer_digests[:-1] == second.layer_digests[:-1]
+    assert first.layer_digests[-1] != second.layer_digests[-1]
+    assert second.config["config"]["Cmd"] == ["python", "app.py"]
+    assert installed(await build({"more/base.txt": "tool==2"})) == {"tool-2"}
+
+
+async def test_a_damaged_cache_is_repaired_and_unused_files_expire(build):
+    first = await build({"requirements.txt": "plain"})
+    for path in cache.default_directory().glob("sha256-*"):
+        if not path.suffix:
+            path.write_bytes(b"")
+    unused = write_files(cache.default_directory(), {"unused": ""}) / "unused"
+    os.utime(unused, (0, 0))
+    assert (await build()).digest == first.digest
+    assert not unused.exists()
+
+
+@pytest.mark.parametrize(
+    ("architecture", "glibc", "tag"),
+    [
+        ("amd64", 36, NATIVE_TAGS[0]),
+        ("amd64", 41, NATIVE_TAGS[1]),
+        ("arm64", 36, NATIVE_TAGS[2]),
+        ("arm64", None, NATIVE_TAGS[3]),
+    ],
+)
+async def test_wheels_and_markers_are_for_the_image(build, tmp_path, architecture, glibc, tag):
+    bases = [python_base(architecture=name, glibc=glibc) for name in ("amd64", "arm64")]
+    (tmp_path / "both.tar").write_bytes(oci_archive(*bases))
+    files = {"requirements.txt": "native\nplain; python_version == '3.12'\ntool; python_version != '3.12'"}
+    image = await build(files, base=tmp_path / "both.tar", platform=f"linux/{architecture}")
+    assert image.config["architecture"] == architecture
+    assert installed(image) == {"native-1", "plain-1"}
+    assert tag in image.dependencies[f"{SITE_PACKAGES}/native-1.dist-info/WHEEL"]
+
+
+@pytest.mark.parametrize("lock", ["uv.lock", "pylock.toml"])
+async def test_a_lock_file_decides_the_versions_until_it_is_out_of_date(build, project, lock):
+    pyproject = PROJECT + '[dependency-groups]\ndev = ["plain"]\n'
+    write_files(project, {"pyproject.toml": pyproject.format('"tool<2"')})
+    uv(project, *(["lock"] if lock == "uv.lock" else ["pip", "compile", "pyproject.toml", "-o", lock]))
+    assert installed(await build({"pyproject.toml": pyproject.format('"tool"')})) == {"tool-1"}
+    for requirement, missing in (("tool>=2", "tool>=2"), ("tool[more]", "plain")):
+        with pytest.raises(BuildError, match=f"{lock} is out of date: .* needs {missing}"):
+            await build({"pyproject.toml": pyproject.format(f'"{requirement}"')})
+
+
+async def test_hashes_are_verified(build, wheels):
+    digest = hashlib.sha256((wheels / "tool-1-py3-none-any.whl").read_bytes()).hexdigest()
+    files = {
+        "pyproject.toml": PROJECT.format('"tool"'),
+        "requirements.txt": f"-e .\ntool==1 \\\n  --hash=sha256:{digest}",
+    }
+    assert installed(await build(files)) == {"tool-1"}
+    with pytest.raises(BuildError, match="Hash mismatch"):
+        await build({"requirements.txt": f"tool==1 --hash=sha256:{'0' * 64}"})
+
+
+@pytest.mark.parametrize("declaration", ["pyproject.toml", "uv.lock", "requirements.txt"])
+async def test_a_package_inside_the_project_is_part_of_the_code(build, project, declaration):
+    pyproject = PROJECT.format('"part"') + '[tool.uv.sources]\npart = { path = "libs/part" }\n'
+    part = '[project]\nname = "part"\nversion = "1"\ndependencies = ["plain"]\n'
+    write_files(project, {"pyproject.toml": pyproject, "libs/part/pyproject.toml": part, "libs/part/src/part.py": ""})
+    if declaration == "uv.lock":
+        uv(project, "lock")
+    image = await build({declaration: "-e ./libs/part"} if declaration == "requirements.txt" else {})
+    assert installed(image) == {"plain-1"}
+    assert image.code[f"{SITE_PACKAGES}/_part.pth"].startswith("/app/libs/part/src\n")
+
+
+async def test_a_member_of_a_workspace_uses_its_lock_file(build, project):
+    write_files(project, {"pyproject.toml": '[tool.uv.workspace]\nmembers = ["web"]\n'})
+    uv(write_files(project / "web", {"pyproject.toml": PROJECT.format('"tool<2"')}), "lock")
+    assert installed(await build({"pyproject.toml": PROJECT.format('"tool"')}, directory=project / "web")) == {"tool-1"}
+
+
+@pytest.mark.parametrize("lock", ["poetry.lock", "pdm.lock", "Pipfile.lock", "pylock.prod.toml"])
+async def test_other_lock_files_are_not_ignored_in_silence(build, reported, lock):
+    with pytest.raises(BuildError, match=f"{lock} is not supported; convert it with `"):
+        await build({"pyproject.toml": PROJECT.format(""), lock: ""})
+    await build({"requirements.txt": ""})
+    assert any(f"{lock} is not read" in line for line in reported)
+
+
+@pytest.mark.parametrize(
+    ("files", "message"),
+    [
+        ({"app.py": ""}, "has neither pyproject.toml nor requirements.txt"),
+        ({"pyproject.toml": "[project"}, "pyproject.toml is invalid"),
+        ({"pyproject.toml": "[project]\nscripts = 1"}, "project.scripts must be of type dict"),
+        ({"pyproject.toml": '[project.scripts]\n"../x" = "a:b"'}, "must have the form"),
+        ({"pyproject.toml": '[project]\nrequires-python = ">=3.13"'}, "but the base image has 3.12.4"),
+        ({"pyproject.toml": '[project]\ndynamic = ["dependencies"]'}, "does not list the dependencies"),
+        ({"pyproject.toml": '[build-system]\nbuild-backend = "maturin"'}, "needs a Dockerfile"),
+        ({"requirements.txt": "-e ../wheels"}, "is outside the project"),
+        ({"requirements.txt": "source"}, r"(?s)has no wheel for Python 3.12.4 on x86_64-manylinux_2_36.*source"),
+        ({"pylock.toml": "packages = [1]"}, "pylock.toml is invalid"),
+    ],
+)
+async def test_a_project_that_cannot_be_built_is_explained(build, wheels, files, message):
+    (wheels / "source-1.tar.gz").write_bytes(b"")
+    with pytest.raises(BuildError, match=message):
+        await build(files)
+
+
+async def test_a_base_image_is_pulled_once_and_again_on_request(build):
+    async with fake_registry() as registry:
+        _, layers = registry.push(python_base(architecture="amd64", Labels={"a": "b"}, Entrypoint=["/usr/bin/python3"]))
+        base = f"{registry.host}/python:1"
+        first = await build({"requirements.txt": ""}, base=base)
+        assert first.layer_digests[:2] == layers
+        assert first.config["config"]["Labels"] == {"a": "b"}
+        assert "Entrypoint" not in first.config["config"]
+        registry.push(python_base("3.13", architecture="amd64"))
+        registry.requests.clear()
+        assert (await build(base=base)).digest == first.digest
+        assert not registry.requests
+        assert "venv/bin/python3.13" in (await build(base=base, pull=True)).dependencies
+        assert not registry.requests_for(layers[0])
+        with pytest.raises(BuildError, match="it is for linux/amd64, but the build is for linux/arm64"):
+            await build(base=base, platform="linux/arm64")
+        with pytest.raises(BuildError, match=r"cannot use the base image .*python:2: .* 404"):
+            await build(base=f"{registry.host}/python:2")

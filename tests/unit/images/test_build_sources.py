@@ -1,0 +1,121 @@
+"""Which files of a project go into its image."""
+
+import os
+import random
+import shutil
+import subprocess
+
+import pytest
+
+from tests.support.python_images import write_files
+from windlass_images.building import sources
+from windlass_images.building.errors import BuildError
+from windlass_images.building.layers import Directory, Link
+
+
+def selected(root, warnings=None):
+    found = sources.select_files(root, (), print if warnings is None else warnings.append)
+    return {name for name, member in found.items() if member != Directory() and not name.endswith("ignore")}
+
+
+def test_secrets_repositories_and_environments_are_left_out_whatever_the_ignore_files_say(tmp_path):
+    hidden = [".env", ".env.local", "deploy/prod.env", "a/.ENV", ".envrc", ".git/config", "vendored/.git", ".venv/x"]
+    hidden += ["py/pyvenv.cfg", "py/lib/a.py", "conda/conda-meta/history", "a/__pycache__/a.pyc"]
+    kept = ["env.py", "venv/__init__.py", ".environment"]
+    write_files(tmp_path, dict.fromkeys(hidden + kept, "") | {".gitignore": "!*", ".dockerignore": "!**"})
+    os.mkfifo(tmp_path / "pipe")
+    assert selected(tmp_path) == set(kept)
+
+
+def test_symlinks_are_never_followed(tmp_path):
+    root = write_files(tmp_path / "app", {"a/file": "", ".env": "secret"})
+    write_files(tmp_path, {"outside/key": "secret"})
+    links = {"up": "../outside", "key": tmp_path / "outside/key", "absolute": root / "a", "a/back": "../../app/.env"}
+    for name, target in links.items():
+        (root / name).symlink_to(target)
+    warnings = []
+    found = sources.select_files(root, (), warnings.append)
+    assert found == {"a": Directory(), "a/file": root / "a/file", "absolute": Link("a"), "a/back": Link("../.env")}
+    assert len(warnings) == 2
+
+
+PATTERNS = [
+    r"*.log",
+    r"!*.log",
+    r"a",
+    r"!a",
+    r"a/",
+    r"!a/",
+    r"/a",
+    r"/a/b",
+    r"a/b",
+    r"!a/b",
+    r"b/",
+    r"*",
+    r"!*/",
+    r"**/b",
+    r"a/**",
+    r"!a/**",
+    r"a/**/x.log",
+    r"**/a/*.py",
+    r"?.py",
+    r"[^x].py",
+    r"!x.*",
+    r"\#c",
+    r"#c",
+    r"[[:alpha:]].log",
+    r"/*.py",
+    r"a/*/",
+    r"**",
+    r"b/x.lo[a-g]",
+]
+
+
+@pytest.mark.skipif(not shutil.which("git"), reason="needs git")
+def test_nested_and_enclosing_gitignore_files_select_what_git_does(tmp_path):
+    folders = ["", "a/", "b/", "a/b/", "a/a/", "b/a/"]
+    root = write_files(tmp_path / "p", {folder + name: "" for folder in folders for name in ("x.log", "y.py", "#c")})
+    git = ["git", "-c", "core.excludesFile=/dev/null"]
+    subprocess.run([*git, "init", "-q", tmp_path], check=True)
+    choices = random.Random(1)
+    for _ in range(100):
+        places = (".gitignore", ".git/info/exclude", "p/.gitignore", "p/a/.gitignore")
+        rules = {place: "\n".join(choices.sample(PATTERNS, choices.randrange(4))) for place in places}
+        rules[".gitignore"] += "\n!/p"
+        write_files(tmp_path, rules)
+        listed = subprocess.check_output([*git, "ls-files", "--others", "--exclude-standard"], cwd=root, text=True)
+        assert selected(root) == {name for name in listed.splitlines() if not name.endswith("ignore")}, rules
+
+
+def test_a_project_that_its_repository_ignores_is_not_empty(tmp_path):
+    write_files(
+        tmp_path, {".git/HEAD": "", ".gitignore": "*", "p/app.py": "", "p/a.log": "", "p/.gitignore": "*.log \r\n"}
+    )
+    warnings = []
+    assert selected(tmp_path / "p", warnings) == {"app.py"}
+    assert "only the project's own ignore files apply" in warnings[0]
+
+
+@pytest.mark.parametrize(
+    ("rules", "expected"),
+    [
+        ("*.md", {"app.py", "docs/b.md", "docs/api/c.py"}),
+        ("**/*.md", {"app.py", "docs/api/c.py"}),
+        ("**.md", {"app.py", "docs/api/c.py"}),
+        ("# app.py\n ./docs/ ", {"app.py", "a.md"}),
+        ("/docs\n!docs/api", {"app.py", "a.md", "docs/api/c.py"}),
+        ("*\n!**/*.py", {"app.py", "docs/api/c.py"}),
+        ("!a.md\n*.md", {"app.py", "docs/b.md", "docs/api/c.py"}),
+    ],
+)
+def test_dockerignore(tmp_path, rules, expected):
+    write_files(
+        tmp_path, dict.fromkeys(("app.py", "a.md", "docs/b.md", "docs/api/c.py"), "") | {".dockerignore": rules}
+    )
+    assert selected(tmp_path) == expected
+
+
+def test_a_huge_project_is_rejected(tmp_path, monkeypatch):
+    monkeypatch.setattr(sources, "MAX_BYTES", 10)
+    with pytest.raises(BuildError, match=r"counted up to .*data.bin; list .* in \.dockerignore"):
+        selected(write_files(tmp_path, {"data.bin": "x" * 11}))

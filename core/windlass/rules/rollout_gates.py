@@ -8,6 +8,8 @@ from windlass.apimachinery.types import ObjView
 
 GATE = "windlass.dev/gate"
 OPENED = "windlass.dev/gate-opened"
+WAITING, FAILED = "windlass.dev/gate-waiting", "windlass.dev/gate-failed"
+"""Why the gate is closed, for users."""
 
 
 def is_gated(workload: ObjView) -> bool:

@@ -7,7 +7,7 @@ ready pod listens on the target port.
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
 
-from windlass.apimachinery.meta import is_ready
+from windlass.apimachinery.meta import annotations_of, is_ready
 from windlass.apimachinery.types import Obj
 from windlass.apis.resources import INGRESSES, NODES, SERVICES
 from windlass.client.client import Client
@@ -74,13 +74,16 @@ async def _node_address(client: Client) -> str:
 def service_addresses(service: Obj, node_address: str) -> Iterator[str]:
     """Yield the outermost address of each port. Pure."""
     spec = service["spec"]
+    host_address = annotations_of(service).get("windlass.dev/host-address", "")
     for port in spec.get("ports") or ():
         scheme, protocol = _scheme(port), "" if port.get("protocol", "TCP") == "TCP" else f" ({port['protocol']})"
-        if balancers := _balancers(service):
+        if host_address not in ("", "0.0.0.0", "::"):  # noqa: S104 - compared, not bound
+            yield f"{_url(scheme, host_address, port['port'])}{protocol} on its node"
+        elif balancers := _balancers(service):
             yield from (_url(scheme, _host(balancer), port["port"]) + protocol for balancer in balancers)
         elif node_address and port.get("nodePort"):
             yield _url(scheme, node_address, port["nodePort"]) + protocol
-        elif spec.get("clusterIP", "None") != "None":
+        elif spec.get("clusterIP", "None") != "None" and "windlass.dev/all-ports" not in annotations_of(service):
             name = "{name}.{namespace}".format_map(service["metadata"])
             by_address, by_name = (_url(scheme, host, port["port"]) for host in (spec["clusterIP"], name))
             yield f"{by_address}{protocol} on the nodes, {by_name} in pods"

@@ -3,8 +3,9 @@
 from collections.abc import Callable, Mapping
 from typing import NamedTuple
 
-from windlass.apimachinery.meta import get_condition, is_condition_true
+from windlass.apimachinery.meta import annotations_of, get_condition, is_condition_true
 from windlass.apimachinery.types import Obj
+from windlass.rules.rollout_gates import FAILED, WAITING, is_gated
 
 
 class Progress(NamedTuple):
@@ -27,6 +28,9 @@ def progress_of(obj: Obj) -> Progress:
     """Return the progress of an object whose group and kind are in `KINDS`."""
     if obj["metadata"].get("deletionTimestamp"):
         return Progress("is being deleted", failed=True)
+    if obj["kind"] in ("Deployment", "Job") and is_gated(obj):
+        annotations = annotations_of(obj)
+        return Progress(annotations.get(WAITING) or annotations.get(FAILED) or "waiting for its gate to open")
     if not is_observed(obj):
         return Progress("waiting for its controller")
     return KINDS[obj["apiVersion"].rpartition("/")[0], obj["kind"]](obj, obj.get("status") or {})

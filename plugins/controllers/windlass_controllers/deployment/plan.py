@@ -9,6 +9,7 @@ from datetime import datetime
 
 from windlass import Obj
 from windlass.objects import annotations_of, find_condition, is_being_deleted
+from windlass.objects.workloads import is_gated
 from windlass_controllers.deployment.annotations import (
     REVISION,
     highest_revision,
@@ -60,7 +61,7 @@ def plan_deployment(observed: Observed) -> DeploymentPlan:
     new = find_new(deployment, sets)
     old = old_sets(sets, new)
     if not is_being_deleted(deployment):
-        if deployment["spec"].get("paused") or is_resize(deployment, sets):
+        if deployment["spec"].get("paused") or is_gated(deployment) or is_resize(deployment, sets):
             _resize(plan, deployment, plan_resize(deployment, new, old), sets)
         elif is_rolling(deployment):
             _roll(plan, deployment, new, old)

@@ -8,6 +8,7 @@ from windlass import Obj
 from windlass.apimachinery.meta import get_condition
 from windlass.clock import parse_rfc3339, rfc3339
 from windlass.objects import find_condition, remove_condition, set_condition
+from windlass.objects.workloads import is_gated
 from windlass_controllers.deployment.replicasets import total
 from windlass_controllers.deployment.rolling import surge_and_unavailable
 from windlass_controllers.pods import wanted_replicas
@@ -15,6 +16,7 @@ from windlass_controllers.pods import wanted_replicas
 AVAILABLE, PROGRESSING, FAILURE = "Available", "Progressing", "ReplicaFailure"
 NEW_AVAILABLE, TIMED_OUT = "NewReplicaSetAvailable", "ProgressDeadlineExceeded"
 PAUSED, RESUMED = "DeploymentPaused", "DeploymentResumed"
+GATED = "DeploymentGated"
 
 
 def counts(deployment: Mapping[str, Any], new: Obj | None, all_sets: Sequence[Obj]) -> Obj:
@@ -108,6 +110,8 @@ def _progressing(
     paused = _paused(deployment, before)
     if paused is not None or deployment["spec"].get("paused"):
         return paused
+    if is_gated(deployment):
+        return {"type": PROGRESSING, "status": "Unknown", "reason": GATED, "message": "Deployment waits for its gate"}
     if progress is not None:
         return {"type": PROGRESSING, "status": "True", **progress, "refresh": True}
     if not _has_deadline(deployment):
@@ -142,7 +146,7 @@ def _paused(deployment: Mapping[str, Any], before: Mapping[str, Any] | None) -> 
     paused = bool(deployment["spec"].get("paused"))
     if paused and reason not in {PAUSED, TIMED_OUT}:
         return {"type": PROGRESSING, "status": "Unknown", "reason": PAUSED, "message": "Deployment is paused"}
-    if not paused and reason == PAUSED:
+    if not paused and (reason == PAUSED or (reason == GATED and not is_gated(deployment))):
         return {"type": PROGRESSING, "status": "Unknown", "reason": RESUMED, "message": "Deployment is resumed"}
     return None
 
@@ -181,7 +185,7 @@ def _seconds_to_deadline(
     condition = find_condition(conditions, PROGRESSING)
     if condition is None or not _has_deadline(deployment) or deployment["spec"].get("paused"):
         return None
-    if condition.get("reason") in {NEW_AVAILABLE, TIMED_OUT} or is_complete(deployment, status):
+    if condition.get("reason") in {NEW_AVAILABLE, TIMED_OUT, GATED} or is_complete(deployment, status):
         return None
     # One second more, so that the deadline has certainly passed at the next sync.
     return max(0.0, -_overdue_seconds(deployment, condition, now)) + 1.0

@@ -8,6 +8,7 @@ from typing import Any
 from windlass import Obj
 from windlass.clock import parse_rfc3339, rfc3339
 from windlass.objects import is_condition_true, remove_condition, set_condition
+from windlass.objects.workloads import is_gated
 from windlass_controllers.job.indexes import index_of, parse_indexes
 from windlass_controllers.job.tally import Tally, limit_uncounted, tally
 from windlass_controllers.replicaset.plan import rank_for_deletion, restarts
@@ -76,6 +77,8 @@ def plan_job(job: Mapping[str, Any], pods: Sequence[Obj], now: datetime) -> JobP
         conditions = _suspend(plan, conditions, counted, now)
     else:
         _manage(plan, spec, counted, now)
+        if is_gated(job):
+            plan.create = []
         _watch_deadline(plan, spec, started, now)
     conditions = plan.status.pop("conditions", conditions)
     kept = {key: before[key] for key in ("completionTime",) if key in before}

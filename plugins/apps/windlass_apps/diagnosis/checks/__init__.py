@@ -5,6 +5,7 @@ moment counts only after a delay, which each module states, and pods that are be
 """
 
 from windlass.apis.resources import (
+    DEPLOYMENTS,
     HORIZONTALPODAUTOSCALERS,
     INGRESSES,
     JOBS,
@@ -13,12 +14,13 @@ from windlass.apis.resources import (
     PODS,
     SERVICES,
 )
-from windlass_apps.diagnosis.checks import claims, ingresses, jobs, nodes, pods, services, workloads
+from windlass_apps.diagnosis.checks import claims, gates, ingresses, jobs, nodes, pods, services, workloads
 from windlass_apps.diagnosis.hooks import Check
 from windlass_apps.diagnosis.owners import WORKLOADS
 
 BUILT_IN = (
     Check("nodes", NODES, nodes.examine),
+    *(Check("gates", resource, gates.examine) for resource in (DEPLOYMENTS, JOBS)),
     Check("pods", PODS, pods.examine),
     *(Check("workloads", resource, workloads.examine) for resource in WORKLOADS.values()),
     Check("jobs", JOBS, jobs.examine),

@@ -5,7 +5,7 @@ from dataclasses import replace
 
 from windlass import Obj
 from windlass.apis.resources import CONTROLLERREVISIONS
-from windlass.objects import is_condition_true, labels_of
+from windlass.objects import annotations_of, find_condition, is_condition_true, labels_of
 from windlass.objects.pods import is_sidecar
 from windlass_apps.diagnosis.checks import exits, images, probes, references, scheduling, setup
 from windlass_apps.diagnosis.checks.containers import Container, containers_of
@@ -19,6 +19,7 @@ UNEXPLAINED_SECONDS = 300.0
 EVICTION_SECONDS = 300.0
 """How long an evicted pod is reported after its workload has replaced it."""
 REPLACEMENT_SECONDS = 15.0
+READINESS_GATE = "windlass.dev/readiness-gate"
 
 
 async def examine(pod: Obj, cluster: ClusterReader) -> AsyncIterator[Finding]:
@@ -79,7 +80,8 @@ def _stage(pod: Obj, containers: Sequence[Container]) -> str:
             return f"init container {container.name} has not finished"
         if container.waiting_reason:
             return container.waiting_reason
-    return "not ready"
+    gate = find_condition(pod["status"].get("conditions"), annotations_of(pod).get(READINESS_GATE, "")) or {}
+    return gate.get("message") or "not ready"
 
 
 async def _container_problems(container: Container, cluster: ClusterReader) -> list[Problem]:

@@ -6,7 +6,7 @@ from difflib import get_close_matches
 
 from windlass import Obj, ObjView
 from windlass.apis.resources import ENDPOINTSLICES, PODS
-from windlass.objects import labels_of
+from windlass.objects import annotations_of, labels_of
 from windlass_apps.diagnosis.checks.containers import containers_of
 from windlass_apps.diagnosis.checks.ports import BIND_ALL, Listening, listening_on, open_ports, sockets_line
 from windlass_apps.diagnosis.owners import WORKLOADS, pods_of, template_of
@@ -20,11 +20,15 @@ SELECTION_SECONDS = 5.0
 ADDRESS_SECONDS = 20.0
 LISTEN_SECONDS, SLOW_LISTEN_SECONDS = 15.0, 120.0
 """Without a readiness probe, a pod is an endpoint before it listens. That is a warning after the first, then an error."""
+ALL_PORTS = "windlass.dev/all-ports"
+UNREADY_FALLBACK = "windlass.dev/unready-fallback"
 SERVICE_NAME = "kubernetes.io/service-name"
 
 
 async def examine(service: Obj, cluster: ClusterReader) -> AsyncIterator[Finding]:
     """Yield the problems of a Service's selector, target ports and external address."""
+    if ALL_PORTS in annotations_of(service):  # its port is a placeholder
+        return
     if _lacks_address(service):
         is_new = cluster.age(service) < ADDRESS_SECONDS
         yield Pending("no external address") if is_new else _without_address(await cluster.warnings(service))
@@ -57,7 +61,8 @@ async def _check_selector(service: Obj, cluster: ClusterReader) -> list[Finding]
     if cluster.age(service) >= SELECTION_SECONDS:
         pods = await pods_of(service, cluster)
         problems = _unknown_port_names(service, pods) if pods else await _selects_nothing(service, cluster)
-    return [*problems, Pending("no ready pod")]
+    # Such a Service also names a task, whose pod is never going to be ready again.
+    return [*problems] if UNREADY_FALLBACK in annotations_of(service) else [*problems, Pending("no ready pod")]
 
 
 async def _check_ports(service: Obj, pod: Obj, cluster: ClusterReader) -> list[Finding]:

@@ -6,6 +6,7 @@ from collections.abc import AsyncIterator, Iterator
 from windlass import Obj
 from windlass.apis.resources import SERVICEACCOUNTS
 from windlass.objects import find_condition, get_controller_of, is_condition_true
+from windlass.objects.workloads import is_gated
 from windlass_apps.diagnosis.owners import is_freeing_capacity, is_observed, pods_of, template_of
 from windlass_apps.diagnosis.problem import Finding, Pending, Problem
 from windlass_apps.diagnosis.reader import ClusterReader, time_of
@@ -24,6 +25,8 @@ async def examine(workload: Obj, cluster: ClusterReader) -> AsyncIterator[Findin
     """Yield why the API server rejects a workload's pods."""
     if (get_controller_of(workload) or {}).get("kind") == "Deployment":
         return  # a Deployment repeats the condition of its ReplicaSet
+    if workload["kind"] in ("Deployment", "Job") and is_gated(workload):
+        return  # the check of gates gives the reason
     existing, wanted = workload.get("status", {}).get("replicas", 0), workload["spec"].get("replicas", 0)
     if existing < wanted:
         yield Pending(f"{existing} of {wanted} pods exist")

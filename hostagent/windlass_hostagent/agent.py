@@ -440,6 +440,7 @@ class HostAgent:
             pod_cidrs=[*self.settings.cluster_cidrs, *pod_cidrs(node)],
             service_cidrs=self.settings.service_cidrs,
             resolv_conf=context.options.resolv_conf,
+            forwards_all_ports=getattr(self.settings.proxy, "forwards_all_ports", False),
         )
 
         def use(servers: Sequence[str]) -> None:

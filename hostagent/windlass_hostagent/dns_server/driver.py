@@ -40,7 +40,8 @@ def build_server(config: NodeDnsConfig, view: ServiceView) -> DnsServer:
     pods = networks(config.pod_cidrs)
     zone = Zone(config.domain, pods, networks(config.service_cidrs), tuple(config.addresses))
     forwarder = Forwarder(partial(HostDns(config.resolv_conf).upstreams, config.addresses), SystemClock())
-    return DnsServer(Resolver(view, zone), forwarder, [*pods, *networks(config.addresses)])
+    resolver = Resolver(view, zone, forwards_all_ports=config.forwards_all_ports)
+    return DnsServer(resolver, forwarder, [*pods, *networks(config.addresses)])
 
 
 def stop_standby(state_dir: Path) -> None:

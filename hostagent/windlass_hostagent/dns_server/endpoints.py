@@ -1,10 +1,12 @@
 """The endpoints of a Service that get DNS records. Pure."""
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass
 
 from windlass import ObjView
+from windlass.apimachinery.meta import annotations_of
 from windlass_hostagent.dns_server.records import dashed
+from windlass_hostagent.dns_server.view import UNREADY_FALLBACK
 
 
 @dataclass(frozen=True, slots=True)
@@ -34,25 +36,31 @@ def ports_of(items: Iterable[ObjView] | None) -> tuple[Port, ...]:
     )
 
 
-def endpoints_of(service: ObjView, slices: Iterable[ObjView]) -> list[Endpoint]:
+def endpoints_of(service: ObjView, slices: Sequence[ObjView]) -> list[Endpoint]:
     """Return the ready endpoints, or all of them if the Service has `publishNotReadyAddresses`."""
     everything = bool((service.get("spec") or {}).get("publishNotReadyAddresses"))
+    found = _endpoints(slices, lambda conditions: everything or conditions.get("ready") is not False)
+    if found or annotations_of(service).get(UNREADY_FALLBACK) != "true":
+        return found
+    return _endpoints(slices, lambda conditions: not conditions.get("terminating"))
+
+
+def _endpoints(slices: Sequence[ObjView], is_listed: Callable[[ObjView], bool]) -> list[Endpoint]:
     found: dict[tuple[str, str], Endpoint] = {}
     for endpoint_slice in slices:
         if endpoint_slice.get("addressType") not in ("IPv4", "IPv6"):
             continue
         ports = ports_of(endpoint_slice.get("ports"))
-        for host, address in _addresses(endpoint_slice, everything=everything):
+        for host, address in _addresses(endpoint_slice, is_listed):
             known = found.get((host, address))
             merged = (*known.ports, *(port for port in ports if port not in known.ports)) if known else ports
             found[host, address] = Endpoint(host, address, merged)
     return list(found.values())
 
 
-def _addresses(endpoint_slice: ObjView, *, everything: bool) -> Iterator[tuple[str, str]]:
+def _addresses(endpoint_slice: ObjView, is_listed: Callable[[ObjView], bool]) -> Iterator[tuple[str, str]]:
     for endpoint in endpoint_slice.get("endpoints") or ():
-        ready = (endpoint.get("conditions") or {}).get("ready")
-        if ready is False and not everything:
+        if not is_listed(endpoint.get("conditions") or {}):
             continue
         for address in endpoint.get("addresses") or ():
             yield str(endpoint.get("hostname") or dashed(address)).lower(), str(address)

@@ -13,13 +13,23 @@ from pathlib import Path
 
 import orjson
 
-from windlass import ObjView
+from windlass import Obj, ObjView
 from windlass.aio import each
+from windlass.apimachinery.meta import annotations_of
 from windlass.logs import get_logger
 from windlass.plugin.hostfs.files import write_atomically
-from windlass_hostagent.dns_server.view import SERVICE_NAME, InformerView, ServiceKey, cluster_ips, slice_addresses
+from windlass_hostagent.dns_server.view import (
+    ADDRESS_FROM,
+    SERVICE_NAME,
+    UNREADY_FALLBACK,
+    InformerView,
+    ServiceKey,
+    cluster_ips,
+    slice_addresses,
+)
 
 SERVICE_FIELDS = ("type", "clusterIP", "clusterIPs", "externalName", "ports", "publishNotReadyAddresses")
+ANNOTATIONS = (ADDRESS_FROM, UNREADY_FALLBACK)
 ENDPOINT_FIELDS = ("addresses", "hostname", "conditions")
 MIN_GROWTH_BYTES = 1024 * 1024
 LINE_COST = 50
@@ -29,7 +39,7 @@ RETRY_SECONDS = 5.0
 log = get_logger(__name__)
 
 
-def _only(obj: ObjView, names: Sequence[str]) -> ObjView:
+def _only(obj: ObjView, names: Sequence[str]) -> Obj:
     return {name: obj[name] for name in names if name in obj}
 
 
@@ -85,6 +95,8 @@ class Journal:
         if not name and self._view.has_namespace(namespace):
             service = {}  # a namespace is stored as a Service without a name
         spec = None if service is None else _only(service.get("spec") or {}, SERVICE_FIELDS)
+        if service and (annotations := _only(annotations_of(service), ANNOTATIONS)):
+            spec = {**(spec or {}), "annotations": annotations}  # here, so that lines keep their format
         slices = [
             {
                 **_only(endpoint_slice, ("addressType", "ports")),
@@ -117,7 +129,7 @@ class SavedView:
         if spec is None:
             self._services.pop((namespace, name), None)
         else:
-            self._services[namespace, name] = {"metadata": metadata, "spec": spec}
+            self._services[namespace, name] = {"metadata": metadata | _only(spec, ("annotations",)), "spec": spec}
 
     def ready(self) -> bool:
         """Return whether a journal was found."""

@@ -5,6 +5,7 @@
     _PORT._PROTOCOL.SERVICE.NAMESPACE.svc...  SRV
     10-0-0-1.NAMESPACE.pod.DOMAIN             A and SRV by arithmetic, in any namespace that exists
     4.3.2.1.in-addr.arpa, ...ip6.arpa         PTR of cluster IPs and endpoints
+    my_db.NAMESPACE.svc.DOMAIN                an extension: the records of the Service `service_name_for("my_db")`
 
 A name without any record does not exist (NXDOMAIN); one with records of other types, or with names below it, has no data.
 """
@@ -12,8 +13,9 @@ A name without any record does not exist (NXDOMAIN); one with records of other t
 from collections.abc import Iterable, Iterator, Sequence
 
 from windlass import ObjView
-from windlass.apimachinery.meta import labels_of
+from windlass.apimachinery.meta import annotations_of, labels_of
 from windlass.plugin.interfaces.dns import ServiceView
+from windlass.rules.host_names import service_name_for
 from windlass_hostagent.dns_server.endpoints import Endpoint, Port, endpoints_of, ports_of
 from windlass_hostagent.dns_server.records import (
     NXDOMAIN,
@@ -29,7 +31,7 @@ from windlass_hostagent.dns_server.records import (
     split_name,
     undashed,
 )
-from windlass_hostagent.dns_server.view import SERVICE_NAME, ServiceKey, cluster_ips
+from windlass_hostagent.dns_server.view import ADDRESS_FROM, SERVICE_NAME, ServiceKey, cluster_ips
 
 SRV_PRIORITY = 0
 NO_PORT = Port("", "", 0)
@@ -42,7 +44,8 @@ Target = tuple[Labels, str, Sequence[Port]]
 class Resolver:
     """Resolves the names of one zone, and the reverse names of its ranges."""
 
-    def __init__(self, view: ServiceView, zone: Zone) -> None:
+    def __init__(self, view: ServiceView, zone: Zone, *, forwards_all_ports: bool = False) -> None:
+        self._forwards_all_ports = forwards_all_ports
         self.zone = zone
         self._view = view
         self._origin = zone.labels
@@ -55,7 +58,8 @@ class Resolver:
         """Return the only Service that a name's records depend on, even if it does not exist; None if any may matter."""
         match labels[: -len(self._origin)] if self.is_ours(labels) else ():
             case (*_, name, namespace, "svc"):
-                return namespace, name
+                service = self._named(labels[: -len(self._origin) - 1]) or self._view.service(namespace, name)
+                return None if service and ADDRESS_FROM in annotations_of(service) else (namespace, name)
         return None
 
     def resolve(self, labels: Labels, kind: str) -> Answer | None:
@@ -104,6 +108,8 @@ class Resolver:
     def _service_records(self, name: Labels, parts: Labels) -> "_Found":
         if len(parts) == 1:
             return ([], []) if self._view.has_namespace(parts[0]) else None
+        if named := self._named(parts):
+            return _host_records(name, list(self._targets(named)))
         if not 2 <= len(parts) <= 4:
             return None
         service = self._view.service(parts[-1], parts[-2])
@@ -122,6 +128,13 @@ class Resolver:
         endpoints = [endpoint for endpoint in self._endpoints(service) if endpoint.host == prefix[0]]
         return _host_records(name, [(name, endpoint.address, endpoint.ports) for endpoint in endpoints])
 
+    def _named(self, parts: Labels) -> ObjView | None:
+        """Return the Service that stands for a name which no Service can have. The last part is the namespace."""
+        host = ".".join(parts[:-1])
+        if not host or any("." in part for part in parts) or (encoded := service_name_for(host)) == host:
+            return None
+        return self._view.service(parts[-1], encoded)
+
     def _alias(self, name: Labels, service: ObjView) -> "_Found":
         target = split_name(str(service["spec"].get("externalName") or ""))
         return ([Record(name, "CNAME", (".".join(target),))], []) if target else None
@@ -139,11 +152,15 @@ class Resolver:
 
     def _targets(self, service: ObjView) -> Iterator[Target]:
         own = self._name(service)
-        ips = cluster_ips(service)
+        ips = cluster_ips(service) or self._borrowed_ips(service)
         for ip in ips:
             yield own, ip, ports_of(service["spec"].get("ports"))
         for endpoint in () if ips else self._endpoints(service):
             yield (endpoint.host, *own), endpoint.address, endpoint.ports
+
+    def _borrowed_ips(self, service: ObjView) -> list[str]:
+        lender = annotations_of(service).get(ADDRESS_FROM) if self._forwards_all_ports else None
+        return cluster_ips(self._view.service(service["metadata"]["namespace"], lender) or {}) if lender else []
 
     def _endpoints(self, service: ObjView) -> list[Endpoint]:
         meta = service["metadata"]

@@ -4,6 +4,7 @@ import random
 from collections import deque
 from collections.abc import Iterable
 
+from windlass.rules.host_names import is_encoded
 from windlass_hostagent.dns_server.view import ServiceKey
 
 CACHED = 20_000
@@ -34,5 +35,8 @@ class ResponseCache:
     def forget(self, services: Iterable[ServiceKey]) -> None:
         """Drop the responses that a change of these Services or their endpoints may have invalidated."""
         for service in (None, *services):
+            if service and is_encoded(service[1]):  # it stands for a name that was cached under another key
+                self._responses.clear()
+                self._queries.clear()
             for query in self._queries.pop(service, ()):
                 del self._responses[query]

@@ -15,6 +15,9 @@ if TYPE_CHECKING:  # the standby starts faster without the API client
 ServiceKey: TypeAlias = tuple[str, str]
 """Namespace and name. With an empty name, it stands for the namespace itself."""
 SERVICE_NAME = "kubernetes.io/service-name"
+ADDRESS_FROM = "windlass.dev/address-from"
+"""Names the Service whose cluster IPs are returned for a headless one."""
+UNREADY_FALLBACK = "windlass.dev/unready-fallback"
 BY_ADDRESS = "dns-address"
 BY_SERVICE = "dns-service"
 

@@ -17,6 +17,7 @@ class NodeDnsConfig:
     """What a node serves. `addresses` are the node's own that pods reach, and are empty with some network drivers.
 
     The Service `kube-dns` leads to `addresses`. `resolv_conf` names the servers for other domains. `port` is 53, except in tests.
+    With `forwards_all_ports`, the node's proxy obeys the annotation `windlass.dev/all-ports`.
     """
 
     addresses: Sequence[str]
@@ -25,6 +26,7 @@ class NodeDnsConfig:
     service_cidrs: Sequence[str]
     resolv_conf: Path
     port: int = 53
+    forwards_all_ports: bool = False
 
 
 class ServiceView(Protocol):

@@ -3,7 +3,7 @@
 The agent calls `setup` once, then `sync` with every Service and every local pod that has host ports. After that it
 calls `apply` with the changes, and `check` periodically. A driver should program the kernel or another process, so that
 forwarding continues while the agent is not running. A connection to a Service without endpoints must be rejected, not
-dropped.
+dropped. A driver that obeys the annotation `windlass.dev/all-ports` has the attribute `forwards_all_ports = True`.
 """
 
 from collections.abc import Collection, Container, Mapping, Sequence

@@ -18,6 +18,7 @@ from windlass.objects import annotations_of, is_being_deleted, labels_of
 from windlass_admission.pod_security.standards import LATEST, LEVELS, containers, violations
 
 PREFIX = "pod-security.kubernetes.io/"
+HOST_ADDRESS = "windlass.dev/host-address"
 MODES = ("enforce", "audit", "warn")
 VERSION = re.compile(r"latest|v1\.\d{1,4}")
 TEMPLATES = {
@@ -68,13 +69,24 @@ class PodSecurity:
     exemptions: Exemptions = Exemptions()
     name: ClassVar[str] = "PodSecurity"
     keeps_schema: ClassVar[bool] = True
-    admits: ClassVar[Sequence[str]] = ()
+    admits: ClassVar[Sequence[str]] = ("services",)
     validates: ClassVar[Sequence[str]] = (
         "namespaces", "pods", "pods/ephemeralcontainers", *(f"{plural}.{group}".rstrip(".") for group, plural in TEMPLATES),
     )  # fmt: skip
 
     def admit(self, request: AdmissionRequest) -> None:
-        """Do nothing: this plugin only validates."""
+        """Keep a Service off the nodes' own ports where a pod could not have a `hostPort`."""
+        service = request.obj
+        if (request.group, request.resource) != ("", "services") or request.subresource or service is None:
+            return
+        if HOST_ADDRESS not in annotations_of(service) or self._exempt(request, {}):
+            return
+        enforced = self.policy(_namespace_labels(request), "enforce")
+        if enforced.level != "privileged":
+            del service["metadata"]["annotations"][HOST_ADDRESS]
+            request.warnings.append(
+                f'the annotation {HOST_ADDRESS} is removed: PodSecurity "{enforced}" forbids host ports'
+            )
 
     def validate(self, request: AdmissionRequest) -> None:
         """Raise ForbiddenError for a pod below its namespace's level, InvalidError for labels that name no level."""

@@ -22,7 +22,7 @@ from windlass.plugin.interfaces.proxy import NodeProxyConfig, ProxyProblem, Serv
 from windlass_network.host_routes import HostRoutes, overlap_degradations, read_host_routes
 from windlass_network.netlink import with_netlink
 from windlass_network.nftables.bridged import filter_bridges_of
-from windlass_network.nftables.flows import FlowTable, UdpFrontends, removed_routes
+from windlass_network.nftables.flows import UDP_PROTOCOLS, FlowTable, UdpFrontends, removed_routes
 from windlass_network.nftables.nft import Nft
 from windlass_network.nftables.node_ports import listeners_on, plan_node_ports, ports_on_node, read_listeners
 from windlass_network.nftables.ruleset import Rendered, pick_chain, picks_for, place_of, render, rules_of, skeleton
@@ -54,6 +54,8 @@ class _Plan:
 
 class NftablesProxy:
     """The driver."""
+
+    forwards_all_ports = True
 
     def __init__(self, nft: Nft | None = None) -> None:
         self._nft = nft or Nft()
@@ -190,7 +192,8 @@ class NftablesProxy:
         versions = {frontend.family for frontend in changed}
         if everywhere:
             versions |= {*map(family_of, self._ready().service_cidrs), *(frontend.family for frontend in _udp(now))}
-        ports = None if everywhere else {frontend.port for frontend in changed}
+        changed_ports = {frontend.port for frontend in changed}
+        ports = None if everywhere or 0 in changed_ports else changed_ports
 
         def work(netlink: Any) -> None:
             if routes:
@@ -210,7 +213,8 @@ class NftablesProxy:
         """Yield the UDP frontends, except for those whose place belongs to another Service."""
         assert self._state is not None
         for key, frontends in self._frontends.items():
-            yield from (one for one in frontends if one.protocol == "udp" and self._state.owner(place_of(one)) == key)
+            udp = (frontend for frontend in frontends if frontend.protocol in UDP_PROTOCOLS)
+            yield from (frontend for frontend in udp if self._state.owner(place_of(frontend)) == key)
 
     async def announce(self, addresses: Sequence[str], seconds: float) -> None:
         """Make the kernel respond for these addresses on the node's link."""
@@ -274,7 +278,7 @@ class NftablesProxy:
 
 
 def _udp(frontends: Frontends) -> set[Frontend]:
-    return {frontend for found in frontends.values() for frontend in found if frontend.protocol == "udp"}
+    return {frontend for found in frontends.values() for frontend in found if frontend.protocol in UDP_PROTOCOLS}
 
 
 def _route_services(netlink: Any, config: NodeProxyConfig) -> HostRoutes:

@@ -15,10 +15,11 @@ from pyroute2.netlink.nfnetlink.nfctsocket import IPS_DST_NAT, IPS_SEEN_REPLY, N
 
 from windlass.plugin.hostnet.traffic import SERVICE_CONNECTION_MARK
 from windlass_network.netlink import ignoring
-from windlass_network.services.frontends import Endpoint, Frontend, family_of
+from windlass_network.services.frontends import ANY_PROTOCOL, Endpoint, Frontend, family_of
 from windlass_network.services.martians import is_loopback
 
 PROTOCOLS = {"tcp": socket.IPPROTO_TCP, "udp": socket.IPPROTO_UDP, "sctp": socket.IPPROTO_SCTP}
+UDP_PROTOCOLS = ("udp", ANY_PROTOCOL)
 FAMILIES = {4: socket.AF_INET, 6: socket.AF_INET6}
 UNANSWERED = {"status": 0, "status_mask": IPS_SEEN_REPLY}
 MAX_FILTERS = 16
@@ -46,7 +47,7 @@ def removed_routes(before: Sequence[Frontend], now: Sequence[Frontend]) -> set[R
 
 
 def _routes(frontends: Sequence[Frontend]) -> set[Route]:
-    connected = (frontend for frontend in frontends if frontend.protocol != "udp")
+    connected = (frontend for frontend in frontends if frontend.protocol not in UDP_PROTOCOLS)
     return {(one.protocol, one.address, one.port, end.address) for one in connected for end in one.endpoints}
 
 
@@ -75,7 +76,8 @@ class UdpFrontends:
             spared, endpoints = self._by_place.get((family, address, target.port), ((), frozenset[Endpoint]()))
             if endpoints and target.address not in spared:
                 return endpoints
-        return frozenset()
+        _, endpoints = self._by_place.get((family, target.address, 0), ((), frozenset[Endpoint]()))
+        return frozenset(Endpoint(endpoint.address, target.port) for endpoint in endpoints)
 
 
 class FlowTable:

@@ -15,7 +15,7 @@ from windlass.plugin.hostnet.traffic import SERVICE_CONNECTION_MARK
 from windlass.plugin.interfaces.proxy import NodeProxyConfig
 from windlass_network.host_routes import HostRoutes, nft_set
 from windlass_network.nftables.syntax import short_name
-from windlass_network.services.frontends import DROP, Endpoint, Frontend
+from windlass_network.services.frontends import ANY_PROTOCOL, DROP, Endpoint, Frontend
 
 TABLE = "inet windlass"
 MARK = 0x4000
@@ -71,7 +71,10 @@ def render(frontends: Iterable[Frontend]) -> Rendered:
     """Return the elements of one Service."""
     rendered = Rendered()
     for frontend in frontends:
-        _render_frontend(rendered, frontend)
+        if frontend.protocol == ANY_PROTOCOL:
+            _render_all_ports(rendered, frontend)
+        else:
+            _render_frontend(rendered, frontend)
     return rendered
 
 
@@ -125,6 +128,15 @@ def _render_frontend(rendered: Rendered, front: Frontend) -> None:
         values[targets, f"{place} . {index}"] = f"{end.address} . {end.port}"
 
 
+def _render_all_ports(rendered: Rendered, front: Frontend) -> None:
+    chain, size = f"each{front.family}", _pick_size(len(front.endpoints))
+    rendered.picks.add((chain, size))
+    values = rendered.places.setdefault(place_of(front), {})
+    values[f"allports{front.family}", front.address] = f"goto {chain}-{size}"
+    for index, end in enumerate(front.endpoints):
+        values[f"allends{front.family}", f"{front.address} . {index}"] = end.address
+
+
 def _disjoint(cidrs: Iterable[str]) -> list[str]:
     """Merge overlapping ranges of one IP family. The kernel would reject the whole transaction."""
     networks: list[Any] = [ipaddress.ip_network(text, strict=False) for text in cidrs]
@@ -141,13 +153,18 @@ def pick_chain(chain: str, size: int) -> str:
     If no endpoint has that index, the next rule draws again. The last one draws from the lower half, which always exists.
     """
     family = chain[4]
+    moduli = [size] if size <= FIRST_PICKS else [*[size] * DRAWS, size // 2]
+    if chain.startswith("each"):
+        lookup = f"{MARK_CONNECTION} dnat {_ip(family)} to {_ip(family)} daddr . numgen random mod"
+        rules = "".join(f"{lookup} {modulus} map @allends{family}; " for modulus in moduli)
+        return f"add chain {TABLE} {chain}-{size} {{ {rules}}}"
     address = "" if chain.startswith("node") else f"{_ip(family)} daddr . "
     targets = "nodeends" if chain.startswith("node") else "ends"
     mark = f"meta mark set meta mark or {MARK:#x}; " if chain.endswith("m") else ""
     draws = "".join(
         f"meta l4proto {{ tcp, udp, sctp }} {MARK_CONNECTION} dnat {_ip(family)} to "
         f"meta l4proto . {address}th dport . numgen random mod {modulus} map @{targets}{family}; "
-        for modulus in ([size] if size <= FIRST_PICKS else [*[size] * DRAWS, size // 2])
+        for modulus in moduli
     )
     return f"add chain {TABLE} {chain}-{size} {{ {mark}{draws}}}"
 
@@ -195,6 +212,7 @@ def skeleton(node: NodeProxyConfig, host: HostRoutes, *, sees_bridged: bool = Tr
     masquerade = [*_masquerade_rules(() if sees_bridged else node.pod_cidrs), *_host_source_rules(node)]
     shared = _host_network_matches(node, host)
     services = [f"meta l4proto . {_ip(family)} daddr . th dport vmap @services{family}" for family in (4, 6)]
+    services += [f"{_ip(family)} daddr vmap @allports{family}" for family in (4, 6)]
     lookups = [*(f"{match} goto node-ports" for match in shared), *services, "goto node-ports"]
     ports = "".join(f"{rule}; " for family in (4, 6) for rule in _node_port_rules(family))
     unserved = [rule for family in (4, 6) for rule in _refusal_rules(family)]
@@ -306,6 +324,8 @@ def _maps(family: int) -> list[str]:
         f"add map {TABLE} unservednode{family} {{ type inet_proto . inet_service : verdict; }}",
         f"add map {TABLE} ends{family} {{ typeof {place} . {number} : {end}; }}",
         f"add map {TABLE} nodeends{family} {{ typeof meta l4proto . th dport . {number} : {end}; }}",
+        f"add map {TABLE} allports{family} {{ type {address} : verdict; }}",
+        f"add map {TABLE} allends{family} {{ typeof {_ip(family)} daddr . {number} : {_ip(family)} daddr; }}",
         f"add set {TABLE} hairpin{family} {{ type {address} . {address}; }}",
         f"add set {TABLE} spared{family} {{ type inet_proto . {address} . inet_service; }}",
         f"add set {TABLE} restricted{family} {{ typeof {place}; }}",

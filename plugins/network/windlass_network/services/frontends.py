@@ -1,6 +1,6 @@
 """Computes a Service's frontends on one node: the addresses and ports where it is reached, and their endpoints. Pure."""
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, replace
 from typing import NamedTuple
 
@@ -22,6 +22,12 @@ from windlass_network.services.martians import is_address, is_loopback, is_withi
 REFUSE, DROP = "refuse", "drop"
 SOURCE_RANGES = "service.beta.kubernetes.io/load-balancer-source-ranges"
 HEADLESS = "None"
+ALL_PORTS = "windlass.dev/all-ports"
+HOST_ADDRESS = "windlass.dev/host-address"
+"""Serves a Service's ports on this address of the nodes, like a `hostPort` with this `hostIP`."""
+UNREADY_FALLBACK = "windlass.dev/unready-fallback"
+ANY_PROTOCOL = "any"
+"""That of a frontend for everything else that is sent to a cluster IP. Its port, and that of its endpoints, is 0."""
 DEFAULT_AFFINITY_SECONDS = 10_800  # Kubernetes' default
 WILDCARDS = ("", "0.0.0.0", "::")  # noqa: S104 - the hostIP values for every address of the node
 
@@ -67,6 +73,7 @@ class _Candidate(NamedTuple):
     ready: bool
     serving: bool
     hints: ObjView
+    is_fallback: bool = False
 
 
 def age_of(state: Served, key: ServiceKey) -> tuple[str, ServiceKey]:
@@ -116,6 +123,7 @@ def plan_service(state: ServiceState, node: NodeProxyConfig) -> tuple[list[Front
     of_nodes = (annotations_of(state.service).get(NODE_ADDRESSES) or "").split(",")
     own = [ip for ip in balanced if ip in of_nodes and ip in node.node_ips]  # the other Nodes serve their own
     balanced = [ip for ip in balanced if ip not in of_nodes and checker.may_be_external(ip)]
+    host_address = _host_address(state.service, checker, is_restricted=bool(sources))
     found: list[Frontend] = []
     for port in spec.get("ports") or ():
         for family in sorted({family_of(ip) for ip in inside}):
@@ -128,7 +136,30 @@ def plan_service(state: ServiceState, node: NodeProxyConfig) -> tuple[list[Front
             found += builder.external(_of_family(balanced, family), sources)
             found += [replace(one, on_node=True) for one in builder.external(_of_family(own, family), sources)]
             found += builder.node_port()
+            found += builder.host_port(host_address)
+    if annotations_of(state.service).get(ALL_PORTS) == "true":
+        found += _all_ports(found, inside)
     return found, list(checker.problems)
+
+
+def _host_address(service: ObjView, checker: "_Checker", *, is_restricted: bool) -> str | None:
+    """Return the address of a Service's host ports: '' for all, or None if it has none. They would bypass source ranges."""
+    text = annotations_of(service).get(HOST_ADDRESS)
+    if text is None or is_restricted:
+        return None
+    address = canonical_ip(text)
+    if address in WILDCARDS:
+        return ""
+    return address if checker.may_be_host(address) else None
+
+
+def _all_ports(frontends: Sequence[Frontend], cluster_ips: Sequence[str]) -> Iterator[Frontend]:
+    """Yield a frontend that leads the other ports of each cluster IP to the endpoints of the Service's first port."""
+    for address in cluster_ips:
+        first = next((frontend for frontend in frontends if frontend.address == address), None)
+        if first and first.endpoints:
+            endpoints = tuple(sorted({Endpoint(endpoint.address, 0) for endpoint in first.endpoints}))
+            yield Frontend(first.family, address, ANY_PROTOCOL, 0, endpoints, hairpin=first.hairpin)
 
 
 def family_of(text: str) -> int:
@@ -198,11 +229,23 @@ class _FrontendBuilder:
         local = self._local_outside
         return [self._build("", number, local=local, masquerade=not local)] if number else []
 
+    def host_port(self, address: str | None) -> list[Frontend]:
+        """Return the frontend on the node's own port. Clients keep their address while all endpoints are local."""
+        if address is None or (address and family_of(address) != self._family):
+            return []
+        local = self._local_outside or is_loopback(address)
+        is_remote = not local and not all(candidate.local for candidate in self._candidates)
+        return [replace(self._build(address, self._port["port"], local=local, masquerade=is_remote), on_node=True)]
+
 
 def usable(candidates: Sequence[_Candidate], *, local: bool) -> list[_Candidate]:
-    """Return the ready endpoints, or if there are none, those that are terminating but still serving."""
+    """Return the ready endpoints, or if there are none, those that are terminating but still serving, or the fallbacks."""
     allowed = [candidate for candidate in candidates if candidate.local] if local else candidates
-    return [candidate for candidate in allowed if candidate.ready] or [one for one in allowed if one.serving]
+    return (
+        [candidate for candidate in allowed if candidate.ready]
+        or [candidate for candidate in allowed if candidate.serving]
+        or [candidate for candidate in allowed if candidate.is_fallback]
+    )
 
 
 def _preferred(candidates: Sequence[_Candidate], node_name: str, zone: str) -> Sequence[_Candidate]:
@@ -222,6 +265,7 @@ def _candidates(
     state: ServiceState, port: ObjView, family: int, node: NodeProxyConfig, checker: "_Checker"
 ) -> list[_Candidate]:
     name, protocol = port.get("name") or "", port.get("protocol") or "TCP"
+    has_fallback = annotations_of(state.service).get(UNREADY_FALLBACK) == "true"
     found: list[_Candidate] = []
     for endpoint_slice in state.slices:
         if endpoint_slice.get("addressType") != f"IPv{family}":
@@ -234,19 +278,25 @@ def _candidates(
             and 0 < (slice_port.get("port") or 0) < 65536
         ]
         for entry in endpoint_slice.get("endpoints") or ():
-            found += _of_entry(entry, numbers, node.node_name, checker)
+            found += _of_entry(entry, numbers, node.node_name, checker, has_fallback=has_fallback)
     return found
 
 
-def _of_entry(entry: ObjView, numbers: Sequence[int], node_name: str, checker: "_Checker") -> list[_Candidate]:
+def _of_entry(
+    entry: ObjView, numbers: Sequence[int], node_name: str, checker: "_Checker", *, has_fallback: bool
+) -> list[_Candidate]:
     conditions = entry.get("conditions") or {}
     ready = conditions.get("ready") is not False
     serving = bool(conditions.get("terminating")) and conditions.get("serving", ready) is not False
     address = canonical_ip((entry.get("addresses") or ("",))[0])
-    if not numbers or not (ready or serving) or not checker.may_be_endpoint(address):
+    is_fallback = has_fallback and not conditions.get("terminating")
+    if not numbers or not (ready or serving or is_fallback) or not checker.may_be_endpoint(address):
         return []
     node, hints = entry.get("nodeName") or "", entry.get("hints") or {}
-    return [_Candidate(Endpoint(address, number), node, node == node_name, ready, serving, hints) for number in numbers]
+    return [
+        _Candidate(Endpoint(address, number), node, node == node_name, ready, serving, hints, is_fallback)
+        for number in numbers
+    ]
 
 
 class _Checker:

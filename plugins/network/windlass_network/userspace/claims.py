@@ -6,7 +6,7 @@ from collections.abc import Set as AbstractSet
 from typing import NamedTuple
 
 from windlass.plugin.interfaces.proxy import NodeProxyConfig, ServiceKey
-from windlass_network.services.frontends import Endpoint, Frontend
+from windlass_network.services.frontends import ANY_PROTOCOL, Endpoint, Frontend
 from windlass_network.services.martians import is_within
 
 MAX_PINS = 65_535
@@ -23,6 +23,8 @@ class Place(NamedTuple):
 
 def places_of(frontend: Frontend, node: NodeProxyConfig) -> list[Place]:
     """Return a frontend's listening addresses. A node port uses every known address of the node, and loopback."""
+    if frontend.protocol == ANY_PROTOCOL:  # a socket has one port
+        return []
     addresses = [frontend.address]
     if not frontend.address:
         known = dict.fromkeys([*node.node_ips, *node.source_addresses, LOOPBACK[frontend.family]])

@@ -101,7 +101,8 @@ class SandboxStatus:
 class Mount:
     """A bind mount of a host path into the container. `propagation` is private, rslave or rshared.
 
-    With `recursive_readonly`, the mounts below the source are read-only too.
+    With `recursive_readonly`, the mounts below the source are read-only too. With `fill_from_image`, a source that
+    is an empty directory first gets the image's files at `container_path`, with their owners and modes.
     """
 
     host_path: str
@@ -109,6 +110,7 @@ class Mount:
     readonly: bool = False
     propagation: str = "private"
     recursive_readonly: bool = False
+    fill_from_image: bool = False
 
 
 @dataclass(frozen=True, slots=True)
@@ -126,7 +128,7 @@ class ContainerConfig:
 
     - `command`, `args`: None uses the image's.
     - `log_path`: the log file, in CRI format.
-    - `user`: `uid[:gid]`. Empty uses the image's.
+    - `user`: `user[:group]`, by name or number. Empty uses the image's.
     - `add_capabilities`, `drop_capabilities`: applied in the order add ALL, drop ALL, add by name, drop by name.
     - `seccomp_profile`: `runtime/default`, `unconfined` or `localhost/<absolute path of a profile>`.
     - `apparmor_profile`: the same forms. If it is empty, the runtime chooses.
@@ -135,6 +137,7 @@ class ContainerConfig:
     - `stdin_once`: close stdin when the first attached client disconnects.
     - `runs_to_completion`: an init container that must exit before the next container starts.
     - `strict_groups`: do not add the groups that the image's /etc/group lists for the user.
+    - `stop_signal`: a name or number that replaces the image's stop signal.
     - `annotations`: the pod's. `device_annotations` are those of device drivers, for the OCI runtime.
     """
 
@@ -169,6 +172,7 @@ class ContainerConfig:
     strict_groups: bool = False
     device_annotations: Mapping[str, str] = field(default_factory=dict)
     cdi: CdiEdits | None = None
+    stop_signal: str = ""
 
 
 @dataclass(frozen=True, slots=True)

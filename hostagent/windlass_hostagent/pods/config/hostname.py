@@ -1,9 +1,13 @@
 """A pod's host name, domain and /etc/hosts, as the kubelet builds them. Pure."""
 
+import re
 from collections.abc import Sequence
 
 from windlass import ObjView
+from windlass.apimachinery.meta import annotations_of
 
+OWN_NAMES = "windlass.dev/own-names"
+_HOST_NAME = re.compile(r"[\w.-]{1,253}", re.ASCII)
 LABEL_LENGTH = 63
 KERNEL_LENGTH = 64
 """Linux's HOST_NAME_MAX."""
@@ -48,6 +52,11 @@ def kernel_name(pod: ObjView, cluster_domain: str) -> str:
     return full
 
 
+def own_names(pod: ObjView) -> list[str]:
+    """Return the further names of a pod's own address. Anything that is not a host name is left out."""
+    return [name for name in annotations_of(pod).get(OWN_NAMES, "").split() if _HOST_NAME.fullmatch(name)]
+
+
 def hosts_file(pod: ObjView, ips: Sequence[str], cluster_domain: str, node_hosts: str = "") -> str:
     """Return the content of /etc/hosts. A pod on the host network gets the node's, `node_hosts`."""
     if pod["spec"].get("hostNetwork"):
@@ -57,6 +66,7 @@ def hosts_file(pod: ObjView, ips: Sequence[str], cluster_domain: str, node_hosts
     else:
         name, where = short_name(pod), domain(pod, cluster_domain)
         names = f"{name}.{where}\t{name}" if where else name
+        names += "".join(f"\t{own}" for own in own_names(pod))
         text = HEADER + LOCAL + "".join(f"{ip}\t{names}\n" for ip in ips)
     aliases = pod["spec"].get("hostAliases") or ()
     if aliases:

@@ -1,13 +1,17 @@
 """Merges the security contexts of a pod and its container, as the kubelet does. Pure."""
 
+import re
 from collections.abc import Sequence
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
 from windlass import ObjView
+from windlass.apimachinery.meta import annotations_of
 from windlass_hostagent.pod_fields import log_name
 
+USERS = "windlass.dev/users"
+_USER = re.compile(r"[\w.@$-]{1,64}(:[\w.@$-]{1,64})?", re.ASCII)
 UNCONFINED = "unconfined"
 RUNTIME_DEFAULT = "runtime/default"
 SHARED = ("runAsUser", "runAsGroup", "runAsNonRoot", "seccompProfile", "appArmorProfile", "seLinuxOptions")
@@ -81,6 +85,15 @@ def user_of(context: ObjView, image_user: str = "") -> str:
     return user if gid is None else f"{user or 0}:{gid}"
 
 
+def named_user(pod: ObjView, container: ObjView) -> str:
+    """Return the `user[:group]` that the pod's annotation has for a container, or ''. The runtime resolves the names."""
+    users = dict(entry.partition("=")[::2] for entry in annotations_of(pod).get(USERS, "").split())
+    user = users.get(container["name"], "")
+    if user and not _USER.fullmatch(user):
+        raise SecurityError(f"the annotation {USERS} must have CONTAINER=USER[:GROUP] {_named(pod, container)}")
+    return user
+
+
 def groups_of(pod: ObjView) -> tuple[int, ...]:
     """Return the supplemental groups of all containers of a pod."""
     context = pod["spec"].get("securityContext") or {}
@@ -119,10 +132,11 @@ def container_security(
 ) -> ContainerSecurity:
     """Merge both contexts. Raises SecurityError."""
     context = effective(pod, container)
-    check_non_root(pod, container, context, image_user)
+    named = named_user(pod, container) if context.keys().isdisjoint(("runAsUser", "runAsGroup")) else ""
+    check_non_root(pod, container, context, named or image_user)
     capabilities = context.get("capabilities") or {}
     return ContainerSecurity(
-        user=user_of(context, image_user),
+        user=named or user_of(context, image_user),
         supplemental_groups=groups_of(pod),
         privileged=bool(context.get("privileged")),
         readonly_rootfs=bool(context.get("readOnlyRootFilesystem")),

@@ -5,7 +5,7 @@ from dataclasses import dataclass
 from functools import partial
 
 from windlass import Obj
-from windlass.apimachinery.meta import is_sidecar
+from windlass.apimachinery.meta import annotations_of, is_sidecar
 from windlass.apis.core.v1.pods.qos import pod_qos_class
 from windlass_hostagent.pod_fields import is_terminal, restart_policy
 from windlass_hostagent.pods.observation import NodeFacts, PodObservation, Waiting
@@ -13,6 +13,9 @@ from windlass_hostagent.pods.plan import has_init_failed, has_succeeded, pending
 from windlass_hostagent.pods.status import conditions
 from windlass_hostagent.pods.status.containers import build_container_status, has_run, lost_state, sorted_by_name
 from windlass_hostagent.pods.termination_reason import DEADLINE_EXCEEDED, TerminationReason
+
+READINESS_GATE = "windlass.dev/readiness-gate"
+"""One more readiness gate. Unlike the field, it does not block the pod on a cluster that lacks its controller."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -146,6 +149,8 @@ def _readiness(pod: Obj, phase: str, init: Sequence[Obj], apps: Sequence[Obj]) -
     sidecars = [s for c, s in zip(spec.get("initContainers") or (), init, strict=True) if is_sidecar(c)]
     containers_ready = conditions.containers_ready_condition(phase, [*sidecars, *apps])
     gates = [g["conditionType"] for g in spec.get("readinessGates") or ()]
+    if annotated := annotations_of(pod).get(READINESS_GATE):
+        gates.append(annotated)
     return [conditions.ready_condition(containers_ready, gates, existing), containers_ready]
 
 

@@ -26,7 +26,12 @@ from windlass_hostagent.pods.volumes.objects import WatchedObjects
 from windlass_hostagent.pods.volumes.records import PodVolume, PodVolumes
 from windlass_hostagent.pods.volumes.subpaths import bind_subpath
 from windlass_hostagent.pods.volumes.tokens import PodTokens
-from windlass_hostagent.pods.volumes.translate import nested_mount_points, plan_devices, plan_mounts
+from windlass_hostagent.pods.volumes.translate import (
+    is_filled_from_image,
+    nested_mount_points,
+    plan_devices,
+    plan_mounts,
+)
 from windlass_hostagent.pods.volumes.uses import CLAIMS, Use, VolumeUses
 
 VOLUMES, SUBPATHS = "volumes", "volume-subpaths"
@@ -128,7 +133,7 @@ class VolumeManager:
                 )
                 await self._bind(entry, mount.host_path, planned.subpath, where)
                 mount = replace(mount, host_path=str(where))
-            found.append(mount)
+            found.append(replace(mount, fill_from_image=True) if is_filled_from_image(pod, planned) else mount)
         return found
 
     def container_devices(self, pod: Obj, container: Obj) -> list[Device]:

@@ -6,11 +6,13 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 
 from windlass import Obj, RuntimeDriverError
+from windlass.apimachinery.meta import annotations_of
 from windlass.plugin.interfaces.runtime import Device, Mount
 from windlass.plugin.interfaces.volume import Published
 from windlass_hostagent.pods.config.env import expand
 
 CONFIG_ERROR = "CreateContainerConfigError"
+FILL_VOLUMES = "windlass.dev/fill-volumes"
 PROPAGATIONS = {"HostToContainer": "rslave", "Bidirectional": "rshared"}
 PROJECTED = frozenset({"configMap", "secret", "downwardAPI", "projected"})
 _REFERENCE = re.compile(r"(?<!\$)(?:\$\$)*\$\(([^)]*)\)")
@@ -40,6 +42,14 @@ def nested_mount_points(pod: Obj, planned: Sequence[PlannedMount]) -> list[tuple
         for inner in planned
     )
     return [(volume, path) for volume, path in relative if path.split("/")[0] not in (".", "..")]
+
+
+def is_filled_from_image(pod: Obj, planned: PlannedMount) -> bool:
+    """Return whether a mount is that of a whole, writable claim which the pod's annotation names."""
+    if planned.volume not in annotations_of(pod).get(FILL_VOLUMES, "").split():
+        return False
+    claims = [volume["name"] for volume in pod["spec"]["volumes"] if "persistentVolumeClaim" in volume]
+    return planned.volume in claims and not (planned.subpath or planned.mount.readonly)
 
 
 def plan_devices(container: Obj, published: Mapping[str, Published]) -> list[Device]:

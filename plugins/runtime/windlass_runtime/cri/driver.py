@@ -35,16 +35,19 @@ from windlass.plugin.interfaces.runtime_features import RuntimeFeatures
 from windlass_oci.registries.settings import RegistrySettings
 from windlass_runtime.cri import cdi, cni, containerd, messages, translate
 from windlass_runtime.cri.client import CHANGE_SECONDS, CriClient, CriError
+from windlass_runtime.cri.filling import fill_volumes
 from windlass_runtime.cri.images import Images
 from windlass_runtime.cri.inventory import Inventory
 from windlass_runtime.cri.logs import Logs, LogSettings
 from windlass_runtime.cri.prerequisites import NO_ENDPOINT, endpoint_of
+from windlass_runtime.cri.processes import wait_exit
 from windlass_runtime.cri.stats import StatsReader
 from windlass_runtime.cri.streams import Streams
 from windlass_runtime.linux.defaults import enable_loopback
 from windlass_runtime.owned_images import OwnedImages
 from windlass_runtime.pod_limits import PodLimits
 from windlass_runtime.process.logfile import LineSelection
+from windlass_runtime.process.translate import stop_signal
 from windlass_runtime.propagation import with_possible_propagation
 from windlass_runtime.slices import Slices
 from windlass_runtime.slots import Slots
@@ -288,6 +291,7 @@ class CriDriver:
         )
         # containerd joins the directory and the log's path. An ephemeral container may be a pod's first privileged one.
         sandbox = replace(sandbox, log_directory="/", privileged=sandbox.privileged or config.privileged)
+        await fill_volumes(self._client, sandbox_id, sandbox, config, self._settings.state_dir)
         return {
             "pod_sandbox_id": sandbox_id,
             "config": translate.container_fields(config, sandbox, self._settings.node_name),
@@ -337,10 +341,22 @@ class CriDriver:
 
     async def stop_container(self, container_id: str, timeout_seconds: float) -> None:
         """Have the runtime send the image's stop signal, and SIGKILL after the timeout in whole seconds."""
-        seconds = math.ceil(timeout_seconds)
+        seconds = 0 if await self._stop_with_own_signal(container_id, timeout_seconds) else math.ceil(timeout_seconds)
         await self._client.call_if_exists(
             "StopContainer", seconds + CHANGE_SECONDS, container_id=container_id, timeout=seconds
         )
+
+    async def _stop_with_own_signal(self, container_id: str, timeout_seconds: float) -> bool:
+        """Send a container's `stop_signal`, which few runtimes accept, and wait. Return whether it was sent."""
+        for listed in await self._inventory.listed_containers(id=container_id):
+            name = translate.record_of(listed).get("stop_signal")
+            if name and (found := await self.container_status(container_id)) and found.pid:
+                try:
+                    async with asyncio.timeout(timeout_seconds):
+                        return await wait_exit(found.pid, container_id, send=stop_signal(name))
+                except TimeoutError:
+                    return True
+        return False
 
     async def remove_container(self, container_id: str) -> None:
         """Remove a container."""

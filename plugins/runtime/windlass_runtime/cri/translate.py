@@ -5,6 +5,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import asdict
 from typing import Any
 
+from windlass import RuntimeDriverError
 from windlass.plugin.interfaces.runtime import (
     ContainerConfig,
     ContainerResources,
@@ -32,7 +33,7 @@ SANDBOX_RECORD = (
     "privileged",
     "first_host_id",
 )
-CONTAINER_RECORD = ("image", "tty", "stdin_once", "cdi")
+CONTAINER_RECORD = ("image", "tty", "stdin_once", "cdi", "stop_signal")
 NANOSECONDS = 1e9
 MIN_CPU_QUOTA_MICROS = 1000
 """The kernel rejects a smaller one."""
@@ -139,6 +140,8 @@ def sandbox_config(listed: Any) -> SandboxConfig:
 
 def _user(user: str) -> Fields:
     name, _, group = user.partition(":")
+    if group and not group.isdecimal():
+        raise RuntimeDriverError(f'a CRI runtime cannot look up the group "{group}"; use its number')
     fields: Fields = {"run_as_user": {"value": int(name)}} if name.isdecimal() else {"run_as_username": name}
     return fields | ({"run_as_group": {"value": int(group)}} if group else {})
 

@@ -35,6 +35,7 @@ from windlass.plugin.interfaces.runtime import (
 from windlass.plugin.interfaces.runtime_features import RuntimeFeatures
 from windlass_runtime.docker import cdi, mount_check, signals, translate
 from windlass_runtime.docker.engine import DEFAULT_ENDPOINT, DockerApiError, DockerEngine, NotFound
+from windlass_runtime.docker.filling import fill_volumes
 from windlass_runtime.docker.image_store import image_directory
 from windlass_runtime.docker.images import PULL_PROGRESS_SECONDS, Images
 from windlass_runtime.docker.inventory import LISTING_SECONDS, Inventory
@@ -238,6 +239,7 @@ class DockerDriver:
             info = await self._engine.request("GET", "/info")  # the daemon's settings may have changed since the start
             config = await asyncio.to_thread(cdi.for_daemon, config, config.cdi, info)
         config = replace(config, mounts=[await with_possible_propagation(mount) for mount in config.mounts])
+        await fill_volumes(self._scratch, config)
         body = translate.container_body(await self._users.resolve(config), place)
         async with self._slots.take():
             try:

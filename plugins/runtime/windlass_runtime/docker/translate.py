@@ -280,6 +280,8 @@ def container_body(config: ContainerConfig, place: Place) -> dict[str, Any]:
         body["Cmd"] = list(config.args)
     if config.working_dir:
         body["WorkingDir"] = config.working_dir
+    if config.stop_signal:
+        body["StopSignal"] = config.stop_signal
     if config.user:
         body["User"] = config.user
     if body.get("Entrypoint") == [""]:  # Docker would take it as none, and run the arguments

@@ -9,7 +9,7 @@ from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
 from typing import Any
 
-from windlass_runtime.linux import cgroups, defaults, user_namespaces
+from windlass_runtime.linux import cgroups, defaults, filling, user_namespaces
 from windlass_runtime.linux import syscalls as sys_
 
 DEVICES = ("null", "zero", "full", "random", "urandom", "tty")
@@ -51,6 +51,10 @@ def enter(
         lower, layers = _map_layers(lower, layers, directory / "layers", user_namespace), directory / "layers"
     _overlay(directory, root, lower, layers, in_memory=config["lower"] == "/")
     top = os.open(root, os.O_PATH | os.O_DIRECTORY | os.O_CLOEXEC)
+    for mount, copy in mounts:
+        if mount.get("fill_from_image") and config["lower"] != "/" and user_namespace is None:
+            with sys_.describing(f"cannot fill the volume at {mount['container_path']} from the image"):
+                filling.fill(top, mount["container_path"], copy)
     mounts += [({"container_path": path}, _copy_of_image_path(top, path)) for path in config.get("image_volumes") or ()]
     _kernel_file_systems(root, config)
     if not (config.get("privileged") or config.get("unmasked_proc")):

@@ -157,7 +157,7 @@ def container_record(
         "working_dir": config.working_dir or defaults.get("WorkingDir") or "/",
         "image_volumes": _image_volumes(config, defaults),
         "user": config.user or defaults.get("User") or "",
-        "stop_signal": defaults.get("StopSignal") or "SIGTERM",
+        "stop_signal": config.stop_signal or defaults.get("StopSignal") or "SIGTERM",
         "resources": _limits(config, settings),
         "oom_score_adj": max(config.resources.oom_score_adj, lowest_oom_score_adj()),
         "host_pid": bool(sandbox.get("host_pid")),

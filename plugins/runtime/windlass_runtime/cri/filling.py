@@ -1,0 +1,66 @@
+"""Fills empty volumes from the image. CRI shows an image's files only in a running container, so one runs `pause`."""
+
+import asyncio
+import os
+import platform
+from collections.abc import Sequence
+from dataclasses import replace
+from pathlib import Path
+
+from windlass import RuntimeDriverError
+from windlass.files import write_atomically
+from windlass.plugin.hostfs.threads import in_own_thread
+from windlass.plugin.interfaces.runtime import ContainerConfig, Mount, SandboxConfig
+from windlass_runtime import pause
+from windlass_runtime.cri import translate
+from windlass_runtime.cri.client import CHANGE_SECONDS, CriClient
+from windlass_runtime.cri.processes import belongs_to
+from windlass_runtime.linux.filling import fill, is_unfilled, opened
+
+PROGRAM = "/.windlass-pause"
+OWNER = "filling"
+"""Takes the place of the node's name in the label, so that the agent does not see the container."""
+
+
+async def fill_volumes(
+    client: CriClient, sandbox_id: str, sandbox: SandboxConfig, config: ContainerConfig, state_dir: Path
+) -> None:
+    """Fill a container's empty volumes. Raises RuntimeDriverError and OSError."""
+    wanted = [mount for mount in config.mounts if mount.fill_from_image and not sandbox.first_host_id]
+    empty = [mount for mount in wanted if await asyncio.to_thread(is_unfilled, mount.host_path)]
+    if not empty:
+        return
+    program = await asyncio.to_thread(_write_program, state_dir)
+    helper = ContainerConfig(f"{config.name}.{OWNER}", 0, config.image, [PROGRAM], user=pause.USER, working_dir="/")
+    helper = replace(helper, mounts=[Mount(str(program), PROGRAM, readonly=True)], drop_capabilities=["ALL"])
+    own = {"pod_sandbox_id": sandbox_id, "label_selector": {translate.NODE: OWNER}}
+    for left in (await client.call("ListContainers", filter=own)).containers:
+        await client.call_if_exists("RemoveContainer", CHANGE_SECONDS, id=left.id)
+    created = await client.call(
+        "CreateContainer",
+        CHANGE_SECONDS,
+        pod_sandbox_id=sandbox_id,
+        config=translate.container_fields(helper, sandbox, OWNER),
+        sandbox_config=translate.sandbox_fields(sandbox, OWNER),
+    )
+    try:
+        await client.call("StartContainer", CHANGE_SECONDS, id=created.id)
+        status = await client.call("ContainerStatus", id=created.id, verbose=True)
+        await in_own_thread(_copy, translate.details_of(status).get("pid") or 0, created.id, empty)
+    finally:
+        await client.call_if_exists("RemoveContainer", CHANGE_SECONDS, id=created.id)
+
+
+def _write_program(state_dir: Path) -> Path:
+    path = state_dir / "pause"
+    write_atomically(path, pause.pause_program(platform.machine()), mode=0o755)
+    return path
+
+
+def _copy(pid: int, container_id: str, mounts: Sequence[Mount]) -> None:
+    with opened(f"/proc/{pid}/root", os.O_PATH | os.O_CLOEXEC) as root:
+        if not belongs_to(pid, container_id) or not os.access(PROGRAM.lstrip("/"), os.F_OK, dir_fd=root):
+            raise RuntimeDriverError("this runtime does not show an image's files to fill a volume; set `nocopy: true`")
+        for mount in mounts:
+            with opened(mount.host_path, os.O_PATH | os.O_CLOEXEC) as volume:
+                fill(root, mount.container_path, volume)

@@ -1,4 +1,4 @@
-"""The built-in plugin `windlass-compose`: Compose files as a manifest format."""
+"""The built-in plugin `windlass-compose`: Compose files as a manifest format, and the controllers for their services."""
 
 import re
 from collections.abc import Mapping, Sequence
@@ -7,6 +7,7 @@ from types import MappingProxyType
 
 from windlass import DriverRegistration, hookimpl
 from windlass.plugin.formats import Conversion, FormatRequest
+from windlass.plugin.interfaces.controller import Controller, ControllerContext, ControllerRegistration
 
 windlass_hookspec_versions = (1,)
 OPTIONS = {
@@ -48,3 +49,23 @@ class ComposeFormat:
 def register_manifest_formats() -> Sequence[DriverRegistration]:
     """Register the format `compose`."""
     return [DriverRegistration("compose", lambda _config: ComposeFormat(), "Docker Compose files")]
+
+
+@hookimpl
+def register_controllers() -> Sequence[ControllerRegistration]:
+    """Return the controllers for `depends_on` and for redeployments."""
+
+    def build_gates(context: ControllerContext) -> Controller:
+        from windlass_compose.rollouts.gates import GateController  # noqa: PLC0415 - only the manager needs it
+
+        return GateController(context)
+
+    def build_readiness(context: ControllerContext) -> Controller:
+        from windlass_compose.rollouts.readiness import ReadinessController  # noqa: PLC0415
+
+        return ReadinessController(context)
+
+    return [
+        ControllerRegistration("windlass-compose-gates", build_gates),
+        ControllerRegistration("windlass-compose-readiness", build_readiness),
+    ]

@@ -1,10 +1,11 @@
 """The generated pages."""
 
-from tests.meta.reference import commands, hooks, metrics, public_types, settings
+from tests.meta.reference import commands, compose_keys, hooks, metrics, public_types, settings
 
 DOCS = public_types.ROOT / "docs"
 PAGES = {
     "cli.md": commands.render,
+    "compose_keys.md": compose_keys.render,
     "configuration.md": settings.render,
     "metrics.md": metrics.render,
     "plugin_hooks.md": hooks.render,

@@ -78,7 +78,8 @@ class Draft:
     @property
     def replicas(self) -> int:
         """The number of its pods."""
-        return int(self.source.get("scale", self.section("deploy").get("replicas", 1)))
+        replicas: int = self.source.get("scale", self.section("deploy").get("replicas", 1))
+        return replicas
 
     @property
     def is_global(self) -> bool:

@@ -6,12 +6,13 @@ from windlass import Obj
 from windlass_compose.markers import SERVICE_LABEL
 from windlass_compose.translation.binds import is_system_path
 from windlass_compose.translation.drafts import Draft, Project
+from windlass_compose.translation.ports import has_private_port
 from windlass_compose.translation.volumes import claim
 
 HOSTNAME, OS, ARCHITECTURE = "kubernetes.io/hostname", "kubernetes.io/os", "kubernetes.io/arch"
 ATTRIBUTES = {"node.hostname": HOSTNAME, "node.platform.os": OS, "node.platform.arch": ARCHITECTURE}
 ARCHITECTURES = {"x86_64": "amd64", "aarch64": "arm64"}
-HOST_CLAIM = "host--paths"
+HOST_CLAIM = "host--anchor"
 _CONSTRAINT = re.compile(r"\s*([\w./-]+)\s*(==|!=)\s*(\S+)\s*")
 
 
@@ -31,7 +32,7 @@ def add_placement(draft: Draft) -> None:
     if runtime := draft.source.get("runtime"):
         _set_runtime(draft, runtime)
     if not (draft.is_global or any(found["key"] == HOSTNAME and found["operator"] == "In" for found in expressions)):
-        _stay_with_host_paths(draft)
+        _stay_on_host(draft)
     _keep_apart(draft)
 
 
@@ -62,11 +63,13 @@ def _set_runtime(draft: Draft, runtime: str) -> None:
         draft.warn("runtime", f"the cluster needs a RuntimeClass named {runtime}")
 
 
-def _stay_with_host_paths(draft: Draft) -> None:
-    """Keep all users of host paths on one node for good, where they find what was written. A claim's node never changes."""
+def _stay_on_host(draft: Draft) -> None:
+    """Keep all users of host paths and of loopback ports on one node for good. A claim's node never changes."""
     paths = [volume["hostPath"]["path"] for volume in draft.pod.get("volumes", ()) if "hostPath" in volume]
-    if paths := [path for path in paths if not is_system_path(path)]:
+    paths = [path for path in paths if not is_system_path(path)]
+    if paths or has_private_port(draft):
         draft.add_volume(claim(draft.project, HOST_CLAIM, {"size": "1Mi"}))
+    if paths:
         advice = "to choose it, add `node.hostname == NAME` to deploy.placement.constraints"
         draft.warn("volumes", f"the service uses {', '.join(paths)} on the node where it first runs; {advice}")
 

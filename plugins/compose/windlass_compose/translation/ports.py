@@ -1,12 +1,15 @@
 """Published ports, and the host name of `x-windlass`."""
 
+from collections import defaultdict
+from ipaddress import ip_address
+
 from windlass import Obj
-from windlass_compose.markers import UNREADY_FALLBACK
+from windlass_compose.markers import HOST_ADDRESS, UNREADY_FALLBACK
 from windlass_compose.translation.drafts import Draft
-from windlass_compose.translation.names import SUBDOMAIN
+from windlass_compose.translation.names import SUBDOMAIN, digest_of
 
 MAX_PORTS = 1000
-EVERY_ADDRESS = ("", "0.0.0.0", "::")  # noqa: S104 - compared, not bound
+EVERY_ADDRESS = "0.0.0.0"  # noqa: S104 - what the user publishes
 INGRESS_ANNOTATIONS = {"windlass.dev/tls-acme": "true", "nginx.ingress.kubernetes.io/proxy-body-size": "100m"}
 Port = tuple[int, str]
 """A number, and a protocol in capitals."""
@@ -48,24 +51,39 @@ def publish(draft: Draft) -> list[Port]:
     if len(entries) > MAX_PORTS:
         draft.reject("ports", f"at most {MAX_PORTS} ports can be published; use `network_mode: host`")
         return []
-    services: dict[str, dict[Port, Obj]] = {"LoadBalancer": {}, "NodePort": {}}
+    by_address: dict[str | None, dict[Port, Obj]] = defaultdict(dict)
     public = []
     for entry in entries:
-        target = _target(entry)
-        address = (entry.get("host_ip") or "").strip("[]")
-        published = _published_number(draft, entry)
-        if address not in EVERY_ADDRESS or entry.get("mode") == "host":
+        target, address, published = _target(entry), _address(draft, entry), _published_number(draft, entry)
+        if not (published or address == EVERY_ADDRESS):
+            draft.warn("ports", f"port {target[0]} is not published on {address}; give the host's port too")
+            continue
+        if published and entry.get("mode") == "host":
             _add_host_port(draft, target, address, published)
         else:
             port = (published or target[0], target[1])
             application = {"appProtocol": entry["app_protocol"]} if entry.get("app_protocol") else {}
-            services["LoadBalancer" if published else "NodePort"][port] = service_port(port, target[0]) | application
-        if not (address.startswith("127.") or address == "::1"):
+            by_address[address if published else None][port] = service_port(port, target[0]) | application
+        if not ip_address(address).is_loopback:
             public.append(target)
-    for service_type, ports in services.items():
-        if ports:
-            _add_service(draft, service_type, list(ports.values()))
+    for host_address, ports in by_address.items():
+        _add_service(draft, host_address, list(ports.values()))
     return public
+
+
+def has_private_port(draft: Draft) -> bool:
+    """Return whether a port is published on loopback, where only its own node's users can reach it."""
+    addresses = (manifest["metadata"].get("annotations", {}).get(HOST_ADDRESS) for manifest in draft.objects)
+    return any(address and ip_address(address).is_loopback for address in addresses)
+
+
+def _address(draft: Draft, entry: Obj) -> str:
+    try:
+        address = ip_address((entry.get("host_ip") or EVERY_ADDRESS).strip("[]"))
+    except ValueError:
+        draft.reject("ports", f"{entry['host_ip']} is not an IP address; correct it")
+        return EVERY_ADDRESS
+    return EVERY_ADDRESS if address.is_unspecified else str(address)
 
 
 def _target(entry: Obj) -> Port:
@@ -83,24 +101,26 @@ def _published_number(draft: Draft, entry: Obj) -> int:
 
 
 def _add_host_port(draft: Draft, target: Port, address: str, published: int) -> None:
-    """Let the pod take the port itself, because a Service cannot listen on one address of a node."""
-    if not published:
-        draft.warn("ports", f"port {target[0]} is not published on {address or 'the node'}; give the host's port too")
-        return
-    port = {"containerPort": target[0], "protocol": target[1], "hostPort": published}
-    draft.container.setdefault("ports", []).append(port if address in EVERY_ADDRESS else port | {"hostIP": address})
-    if not (draft.stops_first or draft.is_one_off):
-        draft.warn("ports", f"only one pod can have port {published} of its node, so an update interrupts the service")
-    draft.stops_first = True
+    port = {"containerPort": target[0], "protocol": target[1], "hostPort": published, "hostIP": address}
+    draft.container.setdefault("ports", []).append(port)
+    draft.stops_first = True  # only one pod can have the port
 
 
-def _add_service(draft: Draft, service_type: str, ports: list[Obj]) -> None:
-    spec: Obj = {"type": service_type, "selector": draft.selector, "ports": ports}
-    if service_type == "LoadBalancer":
-        spec["allocateLoadBalancerNodePorts"] = False
-    suffix = "published" if service_type == "LoadBalancer" else "node-ports"
+def _add_service(draft: Draft, address: str | None, ports: list[Obj]) -> None:
+    """Add the Service for one address of the nodes. With None, the cluster chooses the ports' numbers."""
+    spec: Obj = {"selector": draft.selector, "ports": ports}
+    if address is None:
+        suffix = "node-ports"
+        spec["type"] = "NodePort"
+    elif address == EVERY_ADDRESS:
+        suffix = "published"
+        spec.update(type="LoadBalancer", allocateLoadBalancerNodePorts=False)
+    else:
+        suffix = "localhost" if address == "127.0.0.1" else f"on-{digest_of(address)}"
+    if ":" in (address or ""):
+        spec["ipFamilyPolicy"] = "PreferDualStack"
     service = draft.manifest("v1", "Service", f"{draft.object_name}--{suffix}", spec=spec)
-    service["metadata"]["annotations"] = {UNREADY_FALLBACK: "true"}
+    service["metadata"]["annotations"] = {UNREADY_FALLBACK: "true"} | ({HOST_ADDRESS: address} if address else {})
     draft.objects.append(service)
 
 

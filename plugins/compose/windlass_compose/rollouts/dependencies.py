@@ -1,0 +1,153 @@
+"""Decides whether the dependencies of a workload are met. Pure."""
+
+import json
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass
+from datetime import datetime
+from typing import NamedTuple
+
+from windlass import Obj
+from windlass.clock import parse_rfc3339
+from windlass.objects import annotations_of, find_condition
+from windlass.objects.workloads import is_gated
+from windlass_compose.markers import DEPENDS_ON, GATE_FAILED, REVISION
+from windlass_compose.rollouts.pods import (
+    PULL_ERRORS,
+    has_condition,
+    is_live,
+    running_seconds,
+    service_of,
+    state_of,
+    statuses_of,
+)
+
+GOALS = {"service_started": "start", "service_healthy": "become healthy", "service_completed_successfully": "complete"}
+START_ERRORS = (*PULL_ERRORS, "CreateContainerConfigError", "CreateContainerError", "RunContainerError")
+CRASHES = 2
+"""The restarts after which a container counts as failing."""
+SCHEDULING_SECONDS = 60
+
+
+class Obstacle(NamedTuple):
+    """Why a gate stays closed. Even a failure is checked again, because its cause may be fixed."""
+
+    message: str
+    is_failure: bool = False
+
+
+@dataclass(frozen=True, slots=True)
+class Dependency:
+    """An entry of the annotation `DEPENDS_ON`."""
+
+    service: str
+    workload: tuple[str, str]
+    revision: str
+    goal: str
+    required: bool
+    unhealthy_after_seconds: float
+
+
+@dataclass(frozen=True, slots=True)
+class Observed:
+    """The Compose objects of one namespace: workloads by kind and name, and pods by project and service."""
+
+    workloads: Mapping[tuple[str, str], Obj]
+    pods: Mapping[tuple[str, str], Sequence[Obj]]
+    now: datetime
+
+    def pods_of(self, workload: Obj) -> Sequence[Obj]:
+        """Return the pods of all revisions of a workload's service."""
+        return self.pods.get(service_of(workload), ())
+
+
+def unmet_dependencies(workload: Obj, observed: Observed) -> Iterator[Obstacle]:
+    """Yield what a workload waits for. As in Compose, it goes on without an optional dependency that has failed."""
+    try:
+        dependencies = [_parse(entry) for entry in json.loads(annotations_of(workload).get(DEPENDS_ON, "[]"))]
+    except (ValueError, TypeError, LookupError, RecursionError):
+        yield Obstacle(f"the annotation {DEPENDS_ON} is invalid; apply the Compose file again", is_failure=True)
+        return
+    for dependency in dependencies:
+        target = observed.workloads.get(dependency.workload)
+        if target is not None and _is_met(dependency, target, observed):
+            continue
+        failure = "" if target is None else _failure(dependency, target, observed)
+        if not failure:
+            absence = " ({} {} does not exist)".format(*dependency.workload) if target is None else ""
+            yield Obstacle(f"waiting for service {dependency.service} to {dependency.goal}{absence}")
+        elif dependency.required:
+            yield Obstacle(f"service {dependency.service}, which it depends on, {failure}", is_failure=True)
+
+
+def _parse(entry: Obj) -> Dependency:
+    return Dependency(
+        service=str(entry["service"]),
+        workload=(str(entry["kind"]), str(entry["name"])),
+        revision=str(entry["revision"]),
+        goal=GOALS[entry["condition"]],
+        required=bool(entry["required"]),
+        unhealthy_after_seconds=float(entry.get("unhealthyAfterSeconds", "inf")),
+    )
+
+
+def _current_pods(dependency: Dependency, target: Obj, observed: Observed) -> list[Obj]:
+    """Return the pods of the awaited revision. Those of an earlier one prove nothing, however late the cache is."""
+    pods = observed.pods_of(target)
+    return [pod for pod in pods if is_live(pod) and annotations_of(pod).get(REVISION) == dependency.revision]
+
+
+def _is_met(dependency: Dependency, target: Obj, observed: Observed) -> bool:
+    if is_gated(target):
+        return False
+    if has_condition(target, "Complete"):
+        return True
+    if dependency.goal == "complete":
+        return False
+    if dependency.goal == "start" and (target.get("status") or {}).get("failed"):
+        return True
+    pods = _current_pods(dependency, target, observed)
+    if dependency.goal == "start":
+        return sum(map(_has_started, pods)) >= _wanted_pods(target)
+    return sum(has_condition(pod, "Ready") for pod in pods) >= _wanted_pods(target)
+
+
+def _wanted_pods(target: Obj) -> int:
+    if target["kind"] == "DaemonSet":
+        return int((target.get("status") or {}).get("desiredNumberScheduled") or 1)
+    return int(target["spec"].get("replicas", 1))
+
+
+def _has_started(pod: Obj) -> bool:
+    return any(
+        state_of(status, "running") or state_of(status, "terminated") or status.get("lastState")
+        for status in statuses_of(pod)
+    )
+
+
+def _failure(dependency: Dependency, target: Obj, observed: Observed) -> str:
+    """Return the end of a sentence about why a dependency is not going to be met, or ''."""
+    if is_gated(target):
+        return "cannot start" if GATE_FAILED in annotations_of(target) else ""
+    if has_condition(target, "Failed"):
+        return "has failed"
+    if has_condition(target, "ReplicaFailure"):
+        return "cannot create its pods"
+    failures = (_pod_failure(dependency, pod, observed.now) for pod in _current_pods(dependency, target, observed))
+    return next(filter(None, failures), "")
+
+
+def _pod_failure(dependency: Dependency, pod: Obj, now: datetime) -> str:
+    if has_condition(pod, "Ready"):
+        return ""
+    for status in (*statuses_of(pod, "initContainerStatuses"), *statuses_of(pod)):
+        if state_of(status, "waiting").get("reason") in PULL_ERRORS:
+            return "cannot pull its image"
+        if state_of(status, "waiting").get("reason") in START_ERRORS:
+            return "cannot start its container"
+        if status.get("restartCount", 0) >= CRASHES and not state_of(status, "running"):
+            return "keeps exiting"
+    if running_seconds(pod, now) > dependency.unhealthy_after_seconds:
+        return "is unhealthy"
+    scheduled = find_condition((pod.get("status") or {}).get("conditions"), "PodScheduled") or {}
+    age_seconds = (now - parse_rfc3339(pod["metadata"]["creationTimestamp"])).total_seconds()
+    return "cannot be scheduled" if scheduled.get("status") == "False" and age_seconds > SCHEDULING_SECONDS else ""

@@ -3,6 +3,7 @@
 import pytest
 
 from tests.support.machines import simulated_machines
+from tests.support.saved_images import Saved, docker_archive, entry, layer
 
 POD_CIDRS = "jsonpath={.items[*].spec.podCIDR}"
 ON_MACHINE1 = {"matchExpressions": [{"key": "kubernetes.io/hostname", "operator": "In", "values": ["machine1"]}]}
@@ -50,11 +51,16 @@ def test_the_cluster_survives_its_first_machine_and_a_deleted_node_must_join_aga
     assert ".4, https://" in second.wait(lambda: machines("run", "4", "up", "--ingress", check=False).stdout)
     second.wait(lambda: second.get("ingress", "web")["status"]["loadBalancer"].get("ingress"))
 
+    archive = machines.root / "app.tar"
+    archive.write_bytes(docker_archive(Saved([layer(entry("app"))], ["app:1"])))
+    image = machines("run", "1", "images", "push", archive).stdout.strip()
+
     machines("kill", "1")
     pinned = '--overrides={"spec": {"nodeSelector": {"kubernetes.io/hostname": "machine4"}}}'
-    second.wait(lambda: succeeds("run", "after", "--image=app", pinned) or succeeds("get", "pod/after"), 240)
+    second.wait(lambda: succeeds("run", "after", f"--image={image}", pinned) or succeeds("get", "pod/after"), 240)
     second.wait(lambda: succeeds("wait", "pod/after", "--for=condition=Ready", "--timeout=15s"), 240)
     assert succeeds("get", "configmap/before")
+    machines("run", "2", "images", "push", archive, "again:1")
 
     second.kubectl("delete", "node", "machine4")
     second.wait(lambda: "was revoked" in machines("run", "4", "restart", check=False).stderr)

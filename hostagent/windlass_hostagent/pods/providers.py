@@ -49,7 +49,8 @@ class ImageProviders:
         provided = [tag for tag in found.repo_tags if self.handles(tag)]
         is_respelled = any(registry in name.lower() for registry in self._providers)
         has_other_origin = "@" in name or len(provided) < len(found.repo_tags)
-        if provided and (is_respelled or not has_other_origin):
+        is_id = found.id.startswith((name, f"sha256:{name}")) and f"{name}:latest" not in found.repo_tags
+        if provided and (is_respelled or is_id or not has_other_origin):
             registry = provided[0].partition("/")[0]
             message = f'access denied: "{name}" is an image of {registry}, which a pod must name in full'
             raise RuntimeDriverError(message, reason="ErrImagePull")

@@ -2,8 +2,7 @@
 
 import tarfile
 import tempfile
-from collections.abc import Iterator, Sequence
-from contextlib import contextmanager
+from collections.abc import Sequence
 from pathlib import Path
 
 import click
@@ -11,15 +10,15 @@ import click
 from windlass import ConfigError
 from windlass.client import Client, HttpRequest
 from windlass.commands import Connection, plugin_options
-from windlass_images.local_docker import saved_image
+from windlass_images.building.bases import Bases, archive_path
+from windlass_images.building.cache import Cache, default_directory
 from windlass_images.pushing import parse_reference, push_image
 from windlass_images.references import REGISTRY, PushedReference
 from windlass_images.remote import repository_path, send
 from windlass_oci import platforms
-from windlass_oci.archive import ArchivedImage, ImageArchive
-from windlass_oci.image import MAX_UNPACKED_BYTES, from_archive
+from windlass_oci.archive import ImageArchive
+from windlass_oci.image import MAX_UNPACKED_BYTES, Image
 
-ARCHIVE_SUFFIXES = (".tar", ".tgz", ".tar.gz", ".tar.xz", ".tar.zst", ".tar.bz2")
 namespace_option = click.option("-n", "--namespace", default="", help="Namespace.  [default: the context's]")
 
 
@@ -40,23 +39,25 @@ def default_name(image: str) -> str:
     return image.partition("@")[0].rpartition("/")[2]
 
 
-@contextmanager
-def _opened(source: str, machine: str, scratch: Path) -> Iterator[tuple[ImageArchive, ArchivedImage, Sequence[str]]]:
-    """Yield an image with its archive and its names. A project's directory may have the name of its Docker image."""
-    path = Path(source)
-    if (path / "oci-layout").is_file():
-        path = _pack_layout(path, scratch / "layout.tar")
-    elif not (source.endswith(ARCHIVE_SUFFIXES) or source.startswith(("/", "."))):
-        with saved_image(source, machine=machine) as (archive, image):
-            yield archive, image, [source]
-        return
-    if not path.is_file():
-        raise ConfigError(f"{source} is neither an archive nor a directory with an OCI layout")
-    with ImageArchive.opened(path, limit=MAX_UNPACKED_BYTES, machine=machine) as archive:
-        images = archive.images(accept_mislabelled=not machine)
-        if len(images) > 1:
-            raise ConfigError(f"{source} has {len(images)} images; save the one to push by itself")
-        yield archive, images[0], images[0].names
+def _read_image(source: str, machine: str) -> tuple[Image, Sequence[str]]:
+    """Return an image and its names. It is kept in the cache of builds, so that no layer is compressed twice."""
+    bases = Bases(Cache(default_directory()), None, click.echo)
+    # Any other directory may be a project that has the name of its Docker image.
+    path = Path(source) if Path(source, "oci-layout").is_file() else archive_path(source, Path())
+    if path is None:
+        config, *layers = bases.from_docker(source, machine).blobs
+        return Image.of(config, layers), [source]
+    with tempfile.TemporaryDirectory(prefix=".", dir=bases.cache.directory) as scratch:
+        if (path / "oci-layout").is_file():
+            path = _pack_layout(path, Path(scratch, "layout.tar"))
+        elif not path.is_file():
+            raise ConfigError(f"{source} is neither an archive nor a directory with an OCI layout")
+        with ImageArchive.opened(path, limit=MAX_UNPACKED_BYTES, machine=machine, scratch=Path(scratch)) as archive:
+            images = archive.images(accept_mislabelled=not machine)
+            if len(images) > 1:
+                raise ConfigError(f"{source} has {len(images)} images; save the one to push by itself")
+            config, *layers = bases.copy(archive, images[0]).blobs
+    return Image.of(config, layers), images[0].names
 
 
 def _pack_layout(directory: Path, path: Path) -> Path:
@@ -85,20 +86,18 @@ def push(connection: Connection, source: str, name: str, machine: str, namespace
     IMAGE is an image in the local Docker, the path of an archive, or a directory with an OCI layout. NAME is by default
     the last part of its own name. Prints the reference by digest.
     """
-    with tempfile.TemporaryDirectory(prefix="windlass-") as scratch:
-        try:
-            with _opened(source, machine, Path(scratch)) as (archive, archived, names):
-                if not name and not names:
-                    raise ConfigError(f"the image in {source} has no name; add NAME:TAG to the command")
-                reference = reference_for(name or default_name(names[0]), namespace, connection)
-                image = from_archive(archive, archived, Path(scratch))
-        except OSError as error:
-            raise ConfigError(f"cannot read {source}: {error}") from error
-        if reference.digest:
-            raise ConfigError(f"{name} has a digest, which only the push can determine; use NAME or NAME:TAG")
-        pushed = connection.run(
-            lambda client: push_image(client, reference.namespace, reference.name, image, tag=reference.tag)
-        )
+    try:
+        image, own_names = _read_image(source, machine)
+    except OSError as error:
+        raise ConfigError(f"cannot read {source}: {error}") from error
+    if not name and not own_names:
+        raise ConfigError(f"the image in {source} has no name; add NAME:TAG to the command")
+    reference = reference_for(name or default_name(own_names[0]), namespace, connection)
+    if reference.digest:
+        raise ConfigError(f"{reference} has a digest, which only the push can determine; add NAME:TAG to the command")
+    pushed = connection.run(
+        lambda client: push_image(client, reference.namespace, reference.name, image, tag=reference.tag)
+    )
     size = len(image.manifest) + sum(blob.size for blob in set(image.blobs))
     click.echo(f"pushed {reference}: sent {pushed.sent_bytes / 1e6:.2f} of {size / 1e6:.2f} MB", err=True)
     click.echo(pushed.reference)

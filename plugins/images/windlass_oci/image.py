@@ -14,7 +14,7 @@ from pathlib import Path
 from typing import IO, Any, Self, cast
 
 from windlass.files import atomic_file
-from windlass_oci.archive import IMAGE_NAME, REF_NAME, ArchivedImage, ArchiveError, ImageArchive, LayerBlob
+from windlass_oci.archive import IMAGE_NAME, REF_NAME, ArchiveError, ImageArchive, LayerBlob
 from windlass_oci.formats.streams import MAGIC, MAGIC_BYTES, PIECE_BYTES, as_archive_errors
 
 MANIFEST_TYPE = "application/vnd.oci.image.manifest.v1+json"
@@ -155,12 +155,6 @@ def copy_layer(archive: ImageArchive, layer: LayerBlob, directory: Path) -> Laye
     if writer.layer.diff_id != layer.diff_id:
         raise ArchiveError(f"digest mismatch: layer {layer.diff_id!r} has digest {writer.layer.diff_id}")
     return writer.layer
-
-
-def from_archive(archive: ImageArchive, image: ArchivedImage, directory: Path) -> Image:
-    """Write the blobs of an archive's image to a directory. Raises ArchiveError and OSError."""
-    config = Blob.stored(archive.read_document(image.config_file), directory)
-    return Image.of(config, [copy_layer(archive, layer, directory).blob for layer in image.layers])
 
 
 def write_archive(image: Image, name: str, file: IO[bytes]) -> None:

@@ -23,7 +23,10 @@ def cluster(tmp_path_factory):
 
 
 @pytest.fixture
-def images(cluster):
+def images(cluster, tmp_path, monkeypatch):
+    monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path / "cache"))
+    monkeypatch.delenv("SUDO_UID", raising=False)
+
     def run(*arguments):
         words = ["images", *map(str, arguments), "--kubeconfig", str(cluster.kubeconfig)]
         result = CliRunner().invoke(cli, words, catch_exceptions=False)
@@ -56,6 +59,30 @@ def test_an_archive_is_pushed_run_listed_and_deleted(cluster, images, tmp_path):
         images("delete", "web:1")
     images("delete", reference, "--force")
     assert cluster.list("pushedimages") == []
+
+
+def test_a_new_pod_follows_a_tag_and_a_restart_does_not(cluster, images, tmp_path):
+    def push(content):
+        (tmp_path / "job.tar").write_bytes(docker_archive(Saved([layer(entry(content))], ["job:1"])))
+        return images("push", tmp_path / "job.tar", "-n", "kube-public").stdout.strip().replace("@sha256:", ":sha256-")
+
+    def image_once_running(name, restarts=0):
+        def is_running(pod):
+            statuses = pod["status"].get("containerStatuses", ())
+            return any(status["ready"] and status["restartCount"] == restarts for status in statuses)
+
+        return cluster.wait_for("pods", name, is_running, namespace="kube-public")["status"]["containerStatuses"][0][
+            "image"
+        ]
+
+    old = push("old")
+    run_pod(cluster, "first", "windlass.internal/kube-public/job:1", "kube-public")
+    assert image_once_running("first") == old
+    new = push("new")
+    run_pod(cluster, "second", "windlass.internal/kube-public/job:1", "kube-public")
+    assert image_once_running("second") == new
+    cluster.fail_pod("first", namespace="kube-public")
+    assert image_once_running("first", restarts=1) == old
 
 
 def test_a_layout_is_pushed_under_another_name(images, tmp_path):

@@ -15,6 +15,7 @@ from windlass.client import HttpRequest
 from windlass_images.pulling import PushedRepository
 from windlass_images.pushing import push_image
 from windlass_images.references import PUSHED_IMAGES
+from windlass_images.server import routes
 from windlass_oci.image import canonical_json, digest_of
 
 pytestmark = pytest.mark.asyncio(loop_scope="module")
@@ -129,7 +130,8 @@ async def test_sizes_are_limited(plane, admin, namespace, tmp_path):
         await push_image(admin, namespace, "web", image_of(tmp_path, noise(2_200_000, 1), noise(2_200_000, 2)))
     with pytest.raises(TooLargeError, match="`max_namespace_bytes`"):
         await push_image(admin, namespace, "web", image_of(tmp_path, noise(2_200_000, 3)))
-    assert not [name for name in plane.files() if name.startswith("upload")]
+    owner = (await admin.get(NAMESPACES, namespace))["metadata"]["uid"]
+    assert not list((plane.root / owner).glob("upload-*"))
 
 
 async def test_the_reserve_stays_free(admin, namespace, tmp_path, monkeypatch):
@@ -200,3 +202,30 @@ async def test_deleting_spares_what_is_in_use(admin, namespace, tmp_path):
             await delete(version)
     assert await delete("1", force="true") == []
     assert code_of(await call(admin, "GET", f"/v2/{namespace}/web/manifests/1")) == (404, "MANIFEST_UNKNOWN")
+
+
+async def test_stalled_uploads_hold_no_seat_and_are_limited(plane, namespace, monkeypatch):
+    client, stalled, resumed = await member(plane, namespace, "edit"), [], asyncio.Event()
+    path = f"/v2/{namespace}/web/blobs/uploads/"
+
+    async def stall(req):
+        stalled.append(req.connection.ticket)
+        await resumed.wait()
+        yield b"late"
+
+    monkeypatch.setattr(routes, "_body", stall)
+    async with asyncio.TaskGroup() as group:
+        uploads = [group.create_task(call(client, "POST", path)) for _ in range(routes.MAX_REQUESTS_PER_USER)]
+        await eventually(lambda: len(stalled) == len(uploads))
+        assert not any(ticket.has_seat for ticket in stalled)
+        assert code_of(await call(client, "POST", path)) == (429, "TOOMANYREQUESTS")
+        assert (await client.list(PODS, namespace))["items"] == []
+        resumed.set()
+    assert {upload.result().status for upload in uploads} == {202}
+
+
+async def test_only_the_registry_authorizes_itself(plane):
+    stranger = plane.client("stranger")
+    assert (await call(stranger, "GET", "/v2/")).status == 200
+    for path in ("/v2x", "/metrics", "/api/v1/secrets"):
+        assert (await call(stranger, "GET", path)).status == 403

@@ -34,7 +34,6 @@ async def test_an_image_survives_the_loss_of_a_control_plane(tmp_path):
         async with control_plane(tmp_path, "one") as one:
             for name in ("one", "two", "three"):
                 await one.client().create(NODES, {"metadata": {"name": name, "labels": {CONTROL_PLANE_LABEL: ""}}})
-            await one.client().list(NODES)
             with pytest.raises(UnavailableError, match="only 1 of 3 control planes stored the image, and 2 must"):
                 await push_image(one.client(), "default", "web", first, tag="1")
             assert (await one.client().list(PUSHED_IMAGES))["items"] == []

@@ -83,3 +83,8 @@ def test_a_target_port_is_compared_with_the_sockets(sockets, running, expected):
 def test_a_node_has_a_problem_for_each_bad_condition(conditions, expected):
     node = {"status": {"conditions": [{"type": kind, "status": status} for kind, status in conditions.items()]}}
     assert [(one.reason, one.severity) for one in nodes.examine(node, AN_HOUR_LATER)] == expected
+
+
+def test_a_denied_pushed_image_needs_a_push_and_no_secret():
+    problem = images.explain(pulling('access denied: "4a1f" is an image of windlass.internal'), [])
+    assert "windlass images push" in problem.fix

@@ -67,7 +67,7 @@ class Bases:
         if entry := self.cache.load(key):
             return entry
         with local_docker.saved_image(image_id, machine=machine) as (archive, image):
-            return self.cache.save(key, self._copy(archive, image))
+            return self.cache.save(key, self.copy(archive, image))
 
     def _from_archive(self, path: Path, machine: str) -> Entry:
         status = path.stat()
@@ -80,9 +80,10 @@ class Bases:
             images = archive.images()
             if len(images) > 1:
                 raise BuildError(f"the archive has {len(images)} images; save only the base image")
-            return self.cache.save(key, self._copy(archive, images[0]))
+            return self.cache.save(key, self.copy(archive, images[0]))
 
-    def _copy(self, archive: ImageArchive, image: ArchivedImage) -> Entry:
+    def copy(self, archive: ImageArchive, image: ArchivedImage) -> Entry:
+        """Return an archive's image. Only the layers that the cache lacks are compressed. Blocks."""
         config = Blob.stored(archive.read_document(image.config_file), self.cache.directory)
         return Entry([config, *(self._copy_layer(archive, layer) for layer in image.layers)])
 

@@ -88,7 +88,7 @@ class Blobs:
         """Raise TooLargeError unless the namespace may grow by that much."""
         sizes = [entry.st_size for entry in self._entries().values()]
         limit = self.config["max_namespace_bytes"]
-        advice = "delete some with `windlass images delete`"
+        advice = "delete some with `windlass images delete`, which frees a layer an hour after its last transfer"
         if sum(sizes) + added_bytes > limit:
             raise TooLargeError(f"the namespace's images would exceed `max_namespace_bytes`, {limit}; {advice}")
         if len(sizes) > MAX_FILES:

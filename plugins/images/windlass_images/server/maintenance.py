@@ -34,12 +34,13 @@ class Maintenance:
     def __init__(self, server: ServerContext, root: Path) -> None:
         self._server = server
         self._root = root
+        self._missing_count = 0
 
     async def run(self) -> None:
         """Run until cancelled."""
         clock = self._server.clock
         collect_at = -math.inf
-        # After a disaster, a server may run on an empty store until its backup is restored.
+        # After a disaster, a server may run on the wrong backup until the right one is restored.
         sweep_from = clock.monotonic() + PUSH_SECONDS
         complete_at_change = -1
         while True:
@@ -75,12 +76,20 @@ class Maintenance:
 
     async def catch_up(self) -> bool:
         """Fetch the missing blobs, and return whether this server has all."""
-        lost = []
+        problems = {}
         for owner, digests in (await self._needed_blobs()).items():
-            lost += await self._server.shared(Replicas).fetch(Blobs(self._root, owner, self._server.config), digests)
-        if lost:
-            log.warning("image_blobs_unavailable", count=len(lost), example=lost[0])
-        return not lost
+            blobs = Blobs(self._root, owner, self._server.config)
+            for digest in await on_disk(blobs.missing, digests):
+                try:
+                    if await self._server.shared(Replicas).fetch(blobs, [digest]):
+                        problems[digest] = "no running API server has it"
+                except ApiError as error:  # a damaged or large blob must not keep the others from being copied
+                    problems[digest] = str(error)
+        if problems and len(problems) != self._missing_count:
+            digest, problem = min(problems.items())
+            log.warning("image_blobs_missing", count=len(problems), example=digest, error=problem)
+        self._missing_count = len(problems)
+        return not problems
 
     async def sweep(self) -> None:
         """Remove abandoned uploads, and the blobs of deleted images and namespaces."""

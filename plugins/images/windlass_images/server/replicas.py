@@ -7,9 +7,9 @@ from weakref import WeakValueDictionary
 
 import orjson
 
-from windlass import ApiError, UnavailableError
+from windlass import ApiError, NotFoundError, UnavailableError
+from windlass.apis.resources import NODES
 from windlass.client import HttpRequest, Transport
-from windlass.objects import labels_of
 from windlass.plugin.apiserver import ServerContext
 from windlass_images.remote import REPLICATION_SECONDS, responding, send
 from windlass_images.server.blobs import Blobs, on_disk
@@ -80,7 +80,7 @@ class Replicas:
         request = HttpRequest("POST", f"{PATH}/{blobs.owner}", body=orjson.dumps(digests))
         async with self._server.peers() as peers:
             # A server that is down is no endpoint, but its Node remains.
-            total = max(1 + len(peers), self._control_plane_nodes())
+            total = max(1 + len(peers), await self._count_control_plane_nodes())
             required = self._server.config["copies"] or (total + 1) // 2
             wanted = max(required - 1, total // 2)  # of two servers, the other gets a copy if it can
             copy = partial(send, request=request, seconds=REPLICATION_SECONDS)
@@ -92,5 +92,9 @@ class Replicas:
                 "push again when they are back"
             )
 
-    def _control_plane_nodes(self) -> int:
-        return sum(CONTROL_PLANE_LABEL in labels_of(node) for node in self._server.reader.list("nodes"))
+    async def _count_control_plane_nodes(self) -> int:
+        try:
+            nodes = await self._server.client.list(NODES, label_selector=CONTROL_PLANE_LABEL, metadata_only=True)
+        except NotFoundError:  # the kind's plugin is blocked
+            return 0
+        return len(nodes["items"])

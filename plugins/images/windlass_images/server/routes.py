@@ -38,6 +38,7 @@ from windlass_images.server.replicas import Replicas
 from windlass_images.server.repositories import Repositories
 from windlass_images.server.uploads import read_pieces, receive
 from windlass_oci.image import digest_of
+from windlass_oci.registries.repository import DIGEST_HEADER
 
 ENDPOINT = re.compile(
     r"(?P<namespace>[^/]+)/(?P<name>[^:@]+)/(?:"
@@ -47,7 +48,7 @@ ENDPOINT = re.compile(
 REPLICA = re.compile(rf"_replicas/([0-9a-zA-Z-]{{1,64}})(?:/({DIGEST.pattern}))?")
 MAX_REQUESTS_PER_USER = 32
 """These requests hold no seat of flow control, and an upload buffers a megabyte."""
-DIGEST_HEADER = "Docker-Content-Digest"
+ADMIN_GROUP = "system:masters"
 
 
 @dataclass(frozen=True, slots=True)
@@ -212,7 +213,8 @@ class Routes:
 
     async def _serve_within_limits(self, req: Any, resp: Any, path: str) -> None:
         user = req.context.user.name
-        if self._open_requests[user] >= MAX_REQUESTS_PER_USER:
+        # API servers are administrators, and each waits for requests that the other sends back.
+        if self._open_requests[user] >= MAX_REQUESTS_PER_USER and ADMIN_GROUP not in req.context.user.groups:
             resp.retry_after = 1
             raise TooManyRequestsError(f"a user may have {MAX_REQUESTS_PER_USER} registry requests in flight")
         self._open_requests[user] += 1
@@ -260,7 +262,7 @@ class Routes:
 
     async def _serve_peer(self, req: Any, resp: Any, owner: str, digest: str) -> None:
         """Send another API server a blob that is here, or fetch the blobs that it lists."""
-        if "system:masters" not in req.context.user.groups:
+        if ADMIN_GROUP not in req.context.user.groups:
             raise ForbiddenError("only API servers may replicate images")
         blobs = Blobs(self._root, owner, self._server.config)
         if digest:

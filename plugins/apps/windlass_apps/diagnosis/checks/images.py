@@ -11,6 +11,7 @@ from windlass_apps.diagnosis.wording import listed
 
 REASONS = ("ErrImagePull", "ImagePullBackOff", "ErrImageNeverPull", "InvalidImageName", "RegistryUnavailable")
 IMPORT = "import it with `windlass images import FILE.tar`"
+PUSHED = "windlass.internal"
 _DENIED = re.compile(
     r"denied|unauthorized|authentication required|no basic auth|forbidden|insufficient_scope", re.IGNORECASE
 )
@@ -44,6 +45,11 @@ def explain(container: Container, absent_secrets: list[str]) -> Problem:
     if "cannot pull from registries" in detail:
         cause = f'Image "{image}" is not on the node, and the process runtime pulls images only as root.'
         return certain("ImageNotFound", cause, "Start the node as root, or use the image `host`.")
+    if _DENIED.search(detail) and PUSHED in image + detail:
+        namespace = container.pod["metadata"]["namespace"]
+        cause = f'Image "{image}" was pushed to the cluster, and only its own namespace can run it, by its full name.'
+        fix = f"Push it with `windlass images push -n {namespace}`, and use the name that the command prints."
+        return certain("ImagePullDenied", cause, fix)
     if _DENIED.search(detail):
         cause = f'The registry denies access to image "{image}": it is private, or its name is wrong.'
         return certain(

@@ -12,24 +12,13 @@ from windlass.client import Client, HttpRequest
 from windlass.commands import Connection, plugin_options
 from windlass_images.building.bases import Bases, archive_path
 from windlass_images.building.cache import Cache, default_directory
-from windlass_images.pushing import parse_reference, push_image
-from windlass_images.references import REGISTRY, PushedReference
+from windlass_images.options import namespace_option, reference_for
+from windlass_images.pushing import push_image
+from windlass_images.references import REGISTRY
 from windlass_images.remote import repository_path, send
 from windlass_oci import platforms
 from windlass_oci.archive import ImageArchive
 from windlass_oci.image import MAX_UNPACKED_BYTES, Image
-
-namespace_option = click.option("-n", "--namespace", default="", help="Namespace.  [default: the context's]")
-
-
-def reference_for(name: str, namespace: str, connection: Connection) -> PushedReference:
-    """Return the reference for a short name, or for a full one, whose namespace `-n` must not contradict."""
-    if name.startswith(f"{REGISTRY}/"):
-        own_namespace, _, name = name.removeprefix(f"{REGISTRY}/").partition("/")
-        if namespace not in ("", own_namespace):
-            raise ConfigError(f"the image is in the namespace {own_namespace}, but -n is {namespace}")
-        namespace = own_namespace
-    return parse_reference(namespace or connection.kubeconfig.namespace or "default", name)
 
 
 def default_name(image: str) -> str:

@@ -12,6 +12,7 @@ from windlass.apis.resources import PERSISTENTVOLUMES, SECRETS
 from windlass.client.discovery import discover
 from windlass.errors import InvalidError
 from windlass_cluster.rollouts import wire
+from windlass_images.references import PUSHED_IMAGES
 
 FILES = yaml.safe_load(Path(__file__).with_name("own_files.yaml").read_text())
 REJECTED = {
@@ -37,8 +38,9 @@ def key_of(obj):
 
 
 async def replaceable(client):
-    """Return the resources that users replace. Only commands and machines write those of rollouts."""
-    resources = [found for found in (await discover(client)).resources if found.resource.group != wire.GROUP]
+    """Return the resources that users replace. Only commands and machines write those of rollouts and images."""
+    internal = (wire.GROUP, PUSHED_IMAGES.group)
+    resources = [found for found in (await discover(client)).resources if found.resource.group not in internal]
     return {(found.resource.api_version, found.kind): found.resource for found in resources if "update" in found.verbs}
 
 

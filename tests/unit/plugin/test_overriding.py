@@ -70,7 +70,9 @@ def test_every_newer_built_in_registration_gives_way(make_plugin):
     source = "".join(NAMED.format(group=group, name=name, index=index) for index, (group, name) in enumerate(newer))
     manager = loaded(make_plugin("old", source))
     assert [manager.drivers(HOOKS[group])[name].owner for group, name in newer] == ["old"] * len(newer)
-    assert sorted(one.split()[0] for one in manager.records["old"].warnings) == sorted(map("/".join, newer))
+    assert sorted(one.partition(" overrides")[0] for one in manager.records["old"].warnings) == sorted(
+        map("/".join, newer)
+    )
     assert manager.records["windlass-network-cni"].disabled == {
         "network_drivers/cni": "overridden by a third-party plugin"
     }

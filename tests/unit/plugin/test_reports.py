@@ -85,7 +85,8 @@ def test_on_startup_gets_the_permissions_of_its_process(make_plugin, windlass_cl
 def test_reports_of_live_processes_stay_and_the_others_are_deleted(windlass_cluster_factory):
     cluster = windlass_cluster_factory(nodes=2, controllers=["garbagecollector"], scheduler=False, virtual_clock=True)
     before = cluster.wait_for("pluginreports", "node1")
-    assert [name for one in entries(before).values() for name in one.get("drivers", ())] == ["runtimes/hollow"]
+    drivers = [name for one in entries(before).values() for name in one.get("drivers", ())]
+    assert drivers == ["image_providers/pushed", "runtimes/hollow"]
     cluster.wait_for("pluginreports", "node2")
     cluster.delete("nodes", "node2")
     cluster.wait_for("pluginreports", "node2", lambda it: not it)

@@ -2,10 +2,16 @@ from windlass.apimachinery.scheme import Resource
 from windlass.apis import resources
 from windlass.testing.kinds import builtin_kinds, builtin_scheme
 from windlass_cluster.rollouts import wire
+from windlass_images import references
 
 
 def test_every_constant_names_a_served_collection_and_the_other_way_round():
-    named = {value for module in (resources, wire) for value in vars(module).values() if isinstance(value, Resource)}
+    named = {
+        value
+        for module in (resources, wire, references)
+        for value in vars(module).values()
+        if isinstance(value, Resource)
+    }
     assert named == {kind.resource for kind in builtin_kinds()}
 
 

@@ -22,7 +22,7 @@ COMMANDS = [
     _command("port-forward", "port_forward:port_forward", "Forward local ports to a pod, Service or workload."),
     _command("scale", "scale:scale", "Set the number of pods of a workload."),
     _command("rollout", "rollout:rollout", "Wait for, list, undo or restart rollouts."),
-    _command("top", "top:top", "Show the CPU and memory usage of pods or nodes."),
+    _command("top", "top:top", "Show the CPU and memory usage of pods or nodes, or devices."),
     _node_command("drain", "drain:drain", "Cordon a node and evict its pods."),
     _node_command("cordon", "cordon:cordon", "Stop scheduling new pods on a node."),
     _node_command("uncordon", "cordon:uncordon", "Schedule pods on a node again."),

@@ -23,6 +23,7 @@ from tests.support.dashboard_pages import (
     status,
     visit,
 )
+from tests.support.device_objects import create_devices
 from tests.support.pods import pod_manifest
 from tests.support.waiting import wait_until
 from windlass.testing.ports import free_port
@@ -413,3 +414,23 @@ def test_a_pods_request_counts_sidecars_init_containers_and_overhead(page):
     for init, expected in (("100m", 1.75), ("2e0", 3.25)):
         spec["initContainers"] = [container("1", restartPolicy="Always"), container(init)]
         assert call(page, "cluster/usage", "podRequest", {"spec": spec}, "cpu") == expected
+
+
+def test_a_node_shows_its_devices_and_their_holders(page, cluster, namespace):
+    create_devices(cluster, namespace, message=MARKUP)
+    try:
+        visit(page, "r/nodes/gpus")
+        devices = page.get_by_role("region", name="Devices")
+        expect(devices.locator("tbody tr")).to_contain_text(
+            [
+                f"GPU-0A100Healthy{namespace}/whole",
+                f"GPU-1Healthy{namespace}/share (0.6)unlisted (0.1)",
+                f"GPU-2Unhealthy {MARKUP}Free",
+                f"pool/aL4Unhealthy too hot{namespace}/whole",
+                "pool/bL4UnknownFree",
+            ]
+        )
+        link(devices, f"{namespace}/share").click()
+        expect(page.get_by_role("heading", name="share")).to_be_visible()
+    finally:
+        cluster.delete("nodes", "gpus")

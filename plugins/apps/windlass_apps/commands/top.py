@@ -13,6 +13,7 @@ from windlass_apps.cli.completion import complete_nodes, complete_pod_owners
 from windlass_apps.cli.scope import Scope
 from windlass_apps.cli.selection import report_empty
 from windlass_apps.cli.tables import Columns
+from windlass_apps.describe.devices import DeviceRow, read_devices
 
 POD_METRICS = Resource("metrics.k8s.io", "v1beta1", "pods")
 NODE_METRICS = Resource("metrics.k8s.io", "v1beta1", "nodes", namespaced=False)
@@ -46,7 +47,7 @@ class _Top(click.Group):
     """Accepts the singular and short names of the kinds too."""
 
     def get_command(self, ctx: click.Context, cmd_name: str) -> click.Command | None:
-        aliases = {"pod": "pods", "po": "pods", "node": "nodes", "no": "nodes"}
+        aliases = {"pod": "pods", "po": "pods", "node": "nodes", "no": "nodes", "device": "devices"}
         return super().get_command(ctx, aliases.get(cmd_name, cmd_name))
 
 
@@ -92,7 +93,18 @@ def nodes(*, scope: Scope, name: str, selector: str, sort_by: str | None, no_hea
     _print(scope, [] if no_headers else ["NAME", "CPU(cores)", "CPU(%)", "MEMORY(bytes)", "MEMORY(%)"], cells)
 
 
-top = _Top("top", [pods, nodes], help="Show the CPU and memory usage of pods or nodes.")
+@app_command()
+@click.argument("node", default="", shell_complete=complete_nodes)
+@selector_option
+@no_headers_option
+def devices(*, scope: Scope, node: str, selector: str, no_headers: bool) -> None:
+    """Show the devices of nodes, their health, and the pods that hold them."""
+    found = [scope.get(NODES, node)] if node else scope.items(NODES, selector)
+    rows = read_devices(scope, found, with_shared=not (node or selector))
+    _print(scope.within(""), [] if no_headers else [column.upper() for column in DeviceRow._fields], rows)
+
+
+top = _Top("top", [pods, nodes, devices], help="Show the CPU and memory usage of pods or nodes, or devices.")
 
 
 def _metrics(scope: Scope, metrics: Resource, measured: Resource, name: str, selector: str) -> list[Obj]:

@@ -1,6 +1,7 @@
-"""Reads the other objects that belong in a description: events, and the pods of a workload, Service or node."""
+"""Reads the other objects that belong in a description: events, the pods of a workload, Service or node, and devices."""
 
 from collections.abc import Callable, Mapping, Sequence
+from functools import partial
 from typing import Any
 
 from windlass import ApiError, Obj, Resource
@@ -9,6 +10,7 @@ from windlass.objects import format_label_selector
 from windlass_apps.cli.kinds import path_of
 from windlass_apps.cli.scope import Scope
 from windlass_apps.cli.tables import AS_TABLE, NONE
+from windlass_apps.describe.devices import DeviceRow, read_devices
 from windlass_apps.describe.outline import Table
 
 POD_COLUMNS = ("Name", "Ready", "Status", "Restarts", "Age", "IP", "Node")
@@ -24,7 +26,8 @@ def cells_by_column(table: Obj, row: Obj) -> dict[str, Any]:
 def related(scope: Scope, obj: Obj) -> Obj:
     """Return the fields to show below an object. What the user may not read shows the reason instead."""
     scope = scope.within(obj["metadata"].get("namespace", ""))
-    return {"pods": _or_error(lambda: _pods(scope, obj)), "events": _or_error(lambda: _events(scope, obj))}
+    readers = {"devices": _devices, "pods": _pods, "events": _events}
+    return {field: _or_error(partial(read, scope, obj)) for field, read in readers.items()}
 
 
 def _or_error(read: Callable[[], object]) -> object:
@@ -32,6 +35,11 @@ def _or_error(read: Callable[[], object]) -> object:
         return read()
     except ApiError as error:
         return f"<{error}>"
+
+
+def _devices(scope: Scope, obj: Obj) -> Table | None:
+    rows = read_devices(scope, [obj]) if (obj["apiVersion"], obj["kind"]) == ("v1", "Node") else ()
+    return Table([column.title() for column in DeviceRow._fields[1:]], [row[1:] for row in rows]) if rows else None
 
 
 def _pods(scope: Scope, obj: Obj) -> Table | None:

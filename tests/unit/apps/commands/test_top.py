@@ -1,6 +1,10 @@
 """`top`."""
 
+import re
+
 import pytest
+
+from tests.support.device_objects import create_devices
 
 pytestmark = pytest.mark.windlass(
     virtual_clock=True, controllers=["serviceaccount", "root-ca-certificate-publisher", "nodelifecycle"]
@@ -21,3 +25,24 @@ def test_top(user):
     assert user("top pod a --containers --no-headers").rows[0][:2] == ["a", "main"]
     header, row = user("top node").rows
     assert (header[2], row[0], row[2][-1]) == ("CPU(%)", "node1", "%")
+
+
+def test_devices_are_shown_with_their_holders_and_health(user):
+    assert user("top devices") == (0, "", "No resources found\n")
+    create_devices(user.cluster, user.namespace)
+    whole, share = f"{user.namespace}/whole", f"{user.namespace}/share"
+    expected = [
+        ["nvidia.com/gpu", "GPU-0", "A100", "Healthy", "1", whole],
+        ["nvidia.com/gpu", "GPU-1", "<none>", "Healthy", "0.7", f"{share} (0.6), unlisted (0.1)"],
+        ["nvidia.com/gpu", "GPU-2", "<none>", "Unhealthy: fell off the bus", "0", "<none>"],
+        ["gpu.example.com", "pool/a", "L4", "Unhealthy: too hot", "1", whole],
+        ["gpu.example.com", "pool/b", "L4", "<unknown>", "0", "<none>"],
+    ]
+
+    def cells(text):
+        return [re.split(" {3,}", line.strip()) for line in text.splitlines()]
+
+    assert cells(user.ok("top devices --no-headers")) == [["gpus", *row] for row in expected]
+    assert cells(user.ok("describe node gpus").partition("\nDevices:\n")[2])[1:6] == expected
+    assert "Devices:" not in user.ok("describe node node1")
+    user.cluster.delete("nodes", "gpus")

@@ -36,6 +36,7 @@ nav:
       - storage.md
       - csi.md
       - scheduling.md
+      - gpus.md
       - resizing.md
       - user_namespaces.md
       - images.md

@@ -11,7 +11,7 @@ from typing import Any
 from windlass import Clock
 from windlass.apimachinery.quantity import parse_quantity
 from windlass.plugin import hookspecs
-from windlass.plugin.interfaces.devices import DeviceBroker, DeviceDriver
+from windlass.plugin.interfaces.devices import CdiResolving, DeviceBroker, DeviceDriver
 from windlass.plugin.interfaces.runtime import RuntimeDriver
 from windlass.plugin.interfaces.volume import NodeVolumeDriver
 from windlass.plugin.isolation.guarding import PluginCalls
@@ -59,8 +59,8 @@ def build_hollow_node(  # noqa: PLR0913 - the node's settings, by keyword
     device_drivers, listeners, image_providers = (
         build_extensions(plugins, hook, name, directory) if plugins else [] for hook in hooks
     )
-    # A broker would serve this machine's own directories.
-    device_drivers = [extension for extension in device_drivers if not isinstance(extension.driver, DeviceBroker)]
+    host_bound = (DeviceBroker, CdiResolving)  # they would use this machine's own directories
+    device_drivers = [extension for extension in device_drivers if not isinstance(extension.driver, host_bound)]
     if devices:
         device_drivers.append(_simulated_devices(devices))
     settings = NodeSettings(

@@ -12,6 +12,7 @@ from pathlib import Path
 from typing import Any
 
 import pytest
+import tomli_w
 
 from tests.support.cluster import Cluster
 from tests.support.containers import RUN, import_busybox
@@ -50,7 +51,8 @@ def _own_network(root: Path, name: str, second_octet: int) -> tuple[str, dict[st
     """Return a bridge's name and the options of a cluster that uses it: other clusters may run on this machine."""
     bridge = f"wl{name}{os.getpid() % 100_000}"
     config = root / "windlass.toml"
-    config.write_text(f'[plugins.config.windlass-network-bridge]\nbridge = "{bridge}"\n')
+    sections = {"windlass-network-bridge": {"bridge": bridge}, "windlass-devices-cdi": {"directories": [f"{root}/cdi"]}}
+    config.write_text(tomli_w.dumps({"plugins": {"config": sections}}))
     subnet = f"10.{second_octet}.{os.getpid() % 256}"
     extra = ["--pod-cidr", f"{subnet}.0/24", "--config", str(config)]
     return bridge, {"extra": extra, "gateway": f"{subnet}.1"}

@@ -306,7 +306,7 @@ def register_device_drivers() -> Sequence[DriverRegistration]:
 
     `build(config)` also receives `node_name` and `state_dir`. It returns None if the node has no such devices.
 
-    Built-in: `windlass_hostagent.plugin` (`files`).
+    Built-in: `windlass_hostagent.plugin` (`files`), `windlass_devices.cdi.plugin`.
     """
 
 
@@ -342,7 +342,7 @@ def register_prerequisites() -> Sequence[DriverRegistration]:
     """Return builders of `Prerequisites`: what this plugin's drivers need from a machine. Runs in the `windlass` command.
 
     Each is named after its driver: `runtimes/NAME`, `network_drivers/NAME`, `stores/SCHEME` or, for `doctor` only,
-    `volume_drivers/NAME`. `build(config)` receives the plugin's section plus:
+    `volume_drivers/NAME` and `device_drivers/NAME`. `build(config)` receives the plugin's section plus:
 
     - `node_name`, and `simulated`: whether the node is a host of `up --nodes`, in a network namespace of its own.
     - `has_pod_network`: false with `--network none`.

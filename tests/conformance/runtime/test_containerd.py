@@ -2,6 +2,7 @@
 
 import pytest
 
+from tests.support.cdi import CdiOnRuntime
 from tests.support.containerd import running_containerd, started_driver
 from windlass.testing.conformance.runtime import RuntimeConformance
 
@@ -14,7 +15,7 @@ def containerd():
         yield daemon
 
 
-class TestContainerd(RuntimeConformance):
+class TestContainerd(CdiOnRuntime, RuntimeConformance):
     follows_runc = True
     missing_image = "localhost:1/no/such:image"
 

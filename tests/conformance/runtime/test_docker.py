@@ -9,6 +9,7 @@ from dataclasses import replace
 
 import pytest
 
+from tests.support.cdi import CdiOnRuntime
 from tests.support.saved_images import Saved, docker_archive, entry, layer
 from windlass.plugin.interfaces.runtime import ContainerState
 from windlass.testing.conformance.runtime import RuntimeConformance
@@ -29,7 +30,7 @@ def dockerd():
         yield daemon
 
 
-class TestDocker(RuntimeConformance):
+class TestDocker(CdiOnRuntime, RuntimeConformance):
     follows_runc = True
 
     @pytest.fixture

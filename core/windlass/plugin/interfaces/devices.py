@@ -11,7 +11,7 @@ from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Protocol, runtime_checkable
 
 from windlass.apimachinery.types import Obj
-from windlass.plugin.interfaces.runtime import Device, Mount
+from windlass.plugin.interfaces.runtime import ContainerConfig, Device, Mount
 
 if TYPE_CHECKING:
     from windlass.client import Client
@@ -118,6 +118,27 @@ class FallbackOffering(Protocol):
 
     def is_fallback(self) -> bool:
         """Return whether each of the driver's resources is offered only while no other driver lists it."""
+        ...
+
+
+@runtime_checkable
+class CdiResolving(Protocol):
+    """Optional: applies the `cdi_devices` of all drivers. The agent uses the first such driver. Simulated nodes have none."""
+
+    async def add_cdi_devices(self, config: ContainerConfig, names: Sequence[str], user: str) -> ContainerConfig:
+        """Return a configuration with the devices' edits. `user` is the container's name or ID, or empty for root."""
+        ...
+
+
+@runtime_checkable
+class VariableGuarding(Protocol):
+    """Optional: keeps a pod from getting devices through a variable that a vendor's OCI runtime reads."""
+
+    async def guarded_variables(self) -> Mapping[str, str]:
+        """Return each such variable with the value that grants nothing. Called before each creation of a container.
+
+        The container gets that value, or its allocation's, unless it is privileged or its pod has a hostPath volume.
+        """
         ...
 
 

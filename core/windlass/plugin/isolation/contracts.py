@@ -9,12 +9,14 @@ from typing import Any, Union, get_args, get_origin, get_type_hints
 from windlass.errors import NetworkDriverError, RuntimeDriverError, VolumeDriverError, WindlassError
 from windlass.plugin.interfaces.degradation import DegradationReporting
 from windlass.plugin.interfaces.devices import (
+    CdiResolving,
     DeviceDriver,
     DevicePreferring,
     DevicePreStarting,
     DeviceWatching,
     FallbackOffering,
     NodeLabeling,
+    VariableGuarding,
 )
 from windlass.plugin.interfaces.network import (
     DamageWatching,
@@ -103,7 +105,16 @@ KINDS: Mapping[str, DriverKind] = {
         (PolicyDriver, DamageWatching, DegradationReporting), NetworkDriverError, ("setup",)
     ),
     "register_device_drivers": DriverKind(
-        (DeviceDriver, DeviceWatching, DevicePreferring, DevicePreStarting, NodeLabeling, FallbackOffering),
+        (
+            DeviceDriver,
+            DeviceWatching,
+            DevicePreferring,
+            DevicePreStarting,
+            NodeLabeling,
+            FallbackOffering,
+            CdiResolving,
+            VariableGuarding,
+        ),
         RuntimeDriverError,
     ),
     "register_volume_drivers": DriverKind(

@@ -17,6 +17,7 @@ from windlass_hostagent.pods.config.service_env import service_env
 from windlass_hostagent.pods.context import AgentContext
 from windlass_hostagent.pods.observation import LABEL_CONTAINER, LABEL_GRACE, LABEL_HASH, LABEL_RECURSIVE
 from windlass_hostagent.pods.plan import ContainerStart, definition_hash
+from windlass_hostagent.pods.steps.devices import guarded_env, with_cdi_devices, without_cdi
 from windlass_hostagent.pods.steps.images import ensure_image
 from windlass_hostagent.pods.steps.node_files import node_files
 from windlass_hostagent.pods.steps.sandbox import pod_labels, runtime_handler_of
@@ -94,7 +95,7 @@ def container_config(
         tty=bool(spec.get("tty")),
         stdin_once=bool(spec.get("stdinOnce")),
         **vars(security),
-        annotations=dict(annotations_of(pod)),
+        annotations=without_cdi(annotations_of(pod)),
         target_container_id=start.target_id,
         runs_to_completion=_runs_to_completion(pod, spec, complete_jobs=context.options.complete_jobs),
     )
@@ -141,12 +142,15 @@ async def create_container(
         given = await context.devices.allocate(pod, start.spec)
         mounts = [*files, *mounts, *message_log]
         mounts += [mount for mount in given.mounts if all(mount.container_path != own.container_path for own in mounts)]
-        config = container_config(context, pod, start, {**given.env, **env}, mounts, image.user if image else "")
+        env = {**given.env, **env, **await guarded_env(context, pod, start.spec, given)}
+        image_user = image.user if image else ""
+        config = container_config(context, pod, start, env, mounts, image_user)
         config = replace(config, image=image_name)
         if any(mount.recursive_readonly for mount in mounts):
             config = await _with_possible_recursion(context, pod, start.spec, config)
         if devices := [*container_devices(context, pod, start.spec), *given.devices]:
             config = replace(config, devices=devices)
+        config = await with_cdi_devices(context, pod, config, given, image_user)
         if log_path := context.log_files.prepare(pod, name, start.attempt):
             config = replace(config, log_path=log_path)
         container_id = await shielded(context.runtime.create_container(sandbox_id, config))

@@ -6,7 +6,9 @@ from dataclasses import replace
 from windlass.logs import silenced
 from windlass.plugin import hookspecs
 from windlass.plugin.interfaces.prerequisites import Finding, Level
+from windlass.plugin.loading.manager import DriverHook
 from windlass.plugin.loading.records import PluginState
+from windlass.plugin.loading.selection import full_name
 from windlass_cluster.cluster import Cluster
 from windlass_cluster.planning.drivers import Drivers, drivers_of
 
@@ -14,10 +16,10 @@ from windlass_cluster.planning.drivers import Drivers, drivers_of
 def check_drivers(cluster: Cluster | None, drivers: Drivers) -> Iterator[Finding]:
     """Check the drivers that a cluster uses. Without one, check every runtime, and only warn, because any may be chosen."""
     if cluster is not None:
-        for name in (*drivers_of(cluster), *_volume_drivers(cluster, drivers)):
+        for name in (*drivers_of(cluster), *_node_drivers(drivers, cluster)):
             yield from drivers.check(name, cluster)
     else:
-        for name in drivers.runtimes:
+        for name in (*drivers.runtimes, *_with_checks(drivers, hookspecs.register_device_drivers)):
             for finding in drivers.check(name, None):
                 yield replace(finding, level=Level.WARNING) if finding.level is Level.FAILED else finding
     for record in drivers.plugins.records.values():
@@ -25,10 +27,17 @@ def check_drivers(cluster: Cluster | None, drivers: Drivers) -> Iterator[Finding
             yield Finding(Level.WARNING, "plugins", record.describe(), f"see `windlass plugins info {record.name}`")
 
 
-def _volume_drivers(cluster: Cluster, drivers: Drivers) -> list[str]:
-    """Return the volume drivers that have checks of their own, and not those of a driver that they have replaced."""
+def _node_drivers(drivers: Drivers, cluster: Cluster) -> list[str]:
+    if cluster.runtime == "hollow":
+        return []
+    hooks = (hookspecs.register_volume_drivers, hookspecs.register_device_drivers)
+    return [name for hook in hooks for name in _with_checks(drivers, hook)]
+
+
+def _with_checks(drivers: Drivers, hook: DriverHook) -> list[str]:
+    """Return a hook's drivers that have checks of their own, and not those of a driver that they have replaced."""
     with silenced():
         checks = {name: one.owner for name, one in drivers.plugins.drivers(hookspecs.register_prerequisites).items()}
-        found = drivers.plugins.drivers(hookspecs.register_volume_drivers) if cluster.runtime != "hollow" else {}
-    owners = {f"volume_drivers/{name}": driver.owner for name, driver in found.items()}
+        found = drivers.plugins.drivers(hook)
+    owners = {full_name(hook.__name__, name): driver.owner for name, driver in found.items()}
     return [name for name, owner in owners.items() if checks.get(name) == owner]

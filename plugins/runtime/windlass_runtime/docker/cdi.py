@@ -5,13 +5,15 @@ The daemon can inject devices by name: by default since 28.2, and with its featu
 
 import os
 import stat
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
 from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
 from windlass import RuntimeDriverError
 from windlass.plugin.hostfs.cdi import CdiEdits
+from windlass.plugin.hostfs.files import read_or_empty
+from windlass.plugin.interfaces.prerequisites import Finding, Level
 from windlass.plugin.interfaces.runtime import ContainerConfig, Mount
 
 ENABLE = (
@@ -25,6 +27,15 @@ _SUBJECTS = {"nosuid": stat.S_ISUID | stat.S_ISGID, "noexec": 0o111}
 def spec_directories(info: Mapping[str, Any]) -> list[str]:
     """Return the directories that a daemon reads, from its `GET /info`. Without CDI there are none."""
     return list(info.get("CDISpecDirs") or ())
+
+
+def check_cdi(info: Mapping[str, Any], root: Path = Path("/")) -> Iterator[Finding]:
+    """Warn if a daemon has no CDI, and the machine has NVIDIA's driver or a specification with hooks."""
+    files = (path for pattern in ("etc/cdi/*", "var/run/cdi/*") for path in root.glob(pattern) if path.is_file())
+    has_hooks = (root / "proc/driver/nvidia").exists() or any("hookName" in read_or_empty(path) for path in files)
+    if has_hooks and not spec_directories(info):
+        detail = f"CDI is not enabled in Docker {info.get('ServerVersion')}, so pods cannot use this machine's GPUs"
+        yield Finding(Level.WARNING, "docker", detail, ENABLE)
 
 
 def for_daemon(config: ContainerConfig, edits: CdiEdits, info: Mapping[str, Any]) -> ContainerConfig:

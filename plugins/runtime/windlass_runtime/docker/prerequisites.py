@@ -14,6 +14,7 @@ from urllib.parse import urlsplit
 from windlass.plugin.interfaces.prerequisites import Daemon, Finding, Level, Prerequisites
 from windlass_oci.registries.checks import check_docker
 from windlass_oci.registries.settings import CONFIG_KEY, RegistrySettings
+from windlass_runtime.docker.cdi import check_cdi
 
 CHECK = "docker"
 VARIABLE = "DOCKER_HOST"
@@ -102,7 +103,7 @@ def _inspect(endpoint: str, registries: RegistrySettings) -> list[Finding]:
         detail = "the daemon is rootless, so its containers cannot join the pod network"
         return [Finding(Level.FAILED, CHECK, detail, fix)]
     detail = f"Docker {info.get('ServerVersion')}, cgroup driver {info.get('CgroupDriver')}"
-    return [Finding(Level.OK, CHECK, detail), *check_docker(registries, info)]
+    return [Finding(Level.OK, CHECK, detail), *check_docker(registries, info), *check_cdi(info)]
 
 
 def _check_dockerd(state_dir: Path) -> Iterator[Finding]:

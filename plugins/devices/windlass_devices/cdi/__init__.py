@@ -1,0 +1,6 @@
+"""The Container Device Interface (CDI) on a node, and NVIDIA's GPUs without an add-on.
+
+A vendor's specification describes each device as edits to a container. `catalog` finds the specifications, and `edits`
+applies them to the container's configuration. The agent does this for every runtime, so a daemon needs no CDI of its
+own, except for what its API cannot express. `nvidia` derives the resource `nvidia.com/gpu` from NVIDIA's specification.
+"""

@@ -3,26 +3,28 @@
 import asyncio
 from collections.abc import Coroutine, Iterator, Sequence
 from typing import Any, NamedTuple
+from weakref import WeakKeyDictionary
 
 from windlass import Obj, ObjView, WindlassError
 from windlass.apis.resources import DEVICECLASSES, PODS, RESOURCECLAIMS
 from windlass.logs import get_logger
 from windlass.objects import is_being_deleted
-from windlass.plugin.interfaces.cluster_view import NodeColumns, PodInfo
+from windlass.plugin.interfaces.cluster_view import NodeColumns, PodInfo, PodRequirements
 from windlass.plugin.interfaces.scheduler import SUCCESS, Code, PluginStatus, Rejection, SchedulerHandle
 from windlass_devices.allocation import rejections
 from windlass_devices.allocation.demands import Requests, UnusableClaimError, read_requests
 from windlass_devices.allocation.inventory import Inventory, Survey
 from windlass_devices.allocation.ledger import Hold, ledger_of
 from windlass_devices.allocation.pools import is_selected
-from windlass_devices.allocation.results import build_allocation, used_devices
+from windlass_devices.allocation.results import build_allocation
 from windlass_devices.allocation.selection import AllocationError, LimitError
 from windlass_devices.allocation.surveyor import Surveyor
 from windlass_devices.allocation.writes import ClaimWriter
 from windlass_devices.claims import references
-from windlass_devices.claims.references import MAX_CONSUMERS, POD_INDEX, UNSCHEDULED, allocation_of, consumers_of
+from windlass_devices.claims.references import MAX_CONSUMERS, POD_INDEX, allocation_of, consumers_of
 
 SEARCHING = "the search for the devices of the pod's resourceclaims continues in the background"
+RELEASE_RETRY_SECONDS = 10.0
 WRITE_ERRORS = (WindlassError, OSError, TimeoutError)
 log = get_logger(__name__)
 
@@ -50,7 +52,10 @@ class Allocator:
         self._writer = ClaimWriter(handle.client, self._claims)
         self._holds_by_pod: dict[str, list[Hold]] = {}
         self._tasks: set[asyncio.Task[None]] = set()
+        self._waiting: WeakKeyDictionary[PodRequirements, str] = WeakKeyDictionary()
+        """The UIDs of the pods that have not found a node. Those whose binding failed must wait for their back-off."""
         self._stop_following = self._claims.on_event(self._on_claim)
+        self._ledger.listeners.append(self._on_held_devices)
         for hold in list(self._ledger.holds.values()):  # left by the previous scheduler of this term
             self._settle(hold)
 
@@ -61,6 +66,7 @@ class Allocator:
         for task in self._tasks:
             task.cancel()
         self._stop_following()
+        self._ledger.listeners.remove(self._on_held_devices)
         self._inventory.close()
 
     def _spawn(self, work: Coroutine[Any, Any, None]) -> None:
@@ -74,16 +80,16 @@ class Allocator:
         if hold := self._ledger.holds.get(metadata["uid"]):
             self._settle(hold)
         if old is None:  # a pod that only waited for its claim need not wait for its back-off too
-            self._activate(references.index_value("ResourceClaim", metadata["namespace"], metadata["name"]))
+            used = references.index_value("ResourceClaim", metadata["namespace"], metadata["name"])
+            if pods := self._pods.by_index(POD_INDEX, used):
+                self._handle.activate([pod["metadata"]["uid"] for pod in pods])
+
+    def _on_held_devices(self, keys: Sequence[str]) -> None:
+        if not all(map(self._inventory.is_used, keys)):
+            self._handle.activate(list(self._waiting.values()))  # no event of the API reports that they are free
 
     def _settle(self, hold: Hold) -> None:
-        is_dropped = self._ledger.settle(hold, self._claims.get(hold.namespace, hold.name))
-        if is_dropped and not all(map(self._inventory.is_used, used_devices(hold.allocation))):
-            self._activate(UNSCHEDULED)  # no event of the API reports that these devices are free
-
-    def _activate(self, index_value: str) -> None:
-        if pods := self._pods.by_index(POD_INDEX, index_value):
-            self._handle.activate([pod["metadata"]["uid"] for pod in pods])
+        self._ledger.settle(hold, self._claims.get(hold.namespace, hold.name))
 
     # -- a pod's claims
 
@@ -143,6 +149,7 @@ class Allocator:
 
     def pre_filter(self, pod: PodInfo) -> PluginStatus:
         """Check a pod's claims, and bring their survey up to date."""
+        self._waiting[pod.requirements] = pod.uid
         try:
             self._survey(pod, self._claims_of(pod))
         except UnusableClaimError as error:
@@ -190,11 +197,14 @@ class Allocator:
     async def _give_up(self, claim: ObjView, pod: PodInfo) -> None:
         try:
             await self._writer.give_up(claim, pod.obj)
-        except WRITE_ERRORS as error:  # the pod's next attempt repeats it
+        except WRITE_ERRORS as error:
             log.info("claim_not_released", pod=pod.key, claim=claim["metadata"]["name"], error=repr(error))
+            await self._handle.clock.sleep(RELEASE_RETRY_SECONDS)
+            self._handle.activate([pod.uid])
 
     def reserve(self, pod: PodInfo, node_name: str) -> PluginStatus:
         """Choose the devices on a node, and hold them."""
+        self._waiting.pop(pod.requirements, None)
         claims = self._claims_of(pod)
         node = self._inventory.nodes.get("", node_name)
         try:

@@ -1,6 +1,6 @@
 """The cluster's devices by node, which of them are in use, and the cached results of searches."""
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from itertools import takewhile
 
 from windlass import Obj, ObjView
@@ -10,7 +10,7 @@ from windlass.objects import labels_of
 from windlass_devices.allocation.demands import Requests
 from windlass_devices.allocation.ledger import Ledger
 from windlass_devices.allocation.pools import Slice, gather_pools, is_selected, pool_key
-from windlass_devices.allocation.reasons import Verdict, evaluate
+from windlass_devices.allocation.reasons import TOO_COSTLY, Verdict, evaluate
 from windlass_devices.allocation.results import used_devices
 from windlass_devices.allocation.search import Search
 from windlass_devices.claims.references import allocation_of
@@ -20,6 +20,8 @@ SHARED = ""
 """In place of a node's name, for slices with `allNodes` or a `nodeSelector`."""
 NODE_COST, SEARCH_COST = 3, 40
 MAX_DELETED_NODES = 1000
+MAX_RESUMPTIONS = 20
+"""How often the search of one node is repeated because it spent its limit on selectors, whose results are cached."""
 
 
 def _node_of(resource_slice: ObjView) -> str:
@@ -36,6 +38,7 @@ class Survey:
     def __init__(self, requests: Requests) -> None:
         self.requests = requests
         self.version = -1
+        self.resumptions = 0
         self.pending: dict[str, None] = {}
         self.nodes_by_verdict: dict[Verdict, set[str]] = {}
         self._verdicts: dict[str, Verdict] = {}
@@ -76,7 +79,7 @@ class Inventory:
         self._changed_at: dict[str, int] = {}
         """The version of each node's last change, the oldest first."""
         ledger.listeners.append(self._on_devices)
-        self._stops = [
+        self._stops: list[Callable[[], None]] = [
             self._slices.on_event(self._on_slice),
             claims.on_event(self._on_claim),
             self.nodes.on_event(self._on_node),
@@ -159,8 +162,15 @@ class Inventory:
             slices = self._slices_of(node)
             if slices not in by_slices:
                 search = Search(gather_pools(slices), self.is_used)
-                by_slices[slices] = evaluate(search, survey.requests)
+                verdict = evaluate(search, survey.requests)
                 spent += SEARCH_COST + search.meter.spent
+                has_progressed = verdict.reason == TOO_COSTLY and 2 * search.meter.cached > search.meter.spent
+                if has_progressed and survey.resumptions < MAX_RESUMPTIONS:
+                    survey.resumptions += 1
+                    survey.pending[name] = None
+                    continue
+                survey.resumptions = 0
+                by_slices[slices] = verdict
             survey.record(name, by_slices[slices])
             spent += node_cost
         return spent

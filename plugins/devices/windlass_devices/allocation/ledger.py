@@ -47,17 +47,16 @@ class Ledger:
             self._notify(allocation)
         return hold
 
-    def settle(self, hold: Hold, cached: ObjView | None) -> bool:
-        """Drop a hold that no pod needs, once the cached claim shows the outcome of its writes. Return whether it did."""
+    def settle(self, hold: Hold, cached: ObjView | None) -> None:
+        """Drop a hold that no pod needs, once the cached claim shows the outcome of its writes."""
         if hold.pod_uids or self.holds.get(hold.uid) is not hold:
-            return False
+            return
         exists = cached is not None and cached["metadata"]["uid"] == hold.uid
         if cached is not None and exists and int(cached["metadata"]["resourceVersion"]) <= hold.sent_version:
-            return False
+            return
         del self.holds[hold.uid]
         self.devices.difference_update(used_devices(hold.allocation))
         self._notify(hold.allocation)
-        return True
 
     def _notify(self, allocation: ObjView | None) -> None:
         for listener in self.listeners:

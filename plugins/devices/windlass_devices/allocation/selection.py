@@ -13,6 +13,7 @@ if TYPE_CHECKING:
 NODE_LIMIT = 100_000
 """The most work for one node. A unit is roughly a microsecond, but is counted, so results do not depend on load."""
 SELECTOR_COST = 40
+COMPILED_CHARACTER_COST = 8
 CEL_STEPS_PER_UNIT = 2
 MAX_CACHED_RESULTS = 64
 MAX_QUOTED_LENGTH = 100
@@ -27,10 +28,11 @@ class AllocationError(Exception):
 
 
 class Meter:
-    """Counts the work for one node."""
+    """Counts the work for one node. `cached` is the part whose results are kept, which a repetition saves."""
 
     def __init__(self) -> None:
         self.spent = 0
+        self.cached = 0
 
     def spend(self, cost: int) -> None:
         """Count work. Raises LimitError."""
@@ -66,7 +68,9 @@ def _compiled(expression: str) -> "DeviceSelector":
 def _evaluate(expression: str, device: Device, meter: Meter) -> bool | str:
     from windlass_extensions.cel.devices import SelectorError  # noqa: PLC0415 - importing CEL takes 50 ms
 
+    misses = _compiled.cache_info().misses
     selector = _compiled(expression)
+    is_new = _compiled.cache_info().misses > misses
     result: bool | str
     try:
         result = selector.matches(device.driver, device.fields)
@@ -75,7 +79,11 @@ def _evaluate(expression: str, device: Device, meter: Meter) -> bool | str:
     if len(device.results) >= MAX_CACHED_RESULTS:
         device.results.clear()
     device.results[expression] = result
-    meter.spend(SELECTOR_COST + selector.steps // CEL_STEPS_PER_UNIT)
+    cost = SELECTOR_COST + selector.steps // CEL_STEPS_PER_UNIT
+    if is_new:
+        cost += COMPILED_CHARACTER_COST * len(expression)
+    meter.cached += cost
+    meter.spend(cost)
     return result
 
 

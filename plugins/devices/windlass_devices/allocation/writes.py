@@ -6,7 +6,7 @@ from weakref import WeakValueDictionary
 from windlass import ApiError, ConflictError, ObjView, WindlassError
 from windlass.apis.resources import PODS, RESOURCECLAIMS
 from windlass.client import Client, Informer
-from windlass.objects import is_being_deleted
+from windlass.objects import annotations_of, is_being_deleted
 from windlass_devices.allocation.ledger import Hold
 from windlass_devices.allocation.pools import is_selected
 from windlass_devices.claims import references
@@ -14,6 +14,7 @@ from windlass_devices.claims.references import allocation_of, consumers_of, has_
 
 MAX_CONCURRENT_WRITES = 32
 CONFLICT_ATTEMPTS = 5
+CONFIRMED_VERSION = "windlass.dev/confirmed-version"
 
 
 class ClaimChangedError(WindlassError):
@@ -33,19 +34,16 @@ class ClaimWriter:
         """Reserve a claim for a pod, and store its allocation if it has none."""
         # Pods that share a claim take turns, because concurrent writes would only conflict.
         async with self._locks.setdefault(hold.uid, asyncio.Lock()), self._writes:
-            claim: ObjView | None = self._claims.get(hold.namespace, hold.name)
-            for attempt in range(1, CONFLICT_ATTEMPTS + 1):
-                if claim is None or references.is_reserved_for(claim, pod["metadata"]["uid"]):
-                    # No write follows that would reveal a stale cache.
-                    claim = await self._client.get(RESOURCECLAIMS, hold.name, hold.namespace)
+            claim = self._claims.get(hold.namespace, hold.name)
+            for _ in range(CONFLICT_ATTEMPTS):
+                claim = claim or await self._client.get(RESOURCECLAIMS, hold.name, hold.namespace)
                 try:
                     await self._reserve(claim, hold, pod, node)
                 except ConflictError:
-                    if attempt == CONFLICT_ATTEMPTS:
-                        raise
                     claim = None
                 else:
                     return
+        raise ClaimChangedError("other clients keep changing it")
 
     async def _reserve(self, claim: ObjView, hold: Hold, pod: ObjView, node: ObjView) -> None:
         if claim["metadata"]["uid"] != hold.uid or is_being_deleted(claim):
@@ -58,8 +56,17 @@ class ClaimWriter:
             raise ClaimChangedError("it was allocated for another node")
         if allocation is None:
             await self._allocate(claim, hold, pod)
-        elif not references.is_reserved_for(claim, pod["metadata"]["uid"]):
+        elif references.is_reserved_for(claim, pod["metadata"]["uid"]):
+            await self._confirm(claim)
+        else:
             await self._client.update(RESOURCECLAIMS, references.reserved_for(claim, pod), subresource="status")
+
+    async def _confirm(self, claim: ObjView) -> None:
+        """Give a claim a new version, so that a `give_up` of the pod's earlier attempt can no longer take effect."""
+        annotations = {**annotations_of(claim), CONFIRMED_VERSION: claim["metadata"]["resourceVersion"]}
+        await self._client.update(
+            RESOURCECLAIMS, {**claim, "metadata": {**claim["metadata"], "annotations": annotations}}
+        )
 
     async def _allocate(self, claim: ObjView, hold: Hold, pod: ObjView) -> None:
         if not has_finalizer(claim):

@@ -10,8 +10,6 @@ FINALIZER = "resource.kubernetes.io/delete-protection"
 MAX_CONSUMERS = 256
 """The API's limit for `status.reservedFor`."""
 POD_INDEX = "resource claims"
-UNSCHEDULED = "unscheduled"
-"""The value in POD_INDEX of the pods that have claims and no node."""
 
 
 def entries_of(pod: ObjView) -> Sequence[ObjView]:
@@ -47,7 +45,7 @@ def index_pod(pod: ObjView) -> Sequence[str]:
     if not entries or is_done(pod):
         return ()
     namespace = pod["metadata"]["namespace"]
-    values = [] if pod["spec"].get("nodeName") else [UNSCHEDULED]
+    values = []
     for entry in entries:
         if name := claim_name_of(pod, entry):
             values.append(index_value("ResourceClaim", namespace, name))

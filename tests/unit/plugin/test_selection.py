@@ -107,3 +107,23 @@ def test_a_replacement_takes_the_place_of_the_original(added, disabled, expected
     selection = select("register_authorizers", registrations, disabled)
     assert "".join(registrations[index].name for index in selection.active) == expected
     assert "".join(selection.mistakes).partition(";")[0] == mistake
+
+
+@pytest.mark.parametrize(
+    ("third_party", "expected"),
+    [
+        ([], [2, 1]),
+        ([DriverRegistration("a", dict)], [1, 3]),
+        ([DriverRegistration("a", dict, replaces="a")], [3, 1]),
+        ([DriverRegistration("x", dict, replaces="a")], [3, 1]),
+    ],
+    ids=["alone", "overridden", "replaced under its name", "replaced under another name"],
+)
+def test_a_built_in_that_replaces_a_placeholder_gives_way_like_any_other(third_party, expected):
+    built_in = [
+        DriverRegistration("a", dict),
+        DriverRegistration("b", dict),
+        DriverRegistration("a", dict, replaces="a"),
+    ]
+    selection = select("register_authorizers", [*built_in, *third_party], (), third_party={3})
+    assert (selection.active, selection.mistakes) == (expected, [])

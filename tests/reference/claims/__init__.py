@@ -1,0 +1,1 @@
+"""Dynamic resource allocation, compared with kube-scheduler and kube-controller-manager."""

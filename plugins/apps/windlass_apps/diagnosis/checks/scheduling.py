@@ -9,6 +9,7 @@ from windlass.apis.resources import NODES, PERSISTENTVOLUMECLAIMS
 from windlass.objects import find_condition, labels_of
 from windlass.objects.volumes import claims_of, is_bound
 from windlass_apps.diagnosis.checks.capacity import insufficient
+from windlass_apps.diagnosis.checks.device_claims import device_problem, may_be_incidental, split_reasons
 from windlass_apps.diagnosis.owners import is_freeing_capacity
 from windlass_apps.diagnosis.problem import CLUSTER_SECONDS, Problem
 from windlass_apps.diagnosis.reader import ClusterReader, UnreadableError
@@ -35,6 +36,16 @@ async def unscheduled(pod: Obj, owners: Sequence[Obj], cluster: ClusterReader) -
     evidence = [f"pod {pod['metadata']['name']}: {message}"]
     if pod["status"].get("nominatedNodeName") or (owners and await is_freeing_capacity(_selecting(owners), cluster)):
         return []
+    of_devices, others = split_reasons(message)
+    if not of_devices or not pod["spec"].get("resourceClaims"):
+        return await _rule_problems(pod, message, evidence, cluster)
+    problem = await device_problem(pod, of_devices, evidence, cluster)
+    if others and may_be_incidental(problem):
+        return [*await _rule_problems(pod, others, evidence, cluster), problem]
+    return [problem]
+
+
+async def _rule_problems(pod: Obj, message: str, evidence: Sequence[str], cluster: ClusterReader) -> list[Problem]:
     if "persistentvolumeclaim" in message.lower():
         return await _claim_problems(pod, evidence, cluster)
     # The scheduler's filters run in this order. The last one that rejected a node is the nearest miss.

@@ -1,6 +1,6 @@
 """The workloads of kube-scheduler's scheduler_perf, by their published shapes, for `scheduler_perf.py`.
 
-Left out are dynamic resource allocation, which Windlass does not have, and variants that switch kube-scheduler's features.
+Left out are dynamic resource allocation, and variants that switch kube-scheduler's features.
 """
 
 from collections.abc import Callable, Iterator, Sequence

@@ -7,7 +7,7 @@ from pathlib import Path
 from windlass.files import short_path
 from windlass.plugin.hostfs import mounts
 from windlass.plugin.interfaces.prerequisites import Finding, Level
-from windlass_storage.csi.directory import OTHER_DIRECTORY, conflict, find_sockets, read_claim
+from windlass.plugin.kubelet.directory import OTHER_DIRECTORY, conflict, find_sockets, read_claim
 
 CHECK = "csi"
 CONNECT_SECONDS = 2.0

@@ -12,7 +12,7 @@ from windlass.aio import wait_event
 from windlass.logs import get_logger
 from windlass.plugin.interfaces.degradation import Degradation, DegradedCondition
 from windlass.plugin.interfaces.volume import BrokerAccess, RegisteredDriver
-from windlass_storage.csi.directory import REGISTRY, KubeletDirectory, Socket
+from windlass.plugin.kubelet.directory import REGISTRY, KubeletDirectory, Socket
 from windlass_storage.csi.endpoint import UNREACHABLE, CallError, Endpoint
 
 SCAN_SECONDS, IDLE_SECONDS = 0.5, 5.0

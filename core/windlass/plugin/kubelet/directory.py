@@ -14,7 +14,8 @@ from dataclasses import asdict, dataclass
 from pathlib import Path
 from typing import NamedTuple
 
-from windlass import Obj, VolumeDriverError
+from windlass.apimachinery.types import Obj
+from windlass.errors import VolumeDriverError
 from windlass.files import atomic_file, write_atomically
 from windlass.plugin.hostfs import mounts
 from windlass.plugin.hostfs.files import read_or_empty

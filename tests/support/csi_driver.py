@@ -19,8 +19,10 @@ from google.protobuf.json_format import MessageToDict
 
 from windlass.files import short_path
 from windlass.plugin.hostfs import mounts
-from windlass_storage.csi.messages import METHODS, NODE, REGISTRATION
+from windlass.plugin.kubelet import messages as registration
+from windlass_storage.csi import messages
 
+METHODS = {**registration.METHODS, **messages.METHODS}
 CAPABILITIES = {"stage": 1, "stats": 2, "expand": 3, "multi-writer": 5, "mount-group": 6}
 LOG = "calls.jsonl"
 
@@ -50,7 +52,7 @@ class CsiTestDriver:
 
     def start(self) -> "CsiTestDriver":
         self.data.mkdir(exist_ok=True)
-        for service, path in ((NODE, self.socket), (REGISTRATION, self.registration)):
+        for service, path in ((messages.NODE, self.socket), (registration.REGISTRATION, self.registration)):
             handlers = {
                 method: grpc.unary_unary_rpc_method_handler(partial(self._handle, method))
                 for method, (owner, _, _) in METHODS.items()

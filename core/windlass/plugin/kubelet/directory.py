@@ -8,14 +8,14 @@ import json
 import os
 import stat
 import threading
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from dataclasses import asdict, dataclass
 from pathlib import Path
 from typing import NamedTuple
 
 from windlass.apimachinery.types import Obj
-from windlass.errors import VolumeDriverError
+from windlass.errors import WindlassError
 from windlass.files import atomic_file, write_atomically
 from windlass.plugin.hostfs import mounts
 from windlass.plugin.hostfs.files import read_or_empty
@@ -26,10 +26,25 @@ CLAIMED_AS = "claimed-as"
 """A file in the node's state with the path that is in its claim. A copy of the state takes the claim over with it."""
 KUBELET_FILES = ("cpu_manager_state", "memory_manager_state", "config.yaml", "pki")
 """A kubelet writes the first two at every start. kubeadm writes the others before that."""
-OTHER_DIRECTORY = (
-    "set kubelet_dir in [plugins.config.windlass-storage-csi], and use that path in the drivers' manifests"
-)
+OWN_SOCKET, KUBELET_SOCKET = ".windlass.sock", "kubelet.sock"
+"""Two links to a socket that a node serves in a subdirectory. The first shows that the second is not a kubelet's."""
 MS_REC, MS_SHARED = 1 << 14, 1 << 20
+_CLAIMING = threading.Lock()
+"""Several drivers of a node change the same claim."""
+
+
+@dataclass(frozen=True, slots=True)
+class User:
+    """A kind of program that needs the directory, the section with its `kubelet_dir`, and the error that callers expect."""
+
+    title: str
+    section: str
+    error: type[WindlassError]
+
+    @property
+    def advice(self) -> str:
+        """What to do if the directory is taken."""
+        return f"set kubelet_dir in [plugins.config.{self.section}], and use that path in the drivers' manifests"
 
 
 class Socket(NamedTuple):
@@ -81,6 +96,20 @@ def find_sockets(root: Path) -> Iterator[Socket]:
                     yield Socket(str(path), found.st_ino, found.st_mtime_ns)
 
 
+def has_own_socket(folder: Path) -> bool:
+    """Return whether a subdirectory's `kubelet.sock` was created by a node, and not by a kubelet."""
+    with suppress(OSError):
+        return os.path.samestat((folder / OWN_SOCKET).lstat(), (folder / KUBELET_SOCKET).lstat())
+    return False
+
+
+def remove_own_socket(folder: Path) -> None:
+    """Remove the socket that a node has served in a subdirectory. Raises OSError."""
+    if has_own_socket(folder):
+        (folder / KUBELET_SOCKET).unlink()
+    (folder / OWN_SOCKET).unlink(missing_ok=True)
+
+
 def is_driver_pod(pod: Obj, root: Path) -> bool:
     """Return whether a pod serves sockets in the directory or mounts volumes there. One that only reads it does not. Pure."""
     spec = pod["spec"]
@@ -101,42 +130,46 @@ def is_driver_pod(pod: Obj, root: Path) -> bool:
 class KubeletDirectory:
     """The directory as one node uses it. The node's `state_dir` identifies it, because node names need not differ."""
 
-    def __init__(self, root: Path, state_dir: Path, node_name: str) -> None:
-        self.root, self.node_name = root, node_name
-        self._state_dir = state_dir.absolute()
-        self._lock = threading.Lock()
+    def __init__(self, root: Path, state_dir: Path, node_name: str, user: User) -> None:
+        self.root, self.node_name, self._user = root, node_name, user
+        self.state_dir = state_dir.absolute()
 
     def sockets(self) -> set[Socket]:
         """Return the registration sockets; none if they are meant for a kubelet or another node."""
-        return set() if conflict(self.root, self._state_dir) else set(find_sockets(self.root))
+        return set() if conflict(self.root, self.state_dir) else set(find_sockets(self.root))
 
     def problem(self) -> str:
         """Return why this node cannot use the directory and what to do about it, or ''."""
-        cause = conflict(self.root, self._state_dir)
-        return cause and f"CSI drivers cannot run on node {self.node_name}, because {cause}; {OTHER_DIRECTORY}"
+        cause = conflict(self.root, self.state_dir)
+        return cause and self.describe(cause)
 
-    def claim(self, *, shared: bool = False) -> None:
-        """Claim the directory and create its subdirectories. Safe to repeat. Raises VolumeDriverError and OSError.
+    def describe(self, cause: str) -> str:
+        """Return the message for a reason why this node cannot use the directory."""
+        return f"{self._user.title} cannot run on node {self.node_name}, because {cause}; {self._user.advice}"
+
+    def claim(self, names: Sequence[str] = (REGISTRY, PLUGINS, PODS), *, shared: bool = False) -> None:
+        """Claim the directory and create these subdirectories. Safe to repeat. Raises the user's error and OSError.
 
         With `shared`, also put it on a shared mount, so that the mounts in a driver's container reach the node.
         """
-        with self._lock:
+        with _CLAIMING:
             if problem := self.problem():
-                raise VolumeDriverError(problem)
+                raise self._user.error(problem)
             root, former = os.path.realpath(self.root), read_claim(self.root)
-            folders = [self.root, *(self.root / name for name in (REGISTRY, PLUGINS, PODS))]
+            folders = [self.root, *(self.root / name for name in names)]
             must_mount = shared and not mounts.is_shared(root)
             # A node whose data was deleted without a cleanup leaves what it had to undo to this one.
-            created = former.created if former else [str(folder) for folder in folders if not folder.exists()]
-            claim = Claim(self.node_name, str(self._state_dir), created, must_mount or bool(former and former.mounted))
-            self._state_dir.mkdir(parents=True, exist_ok=True, mode=0o700)
+            missing = [str(folder) for folder in folders if not folder.exists()]
+            created = list(dict.fromkeys([*(former.created if former else ()), *missing]))
+            claim = Claim(self.node_name, str(self.state_dir), created, must_mount or bool(former and former.mounted))
+            self.state_dir.mkdir(parents=True, exist_ok=True, mode=0o700)
             self.root.mkdir(parents=True, exist_ok=True, mode=0o755)
             if claim != former:
                 # Synced, because a claim that a power failure has emptied would lock every node out.
                 with atomic_file(self.root / CLAIM_FILE, mode=0o644, sync=True, exclusive=former is None) as file:
                     file.write(json.dumps(asdict(claim)).encode())
-            if read_or_empty(self._state_dir / CLAIMED_AS) != claim.state_dir:
-                write_atomically(self._state_dir / CLAIMED_AS, claim.state_dir, sync=True)
+            if read_or_empty(self.state_dir / CLAIMED_AS) != claim.state_dir:
+                write_atomically(self.state_dir / CLAIMED_AS, claim.state_dir, sync=True)
             for folder in folders:
                 folder.mkdir(exist_ok=True, mode=0o750)
             if must_mount:
@@ -147,15 +180,17 @@ class KubeletDirectory:
     def release(self) -> None:
         """Undo `claim`. The drivers' files stay, and so do mounts of theirs. Raises OSError."""
         claim, root = read_claim(self.root), os.path.realpath(self.root)
-        if claim is None or not _is_own(claim, self._state_dir):
+        if claim is None or not _is_own(claim, self.state_dir):
             return
+        for socket in self.root.glob(f"*/{OWN_SOCKET}"):
+            remove_own_socket(socket.parent)
         found = [mount.path for mount in mounts.mounts_at_or_below(root)]
         if claim.mounted and root in found:
             if set(found) != {root}:
                 return  # the claim stays too, so that a later cleanup removes the mount
             mounts.unmount(root)
         (self.root / CLAIM_FILE).unlink()
-        (self._state_dir / CLAIMED_AS).unlink(missing_ok=True)
+        (self.state_dir / CLAIMED_AS).unlink(missing_ok=True)
         for folder in reversed(claim.created):
             with suppress(OSError):
                 Path(folder).rmdir()

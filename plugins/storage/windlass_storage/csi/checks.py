@@ -4,11 +4,13 @@ import socket
 from collections.abc import Iterator
 from pathlib import Path
 
+from windlass import VolumeDriverError
 from windlass.files import short_path
 from windlass.plugin.hostfs import mounts
 from windlass.plugin.interfaces.prerequisites import Finding, Level
-from windlass.plugin.kubelet.directory import OTHER_DIRECTORY, conflict, find_sockets, read_claim
+from windlass.plugin.kubelet.directory import User, conflict, find_sockets, read_claim
 
+CSI = User("CSI drivers", "windlass-storage-csi", VolumeDriverError)
 CHECK = "csi"
 CONNECT_SECONDS = 2.0
 
@@ -16,7 +18,7 @@ CONNECT_SECONDS = 2.0
 def check(root: Path, data_dir: Path) -> Iterator[Finding]:
     """Check that the cluster in `data_dir` can use the kubelet's directory, and that the drivers in it respond."""
     if problem := conflict(root, data_dir.absolute()):
-        yield Finding(Level.SKIPPED, CHECK, f"CSI drivers cannot be installed, because {problem}", OTHER_DIRECTORY)
+        yield Finding(Level.SKIPPED, CHECK, f"CSI drivers cannot be installed, because {problem}", CSI.advice)
         return
     claim = read_claim(root)
     if claim is None:

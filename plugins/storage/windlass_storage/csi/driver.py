@@ -11,6 +11,7 @@ from windlass.plugin.interfaces.degradation import Degradation
 from windlass.plugin.interfaces.volume import BrokerAccess, Published, PublishRequest, VolumeAccess, VolumeUsage
 from windlass.plugin.kubelet.directory import KubeletDirectory, is_driver_pod
 from windlass_storage.binding import UnstagedDriver, driver_errors
+from windlass_storage.csi.checks import CSI
 from windlass_storage.csi.endpoint import Endpoint
 from windlass_storage.csi.expansion import NodeExpansion
 from windlass_storage.csi.mounter import Mounter
@@ -38,7 +39,7 @@ class CsiDriver(UnstagedDriver):
     sources = ("csi",)
 
     def __init__(self, kubelet_dir: Path, state_dir: Path, node_name: str) -> None:
-        self._directory = KubeletDirectory(kubelet_dir, state_dir, node_name)
+        self._directory = KubeletDirectory(kubelet_dir, state_dir, node_name, CSI)
         self._records = Records(state_dir / "records")
         self._mounter = Mounter(self._directory, self._records)
         self._serving: _Serving | None = None

@@ -1,19 +1,14 @@
-"""Calls the gRPC services behind a driver's socket. Each call has its own connection, so a driver may restart at any time."""
+"""Calls the gRPC services behind a driver's socket."""
 
 from dataclasses import dataclass
 from enum import IntEnum
-from pathlib import Path
 from typing import Any
 
 from windlass import VolumeDriverError
-from windlass.files import short_path
+from windlass.plugin.kubelet.calls import RpcError, call
 
 CALL_SECONDS = 120.0
 """The kubelet's timeout. Drivers receive it as the call's deadline."""
-MAX_RESPONSE_BYTES = 4 << 20
-"""The default of gRPC, which the kubelet keeps for drivers."""
-UNREACHABLE = "Unreachable"
-"""Takes the place of a status code if the request could not be sent."""
 IN_PROGRESS = frozenset({"Aborted", "Cancelled", "DeadlineExceeded", "ResourceExhausted", "Unavailable"})
 
 
@@ -28,10 +23,10 @@ class Capability(IntEnum):
 
 
 class CallError(VolumeDriverError):
-    """A call failed. `code` is the name of a gRPC status, such as `NotFound`, or `UNREACHABLE`."""
+    """A call failed. `code` is that of the `RpcError`."""
 
-    def __init__(self, method: str, code: str, description: str) -> None:
-        super().__init__(f"{method}: rpc error: code = {code} desc = {description}")
+    def __init__(self, message: str, code: str) -> None:
+        super().__init__(message)
         self.code = code
 
     @property
@@ -42,39 +37,18 @@ class CallError(VolumeDriverError):
 
 @dataclass(frozen=True, slots=True)
 class Endpoint:
-    """A socket of a driver or of its registrar."""
+    """The socket of a driver."""
 
     path: str
 
     async def call(self, method: str, *, seconds: float = CALL_SECONDS, **fields: Any) -> Any:
         """Send a request with these fields, and return the response. Raises CallError."""
-        # A node without CSI drivers does not load gRPC and protobuf.
-        from grpclib.client import Channel  # noqa: PLC0415
-        from grpclib.exceptions import GRPCError, ProtocolError, StreamTerminatedError  # noqa: PLC0415
+        from windlass_storage.csi.messages import METHODS  # noqa: PLC0415 - a node without drivers does not load protobuf
 
-        from windlass.plugin.grpc_calls import ResponseError, call_unary  # noqa: PLC0415
-        from windlass_storage.csi.messages import METHODS  # noqa: PLC0415
-
-        service, request, response = METHODS[method]
         try:
-            with short_path(Path(self.path)) as address:
-                async with Channel(path=address) as channel:
-                    return await call_unary(
-                        channel,
-                        f"/{service}/{method}",
-                        request.pb()(**fields),
-                        response.pb(),
-                        timeout_seconds=seconds,
-                        max_bytes=MAX_RESPONSE_BYTES,
-                    )
-        except GRPCError as error:
-            raise CallError(method, error.status.name.title().replace("_", ""), error.message or "") from error
-        except TimeoutError as error:
-            raise CallError(method, "DeadlineExceeded", f"no response within {seconds:g} s") from error
-        except (FileNotFoundError, ConnectionRefusedError) as error:
-            raise CallError(method, UNREACHABLE, f"cannot connect to {self.path}: {error.strerror}") from error
-        except (OSError, ResponseError, ProtocolError, StreamTerminatedError) as error:
-            raise CallError(method, "Unavailable", f"{self.path}: {error}") from error
+            return await call(self.path, METHODS, method, seconds, **fields)
+        except RpcError as error:
+            raise CallError(str(error), error.code) from error
 
     async def supports(self, capability: Capability) -> bool:
         """Return whether the driver has a capability. Like the kubelet, query it each time: an upgrade may change it."""

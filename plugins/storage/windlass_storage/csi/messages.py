@@ -1,6 +1,6 @@
-"""The messages of CSI's node service and of the kubelet's plugin registration, with the fields that are used."""
+"""The messages of CSI's node service, with the fields that are used."""
 
-# ruff: noqa: D101 - the specifications describe the messages
+# ruff: noqa: D101 - the specification describes the messages
 # mypy: disable-error-code="misc"
 
 from typing import Any
@@ -25,18 +25,6 @@ def _integer(number: int) -> proto.Field:
 
 class Empty(proto.Message):
     pass
-
-
-class PluginInfo(proto.Message):
-    type = _text(1)
-    name = _text(2)
-    endpoint = _text(3)
-    supported_versions = proto.RepeatedField(proto.STRING, number=4)
-
-
-class RegistrationStatus(proto.Message):
-    plugin_registered = proto.Field(proto.BOOL, number=1)
-    error = _text(2)
 
 
 class Topology(proto.Message):
@@ -136,10 +124,8 @@ class NodeExpandVolumeRequest(proto.Message):
     secrets = _texts(6)
 
 
-REGISTRATION, NODE = "pluginregistration.Registration", "csi.v1.Node"
+NODE = "csi.v1.Node"
 METHODS: dict[str, tuple[str, Any, Any]] = {
-    "GetInfo": (REGISTRATION, Empty, PluginInfo),
-    "NotifyRegistrationStatus": (REGISTRATION, RegistrationStatus, Empty),
     "NodeGetInfo": (NODE, Empty, NodeGetInfoResponse),
     "NodeGetCapabilities": (NODE, Empty, NodeGetCapabilitiesResponse),
     "NodeStageVolume": (NODE, NodeStageVolumeRequest, Empty),

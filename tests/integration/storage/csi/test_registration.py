@@ -131,7 +131,7 @@ async def test_a_driver_stays_registered_while_an_upgrade_replaces_its_socket(no
         await node.until(lambda: notifications(newer))
         node.driver.stop()
         await node.clock.advance(1)
-        await node.until(lambda: len(node.plugin._serving.registry._sockets) == 1)
+        await node.until(lambda: len(node.plugin._serving.registry._watcher._sockets) == 1)
         await node.publish(node.request())
     finally:
         newer.stop()

@@ -19,6 +19,7 @@ from windlass.gc_tuning import release_memory_periodically, use_one_heap
 from windlass.logs import get_logger
 from windlass.plugin import hookspecs
 from windlass.plugin.hostfs.files import read_or_empty, write_atomically
+from windlass.plugin.interfaces.devices import DeviceBroker
 from windlass.plugin.interfaces.dns import DnsDriver
 from windlass.plugin.interfaces.network import NetworkDriver
 from windlass.plugin.interfaces.policy import PolicyDriver
@@ -198,6 +199,14 @@ def build_dns(config: AgentConfig, node_name: str, manager: PluginManager) -> Ex
     return build_extension(manager, hook, names[0], node_name, config.data_dir) if names else None
 
 
+def build_device_drivers(config: AgentConfig, node_name: str, plugins: PluginManager) -> list[Extension[Any]]:
+    """Build the device drivers. A simulated node has no brokers, which would serve this machine's directories."""
+    drivers = build_extensions(plugins, hookspecs.register_device_drivers, node_name, config.data_dir)
+    if choose_runtime(config.runtime) == "hollow":
+        return [extension for extension in drivers if not isinstance(extension.driver, DeviceBroker)]
+    return drivers
+
+
 def build_volume_drivers(config: AgentConfig, node_name: str, manager: PluginManager) -> dict[str, NodeVolumeDriver]:
     """Build every installed volume driver; none on a simulated node. Raises ConfigError and PluginError."""
     if choose_runtime(config.runtime) == "hollow":
@@ -291,7 +300,7 @@ def build_agent(config: AgentConfig, client: Any, plugins: PluginManager) -> Hos
         policies=build_policies(config, node_name, plugins),
         degraded=fallbacks(proxy=config.proxy, policies=config.network_policies) if _has_network(config) else (),
         dns=build_dns(config, node_name, plugins) if network is not None else None,
-        devices=build_extensions(plugins, hookspecs.register_device_drivers, node_name, config.data_dir),
+        devices=build_device_drivers(config, node_name, plugins),
         listeners=build_extensions(plugins, hookspecs.register_container_listeners, node_name, config.data_dir),
         image_providers=build_extensions(plugins, hookspecs.register_image_providers, node_name, config.data_dir),
         volumes=build_volume_drivers(config, node_name, plugins),

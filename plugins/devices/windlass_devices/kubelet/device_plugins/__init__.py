@@ -1,0 +1,1 @@
+"""Kubernetes' device plugins: `driver` registers them, and `connection` calls one."""

@@ -1,0 +1,73 @@
+"""Registers the device drivers `device-plugins`, `dra` and `pod-resources`, and their settings."""
+
+from collections.abc import Mapping, Sequence
+from pathlib import Path
+from typing import Any
+
+from marshmallow import Schema, fields, validate
+
+from windlass import DriverRegistration, RuntimeDriverError, hookimpl
+
+windlass_hookspec_versions = (1,)
+SECTION = "windlass-devices-kubelet"
+KUBELET_DIR = "/var/lib/kubelet"
+
+
+class KubeletSchema(Schema):
+    """Settings for device plugins, DRA drivers and the pod resources socket."""
+
+    kubelet_dir = fields.String(
+        validate=validate.Regexp("^/+[^/.]", error=f"must be an absolute path such as {KUBELET_DIR}"),
+        metadata={
+            "description": "Directory for their sockets. Their manifests must use the same one.",
+            "default": f"`{KUBELET_DIR}`",
+        },
+    )
+
+
+def _build_device_plugins(config: Mapping[str, Any]) -> Any:
+    from windlass_devices.kubelet.device_plugins.driver import DevicePlugins  # noqa: PLC0415 - only the agent needs it
+
+    return DevicePlugins(*_paths(config, "Device plugins"))
+
+
+def _build_dra(config: Mapping[str, Any]) -> Any:
+    from windlass_devices.kubelet.dra.driver import DraDrivers  # noqa: PLC0415 - only the agent needs it
+
+    return DraDrivers(*_paths(config, "DRA drivers"))
+
+
+def _build_pod_resources(config: Mapping[str, Any]) -> Any:
+    from windlass_devices.kubelet.pod_resources.driver import PodResources  # noqa: PLC0415 - only the agent needs it
+
+    directory, _ = _paths(config, "The pod resources API")
+    return PodResources(directory)
+
+
+def _paths(config: Mapping[str, Any], title: str) -> tuple[Any, Path]:
+    """Return the kubelet's directory and the driver's own."""
+    from windlass.plugin.kubelet.directory import KubeletDirectory, User  # noqa: PLC0415 - only the agent needs it
+
+    state_dir = Path(config["state_dir"])
+    # Stored claims on the directory identify a node by the state of its CSI plugin, whose cleanup releases them.
+    identity = state_dir.parent.parent / "volumes" / "csi"
+    user = User(title, SECTION, RuntimeDriverError)
+    return KubeletDirectory(
+        Path(config.get("kubelet_dir", KUBELET_DIR)), identity, config["node_name"], user
+    ), state_dir
+
+
+@hookimpl
+def register_device_drivers() -> Sequence[DriverRegistration]:
+    """Register the drivers."""
+    return [
+        DriverRegistration("device-plugins", _build_device_plugins, "the devices of Kubernetes' device plugins"),
+        DriverRegistration("dra", _build_dra, "prepares ResourceClaims through DRA drivers"),
+        DriverRegistration("pod-resources", _build_pod_resources, "the kubelet's pod resources socket, for exporters"),
+    ]
+
+
+@hookimpl
+def register_config_schema() -> Mapping[str, Any]:
+    """Register the schema of the plugin's section."""
+    return {"section": SECTION, "schema": KubeletSchema}

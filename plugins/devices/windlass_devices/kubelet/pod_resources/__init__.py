@@ -1,0 +1,1 @@
+"""The kubelet's pod resources API, which GPU exporters read."""

@@ -115,9 +115,7 @@ class PluginCommands:
 
     @cached_property
     def _has_third_parties(self) -> bool:
-        extend_path()
-        installed = metadata.entry_points(group=hookspecs.PROJECT)
-        return any(entry not in self._own for entry in installed) or bool(find_files(self._all_directories))
+        return has_third_parties(self._own, self._all_directories)
 
     @cached_property
     def _installed(self) -> dict[str, Found]:
@@ -130,6 +128,13 @@ class PluginCommands:
         if self._all_directories == load_config(None).plugins.directories:
             return {}
         return _load(replace(self._config, directories=self._all_directories, disabled=(), on_contract_error="skip"))
+
+
+def has_third_parties(own: metadata.EntryPoints, directories: Sequence[str]) -> bool:
+    """Return whether there is a plugin besides the built-in entry points, either installed or in a directory."""
+    extend_path()
+    installed = metadata.entry_points(group=hookspecs.PROJECT)
+    return any(entry not in own for entry in installed) or bool(find_files(directories))
 
 
 def use_cluster_plugins(arguments: Sequence[str]) -> None:

@@ -7,6 +7,7 @@ import re
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, replace
 from functools import partial, wraps
+from importlib import metadata
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
@@ -15,9 +16,11 @@ import click
 from windlass.cli.connection import Connection
 from windlass.cli.local.recall import recall_plugins
 from windlass.cli.manifest_files import read_files
+from windlass.cli.plugin_commands import has_third_parties
 from windlass.cli.terminal import report
 from windlass.config import load_config
 from windlass.errors import ConfigError
+from windlass.gc_tuning import seldom_collecting
 from windlass.plugin import hookspecs
 from windlass.plugin.converting import choose_format, converted_name, is_manifest, parse_options
 from windlass.plugin.formats import Conversion, FormatRequest, ManifestFormat
@@ -25,6 +28,8 @@ from windlass.plugin.formats import Conversion, FormatRequest, ManifestFormat
 if TYPE_CHECKING:
     from windlass.client.manifests import ApplySet
 
+BUILT_IN_FORMATS = "windlass.formats"
+"""The entry point group of the built-in plugins that have a format. Importing all plugins would take a quarter of an apply."""
 _STREAM = re.compile(r"/dev/stdin$|/dev/fd/|/proc/")
 _OPTIONS = (
     click.option(
@@ -91,7 +96,8 @@ def read_submission(  # noqa: PLR0913 - each by keyword
         may_write=may_write,
         report=partial(report, err=True),
     )
-    files, conversion = _convert(paths, request, connection)
+    with seldom_collecting():  # most of its work is importing
+        files, conversion = _convert(paths, request, connection)
     name = given["applyset"] or conversion.apply_set or _name_of_paths(paths, recursive=recursive)
     if is_deletion and conversion.apply_set:
         return Submission({}, ApplySet(name, prune=True, delete_data=given["delete_data"]), conversion.namespace)
@@ -140,7 +146,9 @@ def _load_formats() -> dict[str, ManifestFormat]:
 
     data_dir = click.get_current_context().params["data_dir"]
     plugins = PluginManager(load_config(recall_plugins(data_dir)).plugins)
-    plugins.load()
+    own = metadata.distribution(hookspecs.PROJECT).entry_points
+    # A third party's format may depend on any other plugin.
+    plugins.load(None if has_third_parties(own, plugins.config.directories) else own.select(group=BUILT_IN_FORMATS))
     return plugins.build_all(hookspecs.register_manifest_formats, {})
 
 

@@ -10,7 +10,7 @@ from typing import Any
 
 from windlass.client import Client
 from windlass.errors import ApiError, WindlassError
-from windlass_compose.loading.source import ComposeError
+from windlass_compose.loading import ComposeError, Project
 from windlass_images.public import Builder, Image, PushedReference, PythonBuild, archive_path, image_name, push_image
 
 Table = Mapping[str, Any]
@@ -33,23 +33,18 @@ SWITCHES = {"no_cache": "--no-cache", "pull": "--pull", "privileged": "--allow=s
 
 
 async def build_images(
-    model: Table,
-    client: Client | None,
-    namespace: str,
-    *,
-    push: bool,
-    report: Callable[[str], None],
-    variables: Mapping[str, str],
+    project: Project, client: Client | None, namespace: str, *, push: bool, report: Callable[[str], None]
 ) -> dict[str, str]:
     """Build the services that have `build`, and return a reference by digest for each service that runs such an image.
 
     Without `push`, the references are the same, but nothing in the cluster changes and `client` may be None. Nothing is
-    pushed unless all builds succeed. `variables` are the project's, for build secrets. Raises ComposeError and ApiError.
+    pushed unless all builds succeed. Raises ComposeError and ApiError.
     """
-    services = model.get("services", {})
+    model = project.model
+    services = model["services"]
     names = sorted(name for name, service in services.items() if service.get("build"))
     with Builder.opened(client, report) as builder:
-        builds = _Builds(model, variables, builder, report)
+        builds = _Builds(project, builder, report)
         built = {name: await builds.image_of(name) for name in names}
         # A repository for each service keeps its reference unchanged when a service with the same build is removed.
         references = {
@@ -79,8 +74,7 @@ def _tagged(image: str) -> str:
 class _Builds:
     """The images of one project. Services with equal settings share a build."""
 
-    model: Table
-    variables: Mapping[str, str]
+    project: Project
     builder: Builder
     report: Callable[[str], None]
     _images: dict[str, Image] = field(default_factory=dict)
@@ -101,11 +95,11 @@ class _Builds:
         return self._images[self._key(name)]
 
     def _key(self, name: str) -> str:
-        service = self.model["services"][name]
+        service = self.project.model["services"][name]
         return json.dumps([service.get("build"), service.get("platform")], sort_keys=True)
 
     def _prerequisites(self, name: str) -> Iterator[str]:
-        services = self.model["services"]
+        services = self.project.model["services"]
         for context in services[name]["build"].get("additional_contexts", {}).values():
             if context.startswith(SERVICE_CONTEXT):
                 other = context.removeprefix(SERVICE_CONTEXT)
@@ -118,7 +112,7 @@ class _Builds:
                 yield other
 
     async def _build(self, name: str) -> Image:
-        service = self.model["services"][name]
+        service = self.project.model["services"][name]
         build = service["build"]
         platform = _platform_of(service)
         if not _needs_docker(build):
@@ -141,7 +135,8 @@ class _Builds:
         base = _base_of(build)
         # A changed Compose file should restart only the services that it changes, and it may have passwords.
         excluded = [path for pattern in COMPOSE_FILES for path in directory.glob(pattern)]
-        secrets = self.model.get("secrets", {}).values()
+        excluded += [Path(path).resolve() for path in self.project.paths]
+        secrets = self.project.model.get("secrets", {}).values()
         excluded += [Path(secret["file"]).resolve() for secret in secrets if secret.get("file")]
         return PythonBuild(
             directory,
@@ -152,12 +147,12 @@ class _Builds:
         )
 
     def _name_options(self, name: str) -> Iterator[str]:
-        for other in self.model["services"]:
+        for other in self.project.model["services"]:
             if self._key(other) == self._key(name):
-                yield f"--tag={_local_name(self.model, other).partition('@')[0]}"
-        for alias, context in self.model["services"][name]["build"].get("additional_contexts", {}).items():
+                yield f"--tag={_local_name(self.project.model, other).partition('@')[0]}"
+        for alias, context in self.project.model["services"][name]["build"].get("additional_contexts", {}).items():
             if context.startswith(SERVICE_CONTEXT):
-                image = _local_name(self.model, context.removeprefix(SERVICE_CONTEXT))
+                image = _local_name(self.project.model, context.removeprefix(SERVICE_CONTEXT))
                 yield f"--build-context={alias}=docker-image://{image}"
             else:
                 yield f"--build-context={alias}={context}"
@@ -167,13 +162,13 @@ class _Builds:
         options = []
         variables = {}
         for number, use in enumerate(build.get("secrets", ())):
-            secret = self.model["secrets"][use["source"]]
+            secret = self.project.model["secrets"][use["source"]]
             if secret.get("file"):
                 source = f"src={secret['file']}"
-            elif secret.get("environment") in self.variables:
+            elif secret.get("environment") in self.project.variables:
                 # Under its own name, a variable such as DOCKER_HOST would change what the command does.
                 variable = f"WINDLASS_BUILD_SECRET_{number}"
-                variables[variable] = self.variables[secret["environment"]]
+                variables[variable] = self.project.variables[secret["environment"]]
                 source = f"env={variable}"
             else:
                 raise ComposeError(f"the secret {use['source']} needs a `file`, or an `environment` that is set")

@@ -41,14 +41,7 @@ async def convert(request: FormatRequest) -> Conversion:
         from windlass_compose.builds import build_images  # noqa: PLC0415 - the API server never builds
 
         await _create_namespace(request, namespace, apply_set)
-        images = await build_images(
-            project.model,
-            request.client,
-            namespace,
-            push=request.may_write,
-            report=request.report,
-            variables=project.variables,
-        )
+        images = await build_images(project, request.client, namespace, push=request.may_write, report=request.report)
         translation = _translate(project, request, images)
     warnings = [*project.warnings, *(_located(project, warning) for warning in translation.warnings)]
     return Conversion(translation.manifests, warnings, namespace, apply_set, _enabled_services(project))

@@ -42,9 +42,7 @@ def build(tmp_path, project, reported, monkeypatch):
         text = yaml.safe_dump({"services": services, **more})
         write_files(project, {"compose.yaml": text})
         loaded = load_project({str(project / "compose.yaml"): text.encode()}, local_source())
-        return await build_images(
-            loaded.model, None, "shop", push=False, report=reported.append, variables=loaded.variables
-        )
+        return await build_images(loaded, None, "shop", push=False, report=reported.append)
 
     return build
 
@@ -55,7 +53,8 @@ def digest_in(reference):
 
 async def test_services_share_an_image_that_changes_only_with_the_code(build, project):
     secrets = {"key": {"file": "key.txt"}}
-    web = {"build": PYTHON_BUILD, "image": "shop", "secrets": ["key"]}
+    web = {"build": PYTHON_BUILD, "image": "shop", "secrets": ["key"], "env_file": "settings"}
+    write_files(project, {"settings": "A=1"})
     services = {
         "web": web,
         "DB_migrate": {"build": PYTHON_BUILD},
@@ -69,7 +68,7 @@ async def test_services_share_an_image_that_changes_only_with_the_code(build, pr
         "worker": f"windlass.internal/shop/web@{digest}",
         "DB_migrate": f"windlass.internal/shop/db-migrate@{digest}",
     }
-    write_files(project, {"key.txt": "secret", ".env": "A=1"})
+    write_files(project, {"key.txt": "secret", ".env": "A=1", "settings": "A=2"})
     assert await build({"web": web}, secrets=secrets) == {"web": first["web"]}
     write_files(project, {"app.py": "changed"})
     assert await build({"web": web}, secrets=secrets) != {"web": first["web"]}

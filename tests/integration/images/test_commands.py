@@ -8,11 +8,13 @@ import subprocess
 import pytest
 from click.testing import CliRunner
 
+from tests.support.python_images import python_base, write_files
 from tests.support.saved_images import Saved, docker_archive, entry, layer, oci_archive
 from windlass import WindlassError
 from windlass.cli.main import cli
 from windlass.testing.cluster import ClusterOptions, InProcessCluster
 from windlass_images.commands import default_name
+from windlass_oci.archive import ImageArchive
 
 
 @pytest.fixture(scope="module")
@@ -59,6 +61,38 @@ def test_an_archive_is_pushed_run_listed_and_deleted(cluster, images, tmp_path):
         images("delete", "web:1")
     images("delete", reference, "--force")
     assert cluster.list("pushedimages") == []
+
+
+def test_a_project_is_built_on_a_pushed_base_and_an_edit_sends_only_the_code(images, tmp_path):
+    base = python_base(architecture="amd64")
+    base.layers.append(layer(entry("large", random.Random(1).randbytes(100_000))))
+    (tmp_path / "base.tar").write_bytes(docker_archive(base))
+    pushed_base = images("push", tmp_path / "base.tar", "--platform=amd64", "-n", "kube-system").stdout.strip()
+    project = write_files(tmp_path / "My Shop", {"requirements.txt": "", "app.py": "a = 1"})
+    build = ("build", project, "--base", pushed_base, "--platform=amd64", "-n", "kube-node-lease")
+    first = images(*build)
+    assert "windlass.internal/kube-node-lease/my-shop:latest: sent 0.10 MB" in first.stderr
+    second = images("build", write_files(project, {"app.py": "a = 2"}), *build[2:])
+    assert "sent 0.00 MB" in second.stderr
+    assert second.stdout != first.stdout
+    # The archive is in the project, but not in the next image.
+    for _ in range(2):
+        written = images(*build, "--output", project / "image.tar").stdout
+        assert second.stdout == f"windlass.internal/kube-node-lease/{written}"
+    assert images("push", project / "image.tar", "--platform=amd64", "-n", "kube-node-lease").stdout == second.stdout
+    images("delete", "my-shop", first.stdout.strip(), "-n", "kube-node-lease")
+    images("delete", "python:slim", "-n", "kube-system")
+
+
+def test_an_archive_is_built_without_a_cluster(tmp_path, monkeypatch):
+    monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path / "cache"))
+    monkeypatch.setenv("KUBECONFIG", str(tmp_path / "missing"))
+    monkeypatch.chdir(write_files(tmp_path / "shop", {"requirements.txt": ""}))
+    (tmp_path / "base.tar").write_bytes(docker_archive(python_base()))
+    words = ["images", "build", ".", "--base=../base.tar", "-o", "../shop.tar", "-t", "shop:2"]
+    assert CliRunner().invoke(cli, words, catch_exceptions=False).stdout.startswith("shop@sha256:")
+    with ImageArchive.opened(tmp_path / "shop.tar", limit=1 << 20) as archive:
+        assert [image.names for image in archive.images()] == [["shop:2"]]
 
 
 def test_a_new_pod_follows_a_tag_and_a_restart_does_not(cluster, images, tmp_path):

@@ -2,7 +2,7 @@
 
 import posixpath
 import re
-from collections.abc import Mapping, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any
 
@@ -33,6 +33,11 @@ class Project:
     """The services that are not in the model, because none of their profiles is active."""
     _session: Session = field(repr=False)
 
+    @property
+    def paths(self) -> Collection[str]:
+        """The absolute paths of the Compose files, and of the files of variables and labels."""
+        return self._session.paths
+
     def locate(self, *keys: str | int) -> str:
         """Return where a key of the model was written, such as `compose.yaml: line 7`, or its closest parent."""
         return self._session.locate(keys)
@@ -56,6 +61,7 @@ def load_project(
     parsed = [parse_file(absolute_path(path, source), path, content, session) for path, content in files.items()]
     if not any(document.value for file in parsed for document in file.documents):
         raise ComposeError(f"{', '.join(files)}: the file is empty; add `services`")
+    session.paths.update(file.path for file in parsed)
     directory = posixpath.dirname(parsed[0].path)
     variables = project_variables(directory, env_files, session)
     name = _checked_name(name or variables.get(_NAME_VARIABLE, ""))

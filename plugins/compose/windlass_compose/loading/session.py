@@ -47,6 +47,8 @@ class Session:
     """The name and the lines of every document. Later ones override earlier ones."""
     included_variables: dict[str, str] = field(default_factory=dict)
     """The values that the secrets and configs of included projects take from their own `.env`."""
+    paths: set[str] = field(default_factory=set)
+    """The absolute path of every file of the project."""
     reads: int = 0
     copied_bytes: int = 0
 
@@ -76,6 +78,7 @@ class Session:
         """Return a file's content, or None if it is optional and missing. Raises ValueError."""
         if self.source.files is None:
             raise ValueError(NEEDS_LOCAL_FILES)
+        self.paths.add(path)
         self.reads += 1
         if self.reads > _MAX_READS:
             raise ValueError(f"the project reads more than {_MAX_READS} files; split it")

@@ -46,7 +46,8 @@ async def build_python(build: PythonBuild, machine: str, bases: Bases, scratch: 
         config = _read_config(base.blobs[0], machine)
         interpreter = await asyncio.to_thread(_interpreter_of, base, config, machine, bases.cache)
     except WindlassError as error:
-        raise BuildError(f"cannot use the base image {base_name}: {error}") from error
+        advice = "" if build.base else "; choose another with --base, or with `build.x-windlass.base` in a Compose file"
+        raise BuildError(f"cannot use the base image {base_name}: {error}{advice}") from error
     steps = _Steps(build, project, interpreter, bases.cache, bases.report)
     dependencies = await asyncio.to_thread(steps.dependency_layer, declaration)
     code = await asyncio.to_thread(steps.code_layer, dependencies.facts["local_packages"], scratch)

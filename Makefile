@@ -56,9 +56,9 @@ test-e2e: setup
 test-apps: setup build/apps/root.tar build/apps/kubespawner/installed
 	$(BIN)/pytest --tb=short --verbosity=1 --maxfail=3 tests/apps $(ARGS)
 
-build/apps/root.tar: tests/apps/build-root.sh tests/apps/start-postgres examples/webapp/requirements.txt | setup
+build/apps/root.tar: tests/apps/build-root.sh tests/apps/start-postgres examples/webapp/app/requirements.txt | setup
 	@mkdir -p $(@D)
-	tests/apps/build-root.sh $(BIN)/python examples/webapp/requirements.txt $@
+	tests/apps/build-root.sh $(BIN)/python examples/webapp/app/requirements.txt $@
 
 build/apps/kubespawner/installed: tests/apps/kubespawner-requirements.txt | setup
 	$(BIN)/python -m venv $(@D)

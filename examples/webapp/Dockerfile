@@ -2,7 +2,7 @@ ARG BASE_IMAGE=python:3.13-slim
 FROM $BASE_IMAGE
 
 WORKDIR /app
-COPY requirements.txt .
+COPY app/requirements.txt .
 RUN pip install --no-cache-dir --requirement requirements.txt
 COPY app .
 

@@ -28,6 +28,7 @@ def error_of(files):
         (["user: 1000"], "line 4: services.web.user: expected a string in quotes, but found 1000"),
         (["user: ${WHO:?name one}"], "line 4: services.web.user: the required variable WHO has no value (name one)"),
         (["volumes:", "- data:/a"], "line 5: services.web.volumes[0]: data is not declared; add it to the top-level"),
+        (["extends: {file: oci://a/b, service: a}"], "line 4: services.web.extends.file: files in Git repositories"),
         (["image: b"], "line 4 column 5: invalid YAML: the key 'image' is repeated"),
         (['"\\e[2J": 1'], "line 4: services.web.'\\x1b[2J': unknown key"),
     ],
@@ -129,6 +130,9 @@ def _repeated(template, count):
         ),
         ({"compose.yaml": web("env_file: a"), "a": "#" * 4_000_000}, "longer than"),
         ({"compose.yaml": web(f"extra_hosts: [{'a' * 1000}=1.1.1.1]")}, "a host name"),
+        ({"compose.yaml": web(f"extra_hosts: ['a={',' * 300_000}']")}, "too large"),
+        ({"compose.yaml": web("command: " + "a " * 500_000)}, "too large"),
+        ({"compose.yaml": web("user: ${A:-" + "{a}" * 110_000 + "}")}, "too large"),
         ({"compose.yaml": f"name: {'a' * 1000}"}, "longer than"),
     ],
 )

@@ -97,12 +97,11 @@ class Assembler:
             )
         files = [self._open(path, keys) for path in paths]
         directory = include.get("project_directory") or posixpath.dirname(paths[0])
+        env_files = include.get("env_file")
         own_variables: dict[str, str] = {}
         with blaming(keys):
-            for path in include.get("env_file") or [f"{directory}/.env"]:
-                read_variables(
-                    path, own_variables, self.variables, self.session, required=bool(include.get("env_file"))
-                )
+            for path in env_files or [f"{directory}/.env"]:
+                read_variables(path, own_variables, self.variables, self.session, required=bool(env_files))
         variables = own_variables | self.variables
         model = Assembler(self.session, directory, variables, chain).assemble(files)
         return _with_inherited_variables(model, variables, self.session)

@@ -8,6 +8,8 @@ from windlass_compose.loading.shapes import Context
 _ESCAPED = {"n": "\n", "t": "\t"}
 _OPERATORS = ";&|<>"
 _SPACES = " \t\r\n"
+_CHARACTERS_PER_NODE = 4
+"""Splitting this many characters costs about as much as reading one value."""
 _USE_A_LIST = "or write the command as a list"
 
 
@@ -15,6 +17,7 @@ def command(value: Any, keys: Keys, context: Context) -> Any:
     """Return the words of a command. Like Compose, stop at a shell operator."""
     if not isinstance(value, str):
         return value
+    context.session.charge(nodes=len(value) // _CHARACTERS_PER_NODE)
     words = _Words()
     for character in value:
         if character in _OPERATORS and words.is_bare():

@@ -27,7 +27,7 @@ def interpolate(text: str, variables: Mapping[str, str], session: Session, depth
         elif found["bare"] or found["operator"] == "}":
             value = _value(found["bare"] or found["name"], variables, session)
         elif found["operator"]:
-            end = _closing_brace(text, offset)
+            end = _closing_brace(text, offset, session)
             value = _operate(found, text[offset:end], variables, session, depth)
             offset = end + 1
         else:
@@ -57,11 +57,12 @@ def _operate(found: re.Match[str], operand: str, variables: Mapping[str, str], s
     return replacement
 
 
-def _closing_brace(text: str, offset: int) -> int:
+def _closing_brace(text: str, offset: int, session: Session) -> int:
     """Return the index of the brace that closes a reference. Without a balanced one, it is the last on the line."""
     open_braces = 1
     end = len(text)
     for found in _BRACE.finditer(text, offset):
+        session.charge(nodes=1)
         if found[0] == "\n":
             end = found.start()
             break

@@ -62,7 +62,7 @@ class Session:
         self.budget.nodes -= nodes
         self.budget.characters -= characters
         if self.budget.nodes < 0 or self.budget.characters < 0:
-            raise ValueError("the project is too large with its variables and port ranges expanded; split it")
+            raise ValueError("the project is too large with its variables and short syntax expanded; split it")
 
     def charge_copy(self, size_bytes: int) -> None:
         """Count a part that `extends` or an override processes again. Raises ValueError above the limit."""

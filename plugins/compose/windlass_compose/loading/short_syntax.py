@@ -12,7 +12,8 @@ _MAX_PORT = 65535
 _MAX_HOST_LENGTH = 255
 _PROPAGATIONS = ("rprivate", "private", "rshared", "shared", "rslave", "slave")
 _WINDOWS_PATH = re.compile(r"[a-zA-Z]:[/\\]|\\\\")
-_REMOTE_CONTEXT = re.compile(r".*://|git@|github\.com/|service:")
+_REMOTE_FILE = re.compile(r".*://|git@")
+_REMOTE_CONTEXT = re.compile(rf"{_REMOTE_FILE.pattern}|github\.com/|service:")
 # One letter before a colon is a Windows drive.
 _MOUNT_PART = re.compile(r"((?:[^\W\d_]:)?[^:]*):")
 
@@ -76,6 +77,15 @@ def local_path(value: Any, _keys: Keys, context: Context) -> Any:
     return context.absolute(value) if isinstance(value, str) and not _WINDOWS_PATH.match(value) else value
 
 
+def compose_file(value: Any, keys: Keys, context: Context) -> Any:
+    """Resolve the path of a file to include or extend."""
+    if isinstance(value, str) and _REMOTE_FILE.match(value):
+        raise ValueError(
+            "files in Git repositories and registries are not fetched; download the file and give its path"
+        )
+    return local_path(value, keys, context)
+
+
 def build_context(value: Any, _keys: Keys, context: Context) -> Any:
     """Resolve a build context, unless it is a URL or a service."""
     return context.absolute(value) if isinstance(value, str) and not _REMOTE_CONTEXT.match(value) else value
@@ -104,7 +114,7 @@ def external(value: Any, keys: Keys, context: Context) -> Any:
     return expanded
 
 
-def extra_hosts(value: Any, keys: Keys, _context: Context) -> Any:
+def extra_hosts(value: Any, keys: Keys, context: Context) -> Any:
     """Expand every form of `extra_hosts` to a list of `host=address`."""
     if isinstance(value, dict):
         lists = {host: item if isinstance(item, list) else [item] for host, item in value.items()}
@@ -115,6 +125,7 @@ def extra_hosts(value: Any, keys: Keys, _context: Context) -> Any:
             host, separator, addresses = entry.partition("=" if "=" in entry else ":")
             if not separator:
                 raise values.expected("HOST=ADDRESS", entry)
+            context.session.charge(nodes=addresses.count(","))
             pairs += [(host, address) for address in addresses.split(",")]
     else:
         return value

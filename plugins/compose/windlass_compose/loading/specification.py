@@ -105,6 +105,7 @@ NUMBER = Scalar(values.number)
 SIZE = Scalar(values.size)
 DURATION = Scalar(values.duration)
 PATH = Scalar(values.text, expand=short.local_path)
+COMPOSE_FILE = Scalar(values.text, expand=short.compose_file)
 CONTEXT = Scalar(values.text, expand=short.build_context)
 TEXTS = ListOf(TEXT)
 STRICT_SET = ListOf(TEXT, rejects_repeats=True)
@@ -307,7 +308,7 @@ SERVICE = Record(
         "env_file": ListOf(ENV_FILE, lambda file: file.get("path"), expand=short.listed),
         "environment": VARIABLES,
         "expose": ListOf(Scalar(values.text_or_integer), str),
-        "extends": Record({"service": TEXT, "file": PATH}, expand=short.under("service"), nullable=True),
+        "extends": Record({"service": TEXT, "file": COMPOSE_FILE}, expand=short.under("service"), nullable=True),
         "extra_hosts": EXTRA_HOSTS,
         "gpus": ListOf(DEVICE_REQUEST, expand=short.gpus),
         "group_add": ListOf(Scalar(values.text_or_integer), rejects_repeats=True),
@@ -351,7 +352,12 @@ NETWORK = Record(
 )
 _MODEL = Record({**_all(TEXT, "name model"), "context_size": INTEGER, "runtime_flags": TEXTS}, required=("model",))
 _INCLUDE = Record(
-    {**_all(ListOf(PATH, expand=short.listed), "path env_file"), "project_directory": PATH}, expand=short.under("path")
+    {
+        "path": ListOf(COMPOSE_FILE, expand=short.listed),
+        "env_file": ListOf(PATH, expand=short.listed),
+        "project_directory": PATH,
+    },
+    expand=short.under("path"),
 )
 RESOURCE_KINDS = ("networks", "volumes", "secrets", "configs", "models")
 PROJECT = Record(

@@ -12,7 +12,6 @@ from fractions import Fraction
 from typing import Any
 
 from windlass_compose.loading.scalars import Timestamp, go_text
-from windlass_compose.loading.session import shown
 
 _BOOLEANS = {**dict.fromkeys(("true", "y", "yes", "on"), True), **dict.fromkeys(("false", "n", "no", "off"), False)}
 _DECIMAL = r"(?:[0-9]{1,19}(?:\.[0-9]{0,19})?|\.[0-9]{1,19})"
@@ -32,6 +31,7 @@ _NANOSECONDS = {
     "w": 7 * 24 * 3600 * _SECOND,
 }
 _DURATION_PART = rf"({_DECIMAL})({'|'.join(_NANOSECONDS)})"
+_MAX_QUOTED_LENGTH = 80
 _MAX_INTEGER = 2**63 - 1
 
 
@@ -40,7 +40,7 @@ def expected(what: str, value: Any) -> ValueError:
     if isinstance(value, dict | list):
         found = "a mapping" if isinstance(value, dict) else "a list"
     elif isinstance(value, str):
-        found = f"'{shown(value)}'" if value else "an empty string"
+        found = repr(value[:_MAX_QUOTED_LENGTH]) if value else "an empty string"
     else:
         found = "no value" if value is None else go_text(value)
     return ValueError(f"expected {what}, but found {found}")

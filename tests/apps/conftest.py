@@ -1,6 +1,6 @@
 """Real applications on a server like a user's: a network namespace with a stock Docker daemon and a CA on the side.
 
-The cluster is started by the commands of docs/web_application.md. `make test-apps` fills build/apps first.
+Each module's cluster is started by the commands of docs/web_application.md. `make test-apps` fills build/apps first.
 """
 
 import os
@@ -19,7 +19,7 @@ from tests.support.traffic import ADDRESS, HOST
 from windlass.testing.dockerd import PrivateDockerd
 
 LOGS = ROOT / "build/apps/logs"
-"""Keeps the logs of the last run: those of Windlass, and of the containers that existed at its end."""
+"""Keeps the logs of each module's last run: those of Windlass, and of the containers that existed at its end."""
 CERTIFICATE_SECONDS = 150
 """It is renewed after 100 seconds, which leaves a busy machine 50 to do so."""
 
@@ -43,7 +43,7 @@ def authority(tmp_path_factory):
         yield ca
 
 
-@pytest.fixture(scope="session")
+@pytest.fixture(scope="module")
 def guide(request, tmp_path_factory, dockerd, authority):
     home = tmp_path_factory.mktemp("home")
     folder = shutil.copytree(ROOT / "examples/webapp", home / "webapp")
@@ -63,16 +63,17 @@ def guide(request, tmp_path_factory, dockerd, authority):
     return Guide(Cluster(home / "data", 6443, environment, runtime=request.config.getoption("runtime")), folder)
 
 
-@pytest.fixture(scope="session")
-def cluster(guide, log_root):
+@pytest.fixture(scope="module")
+def cluster(request, guide, log_root):
     cluster = guide.cluster
     cluster.run("iptables", "-P", "FORWARD", "DROP")  # Docker sets it only where forwarding was off, as on a new server
     try:
         guide.follow("Start the cluster")
         yield cluster
     finally:
-        shutil.rmtree(LOGS, ignore_errors=True)
+        logs = LOGS / request.path.stem
+        shutil.rmtree(logs, ignore_errors=True)
         for folder in (cluster.data_dir / "logs", log_root / "containers"):
             with suppress(OSError):
-                shutil.copytree(folder, LOGS, dirs_exist_ok=True)
+                shutil.copytree(folder, logs, dirs_exist_ok=True)
         cluster.down("--purge")

@@ -1,4 +1,4 @@
-"""examples/webapp, deployed and operated as its guide says, under traffic. The tests run in order on one cluster."""
+"""examples/webapp, deployed from its manifests, under traffic. The tests run in order on one cluster."""
 
 import json
 import os
@@ -19,9 +19,8 @@ DRAIN_SECONDS = 65
 @pytest.fixture(scope="module")
 def site(cluster, guide, authority):
     guide.build("postgres:17", 'CMD ["start-postgres"]', "STOPSIGNAL SIGINT")
-    guide.follow("Build the image")
+    assert "My first note" in guide.follow("Deploy with manifests instead")
     cluster.create("default", *other_application("webapp:1", "python -m http.server 8000"))
-    assert "My first note" in guide.follow("Deploy")
     cluster.wait_rolled_out("default", "other")
     wait_reloaded(cluster)
     with Traffic(authority.root()) as traffic:
@@ -66,9 +65,9 @@ def test_the_runtimes_daemon_is_killed(site):
             site.kill(name)
 
 
-def test_scaling_up(site, guide):
+def test_scaling_up(site):
     with site.undisturbed_by("scaling up"):
-        guide.follow("Scale")
+        site.cluster.kubectl("scale", "deployment/webapp", "--replicas=3")
     assert len(site.pods("webapp")) == 3
 
 
@@ -99,25 +98,26 @@ def test_scaling_down(site):
 def test_update_with_a_migration(site, guide):
     (guide.folder / "app/migrations/002_author.sql").write_text("ALTER TABLE notes ADD COLUMN author text;")
     with site.undisturbed_by("a rolling update", replaces_pods=True):
-        guide.follow("Update")
+        guide.follow("Update with manifests")
     assert version(guide) == "2"
     assert sql(site, "SELECT name FROM migrations ORDER BY name") == ["001_notes.sql", "002_author.sql"]
 
 
 def test_rollback(site, guide):
     with site.undisturbed_by("a rollback", replaces_pods=True):
-        guide.follow("Roll back")
+        site.cluster.kubectl("rollout", "undo", "deployment/webapp")
     assert version(guide) == "1"
 
 
 def test_backup_and_restore(site, guide):
     before_backup = set(site.traffic.accepted_notes)
     with site.undisturbed_by("a database backup"):
-        guide.follow("Back up the database")
+        guide.run("kubectl exec database-0 -- pg_dump --username=webapp --format=custom > webapp.dump")
     site.traffic.stop()
     accepted = set(site.traffic.accepted_notes)
     assert stored_notes(site) == accepted, "a POST was lost, or was sent to the application twice"
-    guide.follow("Restore the database")
+    restore = "pg_restore --username=webapp --dbname=webapp --clean --if-exists --single-transaction"
+    guide.run(f"kubectl exec -i database-0 -- {restore} < webapp.dump")
     assert before_backup <= stored_notes(site) < accepted
 
 

@@ -17,7 +17,7 @@ def connect():
 
 
 with connect() as connection:
-    connection.execute("SELECT pg_advisory_xact_lock(1)")  # every new pod runs this script
+    connection.execute("SELECT pg_advisory_xact_lock(1)")  # several pods may run this script at once
     connection.execute("CREATE TABLE IF NOT EXISTS migrations (name text PRIMARY KEY)")
     applied = {name for (name,) in connection.execute("SELECT name FROM migrations")}
     for path in sorted(Path(__file__).with_name("migrations").glob("*.sql")):

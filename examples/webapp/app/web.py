@@ -13,6 +13,7 @@ from starlette.responses import JSONResponse, Response, StreamingResponse
 from starlette.routing import Route, WebSocketRoute
 
 POD = socket.gethostname()
+VERSION = os.environ.get("VERSION", "1")
 MAX_NOTE_LENGTH = 200
 
 
@@ -24,7 +25,7 @@ async def query(statement, *parameters):
 
 
 async def index(_request):
-    return JSONResponse({"title": os.environ["TITLE"], "version": os.environ["VERSION"], "pod": POD})
+    return JSONResponse({"title": os.environ["TITLE"], "version": VERSION, "pod": POD})
 
 
 async def list_notes(_request):

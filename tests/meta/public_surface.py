@@ -51,6 +51,7 @@ INTERNAL = {
     ("windlass.plugin.interfaces.proxy", "COPIED_TO_ANNOTATION"),
     ("windlass.plugin.interfaces.proxy", "STANDBY_NODES"),
     ("windlass.plugin.interfaces.proxy", "balancer_records"),
+    ("windlass.testing.conformance.runtime_devices", "RuntimeDevicesConformance"),
 }
 """Names in public modules that only built-in code uses. They are neither documented nor frozen."""
 SHOWN_IMPORT = re.compile(

@@ -23,6 +23,7 @@ from windlass.plugin.interfaces.devices import (
     DeviceInfo,
     DevicePreferring,
     DevicePreStarting,
+    FallbackOffering,
 )
 from windlass_hostagent.devices.brokers import Brokers
 from windlass_hostagent.devices.calls import PRE_START_SECONDS, CallError, call
@@ -209,10 +210,14 @@ class DeviceManager:
         return RuntimeDriverError(message, reason=WAITING_REASON)
 
     def _check_takeover(self, owner: Extension[DeviceDriver], resource: str, uid: str) -> None:
-        """Raise RuntimeDriverError while another pod has a device under an earlier driver's id, which may be any of them."""
+        """Raise RuntimeDriverError while another pod has a device under an earlier driver's id, which may be any of them.
+
+        A fallback derives its ids from files, so they can also change without a change of the driver.
+        """
+        comparable = ("",) if isinstance(owner.driver, FallbackOffering) else ("", owner.name)
         for other, assignments in self._pods.items():
             held = assignments.get(resource)
-            if other == uid or held is None or held.driver in ("", owner.name):
+            if other == uid or held is None or held.driver in comparable:
                 continue
             if unknown := set(held.units) - self.inventory.devices[resource].keys():
                 raise RuntimeDriverError(

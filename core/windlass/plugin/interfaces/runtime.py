@@ -496,8 +496,5 @@ class ConnectionSimulating(Protocol):
     """Optional for a runtime whose pods have no network. The agent calls it instead of connecting to a pod."""
 
     async def simulate_connection(self, container_id: str, purpose: str) -> str:
-        """Return why an HTTP, TCP or gRPC request to a container fails, or an empty string if it succeeds.
-
-        `purpose` is `startup-probe`, `liveness-probe`, `readiness-probe` or `http-hook`.
-        """
+        """Return why a request fails, or ''. `purpose` is `startup-probe`, `liveness-probe`, `readiness-probe` or `http-hook`."""
         ...

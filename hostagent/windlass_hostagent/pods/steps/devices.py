@@ -63,10 +63,12 @@ async def with_cdi_devices(
         raise RuntimeDriverError(f"{subject} need the plugin windlass-devices-cdi on this node", reason=CONFIG_ERROR)
     user = config.user.partition(":")[0] or image_user
     try:
-        config = await call(resolver, "add_cdi_devices", resolver.driver.add_cdi_devices(config, names, user))
+        edited: ContainerConfig = await call(
+            resolver, "add_cdi_devices", resolver.driver.add_cdi_devices(config, names, user)
+        )
     except RuntimeDriverError as error:
         raise RuntimeDriverError(str(error), reason=CONFIG_ERROR) from error
-    if config.cdi and not context.features.of(await runtime_handler_of(context, pod)).cdi:
+    if edited.cdi and not context.features.of(await runtime_handler_of(context, pod)).cdi:
         message = f"{subject} have hooks or mount options, which the runtime {context.runtime_name} cannot apply here"
         raise RuntimeDriverError(message, reason=CONFIG_ERROR)
-    return config
+    return edited

@@ -30,7 +30,7 @@ def _query(command: Sequence[str]) -> dict[str, Model]:
         printed = subprocess.run(command, capture_output=True, timeout=QUERY_SECONDS, check=True).stdout  # noqa: S603
     except (OSError, subprocess.SubprocessError):
         return {}
-    models = {}
+    models: dict[str, Model] = {}
     for line in printed.decode(errors="replace").splitlines():
         *names, model, memory = ["", *(cell.strip() for cell in line.split(","))]
         mebibytes = int(memory) if memory.isdecimal() else 0  # otherwise `[N/A]`

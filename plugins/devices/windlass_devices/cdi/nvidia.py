@@ -14,7 +14,6 @@ from windlass_devices.cdi.specification import Specification
 
 KIND = "nvidia.com/gpu"
 """The kind of the specification, and the name of the resource."""
-GENERATE = "sudo nvidia-ctk cdi generate --output=/var/run/cdi/nvidia.yaml"
 _GPU_NODE = re.compile(r"/dev/nvidia\d+")
 _MIG_NAME = re.compile(r"MIG-.*|(mig)?\d+:\d+")
 _UUID_PREFIXES = ("GPU-", "MIG-")

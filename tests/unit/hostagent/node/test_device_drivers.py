@@ -114,6 +114,17 @@ async def test_the_checkpoint_of_an_earlier_release_is_read_and_stays_readable(n
     assert (written["resources"], written["pods"]) == ([GPU], {"old": {GPU: ["a"]}, "new": {GPU: ["b"]}})
 
 
+async def test_a_fallback_that_renames_its_devices_does_not_assign_one_twice(new_manager):
+    manager = await new_manager(fallback := Fallback("0", "1"))
+    await start(manager, "first")
+    fallback.devices = [DeviceInfo("GPU-a"), DeviceInfo("GPU-b")]
+    await manager.discover()
+    with pytest.raises(RuntimeDriverError, match="is not assigned until the pod with the uid first is deleted"):
+        await start(manager, "second")
+    manager.release("first")
+    assert (await start(manager, "second"))["GPUS"] == "GPU-a"
+
+
 async def test_a_fallback_gives_way_and_returns_and_pods_keep_their_devices(new_manager):
     plugin = Plugin()
     plugin.devices = None

@@ -13,6 +13,7 @@ from windlass_compose.rollouts.dependencies import Obstacle
 from windlass_compose.rollouts.pods import PULL_ERRORS, is_finished, is_live, state_of, statuses_of
 
 NO_COMMAND = "/this-pod-only-pulls-the-image"
+INHERITED = ("imagePullSecrets", "serviceAccountName", "tolerations")
 RESTRICTED = {
     "runAsNonRoot": True,
     "runAsUser": 65535,
@@ -58,7 +59,7 @@ def _pulling_pod(deployment: Obj, node: str, policies: dict[str, str]) -> Obj:
         "restartPolicy": "Never",
         "terminationGracePeriodSeconds": 1,
         "automountServiceAccountToken": False,
-        **{field: template[field] for field in ("imagePullSecrets", "serviceAccountName") if field in template},
+        **{field: template[field] for field in INHERITED if field in template},
     }
     return {"apiVersion": "v1", "kind": "Pod", "metadata": metadata, "spec": spec}
 

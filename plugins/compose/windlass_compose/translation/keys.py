@@ -48,6 +48,7 @@ OBEYED, LOADED, BUILT = _obeyed(), Rule(Treatment.LOADED), Rule(Treatment.BUILT)
 REMOVE = _ignored("remove it", False)
 NODE_DECIDES = _ignored("the node's runtime decides", False)
 NO_FIXED_ADDRESS = _ignored("the cluster assigns addresses, so connect by service name")
+GPU_CAPABILITIES = _ignored("a request is for a GPU, whose driver decides", ["gpu"])
 HOOK_OPTIONS = "user privileged working_dir environment"
 
 KEYS: dict[str, Rule] = {
@@ -127,7 +128,8 @@ KEYS: dict[str, Rule] = {
     **_each("services", "post_start.command pre_stop.command", _obeyed("one hook")),
     **_each("services.post_start", HOOK_OPTIONS, _ignored("a hook runs with the container's settings", False)),
     **_each("services.pre_stop", HOOK_OPTIONS, _ignored("a hook runs with the container's settings", False)),
-    **_each("services.gpus", "count driver device_ids capabilities", OBEYED),
+    **_each("services.gpus", "count driver device_ids", OBEYED),
+    "services.gpus.capabilities": GPU_CAPABILITIES,
     "services.gpus.options": REMOVE,
     **_each(
         "services.deploy",
@@ -148,7 +150,8 @@ KEYS: dict[str, Rule] = {
         "limits limits.cpus limits.memory reservations reservations.cpus reservations.memory reservations.devices",
         OBEYED,
     ),
-    **_each("services.deploy.resources.reservations.devices", "count driver device_ids capabilities", OBEYED),
+    **_each("services.deploy.resources.reservations.devices", "count driver device_ids", OBEYED),
+    "services.deploy.resources.reservations.devices.capabilities": GPU_CAPABILITIES,
     "services.deploy.resources.reservations.devices.options": REMOVE,
     "services.deploy.resources.reservations.generic_resources": _rejected("request a GPU with `gpus`"),
     "services.deploy.resources.limits.pids": NODE_DECIDES,

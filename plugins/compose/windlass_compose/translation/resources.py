@@ -21,7 +21,7 @@ def add_resources(draft: Draft) -> None:
     requests = _quantities(reserved.get("cpus"), reserved.get("memory") or source.get("mem_reservation"))
     requests = dict.fromkeys(limits, "0") | requests
     for request in source.get("gpus") or ():
-        limits |= _gpus(draft, "gpus", {"capabilities": ["gpu"], **request})
+        limits |= _gpus(draft, "gpus", request)
     for request in reserved.get("devices") or ():
         limits |= _gpus(draft, "deploy.resources.reservations.devices", request)
     if resources := {key: amounts for key, amounts in (("limits", limits), ("requests", requests)) if amounts}:

@@ -190,3 +190,12 @@ def test_a_pinned_version_does_not_get_later_rules():
     for version in ("v1.34", "v1.99", "latest"):
         with pytest.raises(ForbiddenError, match="probe or lifecycle host"):
             validate(probed, labels(enforce="baseline", enforce_version=version))
+
+
+@pytest.mark.parametrize(("level", "is_kept"), [("privileged", True), ("baseline", False)])
+def test_a_service_gets_host_ports_only_where_a_pod_could(level, is_kept):
+    service = {"metadata": {"annotations": {"windlass.dev/host-address": "127.0.0.1"}}}
+    about = ("CREATE", "", "v1", "Service", "services", "", "ns", "x")
+    request = AdmissionRequest(*about, service, None, UserInfo("u", ()), False, Reader(labels(enforce=level)), [])
+    PodSecurity().admit(request)
+    assert (bool(service["metadata"]["annotations"]), not request.warnings) == (is_kept, is_kept)

@@ -1,0 +1,32 @@
+"""What the built-in runtimes do for Compose, beyond the conformance suite."""
+
+import os
+
+from windlass.plugin.interfaces.runtime import ContainerState, Mount
+from windlass.testing.conformance.runtime_subject import WAIT_SECONDS
+
+
+class ComposeFeatures:
+    """A mixin for a `RuntimeConformance` with isolated containers."""
+
+    async def test_only_an_empty_volume_is_filled_from_the_image(self, driver, tmp_path):
+        empty, used = tmp_path / "empty", tmp_path / "used"
+        empty.mkdir(mode=0o700)
+        os.chown(empty, 7, 7)
+        used.mkdir()
+        (used / "mine").touch()
+        for volume, expected in ((empty, "passwd"), (used, "mine")):
+            mounts = [Mount(str(volume), "/etc", fill_from_image=True)]
+            assert expected in await self.printed(driver, "busybox ls /etc", mounts=mounts)
+        assert "root" in (empty / "passwd").read_text()
+        assert empty.stat().st_uid == 0
+        assert not (used / "passwd").exists()
+
+    async def test_a_containers_stop_signal_replaces_sigterm(self, driver):
+        async with self._running_sandbox(driver, self.sandbox()) as sandbox_id:
+            script = "trap 'exit 7' TERM; trap 'exit 21' USR1; echo ready; while :; do sleep 0.05; done"
+            container_id = await self.run(driver, sandbox_id, self.container(script, stop_signal="SIGUSR1"))
+            async for _ in driver.container_logs(container_id, follow=True):
+                break
+            await driver.stop_container(container_id, WAIT_SECONDS)
+            assert (await self.wait_state(driver, container_id, ContainerState.EXITED)).exit_code == 21

@@ -1,0 +1,54 @@
+"""All ports, host addresses and unready endpoints."""
+
+import socket
+
+import pytest
+from pyroute2.netlink.nfnetlink.nfctsocket import IPS_DST_NAT
+
+from windlass.plugin.hostnet.traffic import SERVICE_CONNECTION_MARK
+from windlass.plugin.interfaces.proxy import NodeProxyConfig
+from windlass.testing.conformance.proxy import NODE, ONE, POD_CIDR, SERVICE_CIDR, TWO, endpoint, state
+from windlass_network.nftables.flows import Flow, UdpFrontends
+from windlass_network.services.frontends import Endpoint, plan_frontends
+from windlass_network.userspace.claims import places_of
+
+CONFIG = NodeProxyConfig(NODE, ["192.0.2.1"], [POD_CIDR], [SERVICE_CIDR])
+
+
+def frontends(key, value, *endpoints, **spec):
+    served = state(*endpoints, **spec)
+    served.service["metadata"]["annotations"] = {f"windlass.dev/{key}": value}
+    return plan_frontends(served, CONFIG)[0]
+
+
+@pytest.mark.parametrize(("other", "used"), [([], ONE), ([endpoint(TWO)], TWO)])
+def test_unready_endpoints_are_only_a_fallback(other, used):
+    (frontend,) = frontends("unready-fallback", "true", endpoint(ONE, ready=False), *other)
+    assert frontend.endpoints == (Endpoint(used, 8080),)
+
+
+def test_a_udp_flow_to_any_port_follows_the_endpoints():
+    _, all_ports = frontends("all-ports", "true", endpoint(ONE))
+    served = UdpFrontends([all_ports], [])
+    for receiver, is_stale in ((ONE, False), (TWO, True)):
+        addresses = Endpoint("192.0.2.9", 1), Endpoint(all_ports.address, 8125), Endpoint(receiver, 8125)
+        assert served.is_stale(Flow(socket.IPPROTO_UDP, *addresses, IPS_DST_NAT, SERVICE_CONNECTION_MARK)) == is_stale
+    assert places_of(all_ports, CONFIG) == []
+
+
+def test_loopback_leads_only_to_the_nodes_own_pods():
+    _, private = frontends("host-address", "127.0.0.1", endpoint(ONE), endpoint(TWO, "node-2"))
+    assert (private.address, private.on_node, private.endpoints) == ("127.0.0.1", True, (Endpoint(ONE, 8080),))
+
+
+@pytest.mark.parametrize(("node", "masquerade"), [(NODE, False), ("node-2", True)])
+def test_a_client_keeps_its_address_if_the_pods_are_local(node, masquerade):
+    _, public = frontends("host-address", "0.0.0.0", endpoint(ONE, node))
+    assert (public.address, public.masquerade) == ("", masquerade)
+
+
+@pytest.mark.parametrize(
+    ("address", "spec"), [("no address", {}), ("0.0.0.0", {"loadBalancerSourceRanges": ["192.0.2.0/24"]})]
+)
+def test_no_host_port_for_an_invalid_address_or_past_source_ranges(address, spec):
+    assert not any(found.on_node for found in frontends("host-address", address, endpoint(ONE), **spec))

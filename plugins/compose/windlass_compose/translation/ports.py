@@ -119,6 +119,7 @@ def _add_service(draft: Draft, address: str | None, ports: list[Obj]) -> None:
         suffix = "localhost" if address == "127.0.0.1" else f"on-{digest_of(address)}"
     if ":" in (address or ""):
         spec["ipFamilyPolicy"] = "PreferDualStack"
+        draft.warn("ports", f"only a cluster with IPv6 serves {address}")
     service = draft.manifest("v1", "Service", f"{draft.object_name}--{suffix}", spec=spec)
     service["metadata"]["annotations"] = {UNREADY_FALLBACK: "true"} | ({HOST_ADDRESS: address} if address else {})
     draft.objects.append(service)

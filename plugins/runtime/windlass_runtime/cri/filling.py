@@ -46,7 +46,7 @@ async def fill_volumes(
     try:
         await client.call("StartContainer", CHANGE_SECONDS, id=created.id)
         status = await client.call("ContainerStatus", id=created.id, verbose=True)
-        await in_own_thread(_copy, translate.details_of(status).get("pid") or 0, created.id, empty)
+        await in_own_thread(_copy, translate.details_of(status).get("pid") or 0, created.id, tuple(empty))
     finally:
         await client.call_if_exists("RemoveContainer", CHANGE_SECONDS, id=created.id)
 

@@ -21,6 +21,7 @@ nav:
   - Guides:
       - web_application.md
       - manifests.md
+      - compose.md
       - everyday_commands.md
       - dashboard.md
       - clusters.md
@@ -60,6 +61,7 @@ nav:
       - cli.md
       - configuration.md
       - metrics.md
+      - compose_keys.md
       - api.md
       - compatibility.md
       - limitations.md

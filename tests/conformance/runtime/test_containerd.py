@@ -3,6 +3,7 @@
 import pytest
 
 from tests.support.cdi import CdiOnRuntime
+from tests.support.compose_runtimes import ComposeFeatures
 from tests.support.containerd import running_containerd, started_driver
 from windlass.testing.conformance.runtime import RuntimeConformance
 
@@ -15,7 +16,7 @@ def containerd():
         yield daemon
 
 
-class TestContainerd(CdiOnRuntime, RuntimeConformance):
+class TestContainerd(ComposeFeatures, CdiOnRuntime, RuntimeConformance):
     follows_runc = True
     missing_image = "localhost:1/no/such:image"
 

@@ -10,6 +10,7 @@ from dataclasses import replace
 import pytest
 
 from tests.support.cdi import CdiOnRuntime
+from tests.support.compose_runtimes import ComposeFeatures
 from tests.support.saved_images import Saved, docker_archive, entry, layer
 from windlass.plugin.interfaces.runtime import ContainerState
 from windlass.testing.conformance.runtime import RuntimeConformance
@@ -30,7 +31,7 @@ def dockerd():
         yield daemon
 
 
-class TestDocker(CdiOnRuntime, RuntimeConformance):
+class TestDocker(ComposeFeatures, CdiOnRuntime, RuntimeConformance):
     follows_runc = True
 
     @pytest.fixture

@@ -6,6 +6,7 @@ import tarfile
 import pytest
 
 from tests.support.cdi import CdiOnRuntime
+from tests.support.compose_runtimes import ComposeFeatures
 from windlass.errors import RuntimeDriverError
 from windlass.plugin.hostfs.cdi import CdiEdits, CdiHook
 from windlass.plugin.interfaces.runtime import ContainerState
@@ -16,7 +17,7 @@ from windlass_runtime.process.driver import build
 
 @pytest.mark.root
 @pytest.mark.busybox
-class TestIsolated(CdiOnRuntime, RuntimeConformance):
+class TestIsolated(ComposeFeatures, CdiOnRuntime, RuntimeConformance):
     follows_runc = True
 
     @pytest.fixture

@@ -83,7 +83,7 @@ services:
     image: worker:1
     healthcheck: {disable: true}
     deploy: {replicas: 3, endpoint_mode: dnsrr, labels: {a: b}, update_config: {parallelism: 1, delay: 5s}}
-  single: {image: "single:1", deploy: {update_config: {order: stop-first}}}
+  single: {image: "single:1", networks: [inner], deploy: {update_config: {order: stop-first}}}
   model:
     image: model:1
     deploy:

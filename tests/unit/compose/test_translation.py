@@ -219,3 +219,9 @@ def test_without_a_reader_a_local_value_is_rejected():
     project = {"services": {"web": {"image": "a", "secrets": ["key"]}}, "secrets": {"key": {"environment": "HOME"}}}
     with pytest.raises(TranslationError, match=r"secrets\.key\.environment: .* run `windlass apply -f FILE`"):
         translate(model_of(project))
+
+
+def test_a_small_file_cannot_become_huge_manifests():
+    services = {f"s{number}": {"image": "a", "configs": ["large"]} for number in range(200)}
+    with pytest.raises(TranslationError, match="exceed 16 MiB"):
+        translated({"services": services, "configs": {"large": {"content": "x" * 100_000}}})

@@ -85,10 +85,12 @@ def user_of(context: ObjView, image_user: str = "") -> str:
     return user if gid is None else f"{user or 0}:{gid}"
 
 
-def named_user(pod: ObjView, container: ObjView) -> str:
+def named_user(pod: ObjView, container: ObjView, image_user: str) -> str:
     """Return the `user[:group]` that the pod's annotation has for a container, or ''. The runtime resolves the names."""
     users = dict(entry.partition("=")[::2] for entry in annotations_of(pod).get(USERS, "").split())
     user = users.get(container["name"], "")
+    if user == "*":  # as in Docker, the group in the image's USER counts too
+        return image_user
     if user and not _USER.fullmatch(user):
         raise SecurityError(f"the annotation {USERS} must have CONTAINER=USER[:GROUP] {_named(pod, container)}")
     return user
@@ -132,7 +134,7 @@ def container_security(
 ) -> ContainerSecurity:
     """Merge both contexts. Raises SecurityError."""
     context = effective(pod, container)
-    named = named_user(pod, container) if context.keys().isdisjoint(("runAsUser", "runAsGroup")) else ""
+    named = named_user(pod, container, image_user) if context.keys().isdisjoint(("runAsUser", "runAsGroup")) else ""
     check_non_root(pod, container, context, named or image_user)
     capabilities = context.get("capabilities") or {}
     return ContainerSecurity(

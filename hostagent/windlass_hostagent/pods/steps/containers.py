@@ -27,6 +27,7 @@ from windlass_hostagent.pods.steps.volumes import container_devices, container_m
 
 CONFIG_ERROR = "CreateContainerConfigError"
 SERVICES_SECONDS = 5.0
+STOP_SIGNAL = "windlass.dev/stop-signal"
 
 
 async def resolve_env(context: AgentContext, pod: Obj, container: Obj, ips: Sequence[str]) -> dict[str, str]:
@@ -96,6 +97,7 @@ def container_config(
         stdin_once=bool(spec.get("stdinOnce")),
         **vars(security),
         annotations=without_cdi(annotations_of(pod)),
+        stop_signal=annotations_of(pod).get(STOP_SIGNAL, ""),
         target_container_id=start.target_id,
         runs_to_completion=_runs_to_completion(pod, spec, complete_jobs=context.options.complete_jobs),
     )

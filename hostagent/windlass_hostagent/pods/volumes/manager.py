@@ -133,7 +133,9 @@ class VolumeManager:
                 )
                 await self._bind(entry, mount.host_path, planned.subpath, where)
                 mount = replace(mount, host_path=str(where))
-            found.append(replace(mount, fill_from_image=True) if is_filled_from_image(pod, planned) else mount)
+            if is_filled_from_image(pod, planned, published[planned.volume]):
+                mount = replace(mount, fill_from_image=True)
+            found.append(mount)
         return found
 
     def container_devices(self, pod: Obj, container: Obj) -> list[Device]:

@@ -44,12 +44,12 @@ def nested_mount_points(pod: Obj, planned: Sequence[PlannedMount]) -> list[tuple
     return [(volume, path) for volume, path in relative if path.split("/")[0] not in (".", "..")]
 
 
-def is_filled_from_image(pod: Obj, planned: PlannedMount) -> bool:
+def is_filled_from_image(pod: Obj, planned: PlannedMount, volume: Published) -> bool:
     """Return whether a mount is that of a whole, writable claim which the pod's annotation names."""
     if planned.volume not in annotations_of(pod).get(FILL_VOLUMES, "").split():
         return False
-    claims = [volume["name"] for volume in pod["spec"]["volumes"] if "persistentVolumeClaim" in volume]
-    return planned.volume in claims and not (planned.subpath or planned.mount.readonly)
+    claims = [source["name"] for source in pod["spec"]["volumes"] if "persistentVolumeClaim" in source]
+    return planned.volume in claims and not (planned.subpath or volume.readonly)
 
 
 def plan_devices(container: Obj, published: Mapping[str, Published]) -> list[Device]:

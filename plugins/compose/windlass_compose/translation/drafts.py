@@ -11,13 +11,18 @@ from windlass_compose.translation.names import object_name
 
 @dataclass
 class Project:
-    """A model, and what its services share. Errors are collected, so that one attempt reports all of them."""
+    """A model, and what its services share. Errors are collected, so that one attempt reports all of them.
+
+    `claimed_by` has the volume's key for the name of each claim, and `secret_bytes` is the size of all Secrets.
+    """
 
     model: Obj
     namespace: str
     local: LocalReader | None
     drafts: dict[str, "Draft"] = field(default_factory=dict)
     claims: dict[str, Obj] = field(default_factory=dict)
+    claimed_by: dict[str, str] = field(default_factory=dict)
+    secret_bytes: int = 0
     warnings: list[str] = field(default_factory=list)
     errors: list[str] = field(default_factory=list)
 

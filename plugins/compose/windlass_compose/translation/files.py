@@ -10,11 +10,13 @@ from collections.abc import Mapping
 
 from windlass import Obj
 from windlass_compose.translation.drafts import Draft
-from windlass_compose.translation.inputs import LocalFile, LocalTree
+from windlass_compose.translation.inputs import LocalFile, LocalTree, TranslationError
 from windlass_compose.translation.names import SUBDOMAIN, digest_of
 
 MAX_BYTES = 700 * 1024
 """In base64, this fits into an object of every store."""
+KEY_BYTES = 16 * 1024
+MAX_PROJECT_BYTES = 16 << 20
 TOO_LARGE = f"it has more than {MAX_BYTES // 1024} KiB or 1,000 files"
 NEEDS_CLI = "the API server cannot read your files or variables; run `windlass apply -f FILE`"
 DEFAULT_DIRECTORIES = {"secrets": "/run/secrets", "configs": "/"}
@@ -23,7 +25,14 @@ READ_BITS, READABLE, EXECUTABLE = 0o444, 0o644, 0o755
 
 def add_secret(draft: Draft, key: str, values: Mapping[str, bytes]) -> str:
     """Add a Secret with the values of one of the service's keys, and return its name."""
-    if sum(map(len, values.values())) > MAX_BYTES:
+    size = sum(len(name) + len(value) for name, value in values.items())
+    draft.project.secret_bytes += size
+    if draft.project.secret_bytes > MAX_PROJECT_BYTES:  # at once: a small file can use a large config many times
+        raise TranslationError(
+            f"services.{draft.name}.{key}: the project's variables and files exceed {MAX_PROJECT_BYTES >> 20} MiB; "
+            "put the data into images"
+        )
+    if size > MAX_BYTES + KEY_BYTES:
         draft.reject(key, f"it has more than {MAX_BYTES // 1024} KiB; put the data into the image")
     data = {name: base64.b64encode(value).decode() for name, value in values.items()}
     name = f"{draft.object_name}-{digest_of([draft.project.namespace, draft.name, data])}"

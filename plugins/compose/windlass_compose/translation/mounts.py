@@ -6,12 +6,20 @@ from windlass import Obj
 from windlass_compose.translation.binds import mount_bind
 from windlass_compose.translation.drafts import Draft
 from windlass_compose.translation.files import add_secrets_and_configs
+from windlass_compose.translation.inputs import TranslationError
 from windlass_compose.translation.volumes import add_tmpfs, memory, mount_volume
+
+MAX_MOUNTS = 200
 
 
 def add_mounts(draft: Draft) -> None:
     """Mount volumes, files and devices."""
     by_target = {use["target"]: (use, owner) for use, owner in _uses(draft, set())}
+    others = sum(len(draft.source.get(key) or ()) for key in ("tmpfs", "secrets", "configs", "devices"))
+    if len(by_target) + others > MAX_MOUNTS:
+        raise TranslationError(
+            f"services.{draft.name}: it has more than {MAX_MOUNTS} mounts; mount directories instead"
+        )
     for use, owner in by_target.values():
         if use["type"] == "volume":
             mount_volume(draft, use, owner)

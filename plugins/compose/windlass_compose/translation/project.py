@@ -18,7 +18,7 @@ from windlass_compose.translation.resources import add_resources
 from windlass_compose.translation.security import add_security
 from windlass_compose.translation.workloads import add_metadata, build_workload, choose_kind
 
-MAX_SERVICES = 500
+MAX_SERVICES = 250
 
 
 def translate(

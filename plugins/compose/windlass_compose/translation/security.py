@@ -10,6 +10,8 @@ SAFE_SYSCTLS = re.compile(
     r"kernel\.shm_rmid_forced|net\.ipv4\.(ip_local_(port_range|reserved_ports)|ip_unprivileged_port_start"
     r"|ping_group_range|tcp_(syncookies|keepalive_(time|intvl|probes)|fin_timeout|rmem|wmem))"
 )
+IMAGE_USER = "*"
+"""Keeps the group in the image's `USER`, which Kubernetes drops."""
 _USER = re.compile(r"[\w.@$-]{1,64}(:[\w.@$-]{1,64})?", re.ASCII)
 
 
@@ -34,15 +36,14 @@ def add_security(draft: Draft) -> None:
 
 def set_user(draft: Draft, container: Obj, user: str) -> None:
     """Set a container's user. Names other than root are in the image, so the node resolves them."""
-    if not user:
-        return
     ids = ["0" if part == "root" else part for part in user.split(":")]
-    if not _USER.fullmatch(user):
+    if user and not _USER.fullmatch(user):
         draft.reject("user", "use USER or USER:GROUP, by name or number")
     elif all(map(str.isdecimal, ids)):
         container["securityContext"].update(zip(("runAsUser", "runAsGroup"), map(int, ids), strict=False))
     else:
-        draft.annotations[USERS] = f"{draft.annotations.get(USERS, '')} {container['name']}={user}".lstrip()
+        entry = f"{container['name']}={user or IMAGE_USER}"
+        draft.annotations[USERS] = f"{draft.annotations.get(USERS, '')} {entry}".lstrip()
 
 
 def _add_option(draft: Draft, context: Obj, option: str) -> None:

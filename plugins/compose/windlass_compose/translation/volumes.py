@@ -39,9 +39,7 @@ def mount_volume(draft: Draft, use: Obj, owner: Draft) -> None:
     options = use.get("volume") or {}
     read_only = bool(use.get("read_only"))
     mount = draft.mount(source, use["target"], read_only=read_only, sub_path=options.get("subpath", ""))
-    if read_only or "emptyDir" in source:
-        return
-    draft.writes = True
+    draft.writes |= not (read_only or "emptyDir" in source)
     if "persistentVolumeClaim" in source and not options.get("nocopy"):
         filled = {*draft.annotations.get(FILL_VOLUMES, "").split(), mount["name"]}
         draft.annotations[FILL_VOLUMES] = " ".join(sorted(filled))
@@ -55,10 +53,9 @@ def _named(draft: Draft, key: str) -> Obj:
     name = _claim_name(project, key)
     if definition.get("external"):
         return {"persistentVolumeClaim": {"claimName": name}}
-    for other in project.model.get("volumes") or ():
-        is_distinct = project.definition("volumes", other).get("name") != definition.get("name")
-        if is_distinct and _claim_name(project, other) == name:
-            project.reject(f"volumes.{key}.name", f"it would share the claim {name} with volume {other}; rename one")
+    other = project.claimed_by.setdefault(name, key)
+    if project.definition("volumes", other).get("name") != definition.get("name"):
+        project.reject(f"volumes.{key}.name", f"it would share the claim {name} with volume {other}; rename one")
     settings = definition.get("x-windlass") or {}
     try:
         int_value(settings.get("size", DEFAULT_SIZE))

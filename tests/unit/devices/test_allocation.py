@@ -10,8 +10,7 @@ from tests.support.claim_cluster import PLUGINS, ClaimCluster
 from tests.support.device_claims import DRIVER, allocated, claim, demand, device_class, node, pod, resource_slice
 from windlass.apis.resources import NODES, PODS, RESOURCECLAIMS, RESOURCESLICES
 from windlass.errors import ApiError, ConflictError, ForbiddenError, RequestTimeoutError
-from windlass_devices.allocation import inventory, surveyor
-from windlass_devices.allocation.ledger import ledger_of
+from windlass_devices.allocation import inventory, ledger, surveyor
 from windlass_scheduler.framework.explain.explanation import explain
 from windlass_scheduler.framework.loop import Scheduler
 
@@ -62,7 +61,7 @@ async def test_a_batch_gets_each_device_once_while_the_cache_of_claims_lags(prof
             await cluster.settle(BACKOFF_SECONDS)
         assert sum(bool(cluster.node_of(f"p{index}")) for index in range(12)) == 8
         cluster.catch_up(RESOURCECLAIMS)
-        assert ledger_of(cluster).holds == {}
+        assert ledger.ledger_of(cluster).holds == {}
 
 
 @pytest.mark.parametrize("restarts", [False, True])
@@ -95,7 +94,9 @@ async def test_the_controller_ends_the_hold_of_a_lost_write_for_a_deleted_pod():
         cluster.add(*with_claim("first"), *with_claim("second"))
         await cluster.settle()
         cluster.remove(PODS, "first")
-        await cluster.settle(1)
+        await cluster.settle(5)
+        assert cluster.claims()["first"]["metadata"]["finalizers"], "another allocator may be about to write"
+        await cluster.settle(7)
         assert cluster.node_of("second") == "n0"
         assert cluster.claims()["first"]["metadata"]["finalizers"] == []
 
@@ -193,6 +194,14 @@ def _disturb(cluster, chance, late):
             late.pop()()
 
 
+def _change_leader(cluster, late):
+    """The new leader has an empty ledger and current caches, and the former one's writes are fenced."""
+    ledger._LEDGERS.pop(cluster)
+    late.clear()
+    for resource in (PODS, RESOURCECLAIMS):
+        cluster.catch_up(resource)
+
+
 def _assert_bound_pods_have_their_devices(cluster):
     for obj in cluster.objects[PODS].values():
         if node_name := obj["spec"].get("nodeName"):
@@ -202,7 +211,7 @@ def _assert_bound_pods_have_their_devices(cluster):
 
 
 @pytest.mark.parametrize("seed", range(6))
-async def test_random_failures_lags_and_restarts_neither_share_nor_leak_devices(seed):
+async def test_random_failures_lags_restarts_and_new_leaders_neither_share_nor_leak_devices(seed):
     chance, late = random.Random(seed), []
     cluster = cluster_of(2, 1)
     cluster.add(*(claim(f"c{index}") for index in range(5)))
@@ -217,9 +226,11 @@ async def test_random_failures_lags_and_restarts_neither_share_nor_leak_devices(
         raise RequestTimeoutError("timeout")
 
     cluster.intercept = intercept
-    for _ in range(3):
+    for is_new_leader in (False, False, True, False):
+        if is_new_leader:
+            _change_leader(cluster, late)
         async with cluster.running(controller=True, profiles={"other": {}}):
-            for _ in range(25):
+            for _ in range(20):
                 _disturb(cluster, chance, late)
                 await cluster.settle(chance.randrange(2))
                 _assert_bound_pods_have_their_devices(cluster)
@@ -230,7 +241,7 @@ async def test_random_failures_lags_and_restarts_neither_share_nor_leak_devices(
         cluster.remove(PODS, name)
     async with cluster.running(controller=True):
         cluster.add(*(obj for name in "xyz" for obj in with_claim(name)))
-        await cluster.settle(3)
+        await cluster.settle(2 * BACKOFF_SECONDS)
     assert all(map(cluster.node_of, "xyz"))
 
 

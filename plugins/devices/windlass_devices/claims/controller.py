@@ -28,6 +28,7 @@ from windlass_devices.claims.templates import ENTRY_ANNOTATION, claim_names, new
 
 CLAIM_INDEX = "pod UIDs"
 CLAIM = "ResourceClaim"
+ABANDONED_SECONDS = 10.0
 STRATEGIC_MERGE = "application/strategic-merge-patch+json"
 
 
@@ -48,6 +49,9 @@ class ClaimController:
     def __init__(self, context: ControllerContext) -> None:
         self._client = context.client
         self._recorder = context.recorder
+        self._clock = context.clock
+        self._unallocated: dict[str, tuple[str, float]] = {}
+        """For claims with the finalizer and no allocation: their version, and when it was first seen."""
         self._pods = context.informers.informer(PODS)
         self._claims = context.informers.informer(RESOURCECLAIMS)
         self._templates = context.informers.informer(RESOURCECLAIMTEMPLATES)
@@ -77,6 +81,8 @@ class ClaimController:
         kind, namespace, name = key.split("/", 2)
         if kind == CLAIM:
             claim = self._claims.get(namespace, name)
+            if claim is None or not has_finalizer(claim):
+                self._unallocated.pop(key, None)
             if claim is not None:
                 with suppress(NotFoundError):
                     await self._release(claim)
@@ -179,14 +185,30 @@ class ClaimController:
             claim = await self._write_status(references.with_consumers(claim, remaining))
         if remaining:
             return
-        # The scheduler sets the finalizer first, so that of a claim which a pod waits for may be about to be needed.
-        is_wanted = not is_released and self._pods.count(POD_INDEX, _key(claim))
-        if has_finalizer(claim) and allocation_of(claim) is None and not is_wanted:
+        if has_finalizer(claim) and allocation_of(claim) is None and (is_released or self._is_abandoned(claim)):
             claim = await self._client.update(RESOURCECLAIMS, references.with_finalizer(claim, is_present=False))
         if self._has_done_owner(claim) and not is_being_deleted(claim):
             await self._client.delete(
                 RESOURCECLAIMS, claim["metadata"]["name"], namespace, uid=claim["metadata"]["uid"]
             )
+
+    def _is_abandoned(self, claim: ObjView) -> bool:
+        """Return whether an allocation has not followed the finalizer, which an allocator sets first.
+
+        Removing the finalizer gives the claim a new version, which ends the scheduler's hold on the devices.
+        """
+        key = _key(claim)
+        if self._pods.count(POD_INDEX, key):
+            return False
+        now = self._clock.monotonic()
+        version, since = self._unallocated.get(key, ("", now))
+        if version != claim["metadata"]["resourceVersion"]:
+            since = now
+            self._unallocated[key] = claim["metadata"]["resourceVersion"], since
+        remaining_seconds = since + ABANDONED_SECONDS - now
+        if remaining_seconds > 0:
+            self._loop.queue.add_after(key, remaining_seconds + 1)
+        return remaining_seconds <= 0
 
     async def _is_active(self, namespace: str, consumer: ObjView) -> bool:
         if consumer.get("apiGroup") or consumer["resource"] != "pods":

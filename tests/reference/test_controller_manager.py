@@ -202,7 +202,7 @@ def test_service_cidrs_and_attributes_classes_are_protected(cluster):
 
 
 def test_a_device_is_allocated_from_a_template(cluster):
-    """The real scheduler allocates the device, with protobuf. The agent then refuses the pod, because it has no DRA drivers."""
+    """The real scheduler allocates the device, with protobuf."""
 
     def resource(kind, **spec):
         return {"apiVersion": "resource.k8s.io/v1", "kind": kind, "metadata": {"name": "gpu"}, "spec": spec}

@@ -60,7 +60,7 @@ def test_the_cluster_survives_its_first_machine_and_a_deleted_node_must_join_aga
     second.wait(lambda: succeeds("run", "after", f"--image={image}", pinned) or succeeds("get", "pod/after"), 240)
     second.wait(lambda: succeeds("wait", "pod/after", "--for=condition=Ready", "--timeout=15s"), 240)
     assert succeeds("get", "configmap/before")
-    machines("run", "2", "images", "push", archive, "again:1")
+    machines("run", "2", "images", "push", archive, "again:1", "--data-dir", second.data_dir)
 
     second.kubectl("delete", "node", "machine4")
     second.wait(lambda: "was revoked" in machines("run", "4", "restart", check=False).stderr)

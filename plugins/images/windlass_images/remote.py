@@ -29,7 +29,7 @@ async def responding(
                     yield HttpStream(stream.status, stream.headers, without_stalls(stream.chunks))
                     return
                 error = error_of(HttpResponse(stream.status, stream.headers, await _read_document(stream)))
-            if error.code == 404 and "docker-distribution-api-version" not in stream.headers:
+            if error.code in (404, 405) and "docker-distribution-api-version" not in stream.headers:
                 raise NotFoundError(NOT_SERVED)
             if error.code != 429 or attempt == MAX_ATTEMPTS:
                 raise error

@@ -9,11 +9,13 @@ import pytest
 from click.testing import CliRunner
 
 from tests.support.python_images import python_base, write_files
+from tests.support.pushed import image_of
 from tests.support.saved_images import Saved, docker_archive, entry, layer, oci_archive
 from windlass import WindlassError
 from windlass.cli.main import cli
 from windlass.testing.cluster import ClusterOptions, InProcessCluster
 from windlass_images.commands import default_name
+from windlass_images.pushing import push_image
 from windlass_oci.archive import ImageArchive
 
 
@@ -170,3 +172,9 @@ def test_skopeo_pushes_and_pulls(cluster, tmp_path):
     stored = cluster.list("pushedimages", "kube-node-lease")[0]["spec"]
     received = {f"sha256:{path.name}" for path in (tmp_path / "out").iterdir()}
     assert set(stored["blobs"]) - received == {stored["digest"]}
+
+
+def test_a_cluster_without_the_plugin_says_so(windlass_cluster_factory, tmp_path):
+    blocked = windlass_cluster_factory(nodes=0, controllers=[], scheduler=False, blocked=["windlass-images"])
+    with pytest.raises(WindlassError, match="the cluster has no image registry"):
+        blocked.run(lambda client: push_image(client, "default", "web", image_of(tmp_path, "file")))

@@ -46,7 +46,7 @@ async def test_only_unused_images_are_collected(plane, admin, namespace, tmp_pat
     assert await remaining(admin, namespace) == set(images)
     await after(plane, 125).collect()
     assert await remaining(admin, namespace) == {"tagged", "pinned"}
-    await after(plane, 0).sweep()
+    await after(plane, 0.5).sweep()
     assert digests(images["unused"]) <= plane.files()
     await after(plane, 125).sweep()
     assert plane.files() == digests(images["tagged"]) | digests(images["pinned"])
@@ -83,6 +83,10 @@ async def test_a_sweep_spares_a_blob_that_a_push_has_found(plane, admin, namespa
     await admin.raw("POST", f"/v2/{namespace}/web/blobs/uploads/", body=b"abandoned")
     directory = plane.root / (await admin.get(NAMESPACES, namespace))["metadata"]["uid"]
     (directory / "notes.txt").touch()
+    for path in (directory, *directory.glob("sha256-*")):
+        os.utime(path, (0, 0))
+    await after(plane, 0).sweep()
+    assert digests(image) <= plane.files(), "the upload is still running"
     for path in directory.iterdir():
         os.utime(path, (0, 0))
     await admin.raw("HEAD", f"/v2/{namespace}/web/blobs/{image.blobs[1].digest}")

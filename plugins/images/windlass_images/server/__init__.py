@@ -7,5 +7,5 @@ A push uploads the missing blobs to one server, and then a manifest. That server
 the PushedImages once enough of them have. A server that lacks a blob fetches it when it is requested, or within a minute.
 
 Each step of a push renews the modification time of its blobs. A sweep removes only blobs that no PushedImage lists and
-that are older than a push may take, and both hold the same file lock.
+that are older than a push may take, and both hold the same file lock. It skips a namespace that is receiving an upload.
 """

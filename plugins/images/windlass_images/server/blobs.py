@@ -130,6 +130,14 @@ class Blobs:
             upload.replace(self.path(digest))
             sync_directory(self.directory)
 
+    def is_receiving(self, since: float) -> bool:
+        """Return whether an upload has started, grown or ended since a Unix time."""
+        for path in (self.directory, *self.directory.glob(f"{UPLOAD}*")):
+            with suppress(FileNotFoundError):
+                if path.stat().st_mtime >= since:
+                    return True
+        return False
+
     def sweep(self, needed: Collection[str], cutoff: float) -> int:
         """Remove the uploads and the unneeded blobs that are older than a Unix time. Return their bytes."""
         kept = set(map(self.path, needed))

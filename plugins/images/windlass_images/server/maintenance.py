@@ -15,7 +15,7 @@ from windlass.clock import housekeeping, parse_rfc3339, rfc3339
 from windlass.logs import get_logger
 from windlass.plugin.apiserver import ServerContext
 from windlass_images.references import PUSHED_IMAGES
-from windlass_images.remote import REPLICATION_SECONDS
+from windlass_images.remote import REPLICATION_SECONDS, STALL_SECONDS
 from windlass_images.server.blobs import Blobs, on_disk
 from windlass_images.server.kinds import reference_of
 from windlass_images.server.replicas import Replicas
@@ -93,11 +93,13 @@ class Maintenance:
 
     async def sweep(self) -> None:
         """Remove abandoned uploads, and the blobs of deleted images and namespaces."""
-        cutoff = self._server.clock.now().timestamp() - PUSH_SECONDS  # first: a later push has newer files
+        now = self._server.clock.now().timestamp()  # first: a later push has newer files
         needed = await self._needed_blobs()
         for directory in await on_disk(lambda: list(self._root.glob("*"))):
             blobs = Blobs(self._root, directory.name, self._server.config)
-            if freed := await on_disk(blobs.sweep, needed.get(blobs.owner, ()), cutoff):
+            if await on_disk(blobs.is_receiving, now - STALL_SECONDS):
+                continue  # on a slow link, the first layers of a push can be older than any limit
+            if freed := await on_disk(blobs.sweep, needed.get(blobs.owner, ()), now - PUSH_SECONDS):
                 log.info("image_blobs_removed", namespace_uid=blobs.owner, bytes=freed)
 
     async def collect(self) -> None:

@@ -103,3 +103,4 @@ nav:
           - decisions/0018-rotation-outside-the-api.md
           - decisions/0019-listening-sockets.md
           - decisions/0020-rollouts.md
+          - decisions/0021-registry-in-the-api-server.md

@@ -8,8 +8,8 @@ import subprocess
 import pytest
 from click.testing import CliRunner
 
-from tests.support.python_images import python_base, write_files
 from tests.support.pushed import image_of
+from tests.support.python_images import python_base, write_files
 from tests.support.saved_images import Saved, docker_archive, entry, layer, oci_archive
 from windlass import WindlassError
 from windlass.cli.main import cli

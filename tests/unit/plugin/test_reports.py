@@ -86,7 +86,14 @@ def test_reports_of_live_processes_stay_and_the_others_are_deleted(windlass_clus
     cluster = windlass_cluster_factory(nodes=2, controllers=["garbagecollector"], scheduler=False, virtual_clock=True)
     before = cluster.wait_for("pluginreports", "node1")
     drivers = [name for one in entries(before).values() for name in one.get("drivers", ())]
-    assert drivers == ["image_providers/pushed", "runtimes/hollow"]
+    assert drivers == [
+        "device_drivers/cdi",
+        "device_drivers/device-plugins",
+        "device_drivers/dra",
+        "device_drivers/pod-resources",
+        "image_providers/pushed",
+        "runtimes/hollow",
+    ]
     cluster.wait_for("pluginreports", "node2")
     cluster.delete("nodes", "node2")
     cluster.wait_for("pluginreports", "node2", lambda it: not it)

@@ -2,6 +2,7 @@
 
 import json
 import sys
+from collections import Counter
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager, redirect_stdout
 from typing import TYPE_CHECKING
@@ -17,15 +18,22 @@ if TYPE_CHECKING:
     from windlass.client.manifests import ObjectResult
 
 ACTION_STYLES = {"created": "green", "configured": "yellow", "deleted": "red", "pruned": "red", "kept": "cyan"}
+MAX_REPEATED_WARNINGS = 3
+"""A dry run in a new namespace has the same warning for every object."""
 
 
 def show_results(results: "Sequence[ObjectResult]", *, dry_run: bool = False) -> None:
     """Print results as `windlass apply` does. Raises ManifestError, with the hints, if an object failed."""
     from windlass.client.manifests import raise_for_failures  # noqa: PLC0415 - imports aiohttp
 
+    counts = Counter(warning for result in results for warning in result.warnings)
+    frequent = {warning: count for warning, count in counts.items() if count > MAX_REPEATED_WARNINGS}
+    for warning, count in frequent.items():
+        report(f"warning: {count} objects: {warning}", err=True)
     for result in results:
         for warning in result.warnings:
-            report(f"warning: {result.location}: {result.label}: {warning}", err=True)
+            if warning not in frequent:
+                report(f"warning: {result.location}: {result.label}: {warning}", err=True)
         if result.error is None:
             action = (result.action, ACTION_STYLES.get(result.action, "dim"))
             reason = f": {result.hint}" if result.hint else ""

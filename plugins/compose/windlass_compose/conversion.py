@@ -8,6 +8,7 @@ from windlass.client.manifests import ApplySet, apply_manifests
 from windlass.plugin.formats import Conversion, FormatRequest
 from windlass_compose.loading import ComposeError, Project, Source, find_files, load_project, local_source
 from windlass_compose.local_files import LocalFiles
+from windlass_compose.markers import VOLUME_LABEL
 from windlass_compose.translation import (
     SERVICE_LABEL,
     Translation,
@@ -81,10 +82,15 @@ async def _create_namespace(request: FormatRequest, namespace: str, apply_set: s
     """
     if request.may_write and request.client is not None:
         manifest = json.dumps({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": namespace}})
-        await apply_manifests(request.client, manifest, namespace=namespace, apply_set=ApplySet(apply_set))
+        (result,) = await apply_manifests(request.client, manifest, namespace=namespace, apply_set=ApplySet(apply_set))
+        if result.action == "created":
+            request.report(f"{result.label} created")
 
 
 def _enabled_services(project: Project) -> str:
-    """Return a selector that leaves out the services whose profiles are off, since the files still contain them."""
+    """Return a selector that leaves out the services whose profiles are off, since the files still contain them.
+
+    It then leaves out all volumes too, because the model does not have those that only such a service uses.
+    """
     disabled = ",".join(map(service_label_value, project.disabled_services))
-    return f"{SERVICE_LABEL} notin ({disabled})" if disabled else ""
+    return f"{SERVICE_LABEL} notin ({disabled}),!{VOLUME_LABEL}" if disabled else ""

@@ -2,6 +2,7 @@
 
 PROJECT_LABEL = "compose.windlass.dev/project"
 SERVICE_LABEL = "compose.windlass.dev/service"
+VOLUME_LABEL = "compose.windlass.dev/volume"
 NETWORK_PREFIX = "network.compose.windlass.dev/"
 ALIAS_PREFIX = "alias.compose.windlass.dev/"
 

@@ -39,10 +39,12 @@ def no_cluster(tmp_path, monkeypatch):
 def test_a_removed_service_disappears_and_its_volume_stays(cluster):  # noqa: F811
     write("shop/compose.yaml", WEB + DEBUG + DATABASE)
     assert invoke("diff", "-f", "shop").exit_code == 1
-    run("apply", "-f", "shop", "--dry-run")
+    assert sum("not fully checked" in line for line in run("apply", "-f", "shop", "--dry-run")) == 1
     assert "shop" not in names(cluster, "namespaces")
     run("apply", "-f", "shop", "-O", "profile=debug")
     assert invoke("diff", "-f", "shop/compose.yaml", "--prune").exit_code == 0
+    write("shop/compose.yaml", WEB + DEBUG + DATABASE.replace("image: db", "image: db, profiles: [db]"))
+    assert invoke("diff", "-f", "shop", "--prune", "--delete-data").exit_code == 0
     write("shop/compose.yaml", WEB + DEBUG)
     assert "deployment.apps/db pruned" in run("apply", "-f", "shop", "--prune")
     assert names(cluster, "deployments", "shop") == {"web", "debug"}

@@ -5,7 +5,7 @@ import re
 
 from windlass import Obj
 from windlass.objects import from_bytes, int_value
-from windlass_compose.markers import FILL_VOLUMES
+from windlass_compose.markers import FILL_VOLUMES, VOLUME_LABEL
 from windlass_compose.translation.drafts import Draft, Project
 from windlass_compose.translation.names import SUBDOMAIN, digest_of, object_name
 
@@ -25,7 +25,9 @@ def claim(project: Project, name: str, settings: Obj | None = None) -> Obj:
     }
     if "storage_class" in settings:
         spec["storageClassName"] = settings["storage_class"]
-    project.claims.setdefault(name, project.manifest("v1", "PersistentVolumeClaim", name, spec=spec))
+    manifest = project.manifest("v1", "PersistentVolumeClaim", name, spec=spec)
+    manifest["metadata"]["labels"] = {**project.labels, VOLUME_LABEL: "true"}
+    project.claims.setdefault(name, manifest)
     return {"persistentVolumeClaim": {"claimName": name}}
 
 

@@ -14,8 +14,8 @@ from collections.abc import Iterable, Iterator, Sequence
 
 from windlass import ObjView
 from windlass.apimachinery.meta import annotations_of, labels_of
+from windlass.apis.core.v1.services.host_names import service_name_for
 from windlass.plugin.interfaces.dns import ServiceView
-from windlass.rules.host_names import service_name_for
 from windlass_hostagent.dns_server.endpoints import Endpoint, Port, endpoints_of, ports_of
 from windlass_hostagent.dns_server.records import (
     NXDOMAIN,

@@ -4,7 +4,7 @@ import random
 from collections import deque
 from collections.abc import Iterable
 
-from windlass.rules.host_names import is_encoded
+from windlass.apis.core.v1.services.host_names import is_encoded
 from windlass_hostagent.dns_server.view import ServiceKey
 
 CACHED = 20_000

@@ -5,7 +5,7 @@ from typing import NamedTuple
 
 from windlass.apimachinery.meta import annotations_of, get_condition, is_condition_true
 from windlass.apimachinery.types import Obj
-from windlass.rules.rollout_gates import FAILED, WAITING, is_gated
+from windlass.apis.rollout_gates import FAILED, WAITING, is_gated
 
 
 class Progress(NamedTuple):

@@ -4,6 +4,7 @@ PROJECT_LABEL = "compose.windlass.dev/project"
 SERVICE_LABEL = "compose.windlass.dev/service"
 VOLUME_LABEL = "compose.windlass.dev/volume"
 NETWORK_PREFIX = "network.compose.windlass.dev/"
+EXPOSED_PREFIX = "exposed.compose.windlass.dev/"
 ALIAS_PREFIX = "alias.compose.windlass.dev/"
 
 # Read by this plugin's controller.

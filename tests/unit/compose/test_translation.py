@@ -134,10 +134,21 @@ def test_services_that_share_volumes_in_a_chain_run_on_one_node():
 
 def test_a_loopback_port_is_neither_balanced_nor_open_to_other_networks():
     translation, _, _, _ = web(ports=["127.0.0.1:5432:5432", "8080:80"])
-    balanced = [found for found in of_kind(translation, "Service").values() if "type" in found["spec"]]
+    balanced = [
+        found for found in of_kind(translation, "Service").values() if found["spec"].get("type") == "LoadBalancer"
+    ]
     assert [port["port"] for found in balanced for port in found["spec"]["ports"]] == [8080]
     rules = of_kind(translation, "NetworkPolicy")["web"]["spec"]["ingress"]
     assert [rule for rule in rules if "from" not in rule] == [{"ports": [{"port": 80, "protocol": "TCP"}]}]
+
+
+def test_a_service_that_was_not_pruned_no_longer_leads_to_the_pods():
+    before, _, _, _ = web(ports=["5432:5432", "90"], **{"x-windlass": {"host": "a.example.com", "port": 80}})
+    after, deployment, _, _ = web(ports=["127.0.0.1:5432:5432"])
+    left = of_kind(before, "Service").keys() - of_kind(after, "Service").keys()
+    assert left == {"web--node-ports", "web--http"}
+    labels = deployment["spec"]["template"]["metadata"]["labels"]
+    assert not any(of_kind(before, "Service")[name]["spec"]["selector"].items() <= labels.items() for name in left)
 
 
 def test_only_a_service_without_an_outer_network_loses_its_egress():

@@ -69,7 +69,7 @@ class PodSecurity:
     exemptions: Exemptions = Exemptions()
     name: ClassVar[str] = "PodSecurity"
     keeps_schema: ClassVar[bool] = True
-    admits: ClassVar[Sequence[str]] = ("services",)
+    admits: ClassVar[Sequence[str]] = ("services", "services/status")
     validates: ClassVar[Sequence[str]] = (
         "namespaces", "pods", "pods/ephemeralcontainers", *(f"{plural}.{group}".rstrip(".") for group, plural in TEMPLATES),
     )  # fmt: skip
@@ -77,7 +77,7 @@ class PodSecurity:
     def admit(self, request: AdmissionRequest) -> None:
         """Keep a Service off the nodes' own ports where a pod could not have a `hostPort`."""
         service = request.obj
-        if (request.group, request.resource) != ("", "services") or request.subresource or service is None:
+        if (request.group, request.resource) != ("", "services") or service is None:
             return
         if HOST_ADDRESS not in annotations_of(service) or self._exempt(request, {}):
             return

@@ -83,8 +83,8 @@ class Draft:
     @property
     def replicas(self) -> int:
         """The number of its pods."""
-        replicas: int = self.source.get("scale", self.section("deploy").get("replicas", 1))
-        return replicas
+        replicas = self.source.get("scale", self.section("deploy").get("replicas"))
+        return 1 if replicas is None else int(replicas)
 
     @property
     def is_global(self) -> bool:

@@ -4,7 +4,7 @@ from collections import defaultdict
 from ipaddress import ip_address
 
 from windlass import Obj
-from windlass_compose.markers import HOST_ADDRESS, UNREADY_FALLBACK
+from windlass_compose.markers import EXPOSED_PREFIX, HOST_ADDRESS, UNREADY_FALLBACK
 from windlass_compose.translation.drafts import Draft
 from windlass_compose.translation.names import SUBDOMAIN, digest_of
 
@@ -66,8 +66,9 @@ def publish(draft: Draft) -> list[Port]:
             by_address[address if published else None][port] = service_port(port, target[0]) | application
         if not ip_address(address).is_loopback:
             public.append(target)
+    first = min(filter(None, by_address), default="")
     for host_address, ports in by_address.items():
-        _add_service(draft, host_address, list(ports.values()))
+        _add_service(draft, host_address, list(ports.values()), is_first=host_address == first)
     return public
 
 
@@ -106,17 +107,24 @@ def _add_host_port(draft: Draft, target: Port, address: str, published: int) -> 
     draft.stops_first = True  # only one pod can have the port
 
 
-def _add_service(draft: Draft, address: str | None, ports: list[Obj]) -> None:
+def _exposed_pods(draft: Draft, way: str) -> dict[str, str]:
+    """Return the selector of a Service for outside clients.
+
+    An apply without `--prune` leaves a Service that the file no longer has. With this label, it no longer leads anywhere.
+    """
+    label = {EXPOSED_PREFIX + way: "true"}
+    draft.labels.update(label)
+    return draft.selector | label
+
+
+def _add_service(draft: Draft, address: str | None, ports: list[Obj], *, is_first: bool) -> None:
     """Add the Service for one address of the nodes. With None, the cluster chooses the ports' numbers."""
-    spec: Obj = {"selector": draft.selector, "ports": ports}
-    if address is None:
-        suffix = "node-ports"
-        spec["type"] = "NodePort"
-    elif address == EVERY_ADDRESS:
-        suffix = "published"
+    way = f"on-{digest_of(address)}" if address else "node-ports"
+    spec: Obj = {"type": "ClusterIP" if address else "NodePort", "selector": _exposed_pods(draft, way), "ports": ports}
+    if address == EVERY_ADDRESS:
         spec.update(type="LoadBalancer", allocateLoadBalancerNodePorts=False)
-    else:
-        suffix = "localhost" if address == "127.0.0.1" else f"on-{digest_of(address)}"
+    # One name for the usual single address, so that a change of it leaves no Service behind that keeps the port.
+    suffix = "published" if is_first else way
     if ":" in (address or ""):
         spec["ipFamilyPolicy"] = "PreferDualStack"
         draft.warn("ports", f"only a cluster with IPv6 serves {address}")
@@ -141,7 +149,7 @@ def add_ingress(draft: Draft) -> list[Port]:
     if not 0 < port < 65536:
         draft.reject("x-windlass.port", "set it to the port on which the container serves HTTP")
     backend = f"{draft.object_name}--http"
-    service = {"clusterIP": "None", "selector": draft.selector, "ports": [service_port((port, "TCP"))]}
+    service = {"clusterIP": "None", "selector": _exposed_pods(draft, "http"), "ports": [service_port((port, "TCP"))]}
     draft.objects.append(draft.manifest("v1", "Service", backend, spec=service))
     path = {"path": "/", "pathType": "Prefix", "backend": {"service": {"name": backend, "port": {"number": port}}}}
     spec = {

@@ -110,7 +110,7 @@ def _progressing(
     paused = _paused(deployment, before)
     if paused is not None or deployment["spec"].get("paused"):
         return paused
-    if is_gated(deployment):
+    if is_gated(deployment) and _has_deadline(deployment):
         return {"type": PROGRESSING, "status": "Unknown", "reason": GATED, "message": "Deployment waits for its gate"}
     if progress is not None:
         return {"type": PROGRESSING, "status": "True", **progress, "refresh": True}

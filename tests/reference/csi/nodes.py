@@ -17,6 +17,12 @@ from windlass.testing.netns import private_network
 REPOSITORY = Path(__file__).parents[3]
 PROGRAMS = sorted({"/usr", "/lib", "/lib64", str(REPOSITORY), sys.prefix, sys.base_prefix})
 """The drivers' container has only busybox, so it gets Python and its libraries from the machine."""
+CONFIG = """
+[plugins.config]
+windlass-storage-csi.kubelet_dir = "{kubelet_dir}"
+windlass-devices-kubelet.kubelet_dir = "{kubelet_dir}"
+windlass-devices-cdi.directories = ["{cdi_dir}"]
+"""
 
 
 def driver_command(node, pause_seconds=0):
@@ -33,6 +39,8 @@ class KubeletNode:
     def __init__(self, directory, node):
         self.data, self.kubeconfig, self._node = directory / "volumes", directory / "admin.kubeconfig", node
         self.data.mkdir()
+        self.host_dir = directory / "private/kubelet"
+        """Where `kubelet_dir` is outside the node's mount namespace."""
 
     def start_drivers(self):
         inside = ["nsenter", "--mount", f"--target={self._node._processes['containerd'].pid}"]
@@ -72,7 +80,8 @@ class WindlassNode:
         self.data, self.kubelet_dir = directory / "volumes", kubelet_dir
         self.data.mkdir()
         config = directory / "windlass.toml"
-        config.write_text(f'[plugins.config.windlass-storage-csi]\nkubelet_dir = "{self.kubelet_dir}"\n')
+        self.host_dir, self.cdi_dir = kubelet_dir, directory / "cdi"
+        config.write_text(CONFIG.format(kubelet_dir=kubelet_dir, cdi_dir=self.cdi_dir))
         self.cluster = Cluster(directory / "data", 6443, environment, runtime=runtime, extra=["--config", str(config)])
         self.kubeconfig = self.cluster.data_dir / "admin.kubeconfig"
 

@@ -16,6 +16,7 @@ from windlass.files import short_path
 from windlass.plugin.interfaces.devices import DeviceAllocation
 from windlass.plugin.interfaces.runtime import Device, Mount
 from windlass_devices.kubelet.device_plugins.connection import connect
+from windlass_storage.csi.checks import check
 from windlass_storage.csi.plugin import register_volume_drivers
 
 GPU = "example.com/gpu"
@@ -204,6 +205,7 @@ async def test_the_nodes_cleanup_removes_the_directory(node):
     await node.plugins.prepare_pod(pod_with(node.root / "device-plugins"))
     await node.pod_resources.prepare_pod(pod_with(node.root / "pod-resources/kubelet.sock"))
     assert {"device-plugins/kubelet.sock", "pod-resources/kubelet.sock"} < set(node.files())
+    assert [finding.level for finding in check(node.root, node.directory)] == ["ok"]
     await node.stop()
     await csi_plugin(node).teardown()
     assert not node.root.exists()

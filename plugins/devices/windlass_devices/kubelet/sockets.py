@@ -7,6 +7,7 @@ it, and it accepts connections from the moment that a client sees it.
 import asyncio
 import os
 import socket
+import threading
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
@@ -32,6 +33,8 @@ DEVICE_PLUGINS, POD_RESOURCES = "device-plugins", "pod-resources"
 KUBELET_CHECKPOINT = "kubelet_internal_checkpoint"
 """A kubelet keeps this and its socket in /var/lib/kubelet/device-plugins even if its other files are elsewhere."""
 CHECK_SECONDS = 5.0
+_OPENING = threading.Lock()
+"""While one socket is replaced, it would look like a kubelet's to the other."""
 log = get_logger(__name__)
 
 Handlers = Mapping[str, Callable[[Any], Awaitable[Mapping[str, Any]]]]
@@ -89,7 +92,11 @@ class KubeletSocket:
                 raise RuntimeDriverError(f"cannot serve {self.folder / KUBELET_SOCKET}: {error}") from error
 
     async def _open(self) -> None:
-        listener = await asyncio.to_thread(self._listen)
+        def listen() -> socket.socket:
+            with _OPENING:
+                return self._listen()
+
+        listener = await asyncio.to_thread(listen)
         from windlass_devices.kubelet.server import start_server  # noqa: PLC0415 - gRPC only where it is used
 
         self._server = await start_server(listener, *self._service())

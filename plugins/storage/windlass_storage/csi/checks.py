@@ -8,7 +8,7 @@ from windlass import VolumeDriverError
 from windlass.files import short_path
 from windlass.plugin.hostfs import mounts
 from windlass.plugin.interfaces.prerequisites import Finding, Level
-from windlass.plugin.kubelet.directory import User, conflict, find_sockets, read_claim
+from windlass.plugin.kubelet.directory import REGISTRY, User, conflict, find_sockets, read_claim
 
 CSI = User("CSI drivers", "windlass-storage-csi", VolumeDriverError)
 CHECK = "csi"
@@ -21,7 +21,7 @@ def check(root: Path, data_dir: Path) -> Iterator[Finding]:
         yield Finding(Level.SKIPPED, CHECK, f"CSI drivers cannot be installed, because {problem}", CSI.advice)
         return
     claim = read_claim(root)
-    if claim is None:
+    if claim is None or not (root / REGISTRY).exists():  # device plugins claim the directory too
         yield Finding(Level.OK, CHECK, f"no CSI driver uses {root}")
         return
     if claim.mounted and not mounts.is_shared(str(root)):

@@ -52,10 +52,10 @@ class DraDrivers(NoDevices):
             await self._registry.watcher.serve(TYPE, self._registry, access.clock)
 
     async def prepare_pod(self, pod: Obj) -> None:
-        """Create the kubelet's directory for a driver's pod. It may be a CSI driver, whose plugin reports a failure."""
+        """Create the kubelet's directory for a driver's pod. The CSI plugin makes it a shared mount, and reports failures."""
         if is_driver_pod(pod, self._directory.root):
             with suppress(RuntimeDriverError, OSError):
-                await asyncio.to_thread(self._directory.claim, shared=True)
+                await asyncio.to_thread(self._directory.claim)
             self._registry.watcher.scan()
 
     async def degradations(self) -> Sequence[Degradation]:

@@ -74,6 +74,7 @@ test-reference:
 	$(if $(COMPOSE_FOLDERS),$(BIN)/python -m tests.reference.compose $(COMPOSE_FOLDERS))
 	$(if $(ARGS),,$(BIN)/python -m tests.reference.node --node kubernetes --node docker --node containerd --node process)
 	$(if $(ARGS),,$(BIN)/python -m tests.reference.csi)
+	$(if $(ARGS),,$(BIN)/python -m tests.reference.devices)
 	$(if $(ARGS),,$(BIN)/python -m tests.reference.claims --kubernetes)
 
 test-reference-node:

@@ -7,8 +7,10 @@ from types import ModuleType
 
 import pytest
 
+from windlass import hookimpl
 from windlass.errors import InvalidError
 from windlass.objects.devices import NUMBER_ANNOTATION, SHARE_ANNOTATION, node_devices
+from windlass.plugin.interfaces.scheduler import SUCCESS, SchedulerPluginRegistration
 from windlass.testing.cluster import NodeOptions
 
 GPU = "nvidia.com/gpu"
@@ -69,6 +71,25 @@ def test_the_node_honours_the_choice_of_the_guides_plugin(windlass_cluster_facto
     for name, thousandths in [("a", 300), ("b", 100), ("c", 150)]:
         run(windlass_cluster, name, thousandths)
     wait_for_shares(windlass_cluster, [300], [100, 150])
+
+
+def test_the_choice_reaches_the_node_through_a_plugins_own_binding(windlass_cluster_factory, monkeypatch):
+    class Binding:
+        async def start(self, handle):
+            self.client = handle.client
+
+        async def bind(self, pod, node_name):
+            await self.client.bind(pod.namespace, pod.name, node_name)
+            return SUCCESS
+
+    binder = ModuleType("binder")
+    registration = SchedulerPluginRegistration("Binding", lambda _options: Binding())
+    binder.register_scheduler_plugins = hookimpl(lambda: [registration])
+    monkeypatch.setitem(sys.modules, "binder", binder)
+    cluster = windlass_cluster_factory(nodes=NODES, plugins=[binder], virtual_clock=True)
+    for name in "ab":
+        run(cluster, name, 500)
+    wait_for_shares(cluster, [500, 500], [])
 
 
 @pytest.mark.windlass(virtual_clock=True, nodes=NODES, blocked=["windlass-devices-sharing"])

@@ -60,9 +60,8 @@ class Binder:
         if annotations := annotations_for(pod):  # a plugin's own Binding would lack them
             patch = {"metadata": {"uid": pod.uid, "annotations": annotations}}
             try:
-                await self._client.patch(
-                    PODS, pod.name, patch, pod.namespace, subresource="status"
-                )  # schedulers may write only this
+                # A scheduler may write only the status, which accepts annotations too.
+                await self._client.patch(PODS, pod.name, patch, pod.namespace, subresource="status")
             except (WindlassError, OSError) as error:
                 return PluginStatus(Code.ERROR, f"the pod's device was not recorded: {error}")
         return await self._framework.run_async("bind", pod, node_name)

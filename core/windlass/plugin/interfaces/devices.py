@@ -138,6 +138,7 @@ class VariableGuarding(Protocol):
         """Return each such variable with the value that grants nothing. Called before each creation of a container.
 
         The container gets that value, or its allocation's, unless it is privileged or its pod has a hostPath volume.
+        A container without devices also keeps its own if its pod names a RuntimeClass.
         """
         ...
 

@@ -34,9 +34,12 @@ async def guarded_env(context: AgentContext, pod: Obj, container: Obj, given: De
     """Return the variables that grant devices, which override those of the container and its image.
 
     A pod with access to the node keeps its own: device plugins and monitoring agents use them to see all devices.
+    So does a container without devices whose pod names a RuntimeClass, which is how an administrator offers that runtime.
     """
     is_privileged = (container.get("securityContext") or {}).get("privileged")
     if is_privileged or any(volume.get("hostPath") for volume in pod["spec"].get("volumes") or ()):
+        return {}
+    if pod["spec"].get("runtimeClassName") and not (given.devices or given.cdi_devices or given.env):
         return {}
     guarded: dict[str, str] = {}
     for guard in _drivers(context, VariableGuarding):

@@ -10,6 +10,7 @@ from windlass.plugin.interfaces.runtime_features import RuntimeFeatures
 from windlass_devices.cdi.driver import CdiDevices
 from windlass_hostagent.devices.manager import DeviceManager
 from windlass_hostagent.pods.steps import devices as step
+from windlass_hostagent.pods.steps.devices import guarded_env
 
 GPU, VARIABLE = "nvidia.com/gpu", "NVIDIA_VISIBLE_DEVICES"
 pytestmark = pytest.mark.root
@@ -91,6 +92,13 @@ async def test_a_pods_annotations_and_variables_grant_nothing(node):
         assert (config.annotations, config.device_annotations) == ({"kept": "1"}, {})
     privileged = await node.run("monitor", 0, securityContext={"privileged": True})
     assert privileged.env[VARIABLE] == "all"
+
+
+async def test_a_runtime_class_keeps_the_variable_of_a_container_without_devices(node):
+    await node.start()
+    pod, context = make_pod(runtimeClassName="nvidia"), node.box.context
+    assert await guarded_env(context, pod, {}, DeviceAllocation()) == {}
+    assert await guarded_env(context, pod, {}, DeviceAllocation(cdi_devices=[f"{GPU}=0"])) == {VARIABLE: "void"}
 
 
 async def test_a_device_plugin_takes_over_without_sharing_a_gpu(node):

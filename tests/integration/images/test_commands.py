@@ -1,6 +1,7 @@
 """`windlass images` and skopeo against a cluster with a node."""
 
 import json
+import os
 import random
 import shutil
 import subprocess
@@ -95,6 +96,9 @@ def test_an_archive_is_built_without_a_cluster(tmp_path, monkeypatch):
     assert CliRunner().invoke(cli, words, catch_exceptions=False).stdout.startswith("shop@sha256:")
     with ImageArchive.opened(tmp_path / "shop.tar", limit=1 << 20) as archive:
         assert [image.names for image in archive.images()] == [["shop:2"]]
+    os.mkfifo(tmp_path / "pipe")
+    assert "is not a regular file" in CliRunner().invoke(cli, [*words, "-o", "../pipe"]).stderr
+    assert "does not exist" in CliRunner().invoke(cli, [*words, "-o", "missing/shop.tar"]).stderr
 
 
 def test_a_new_pod_follows_a_tag_and_a_restart_does_not(cluster, images, tmp_path):

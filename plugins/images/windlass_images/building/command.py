@@ -37,6 +37,16 @@ class _Options:
         return self.tag or image_name(self.directory.name)
 
 
+def _checked_output(_context: click.Context, _option: click.Parameter, path: Path | None) -> Path | None:
+    if path is None:
+        return None
+    if not path.parent.is_dir():
+        raise click.BadParameter(f"the directory {path.parent} does not exist")
+    if path.exists() and not path.is_file():  # the archive would replace a pipe or a device
+        raise click.BadParameter(f"{path} is not a regular file")
+    return path
+
+
 def _connecting_on_demand(command: Callable[..., None]) -> Callable[..., None]:
     """Skip the connection when an archive is written, so that it needs no cluster."""
 
@@ -70,6 +80,7 @@ def _connecting_on_demand(command: Callable[..., None]) -> Callable[..., None]:
     "-o",
     "--output",
     type=click.Path(path_type=Path, dir_okay=False, resolve_path=True),
+    callback=_checked_output,
     help="Write an archive instead of pushing.",
 )
 @click.option("--pull", is_flag=True, help="Check the registry for a newer base image.")
@@ -87,7 +98,6 @@ async def build(client: Client, connection: Connection, options: _Options) -> No
 
 
 async def _build(options: _Options, client: Client | None, reference: PushedReference) -> None:
-
     if reference.digest:
         raise click.BadParameter("a digest cannot be chosen; use NAME or NAME:TAG", param_hint="--tag")
     base = archive_path(options.base, Path.cwd()) or options.base

@@ -6,6 +6,7 @@ the task of the first that calls `serve`, and the next one takes over when that 
 """
 
 import asyncio
+import os
 from collections.abc import Sequence
 from contextlib import suppress
 from dataclasses import dataclass
@@ -112,7 +113,7 @@ class PluginWatcher:
             async with asyncio.TaskGroup() as group:
                 while True:
                     self._wake.clear()
-                    exists = (self._directory.root / REGISTRY).exists()
+                    exists = os.path.exists(self._directory.root / REGISTRY)  # noqa: ASYNC240, PTH110 - no PermissionError
                     found = await asyncio.to_thread(self._directory.sockets) if exists else set()
                     self._forget(list(self._sockets.keys() - found))
                     for socket in found - self._sockets.keys():

@@ -28,33 +28,28 @@ class KubeletSchema(Schema):
 def _build_device_plugins(config: Mapping[str, Any]) -> Any:
     from windlass_devices.kubelet.device_plugins.driver import DevicePlugins  # noqa: PLC0415 - only the agent needs it
 
-    return DevicePlugins(*_paths(config, "Device plugins"))
+    return DevicePlugins(_directory(config, "Device plugins"), Path(config["state_dir"]))
 
 
 def _build_dra(config: Mapping[str, Any]) -> Any:
     from windlass_devices.kubelet.dra.driver import DraDrivers  # noqa: PLC0415 - only the agent needs it
 
-    return DraDrivers(*_paths(config, "DRA drivers"))
+    return DraDrivers(_directory(config, "DRA drivers"), Path(config["state_dir"]))
 
 
 def _build_pod_resources(config: Mapping[str, Any]) -> Any:
     from windlass_devices.kubelet.pod_resources.driver import PodResources  # noqa: PLC0415 - only the agent needs it
 
-    directory, _ = _paths(config, "The pod resources API")
-    return PodResources(directory)
+    return PodResources(_directory(config, "The pod resources API"))
 
 
-def _paths(config: Mapping[str, Any], title: str) -> tuple[Any, Path]:
-    """Return the kubelet's directory and the driver's own."""
+def _directory(config: Mapping[str, Any], title: str) -> Any:
     from windlass.plugin.kubelet.directory import KubeletDirectory, User  # noqa: PLC0415 - only the agent needs it
 
-    state_dir = Path(config["state_dir"])
+    root = Path(config.get("kubelet_dir", KUBELET_DIR))
     # Stored claims on the directory identify a node by the state of its CSI plugin, whose cleanup releases them.
-    identity = state_dir.parent.parent / "volumes" / "csi"
-    user = User(title, SECTION, RuntimeDriverError)
-    return KubeletDirectory(
-        Path(config.get("kubelet_dir", KUBELET_DIR)), identity, config["node_name"], user
-    ), state_dir
+    identity = Path(config["state_dir"]).parent.parent / "volumes" / "csi"
+    return KubeletDirectory(root, identity, config["node_name"], User(title, SECTION, RuntimeDriverError))
 
 
 @hookimpl

@@ -12,6 +12,9 @@ from windlass.plugin.interfaces.devices import DeviceDriver, DeviceInfo, Fallbac
 from windlass_hostagent.devices.calls import CallError, call
 from windlass_hostagent.extensions import Extension
 
+MAX_NAMED = 16
+"""A condition's message names this many devices. Some device plugins report thousands."""
+
 
 @dataclass(frozen=True, slots=True)
 class _Report:
@@ -95,7 +98,9 @@ class Inventory:
         for resource, owner in self.owners.items():
             unhealthy = [device for device in self.devices[resource].values() if not device.healthy]
             if unhealthy and owner.name not in failures:
-                names = ", ".join(map(_describe, unhealthy))
+                names = ", ".join(map(_describe, unhealthy[:MAX_NAMED]))
+                if len(unhealthy) > MAX_NAMED:
+                    names += f" and {len(unhealthy) - MAX_NAMED} more"
                 found.append(("DevicesUnhealthy", f"These devices of {resource} are not allocated: {names}."))
         return [Degradation(DegradedCondition.RUNTIME, reason, message) for reason, message in found]
 

@@ -204,6 +204,9 @@ class DeviceManager:
         return free_units(self.inventory.devices[resource], self._used(resource))
 
     def _shortage(self, resource: str) -> RuntimeDriverError:
+        if resource in self.awaited():
+            message = f"the node has no {resource} until its device plugin reports them; check the plugin's pod"
+            return RuntimeDriverError(message, reason=WAITING_REASON)
         total, healthy = self.counts()[resource], self.counts(only_healthy=True)[resource]
         used = self._used(resource).total()
         message = f"not enough free {resource}: the node has {total}, {healthy} healthy, {used} in use"

@@ -150,6 +150,13 @@ async def test_no_device_is_assigned_while_a_pod_has_one_under_another_drivers_i
     assert (await start(manager, "second"))["GPUS"] == "a::1"
 
 
+async def test_a_condition_names_only_the_first_unhealthy_devices(new_manager):
+    driver = Plain()
+    driver.devices = [DeviceInfo(str(number), healthy=False) for number in range(1000)]
+    (degraded,) = await (await new_manager(driver)).degradations()
+    assert degraded.message.endswith("14, 15 and 984 more.")
+
+
 class Watched(Plain):
     def __init__(self, *ids):
         super().__init__(*ids)
@@ -230,7 +237,8 @@ async def test_a_pod_waits_for_the_devices_of_a_broker(watched):
     box, driver = watched
     box.api.put(PODS, make_pod(containers=[container()]))
     await box.advance(1)
-    assert box.api.stored("pods", "web")["status"]["phase"] == "Pending"
+    (status,) = box.api.stored("pods", "web")["status"]["containerStatuses"]
+    assert "until its device plugin reports them" in status["state"]["waiting"]["message"]
     driver.devices = [DeviceInfo("a")]
     driver.changes.put_nowait(True)
     await box.advance(10)

@@ -176,7 +176,7 @@ def register_manifest_formats() -> Sequence[DriverRegistration]:
 
     A format converts another tool's files to objects, for `apply`, `diff`, `delete` and the manifests endpoint.
 
-    Built-in: `windlass_compose.plugin`. Example: `examples/plugins/one-file/env_files.py`.
+    Built-in: `windlass_compose.plugin`. Example: `examples/plugins/env_files.py`.
     """
 
 

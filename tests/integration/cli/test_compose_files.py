@@ -104,7 +104,7 @@ def test_a_directory_of_manifests_may_have_one_named_compose():
 
 
 def test_a_third_partys_format(cluster, monkeypatch):  # noqa: F811
-    write("plugins/env_files.py", (ROOT / "examples/plugins/one-file/env_files.py").read_text())
+    write("plugins/env_files.py", (ROOT / "examples/plugins/env_files.py").read_text())
     monkeypatch.setenv("WINDLASS_PLUGINS_DIR", str(Path("plugins").absolute()))
     write("settings.env", "COLOR=red")
     assert run("apply", "-f", "settings.env", "-O", "prefix=APP_") == ["configmap/settings created"]

@@ -13,14 +13,18 @@ DEFAULT_ORDER = [
     "DefaultTolerationSeconds",
     "CertificateSubjectRestriction", "LimitRanger", "DefaultStorageClass", "PersistentVolumeClaimResize",
     "StorageObjectInUseProtection", "WindlassDefaultIngressClass", "ResourceClaimAdminAccess",
-    "ValidatingAdmissionPolicy", "PodSecurity",
+    "DeviceShares", "ValidatingAdmissionPolicy", "PodSecurity",
 ]  # fmt: skip
 WEBHOOKS = ["MutatingAdmissionWebhook", "ValidatingAdmissionWebhook"]
 
 
 @pytest.mark.parametrize(
     ("blocked", "expected"),
-    [((), DEFAULT_ORDER), (("windlass-pod-security",), DEFAULT_ORDER[:-1]), (("windlass-admission",), ["PodSecurity"])],
+    [
+        ((), DEFAULT_ORDER),
+        (("windlass-pod-security",), DEFAULT_ORDER[:-1]),
+        (("windlass-admission",), ["DeviceShares", "PodSecurity"]),
+    ],
 )
 def test_order_and_blocking(blocked, expected):
     manager = PluginManager(PluginsConfig(blocked=blocked))

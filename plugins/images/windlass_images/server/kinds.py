@@ -47,7 +47,9 @@ def reference_of(record: Obj) -> PushedReference:
     """Return the tag or the digest that a PushedImage stands for."""
     spec = record["spec"]
     tag = spec.get("tag", "")
-    return PushedReference(record["metadata"]["namespace"], spec["repository"], tag, "" if tag else spec["digest"])
+    return PushedReference(
+        record["metadata"].get("namespace", ""), spec["repository"], tag, "" if tag else spec["digest"]
+    )
 
 
 class PushedImageStrategy(Strategy):

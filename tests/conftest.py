@@ -120,6 +120,9 @@ NEEDS: dict[str, Callable[[], str]] = {
     "containerd": _lacks_containerd,
     "crun": _lacks_crun,
     "registry": _lacks_registry,
+    "skopeo": lambda: "" if shutil.which("skopeo") else "needs Debian package skopeo",
+    "git": lambda: "" if shutil.which("git") else "needs Debian package git",
+    "compiler": lambda: "" if shutil.which("cc") else "needs Debian package gcc",
 }
 
 

@@ -158,7 +158,7 @@ def test_default_names():
     assert list(map(default_name, names)) == ["web", "web:1", "web:1", "team/web:1"]
 
 
-@pytest.mark.skipif(not shutil.which("skopeo"), reason="needs skopeo")
+@pytest.mark.skopeo
 def test_skopeo_pushes_and_pulls(cluster, tmp_path):
     large = layer(entry("noise", random.Random(0).randbytes(5 << 20)))
     (tmp_path / "in.tar").write_bytes(docker_archive(Saved([large, layer(entry("code"))])))

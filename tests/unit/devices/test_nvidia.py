@@ -1,7 +1,6 @@
 """`nvidia.com/gpu` from NVIDIA's CDI specification."""
 
 import asyncio
-import shutil
 import subprocess
 from contextlib import aclosing
 
@@ -79,7 +78,7 @@ def test_a_label_holds_for_every_gpu_of_a_node():
     assert node_labels(["0", "unknown"], models) == counted
 
 
-@pytest.mark.skipif(not shutil.which("cc"), reason="needs a C compiler")
+@pytest.mark.compiler
 def test_models_come_from_the_library_that_the_specification_mounts(tmp_path):
     library = str(tmp_path / "libnvidia-ml.so.999.1")
     subprocess.run(["cc", "-shared", "-fPIC", "-xc", "-", "-o", library], input=NVML, text=True, check=True)

@@ -2,7 +2,6 @@
 
 import os
 import random
-import shutil
 import subprocess
 
 import pytest
@@ -71,7 +70,7 @@ PATTERNS = [
 ]
 
 
-@pytest.mark.skipif(not shutil.which("git"), reason="needs git")
+@pytest.mark.git
 def test_nested_and_enclosing_gitignore_files_select_what_git_does(tmp_path):
     folders = ["", "a/", "b/", "a/b/", "a/a/", "b/a/"]
     root = write_files(tmp_path / "p", {folder + name: "" for folder in folders for name in ("x.log", "y.py", "#c")})

@@ -1,0 +1,1 @@
+"""Queues, which share a cluster fairly among Jobs."""

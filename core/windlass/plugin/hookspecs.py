@@ -181,6 +181,14 @@ def register_manifest_formats() -> Sequence[DriverRegistration]:
 
 
 @hookspec
+def register_trace_formats() -> Sequence[DriverRegistration]:
+    """Return `TraceFormat` builders. Runs in `windlass replay`, which gives each file to the first that claims it.
+
+    Built-in: `windlass_scheduler.traces.plugin`. Example: `examples/plugins/one-file/sacct_traces.py`.
+    """
+
+
+@hookspec
 def register_schedulers() -> Sequence[DriverRegistration]:
     """Return schedulers. Runs in the manager, unless it has `--no-scheduler`.
 

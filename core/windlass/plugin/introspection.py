@@ -18,6 +18,7 @@ NEWER_HOOKS = (
     "register_kind_sources",
     "register_manifest_formats",
     "register_server_controllers",
+    "register_trace_formats",
 )
 """Hooks whose names a plugin may have declared before Windlass did. Such a plugin keeps its hook."""
 REGISTERING_HOOKS = tuple(

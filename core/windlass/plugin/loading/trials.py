@@ -32,6 +32,7 @@ from windlass.plugin.loading.contract import HOST_DRIVERS, protocols_of
 from windlass.plugin.loading.manager import Owned, PluginManager
 from windlass.plugin.loading.mistakes import driver_mistakes
 from windlass.plugin.loading.records import PluginState
+from windlass.plugin.traces import TraceFormat
 
 ADMISSION, SCHEDULER = hookspecs.register_admission_plugins.__name__, hookspecs.register_scheduler_plugins.__name__
 NODE_EXTENSIONS: Mapping[str, Sequence[type]] = {
@@ -46,6 +47,7 @@ MANDATORY: Mapping[str, Sequence[type]] = {
     hookspecs.register_authorizers.__name__: (Authorizer, RulesResolver),
     hookspecs.register_controllers.__name__: (Controller,),
     hookspecs.register_manifest_formats.__name__: (ManifestFormat,),
+    hookspecs.register_trace_formats.__name__: (TraceFormat,),
     ADMISSION: protocols_of(ADMISSION),
 }
 """The Protocols of the hooks whose drivers need every method of the first one."""

@@ -1,0 +1,99 @@
+"""Reads trace files with the registered formats, and merges them into one Workload."""
+
+import codecs
+import gzip
+import io
+import math
+import zlib
+from collections import Counter
+from collections.abc import Mapping, Sequence
+from dataclasses import replace
+from pathlib import Path
+
+from windlass.errors import WindlassError
+from windlass.plugin.traces import TraceFormat, TraceNode, TraceTask, Workload
+
+MAX_FILE_BYTES = 2**30
+GZIP_MAGIC = b"\x1f\x8b"
+ZIP_MAGIC = b"PK\x03\x04"
+
+
+def load_workload(paths: Sequence[str | Path], formats: Mapping[str, TraceFormat]) -> Workload:
+    """Return the nodes and tasks of all files. Each key of `skipped` starts with its file's name."""
+    parts = [_read(str(path), formats) for path in paths]
+    nodes = [node for part in parts for node in part.nodes]
+    nodes = nodes or next((list(part.default_nodes) for part in parts if part.default_nodes), [])
+    tasks = [task for part in parts for task in part.tasks]
+    skipped = {
+        f"{path}: {reason}": count
+        for path, part in zip(paths, parts, strict=True)
+        for reason, count in part.skipped.items()
+    }
+    names = ", ".join(map(str, paths))
+    reasons = "".join(f"\n{reason}: {count} skipped" for reason, count in skipped.items())
+    if not nodes:
+        raise WindlassError(f"no nodes in {names}; add a file of nodes, such as a CSV with node,cpu,memory{reasons}")
+    if not tasks:
+        raise WindlassError(f"no tasks in {names}; add a file of tasks, such as a CSV with task,cpu,memory{reasons}")
+    name, count = Counter(node.name for node in nodes).most_common(1)[0]
+    if count > 1:
+        raise WindlassError(f"the node {name!r} is listed {count} times in {names}; give each node its own name")
+    typical = _typical_node(nodes)
+    tasks = [_divided(task, typical) if task.is_divisible else task for task in tasks]
+    return Workload(nodes, tasks, [obj for part in parts for obj in part.objects], skipped=skipped)
+
+
+def _read(path: str, formats: Mapping[str, TraceFormat]) -> Workload:
+    text = _decoded(_content(path))
+    if not text.strip():
+        raise WindlassError(f"{path} is empty")
+    for trace_format in formats.values():
+        if trace_format.claims(path, text):
+            return trace_format.read(path, text)
+    first_line = text.lstrip().partition("\n")[0][:80]
+    raise WindlassError(
+        f"{path} is in none of the trace formats ({', '.join(formats) or 'none is installed'}): it starts with "
+        f"{first_line!r}; a CSV needs a header with the column `node` or `task`"
+    )
+
+
+def _content(path: str) -> bytes:
+    try:
+        with Path(path).open("rb") as file:
+            content = file.read(MAX_FILE_BYTES + 1)
+        if content.startswith(GZIP_MAGIC):
+            content = gzip.GzipFile(fileobj=io.BytesIO(content)).read(MAX_FILE_BYTES + 1)
+    except (EOFError, zlib.error, gzip.BadGzipFile) as error:
+        raise WindlassError(f"{path} is a damaged gzip file ({error}); copy or download it again") from error
+    except OSError as error:
+        raise WindlassError(f"cannot read {path}: {error.strerror}") from error
+    if len(content) > MAX_FILE_BYTES:
+        raise WindlassError(f"{path} is larger than {MAX_FILE_BYTES >> 20} MiB; replay a part of it")
+    if content.startswith(ZIP_MAGIC):
+        raise WindlassError(f"{path} is a ZIP archive or a workbook; unpack it, or save the sheet as CSV")
+    return content
+
+
+def _decoded(content: bytes) -> str:
+    is_utf16 = content.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE))
+    try:
+        text = content.decode("utf-16" if is_utf16 else "utf-8-sig")
+    except UnicodeDecodeError:
+        text = content.decode("cp1252", errors="replace")
+    return text.replace("\r\n", "\n").replace("\r", "\n")
+
+
+def _typical_node(nodes: Sequence[TraceNode]) -> TraceNode:
+    """Return a node of the size that provides most of the CPUs."""
+    sizes = Counter(node.cpu_millis for node in nodes)
+    return max(nodes, key=lambda node: node.cpu_millis * sizes[node.cpu_millis])
+
+
+def _divided(task: TraceTask, node: TraceNode) -> TraceTask:
+    """Return the task as the fewest equal pods that each fit the node."""
+    pods = max(1, math.ceil(task.cpu_millis / max(1, node.cpu_millis)))
+    if node.memory_bytes:
+        pods = max(pods, math.ceil(task.memory_bytes / node.memory_bytes))
+    return replace(
+        task, pods=pods, cpu_millis=task.cpu_millis // pods, memory_bytes=task.memory_bytes // pods, is_divisible=False
+    )

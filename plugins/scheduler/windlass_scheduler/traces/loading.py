@@ -19,7 +19,7 @@ ZIP_MAGIC = b"PK\x03\x04"
 
 
 def load_workload(paths: Sequence[str | Path], formats: Mapping[str, TraceFormat]) -> Workload:
-    """Return the nodes and tasks of all files. Each key of `skipped` starts with its file's name."""
+    """Return the nodes and tasks of all files."""
     parts = [_read(str(path), formats) for path in paths]
     nodes = [node for part in parts for node in part.nodes]
     nodes = nodes or next((list(part.default_nodes) for part in parts if part.default_nodes), [])
@@ -38,9 +38,12 @@ def load_workload(paths: Sequence[str | Path], formats: Mapping[str, TraceFormat
     name, count = Counter(node.name for node in nodes).most_common(1)[0]
     if count > 1:
         raise WindlassError(f"the node {name!r} is listed {count} times in {names}; give each node its own name")
-    typical = _typical_node(nodes)
-    tasks = [_divided(task, typical) if task.is_divisible else task for task in tasks]
-    return Workload(nodes, tasks, [obj for part in parts for obj in part.objects], skipped=skipped)
+    fitting = _divide_tasks(tasks, nodes)
+    if not fitting:
+        raise WindlassError(f"every job in {names} is larger than the cluster; add nodes")
+    if len(fitting) < len(tasks):
+        skipped["jobs that are larger than the cluster"] = len(tasks) - len(fitting)
+    return Workload(nodes, fitting, [obj for part in parts for obj in part.objects], skipped=skipped)
 
 
 def _read(path: str, formats: Mapping[str, TraceFormat]) -> Workload:
@@ -83,10 +86,24 @@ def _decoded(content: bytes) -> str:
     return text.replace("\r\n", "\n").replace("\r", "\n")
 
 
-def _typical_node(nodes: Sequence[TraceNode]) -> TraceNode:
-    """Return a node of the size that provides most of the CPUs."""
-    sizes = Counter(node.cpu_millis for node in nodes)
-    return max(nodes, key=lambda node: node.cpu_millis * sizes[node.cpu_millis])
+def _divide_tasks(tasks: Sequence[TraceTask], nodes: Sequence[TraceNode]) -> list[TraceTask]:
+    """Split the divisible tasks into pods. One that can never start is left out, since its pods would block others."""
+    sizes = Counter(TraceNode("", node.cpu_millis, node.memory_bytes) for node in nodes)
+    typical = max(sizes, key=lambda size: size.cpu_millis * sizes[size])
+    fitting = []
+    for task in tasks:
+        if not task.is_divisible:
+            fitting.append(task)
+            continue
+        divided = _divided(task, typical)
+        if divided.pods <= sum(count * _pods_that_fit(divided, size) for size, count in sizes.items()):
+            fitting.append(divided)
+    return fitting
+
+
+def _pods_that_fit(task: TraceTask, node: TraceNode) -> int:
+    by_cpu = node.cpu_millis // max(1, task.cpu_millis)
+    return min(by_cpu, node.memory_bytes // max(1, task.memory_bytes)) if node.memory_bytes else by_cpu
 
 
 def _divided(task: TraceTask, node: TraceNode) -> TraceTask:

@@ -12,6 +12,7 @@ MODEL_LABEL = "nvidia.com/gpu.product"
 QUEUE_LABEL = "windlass.dev/queue"
 NAMESPACE = "default"
 WHOLE_GPU = 1000
+MAX_GPUS = 1024
 UNLIMITED_PODS = 1_000_000
 UNLIMITED_MEMORY_BYTES = 2**50
 

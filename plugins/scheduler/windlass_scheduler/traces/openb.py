@@ -1,12 +1,11 @@
 """Alibaba's openb trace: one CSV of nodes, and one of pods, whose variants differ in their columns."""
 
 from windlass.plugin.traces import TraceNode, TraceTask, Workload
-from windlass_scheduler.traces.objects import WHOLE_GPU
+from windlass_scheduler.traces.objects import MAX_GPUS, WHOLE_GPU
 from windlass_scheduler.traces.tables import Row, find_header, rows
 
 MARKERS = ("cpu_milli", "memory_mib")
 MIB = 2**20
-MAX_GPUS = 1024
 
 
 def claims(_name: str, text: str) -> bool:
@@ -34,16 +33,15 @@ def _node(row: Row) -> TraceNode:
 
 
 def _task(row: Row) -> TraceTask:
-    gpus = row.whole("num_gpu", 0, maximum=MAX_GPUS)
+    gpus = row.whole("num_gpu", maximum=MAX_GPUS)
     thousandths = row.whole("gpu_milli", WHOLE_GPU, minimum=1, maximum=WHOLE_GPU) if gpus == 1 else WHOLE_GPU
-    models = {model.strip() for model in row.text("gpu_spec").split("|")} - {""}
     return TraceTask(
         name=row.text("name") or f"task-{row.line}",
         cpu_millis=row.whole("cpu_milli"),
         memory_bytes=row.whole("memory_mib", 0) * MIB,
         gpus=gpus,
         gpu_thousandths=thousandths,
-        gpu_models=tuple(sorted(models)) if gpus else (),
+        gpu_models=row.choices("gpu_spec") if gpus else (),
         arrival_seconds=row.number("creation_time"),
         duration_seconds=_duration_seconds(row),
     )

@@ -45,6 +45,10 @@ class Row:
         value = self.cells.get(column, "")
         return "" if value.lower() in EMPTY_CELLS else value
 
+    def choices(self, column: str) -> tuple[str, ...]:
+        """Return the distinct values of a cell such as `A10|T4`, sorted."""
+        return tuple(sorted({value.strip() for value in self.text(column).split("|")} - {""}))
+
     def number(self, column: str, minimum: float = 0) -> float | None:
         """Return a cell's number, or None if it is empty."""
         value = self.text(column)

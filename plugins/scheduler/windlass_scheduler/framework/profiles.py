@@ -30,7 +30,9 @@ def load_frameworks(
     frameworks = {}
     for name, sections in wanted.items():
         try:
-            frameworks[name] = Framework(load_plugins(registrations, _merged(config.get("plugins") or {}, sections)))
+            frameworks[name] = Framework(
+                load_plugins(registrations, merged_sections(config.get("plugins") or {}, sections))
+            )
         except PluginError as error:
             raise PluginError(f"scheduler profile {name!r}: {error}") from error
     sorters = {framework.sorter_name for framework in frameworks.values()}
@@ -40,7 +42,8 @@ def load_frameworks(
     return frameworks
 
 
-def _merged(general: Sections, special: Sections) -> Sections:
+def merged_sections(general: Sections, special: Sections) -> Sections:
+    """Return the plugins' sections, with the options of `special` overriding those of `general`."""
     return {name: {**general.get(name, {}), **special.get(name, {})} for name in {**general, **special}}
 
 

@@ -1,0 +1,12 @@
+"""`windlass replay`: runs the production scheduler and its plugins against a workload, in virtual time.
+
+Nothing here chooses a node. The package replaces only what surrounds the scheduler:
+
+- `virtual_time` is an event loop whose time moves when the replay moves it, so no result depends on the machine.
+- `api` stores objects in memory, below the real client and informers. It runs no defaults, admission or controllers.
+- `cluster` runs the scheduler on those two, and turns a plugin's failure into an error.
+- `tasks` creates the pods of each task, and replaces those that are preempted. `usage` measures what they allocate.
+
+`modes` decides when tasks arrive and leave. `policies` turns a name into the scheduler's configuration, and
+`comparison` runs each policy with each seed.
+"""

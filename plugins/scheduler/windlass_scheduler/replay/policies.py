@@ -1,0 +1,71 @@
+"""What the name of a policy means."""
+
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
+from typing import TYPE_CHECKING, Any
+
+from windlass.errors import ConfigError
+from windlass.plugin import hookspecs
+from windlass.plugin.interfaces.scheduler import SchedulerPluginRegistration
+from windlass_scheduler.framework.cache.podinfo import DEFAULT_SCHEDULER_NAME
+from windlass_scheduler.framework.config import PLUGIN
+from windlass_scheduler.framework.profiles import Sections, merged_sections
+
+if TYPE_CHECKING:
+    from windlass.commands import PluginManager
+
+DEFAULT = "default"
+
+
+@dataclass(frozen=True, slots=True)
+class Policy:
+    """The plugins and the configuration of a scheduler with one profile."""
+
+    name: str
+    registrations: Sequence[SchedulerPluginRegistration]
+    config: Mapping[str, Any]
+
+
+def find_policy(name: str, plugins: "PluginManager") -> Policy:
+    """Return a policy. Raises ConfigError with the valid names.
+
+    `default` has the built-in plugins alone, as configured, so that an installed plugin can be compared with it. The
+    name of a scheduler plugin enables that one too. A profile has all plugins, as in a live cluster.
+    """
+    config = plugins.section(PLUGIN)
+    profiles = {DEFAULT_SCHEDULER_NAME: {}, **config.pop("profiles", {})}
+    sections: Sections = config.get("plugins") or {}
+    installed = plugins.drivers(hookspecs.register_scheduler_plugins)
+    registrations = [owned.value for owned in installed.values()]
+    if name != DEFAULT and name in profiles:
+        sections = merged_sections(sections, profiles[name].get("plugins") or {})
+        return Policy(name, registrations, {**config, "plugins": sections})
+    if name != DEFAULT and name not in installed:
+        failures = "".join(f"\n{record.describe()}" for record in plugins.records.values() if record.state == "failed")
+        raise ConfigError(
+            f"no policy is named {name!r}; choose {DEFAULT}, a profile ({', '.join(profiles)}) or a scheduler plugin "
+            f"({', '.join(sorted(installed, key=str.lower))}){failures}"
+        )
+    left_out = {
+        other: owned.value
+        for other, owned in installed.items()
+        if other != name and plugins.records[owned.owner].is_third_party
+    }
+    registrations = [registration for registration in registrations if registration.name not in left_out]
+    registrations += _displaced_by(list(left_out.values()), plugins)
+    sections = {other: section for other, section in sections.items() if other not in left_out}
+    if name != DEFAULT:
+        sections = merged_sections(sections, {name: {"enabled": True}})
+    return Policy(name, registrations, {**config, "plugins": sections})
+
+
+def _displaced_by(
+    third_party: Sequence[SchedulerPluginRegistration], plugins: "PluginManager"
+) -> list[SchedulerPluginRegistration]:
+    """Return the built-in plugins that these replace."""
+    names = {registration.name for registration in third_party}
+    for registration in third_party:
+        names.update([registration.replaces] if isinstance(registration.replaces, str) else registration.replaces)
+    built_in = plugins.built_in_registrations(hookspecs.register_scheduler_plugins)
+    built_in.sort(key=lambda registration: bool(registration.replaces))  # a placeholder gives way to its namesake
+    return list({registration.name: registration for registration in built_in if registration.name in names}.values())

@@ -12,6 +12,7 @@ import click
 from windlass import Obj
 from windlass.commands import PluginManager, plugin_options, unfiltered_output
 from windlass_scheduler.framework.config import PLUGIN
+from windlass_scheduler.traces.record import record
 
 BAR_WIDTH = 40
 
@@ -26,6 +27,9 @@ class _RunByDefault(click.Group):
 @click.group(cls=_RunByDefault)
 def replay() -> None:
     """Compare scheduling policies on a trace."""
+
+
+replay.add_command(record)
 
 
 @replay.command()
@@ -48,16 +52,28 @@ def replay() -> None:
 @click.option("--seeds", type=int, default=1, show_default=True, help="Runs of each policy.")
 @click.option("--processes", type=click.IntRange(1, 256), help="Runs at a time. Default: the number of CPUs.")
 @click.option("--placements", is_flag=True, help="Add each task's nodes and start to the JSON.")
+@click.option("--html", type=click.Path(dir_okay=False, path_type=Path), help="Also write a report with charts.")
 @click.option("-o", "--output", type=click.Choice(["text", "json"]), default="text", show_default=True)
 @plugin_options(PLUGIN)
-def run(files: Sequence[Path], policies: Sequence[str], output: str, *, plugins: PluginManager, **options: Any) -> None:
+def run(
+    files: Sequence[Path],
+    policies: Sequence[str],
+    output: str,
+    html: Path | None,
+    *,
+    plugins: PluginManager,
+    **options: Any,
+) -> None:
     """Run the scheduler and its plugins on the nodes and tasks in FILES, in virtual time. The word `run` is optional.
 
     It needs no cluster. The plugins are configured by --config, or else as in the cluster on this machine.
     `windlass replay record` writes a trace of a live cluster.
     """
     from windlass_scheduler.replay.comparison import compare  # noqa: PLC0415 - `--help` does not load NumPy
+    from windlass_scheduler.traces.report import render_report  # noqa: PLC0415
 
+    if html is not None and not os.access(html if html.exists() else html.parent, os.W_OK):
+        raise click.UsageError(f"cannot write {html}; choose a file in a directory that exists and is writable")
     plugins.check()
     options["processes"] = options["processes"] or _usable_cpus()
     try:
@@ -67,6 +83,8 @@ def run(files: Sequence[Path], policies: Sequence[str], output: str, *, plugins:
     for reason, count in result["skipped"].items():
         click.echo(f"warning: {reason}: {count} skipped", err=True)
     click.echo(json.dumps(result, indent=2) if output == "json" else "\n".join(as_text(result)))
+    if html is not None:
+        html.write_text(render_report(result), encoding="utf-8")
 
 
 def _show_progress(done: float) -> None:

@@ -84,7 +84,7 @@ def test_a_pod_has_its_tasks_share_and_models(load):
         TASKS.replace("\n", "\r"),
         TASKS.replace(",", "\t").encode("utf-16"),
         TASKS.replace(",", ";").replace(".", ",").encode("cp1252"),
-        "sep=;\n" + TASKS.replace(",", ";") + ";;;;\n",
+        "sep=;\n" + TASKS.replace(",", ";") + ";;;;\n# the end\n",
         "Jobs of March\n\n" + TASKS.replace("\n", "\n\n").replace(",", " , "),
         TASKS.replace("task,cpu", '"Task","CPU"').replace("1Gi", "1 GiB").replace("1h30m", "1h 30m"),
         gzip.compress(TASKS.encode(), mtime=0),
@@ -96,7 +96,9 @@ def test_a_csv_is_read_however_it_was_saved(load, content):
 
 
 def test_a_row_of_nodes_may_have_a_count_and_arrivals_may_be_dates(load):
-    workload = load("node,cpu,count\nn,2,10\n", "task,arrival\na,2025-03-01 14:30:00\nb,2025-03-01T15:31:00+01:00\n")
+    workload = load(
+        "node,cpu,count\nn,2,10\n", "task,cpu,arrival\n#1,1,2025-03-01 14:30:00\n#2,1,2025-03-01T15:31:00+01:00\n"
+    )
     assert [node.name for node in workload.nodes] == [f"n-{number:02}" for number in range(10)]
     assert workload.tasks[1].arrival_seconds - workload.tasks[0].arrival_seconds == 60
 
@@ -111,16 +113,18 @@ def test_a_misspelled_column_is_reported(load):
     ("content", "message"),
     [
         ("task,cpu\n\na,two\n", "file1, line 3, column cpu: expected a number .* found 'two'"),
+        ("task,cpu\na,n/a\n", "line 2, column cpu: expected a number of CPUs"),
+        ("task,cpu\na,1\nTotal,1\n", "line 3: a row of totals"),
         ("task,cpu\na,-1\n", "line 2, column cpu: expected a number of at least 0"),
         ("task,cpu\na,1e999\n", "line 2, column cpu"),
-        ("task;duration\na;1.234\n", "column duration: expected a number that cannot be read in two ways"),
-        ("task,memory\na,16\n", "column memory: expected a size with a unit"),
-        ("task,memory\na,512m\n", "column memory: expected a size with a unit"),
-        ("task,gpus\na,1.5\n", "column gpus: expected a whole number up to 1024, or a share below 1"),
-        ("task,duration\na,1:30\n", "column duration: expected seconds, or a duration such as"),
-        ("task,arrival\na,2025-13-01\n", "column arrival: expected a time such as"),
-        ("task,pods\na,1000000\n", "column pods: expected at most 10000"),
-        ("task,queue\na,my lab\n", "column queue: expected a name"),
+        ("task;cpu;duration\na;1;1.234\n", "column duration: expected a number that cannot be read in two ways"),
+        ("task,cpu,memory\na,1,16\n", "column memory: expected a size with a unit"),
+        ("task,cpu,memory\na,1,512m\n", "column memory: expected a size with a unit"),
+        ("task,cpu,gpus\na,1,1.5\n", "column gpus: expected a whole number up to 1024, or a share below 1"),
+        ("task,cpu,duration\na,1,1:30\n", "column duration: expected seconds, or a duration such as"),
+        ("task,cpu,arrival\na,1,2025-13-01\n", "column arrival: expected a time such as"),
+        ("task,cpu,pods\na,1,1000000\n", "column pods: expected at most 10000"),
+        ("task,cpu,queue\na,1,my lab\n", "column queue: expected a name"),
         ("task,cpu\na,0,5\n", "line 2: 3 cells, but the header has 2"),
         ('task,cpu\n"a,1\n', "line 2: .*check the quotes"),
         ("task,cpu,cpu\na,1,2\n", "line 1: the header has the column cpu twice"),

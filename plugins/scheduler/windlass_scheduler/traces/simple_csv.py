@@ -34,7 +34,7 @@ def read(name: str, text: str) -> Workload:
     assert header is not None
     has_tasks = "task" in header.columns
     known = TASK_COLUMNS if has_tasks else NODE_COLUMNS
-    table = list(rows(name, text, header, () if has_tasks else ("cpu",)))
+    table = list(rows(name, text, header, ("cpu",)))
     unknown = Counter(column for row in table for column in row.cells if column not in known and row.text(column))
     skipped = {f"values in the column {column!r} (known: {', '.join(known)})": n for column, n in unknown.items()}
     if has_tasks:
@@ -82,7 +82,10 @@ def _task(row: Row) -> TraceTask:
 def _cpu_millis(row: Row) -> int:
     if MILLIS.fullmatch(row.text("cpu")):
         return cpu_millis(row.text("cpu"))
-    return round((row.number("cpu") or 0) * 1000)
+    cpus = row.number("cpu")
+    if cpus is None:
+        raise row.error("cpu", "a number of CPUs, such as 2 or 500m")
+    return round(cpus * 1000)
 
 
 def _memory_bytes(row: Row) -> int:

@@ -14,6 +14,7 @@ MAX_TITLE_LINES = 20
 MAX_NUMBER = 10**15
 EMPTY_CELLS = frozenset({"", "-", "nan", "na", "n/a", "#n/a", "null", "none"})
 NUMBER = re.compile(r"[+-]?(\d+\.?\d*|\.\d+)([eE][+-]?\d+)?")
+COMMENT = re.compile(r"#(?!\d)")
 GROUPED_NUMBER = re.compile(r"[1-9]\d{0,2}[.,]\d{3}")
 
 
@@ -94,10 +95,12 @@ def rows(file: str, text: str, header: Header, required: Collection[str]) -> Ite
     try:
         for raw in reader:
             cells = [cell.strip() for cell in raw]
-            if reader.line_num <= header.line or not any(cells) or cells[0].startswith("#"):
+            if reader.line_num <= header.line or not any(cells) or COMMENT.match(cells[0]):
                 continue
             if [cell.lower() for cell in cells] == header.columns:
                 continue
+            if cells[0].lower() in {"total", "totals", "grand total"}:
+                raise WindlassError(f"{file}, line {reader.line_num}: a row of totals is no node or task; remove it")
             if any(cells[len(header.columns) :]):
                 raise WindlassError(
                     f"{file}, line {reader.line_num}: {len(cells)} cells, but the header has {len(header.columns)}; "

@@ -11,6 +11,10 @@ Result = Mapping[str, Any]
 TIME_UNITS = (("days", "d", 86400), ("hours", "h", 3600), ("minutes", "min", 60), ("seconds", "s", 1))
 ZOOM_FROM = 0.6
 """Packing policies differ only once the cluster is nearly full, so a second chart starts at this part of the load."""
+TIME_NOTE = (
+    "Allocation and fragmentation are means over time. Waits count only the tasks that started. "
+    "Bounded slowdown is a task's wait and run time, divided by its run time or by 10 seconds if that is more."
+)
 
 
 def _time_unit(seconds: float) -> tuple[str, str, int]:
@@ -62,9 +66,11 @@ def render_report(result: Result) -> str:
     """Return the page for the results that `windlass replay -o json` prints."""
     policies = result["policies"]
     metrics = [metric for metric in METRICS if all(policy.get(metric.key) is not None for policy in policies.values())]
-    allocation = GPUS if GPUS in metrics else CPUS
+    allocation = GPUS if any(policy[GPUS.key] for policy in policies.values()) else CPUS
     is_packing = result["mode"] == "packing"
-    headline = MEAN_WAIT if MEAN_WAIT in metrics else allocation
+    # Waits leave out the tasks that never started, so they would favour a policy that places fewer.
+    all_started = not any(policy["unplacedTasks"] for policy in policies.values())
+    headline = MEAN_WAIT if MEAN_WAIT in metrics and all_started else allocation
     spreads = [metric for metric in (MEAN_WAIT, P95_WAIT, SLOWDOWN, allocation, FRAGMENTATION) if metric in metrics]
     style = files(__package__).joinpath("report.css.tmpl").read_text()
     legend = "".join(f"<span>{_named(index, name)}</span>" for index, name in enumerate(policies))
@@ -79,7 +85,9 @@ def render_report(result: Result) -> str:
 <p class="note">{escape(_setting(result))}</p>
 <p class="finding">{_finding(policies, headline)}</p>
 <div class="table">{_table(policies, metrics)}</div>
-<p class="note">Means over the seeds, ± one standard deviation. The best value of each column is bold.</p>
+<p class="note">Means over the seeds, ± one standard deviation. The best value of each column is bold.
+Fragmentation is the capacity that is free, but that a task drawn at random could not use on its node.
+{"" if is_packing else TIME_NOTE}</p>
 <h2>{"As the load grows" if is_packing else "Over time"}</h2>
 <p class="note">A line is the mean over the seeds. Its band reaches from the lowest run to the highest.</p>
 <div class="legend">{legend}</div>
@@ -126,7 +134,7 @@ def _cell(policies: Result, policy: Result, metric: Metric) -> str:
     differs = len(set(map(metric.show, values))) > 1
     is_best = differs and metric.best is not None and text == metric.show(metric.best(values))
     if deviation := policy["standardDeviation"].get(metric.key):
-        text += f" <small>± {metric.show(deviation).removesuffix('%')}</small>"
+        text += f"<small>± {metric.show(deviation).removesuffix('%')}</small>"
     return f'<td class="best">{text}</td>' if is_best else f"<td>{text}</td>"
 
 
@@ -140,6 +148,8 @@ def _curves(policies: Result, allocation: Metric, *, is_packing: bool) -> Iterat
         charts.append((allocation.key, f"{allocation.title} (%), magnified", last_x * ZOOM_FROM))
     charts.append((FRAGMENTATION.key, "Fragmentation (%)", 0))
     charts.append(("waitingTasks", "Waiting tasks", 0))
+    if allocation is GPUS:
+        charts.append((CPUS.key, f"{CPUS.title} (%)", 0))
     for key, title, from_x in charts:
         curves = {name: [_curve(run, key, scale) for run in policy["runs"]] for name, policy in policies.items()}
         if last_x and all(xs for policy in curves.values() for xs, _ in policy):

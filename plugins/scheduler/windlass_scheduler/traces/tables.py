@@ -13,7 +13,7 @@ DELIMITERS = ",;\t|"
 MAX_TITLE_LINES = 20
 MAX_NUMBER = 10**15
 EMPTY_CELLS = frozenset({"", "-", "nan", "na", "n/a", "#n/a", "null", "none"})
-NUMBER = re.compile(r"[+-]?(\d+\.?\d*|\.\d+)([eE][+-]?\d+)?")
+NUMBER = re.compile(r"[+-]?(\d+(\.\d*)?|\.\d+)([eE][+-]?\d+)?")
 COMMENT = re.compile(r"#(?!\d)")
 GROUPED_NUMBER = re.compile(r"[1-9]\d{0,2}[.,]\d{3}")
 

@@ -30,7 +30,8 @@ def find_policy(name: str, plugins: "PluginManager") -> Policy:
     """Return a policy. Raises ConfigError with the valid names.
 
     `default` has the built-in plugins alone, as configured, so that an installed plugin can be compared with it. The
-    name of a scheduler plugin enables that one too. A profile has all plugins, as in a live cluster.
+    name of a scheduler plugin, or of the third-party plugin that registers it, enables that one too. A profile has all
+    plugins, as in a live cluster.
     """
     config = plugins.section(PLUGIN)
     profiles = {DEFAULT_SCHEDULER_NAME: {}, **config.pop("profiles", {})}
@@ -40,22 +41,19 @@ def find_policy(name: str, plugins: "PluginManager") -> Policy:
     if name != DEFAULT and name in profiles:
         sections = merged_sections(sections, profiles[name].get("plugins") or {})
         return Policy(name, registrations, {**config, "plugins": sections})
-    if name != DEFAULT and name not in installed:
+    third_party = {other: owned for other, owned in installed.items() if plugins.records[owned.owner].is_third_party}
+    chosen = [name] if name in installed else [other for other, owned in third_party.items() if owned.owner == name]
+    if name != DEFAULT and not chosen:
         failures = "".join(f"\n{record.describe()}" for record in plugins.records.values() if record.state == "failed")
         raise ConfigError(
             f"no policy is named {name!r}; choose {DEFAULT}, a profile ({', '.join(profiles)}) or a scheduler plugin "
             f"({', '.join(sorted(installed, key=str.lower))}){failures}"
         )
-    left_out = {
-        other: owned.value
-        for other, owned in installed.items()
-        if other != name and plugins.records[owned.owner].is_third_party
-    }
+    left_out = {other: owned.value for other, owned in third_party.items() if other not in chosen}
     registrations = [registration for registration in registrations if registration.name not in left_out]
     registrations += _displaced_by(list(left_out.values()), plugins)
     sections = {other: section for other, section in sections.items() if other not in left_out}
-    if name != DEFAULT:
-        sections = merged_sections(sections, {name: {"enabled": True}})
+    sections = merged_sections(sections, {other: {"enabled": True} for other in chosen})
     return Policy(name, registrations, {**config, "plugins": sections})
 
 

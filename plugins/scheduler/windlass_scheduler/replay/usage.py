@@ -12,7 +12,7 @@ import numpy as np
 from windlass import Obj
 from windlass.apis.core.v1.nodes.devices import WHOLE_DEVICE, device_number
 from windlass.plugin.traces import TraceNode, TraceTask, Workload
-from windlass_scheduler.traces.objects import UNLIMITED_MEMORY_BYTES, gpu_request
+from windlass_scheduler.traces.objects import UNLIMITED_MEMORY_BYTES, gpu_request, task_of
 
 
 @dataclass(slots=True)
@@ -85,6 +85,9 @@ class Usage:
             "cpu": sum(node.cpu_millis for node in workload.nodes),
             "memory": sum(node.memory_bytes for node in workload.nodes),
         }
+        for obj in workload.objects:
+            if obj["kind"] == "Pod" and obj["spec"].get("nodeName") in self._nodes:
+                self.change(task_of(obj), obj, 1)
 
     def change(self, task: TraceTask, pod: Obj, sign: int) -> None:
         """Add (1) or remove (-1) a bound pod of a task."""

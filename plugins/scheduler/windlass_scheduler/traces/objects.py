@@ -4,7 +4,8 @@ import copy
 import math
 
 from windlass import Obj
-from windlass.objects.devices import SHARE_ANNOTATION
+from windlass.objects.devices import SHARE_ANNOTATION, device_share
+from windlass.objects.pods import pod_requests
 from windlass.plugin.traces import TraceNode, TraceTask
 
 GPU = "nvidia.com/gpu"
@@ -51,6 +52,21 @@ def pod_object(task: TraceTask, name: str) -> Obj:
     pod["spec"].setdefault("schedulerName", "default-scheduler")
     pod["status"] = {"phase": "Pending"}
     return pod
+
+
+def task_of(pod: Obj) -> TraceTask:
+    """Return the task that has a Pod as its manifest."""
+    requests = pod_requests(pod["spec"])
+    share = device_share(pod)
+    return TraceTask(
+        name=pod["metadata"]["name"],
+        cpu_millis=requests.get("cpu", 0),
+        memory_bytes=requests.get("memory", 0),
+        gpus=requests.get(GPU, 0),
+        gpu_thousandths=share.thousandths if share and share.resource == GPU else WHOLE_GPU,
+        priority=pod["spec"].get("priority", 0),
+        manifest=pod,
+    )
 
 
 def gpu_request(task: TraceTask) -> int:

@@ -9,18 +9,17 @@ every volume. Pods that belong to a node, those of DaemonSets and static ones, s
 
 from collections import Counter
 from collections.abc import Iterator
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 import orjson
 
 from windlass import Obj
 from windlass.errors import WindlassError
 from windlass.objects import cpu_millis, get_controller_of, int_value, labels_of
-from windlass.objects.devices import NUMBER_ANNOTATION, device_share
-from windlass.objects.pods import pod_requests
+from windlass.objects.devices import NUMBER_ANNOTATION
 from windlass.objects.volumes import claims_of, is_bound
 from windlass.plugin.traces import TraceNode, TraceTask, Workload
-from windlass_scheduler.traces.objects import GPU, MODEL_LABEL, WHOLE_GPU
+from windlass_scheduler.traces.objects import GPU, MODEL_LABEL, task_of
 
 MARKER = "windlassRecording"
 VERSION = 1
@@ -160,17 +159,6 @@ def _task(history: History) -> TraceTask:
     pod = history.obj
     pod["spec"].pop("nodeName", None)
     pod["metadata"].get("annotations", {}).pop(NUMBER_ANNOTATION, None)
-    requests = pod_requests(pod["spec"])
-    share = device_share(pod)
     started = history.appeared_seconds if history.bound_seconds is None else history.bound_seconds
-    return TraceTask(
-        name=pod["metadata"]["name"],
-        cpu_millis=requests.get("cpu", 0),
-        memory_bytes=requests.get("memory", 0),
-        gpus=requests.get(GPU, 0),
-        gpu_thousandths=share.thousandths if share and share.resource == GPU else WHOLE_GPU,
-        arrival_seconds=history.appeared_seconds,
-        duration_seconds=None if history.ended_seconds is None else history.ended_seconds - started,
-        priority=pod["spec"].get("priority", 0),
-        manifest=pod,
-    )
+    duration = None if history.ended_seconds is None else history.ended_seconds - started
+    return replace(task_of(pod), arrival_seconds=history.appeared_seconds, duration_seconds=duration)

@@ -1,0 +1,121 @@
+"""Both modes of a replay, on workloads whose results can be worked out by hand."""
+
+import math
+
+import pytest
+
+from windlass.errors import ConfigError
+from windlass.plugin.traces import TraceNode, TraceTask, Workload
+from windlass.testing.replay import compare_policies
+from windlass_scheduler.replay.modes import packing_order
+from windlass_scheduler.replay.usage import Demand
+from windlass_scheduler.traces.objects import pod_object
+
+NODE = TraceNode("node", cpu_millis=8000, gpus=2)
+YEAR = 365 * 86400
+
+
+def task(name, arrival, duration, cpus=8, **fields):
+    return TraceTask(name, cpu_millis=cpus * 1000, arrival_seconds=arrival, duration_seconds=duration, **fields)
+
+
+def replay(tasks, nodes=(NODE,), objects=(), **options):
+    results = compare_policies(Workload(nodes, tasks, objects), ["default"], placements=True, **options)
+    return results["default"]["runs"][0]
+
+
+def starts(run):
+    return {placement["task"]: placement["startSeconds"] for placement in run["placements"]}
+
+
+def test_packing_drops_what_does_not_fit_and_measures_the_rest():
+    run = replay([TraceTask("share", cpu_millis=1000, gpus=1, gpu_thousandths=600)] * 3)
+    assert [placement["nodes"] for placement in run["placements"]] == [["node"], ["node"], []]
+    assert run["gpuAllocatedPercent"] == 60
+    assert run["cpuAllocatedPercent"] == 25
+    assert run["fragmentationPercent"] == pytest.approx(40)
+    assert run["unplacedTasks"] == 1
+    assert run["meanWaitSeconds"] is None
+    assert [point["x"] for point in run["curve"]] == [0, 30, 60, 90]
+
+
+def test_packing_preempts_nothing():
+    run = replay([task(f"task{priority}", None, None, priority=priority) for priority in range(6)])
+    assert [bool(placement["nodes"]) for placement in run["placements"]] == [True] + [False] * 5
+
+
+@pytest.mark.parametrize(("load", "count"), [(0.5, 5), (1.3, 13), (4, 40)])
+def test_packing_thins_or_inflates_the_tasks_to_the_load(load, count):
+    tasks = [TraceTask(f"task{number}", gpus=1, gpu_thousandths=200) for number in range(13)]
+    demand = Demand(Workload([NODE], tasks))
+    order = packing_order(tasks, demand, load, seed=0)
+    assert len(order) == count
+    assert len({task.name for task in order[:13]}) == min(count, 13)
+    assert order != packing_order(tasks, demand, load, seed=1)
+
+
+def test_tasks_wait_run_and_leave():
+    run = replay([task("second", 1040, 100), task("first", 1000, 100), task("third", 1300, 100)])
+    assert starts(run) == {"first": 0, "second": 100, "third": 300}
+    assert run["meanWaitSeconds"] == 20
+    assert run["p95WaitSeconds"] == 60
+    assert run["meanBoundedSlowdown"] == pytest.approx(3.6 / 3)
+    assert run["cpuAllocatedPercent"] == 75
+    assert run["curve"][-1]["x"] == 400
+
+
+def test_a_preempted_task_runs_again_from_its_start():
+    run = replay([task("low", 0, 100), task("high", 30, 50, priority=1), task("last", 90, 1)])
+    assert starts(run) == {"high": 30, "low": 80, "last": 180}
+    assert run["preemptions"] == 1
+
+
+def test_the_periodic_retry_preempts_once_that_helps():
+    tasks = [
+        task("low", 0, None, cpus=4),
+        task("equal", 0, 1000, cpus=4, priority=1),
+        task("large", 1, 10, priority=1),
+    ]
+    assert starts(replay(tasks))["large"] == 1201
+
+
+def test_a_task_starts_when_all_its_pods_are_bound_and_ends_at_its_estimate():
+    tasks = [task("one", 0, 500, cpus=4, estimate_seconds=100), task("two", 1, 10, cpus=4, pods=2)]
+    assert starts(replay(tasks)) == {"one": 0, "two": 100}
+
+
+def test_years_of_waiting_take_no_time_and_an_oversized_task_is_reported():
+    run = replay([task("long", 0, 50 * YEAR), task("next", 1, 0), task("oversized", 2, 1, cpus=9)])
+    assert starts(run) == {"long": 0, "next": 50 * YEAR, "oversized": None}
+    assert run["unplacedTasks"] == 1
+
+
+def test_the_load_scales_the_arrivals():
+    run = replay([task("first", 0, 100), task("second", 10, 100)], mode="time", load=0.5)
+    assert starts(run) == {"first": 0, "second": 400}
+
+
+def test_bound_pods_of_the_workload_count():
+    daemon = pod_object(task("daemon", None, None, cpus=2), "daemon")
+    daemon["spec"]["nodeName"] = "node"
+    run = replay([task("four", None, None, cpus=4)] * 2, objects=[daemon])
+    assert (run["cpuAllocatedPercent"], run["unplacedTasks"]) == (75, 1)
+
+
+@pytest.mark.parametrize(
+    ("tasks", "options", "message"),
+    [
+        ([], {}, "at least one node and one task"),
+        ([task("a", 0, 1)], {"load": math.nan}, "the load must be above 0"),
+        ([task("a", 0, 1)], {"load": 130}, "1.3 means 130%"),
+        ([task("a", 0, 1)], {"seeds": 0}, "seeds must be from 1"),
+        ([task("a", 0, 1)], {"mode": "fast"}, "packing or time"),
+        ([task("a", 0, 1)], {"mode": "time", "load": 1}, "different arrival times"),
+        ([task("a", 0, 1e12)], {}, "in seconds"),
+        ([task("a", None, None)], {"mode": "time"}, "no arrival times"),
+        ([task("a", 0, 1, cpus=0)], {"load": 1}, "too small for a load"),
+    ],
+)
+def test_bad_input_is_rejected(tasks, options, message):
+    with pytest.raises(ConfigError, match=message):
+        replay(tasks, **options)

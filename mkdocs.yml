@@ -37,6 +37,7 @@ nav:
       - storage.md
       - csi.md
       - scheduling.md
+      - comparing_policies.md
       - gpus.md
       - resizing.md
       - user_namespaces.md

@@ -31,6 +31,7 @@ MODULES += [
     "client.manifests",
     "client.rollout",
     "testing.reader",
+    "testing.replay",
 ]
 MODULES += [
     f"testing.{name}" for name in ("cluster", "simulation", "clock", "proxy", "policy", "dockerd", "zookeeper", "netns")

@@ -18,7 +18,7 @@ MODULES = (
     "plugin.interfaces.* client client.manifests client.rollout apis.resources kinds objects objects.* errors clock "
     "logs aio tls commands operators plugin.apiserver plugin.formats plugin.reports plugin.traces admission.policy "
     "plugin.hostfs.* plugin.hostnet.* testing.cluster testing.simulation testing.conformance.* testing.conformance.store testing.reader testing.clock "
-    "testing.proxy testing.policy testing.netns testing.dockerd testing.zookeeper"
+    "testing.proxy testing.policy testing.netns testing.dockerd testing.zookeeper testing.replay"
 )
 DESCRIBED_WHOLE = ("windlass.plugin.apiserver",)
 SHOWN_BASES = {"windlass.kinds": ("windlass.apimachinery.schema", "ApiField")}

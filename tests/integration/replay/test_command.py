@@ -81,3 +81,11 @@ def test_a_failure_in_a_worker_names_the_plugin_and_its_line(replay):
     assert (failed.returncode, failed.stdout) == (1, "")
     assert "policy 'Fullest', seed " in failed.stderr
     assert 'fullest.py", line 6, in score' in failed.stderr
+
+
+@pytest.mark.long
+def test_a_profile_is_not_measured_without_a_plugin_that_failed_to_load(replay, tmp_path):
+    (tmp_path / "plugins.d/broken.py").write_text("import missing")
+    failed = replay("--policy", "default-scheduler")
+    assert (failed.returncode, failed.stdout) == (1, "")
+    assert "the profile 'default-scheduler' may lack a plugin" in failed.stderr

@@ -1,7 +1,9 @@
 """Runs every policy with every seed, in one process or several."""
 
 import multiprocessing
+import os
 import signal
+import threading
 from collections.abc import Callable, Sequence
 from concurrent.futures import FIRST_EXCEPTION, BrokenExecutor, ProcessPoolExecutor, wait
 from functools import partial
@@ -118,7 +120,16 @@ def _run_in_processes(runs: Sequence[Callable[[Progress], Obj]], processes: int,
 
 def _inherit(runs: Sequence[Callable[[], Obj]]) -> None:
     signal.signal(signal.SIGINT, signal.SIG_IGN)  # the parent handles Ctrl-C
+    threading.Thread(target=_exit_with_parent, daemon=True).start()
     _inherited[:] = runs
+
+
+def _exit_with_parent() -> None:
+    """Exit if the command is killed. The pool's workers would wait for more runs forever."""
+    parent = multiprocessing.parent_process()
+    assert parent is not None
+    parent.join()
+    os._exit(1)
 
 
 def _run_inherited(index: int) -> Obj:

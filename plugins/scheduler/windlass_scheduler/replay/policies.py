@@ -4,7 +4,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any
 
-from windlass.errors import ConfigError
+from windlass.errors import ConfigError, PluginError
 from windlass.plugin import hookspecs
 from windlass.plugin.interfaces.scheduler import SchedulerPluginRegistration
 from windlass_scheduler.framework.cache.podinfo import DEFAULT_SCHEDULER_NAME
@@ -27,7 +27,7 @@ class Policy:
 
 
 def find_policy(name: str, plugins: "PluginManager") -> Policy:
-    """Return a policy. Raises ConfigError with the valid names.
+    """Return a policy. Raises ConfigError with the valid names, or PluginError.
 
     `default` has the built-in plugins alone, as configured, so that an installed plugin can be compared with it. The
     name of a scheduler plugin, or of the third-party plugin that registers it, enables that one too. A profile has all
@@ -38,13 +38,15 @@ def find_policy(name: str, plugins: "PluginManager") -> Policy:
     sections: Sections = config.get("plugins") or {}
     installed = plugins.drivers(hookspecs.register_scheduler_plugins)
     registrations = [owned.value for owned in installed.values()]
+    failures = "".join(f"\n{record.describe()}" for record in plugins.records.values() if record.state == "failed")
     if name != DEFAULT and name in profiles:
+        if failures:
+            raise PluginError(f"the profile {name!r} may lack a plugin; fix or block those that failed:{failures}")
         sections = merged_sections(sections, profiles[name].get("plugins") or {})
         return Policy(name, registrations, {**config, "plugins": sections})
     third_party = {other: owned for other, owned in installed.items() if plugins.records[owned.owner].is_third_party}
     chosen = [name] if name in installed else [other for other, owned in third_party.items() if owned.owner == name]
     if name != DEFAULT and not chosen:
-        failures = "".join(f"\n{record.describe()}" for record in plugins.records.values() if record.state == "failed")
         raise ConfigError(
             f"no policy is named {name!r}; choose {DEFAULT}, a profile ({', '.join(profiles)}) or a scheduler plugin "
             f"({', '.join(sorted(installed, key=str.lower))}){failures}"

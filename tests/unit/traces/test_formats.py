@@ -151,13 +151,15 @@ def test_bad_input_is_rejected_with_its_place(load, content, message):
         load(NODES, content)
 
 
-def test_missing_and_repeated_nodes_are_rejected(load):
+def test_missing_inputs_and_repeated_nodes_are_rejected(load):
     with pytest.raises(WindlassError, match="no nodes in file0; add a file of nodes"):
         load(job(1))
     with pytest.raises(WindlassError, match="the node 'a' is listed 2 times"):
         load(NODES, NODES, TASKS)
     with pytest.raises(WindlassError, match="cannot read absent: No such file"):
         loading.load_workload(["absent"], {})
+    with pytest.raises(WindlassError, match="unblock the plugin windlass-scheduler-traces"):
+        loading.load_workload(["file0"], {})
 
 
 def test_the_size_limit_applies_after_decompression(load, monkeypatch):

@@ -50,12 +50,14 @@ def _read(path: str, formats: Mapping[str, TraceFormat]) -> Workload:
     text = _decoded(_content(path))
     if not text.strip():
         raise WindlassError(f"{path} is empty")
+    if not formats:
+        raise WindlassError(f"no trace format is loaded to read {path}; unblock the plugin windlass-scheduler-traces")
     for trace_format in formats.values():
         if trace_format.claims(path, text):
             return trace_format.read(path, text)
     first_line = text.lstrip().partition("\n")[0][:80]
     raise WindlassError(
-        f"{path} is in none of the trace formats ({', '.join(formats) or 'none is installed'}): it starts with "
+        f"{path} is in none of the trace formats ({', '.join(formats)}): it starts with "
         f"{first_line!r}; a CSV needs a header with the column `node` or `task`"
     )
 

@@ -20,6 +20,7 @@ class ImageLocality:
     """
 
     sharing = Sharing.PER_POD
+    has_default_score = True
 
     def score(self, pod: PodInfo, nodes: NodeColumns) -> Scores | None:
         """See `ScorePlugin`."""

@@ -29,6 +29,7 @@ class NodeResourcesFit:
     """
 
     sharing = Sharing.PER_SHAPE
+    has_default_score = True
 
     def __init__(self, options: Mapping[str, Any] | None = None) -> None:
         given = dict(options or {})
@@ -128,6 +129,7 @@ class NodeResourcesBalancedAllocation:
     """
 
     sharing = Sharing.PER_SHAPE
+    has_default_score = True
 
     def __init__(self, options: Mapping[str, Any] | None = None) -> None:
         given = dict(options or {})

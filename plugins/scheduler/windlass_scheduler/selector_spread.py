@@ -15,6 +15,7 @@ class SelectorSpread:
     """
 
     sharing = Sharing.PER_POD
+    has_default_score = True
 
     def score(self, pod: PodInfo, nodes: NodeColumns) -> Scores | None:
         """See `ScorePlugin`."""

@@ -17,6 +17,14 @@ state, so it is not cached: `row_local` defaults to False, and `pre_filter` runs
 `row_local = True` if its results do not depend on that state, or with `stable_skip = True` if only its SKIP does not.
 `windlass.testing.conformance.scheduler` tests both claims.
 
+A row-local plugin that learns can have an integer `score_version`, and change it to discard its cached results.
+`per_shape = True` declares that it reads only a pod's requests, share, node selector, node affinity, tolerations and
+host ports, so that pods with other labels, owners and images share those results.
+
+`replaces_default_scores = True` makes a plugin the placement policy for the pods that it does not skip. That turns off
+the scores of NodeResourcesFit, NodeResourcesBalancedAllocation, SelectorSpread, ImageLocality and DevicePacking, except
+those that the configuration gives a weight or a scoring option.
+
 Only implementations import NumPy, so that processes that do not schedule never load it. The array types are in
 `windlass.plugin.interfaces.arrays`.
 """
@@ -145,6 +153,14 @@ class PodTrackingPlugin(Protocol):
 
     def remove_pod(self, pod: PodInfo, node_name: str) -> None:
         """Stop counting a pod. Each call follows a call of `add_pod`."""
+        ...
+
+
+class ForecastPlugin(Protocol):
+    """`expect_pods`: for policies that are defined with knowledge of the workload. Only `windlass replay` calls it."""
+
+    def expect_pods(self, pods: Sequence[PodInfo]) -> None:
+        """Receive a pod for each task of the trace, not in their order of arrival. Called once, before the first pod."""
         ...
 
 

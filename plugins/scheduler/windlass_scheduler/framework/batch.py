@@ -80,6 +80,7 @@ class BatchPlanner:
         self._ties: Scores = np.empty(0)
         self._states: OrderedDict[PodRequirements | str, _ClassState] = OrderedDict()
         self._last: tuple[PodRequirements, _ClassState] | None = None
+        self._score_versions = framework.score_versions()
 
     def place(self, pod: PodInfo, more: int = 0) -> int | Diagnosis:
         """Assume the pod on the best row and return that row, or a diagnosis if no row fits.
@@ -87,6 +88,7 @@ class BatchPlanner:
         `more` is the number of pods of the same class that follow, which determines the look-ahead. Raises
         PluginFailureError.
         """
+        self._check_score_versions()
         state = self._state(pod.requirements.row_class, more)
         self._refresh(state, pod)
         if self._table.size and not state.rejected:
@@ -146,6 +148,15 @@ class BatchPlanner:
         """Invalidate a plugin's results for the pods that it handles, because one of its inputs has changed."""
         for state in self._states.values():
             state.outdated.add(plugin)
+
+    def _check_score_versions(self) -> None:
+        versions = self._framework.score_versions()
+        if versions == self._score_versions:
+            return
+        for plugin, version in versions:
+            if (plugin, version) not in self._score_versions:
+                self.invalidate(plugin)
+        self._score_versions = versions
 
     def skipped(self, pod: PodInfo) -> frozenset[str]:
         """Return the plugins that skipped the pod that was just placed."""

@@ -37,6 +37,7 @@ logger = get_logger(__name__)
 _PLAIN = frozenset({Code.SUCCESS, Code.SKIP})
 _SEES_PLACEMENTS = ("add_pod", "remove_pod", "reserve", "unreserve", "permit", "pre_bind", "bind", "post_bind")
 _CACHEABLE = ("pre_filter", "filter", "score")
+_UNRELATED_TO_SCORES = frozenset({"enabled", "ignored_resources"})
 
 
 class PluginFailureError(PluginError):
@@ -55,6 +56,8 @@ class LoadedPlugin:
     weight: float
     plugin: Any
     row_local: bool
+    has_default_score: bool = False
+    """Whether the user did not ask for its score, so that a plugin with `replaces_default_scores` turns it off."""
 
 
 def _load(registration: SchedulerPluginRegistration, config: Mapping[str, Any]) -> LoadedPlugin:
@@ -68,7 +71,12 @@ def _load(registration: SchedulerPluginRegistration, config: Mapping[str, Any]) 
     if not isinstance(weight, int | float) or not math.isfinite(weight):
         raise PluginError(f"scheduler plugin {registration.name!r}: weight must be a number, not {weight!r}")
     row_local = bool(getattr(plugin, "row_local", not _has_state(plugin)))
-    return LoadedPlugin(registration.name, float(weight), plugin, row_local)
+    has_default_score = getattr(plugin, "has_default_score", False) and config.keys() <= _UNRELATED_TO_SCORES
+    return LoadedPlugin(registration.name, float(weight), plugin, row_local, has_default_score)
+
+
+def _sharing(plugin: Any) -> Any:
+    return Sharing.PER_SHAPE if getattr(plugin, "per_shape", False) else getattr(plugin, "sharing", None)
 
 
 def _has_state(plugin: Any) -> bool:
@@ -102,7 +110,10 @@ def _default_queue_sort(pod: PodInfo) -> tuple[int, str]:
 
 
 class PreFiltered(NamedTuple):
-    """The PreFilter result: the plugins that skip the pod, any rejection, and the allowed nodes (None for all)."""
+    """The PreFilter result: the plugins that skip the pod, any rejection, and the allowed nodes (None for all).
+
+    An entry `NAME.score` in `skipped` turns off only that extension point.
+    """
 
     skipped: frozenset[str]
     status: PluginStatus = SUCCESS
@@ -128,7 +139,9 @@ class Framework:
         self._sorter = sorters[0] if sorters else None
         self.sorter_name = sorters[0].name if sorters else ""
         self.row_local_plugins = frozenset(loaded.name for loaded in plugins if loaded.row_local)
-        self.tracking_plugins = frozenset(loaded.name for loaded in self._with("add_pod"))
+        self._versioned = [loaded for loaded in plugins if hasattr(loaded.plugin, "score_version")]
+        only_scoring = {loaded.name for loaded in self._versioned if not hasattr(loaded.plugin, "filter")}
+        self.tracking_plugins = frozenset(loaded.name for loaded in self._with("add_pod")) - only_scoring
         self.other_plugins = frozenset(loaded.name for loaded in plugins if not loaded.row_local)
         self.wide_plugins = self.other_plugins | self.tracking_plugins
         self.caches_pre_filter = all(
@@ -137,10 +150,13 @@ class Framework:
         )
         """Whether a SKIP also applies to the following pods of a batch."""
         cached = [loaded for loaded in (*self._with("filter"), *self._with("score")) if loaded.row_local]
-        sharing = {loaded.name: getattr(loaded.plugin, "sharing", None) for loaded in cached}
+        sharing = {loaded.name: _sharing(loaded.plugin) for loaded in cached}
         self.per_pod_plugins = frozenset(name for name, how in sharing.items() if how is Sharing.PER_POD)
         self.shares_shapes = all(isinstance(how, Sharing) for how in sharing.values())
         """Whether pods of different classes can share cached results."""
+        self._replacing = [
+            loaded.name for loaded in plugins if getattr(loaded.plugin, "replaces_default_scores", False)
+        ]
 
     def _with(self, extension_point: str) -> list[LoadedPlugin]:
         found = self._by_point.get(extension_point)
@@ -218,6 +234,11 @@ class Framework:
         """Return whether a plugin registers the cluster events that can make a pod schedulable."""
         return any(loaded.name == plugin for loaded in self._with("events_to_register"))
 
+    def expect_pods(self, pods: Sequence[PodInfo]) -> None:
+        """Give a trace's pods to the plugins that accept them. Raises PluginFailureError."""
+        for loaded in self._with("expect_pods"):
+            self._call(loaded, "expect_pods", pods)
+
     def add_pod(self, pod: PodInfo, node_name: str) -> None:
         """Notify the plugins that track pods. A failure is logged, and that plugin misses this pod."""
         self._track("add_pod", pod, node_name)
@@ -269,7 +290,20 @@ class Framework:
                 return PreFiltered(frozenset(skipped), status)
             elif status.node_names is not None:
                 names = status.node_names if names is None else names & status.node_names
-        return PreFiltered(frozenset(skipped), SUCCESS, names)
+        return PreFiltered(frozenset(skipped | self._replaced_scores(skipped)), SUCCESS, names)
+
+    def _replaced_scores(self, skipped: set[str]) -> set[str]:
+        return {
+            f"{loaded.name}.score"
+            for name in self._replacing
+            if name not in skipped
+            for loaded in self._plugins
+            if loaded.has_default_score and loaded.name != name
+        }
+
+    def score_versions(self) -> list[tuple[str, object]]:
+        """Return the name and `score_version` of each plugin that has one."""
+        return [(loaded.name, loaded.plugin.score_version) for loaded in self._versioned]
 
     def is_row_local(self, skipped: frozenset[str]) -> bool:
         """Return whether all participating plugins are row-local."""
@@ -362,7 +396,11 @@ class Framework:
     def _active_plugins(self, extension_point: str, skipped: frozenset[str]) -> list[LoadedPlugin]:
         found = self._not_skipped.get((extension_point, skipped))
         if found is None:
-            found = [loaded for loaded in self._with(extension_point) if loaded.name not in skipped]
+            found = [
+                loaded
+                for loaded in self._with(extension_point)
+                if skipped.isdisjoint((loaded.name, f"{loaded.name}.{extension_point}"))
+            ]
             self._not_skipped[extension_point, skipped] = found
         return found
 

@@ -14,11 +14,14 @@ from windlass.apis.resources import PODS
 from windlass.client import Client, InformerFactory
 from windlass.errors import PluginError
 from windlass.plugin.interfaces.scheduler import Code, PluginStatus
+from windlass.plugin.traces import TraceTask
+from windlass_scheduler.framework.cache.podinfo import PodParser
 from windlass_scheduler.framework.loop import FLUSH_SECONDS, Scheduler
 from windlass_scheduler.framework.queue import UNSCHEDULABLE_TIMEOUT_SECONDS, Place, QueuedPod
 from windlass_scheduler.replay.api import MemoryApi
 from windlass_scheduler.replay.policies import Policy
 from windlass_scheduler.replay.virtual_time import StoppedClock, VirtualClock, VirtualLoop
+from windlass_scheduler.traces.objects import pod_object
 
 START_SECONDS = 600.0
 """How long the plugins' `start` may take in virtual time."""
@@ -122,6 +125,16 @@ class Cluster:
                 for task in self._tasks:
                     task.cancel()
                 await asyncio.gather(*self._tasks, return_exceptions=True)
+
+    def expect(self, tasks: Iterable[TraceTask]) -> None:
+        """Give the trace's tasks to the plugins that accept them, ordered by size, which hides when they arrive."""
+        (profile,) = self._scheduler.profiles.all()
+        if not profile.framework.has("expect_pods"):
+            return
+        parser = PodParser(profile.framework.equivalence_keys, lambda _pod: profile.framework.has("choose_device"))
+        by_size = sorted(tasks, key=lambda task: (task.gpus, task.gpu_thousandths, task.cpu_millis, task.memory_bytes))
+        pods = [pod_object(task, f"expected-{number}") for number, task in enumerate(by_size)]
+        profile.framework.expect_pods([parser.parse(pod) for pod in pods])
 
     async def settle(self) -> None:
         """Let the scheduler do all that it can at the current time. Raises PluginError if anything has failed."""

@@ -58,6 +58,7 @@ async def _run(experiment: Experiment, policy: Policy, seed: int, progress: Prog
         cluster.api.add(obj)
     tasks = Tasks(cluster, usage)
     async with cluster.running():
+        cluster.expect(workload.tasks)
         if experiment.mode == PACKING:
             arrivals = packing_order(workload.tasks, usage.demand, experiment.load, seed)
             result = metrics.of_packing(await _pack(arrivals, cluster, tasks, usage, progress))

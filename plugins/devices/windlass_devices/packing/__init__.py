@@ -1,0 +1,6 @@
+"""Placement policies for pods that request devices.
+
+`baselines.py` has `random` and `best-fit`. `fragmentation.py` and `usable.py` (`packing` and `DevicePacking`) both
+prefer the node on which a pod takes the least from the pods that are likely to follow. `learning.py` finds those in
+the recent pods, and `shapes.py` computes what they could use of a node.
+"""

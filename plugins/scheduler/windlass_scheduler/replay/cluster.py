@@ -79,9 +79,9 @@ def _logged_errors() -> Iterator[list[str]]:
 def _describe(event: MutableMapping[str, Any]) -> str:
     """Return a log message with its values and its traceback."""
     structlog.processors.format_exc_info(None, "", event)
-    message, traceback = str(event.pop("event")).replace("_", " "), event.pop("exception", "")
-    values = ", ".join(f"{key}={value}" for key, value in event.items())
-    return f"{message} ({values})\n{traceback}".strip()
+    message, traceback = event.pop("event"), event.pop("exception", "")
+    values = "".join(f", {key}: {value}" for key, value in event.items())
+    return f"{message}{values}\n{traceback}".strip()
 
 
 class Cluster:
@@ -114,6 +114,7 @@ class Cluster:
     async def running(self) -> AsyncIterator[None]:
         """Start the scheduler and its plugins, and stop them afterwards."""
         with _logged_errors() as self._errors:
+            self._loop.set_exception_handler(self._on_unhandled)
             self._tasks = [asyncio.create_task(self._informers.run()), asyncio.create_task(self._scheduler.run())]
             try:
                 await self.settle()
@@ -164,6 +165,9 @@ class Cluster:
         """Return whether one of these pods is neither bound nor unschedulable, for example because `permit` waits."""
         waiting = filter(None, map(self._scheduler.queue.get, uids))
         return any(queued.place is not Place.UNSCHEDULABLE for queued in waiting)
+
+    def _on_unhandled(self, _loop: asyncio.AbstractEventLoop, context: dict[str, Any]) -> None:
+        self._errors.append(_describe({"event": context["message"], "exc_info": context.get("exception")}))
 
     def _on_pod(self, old: Obj | None, new: Obj | None) -> None:
         if (new or old or {})["spec"].get("nodeName"):

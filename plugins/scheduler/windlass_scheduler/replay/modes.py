@@ -4,8 +4,11 @@ import asyncio
 import math
 import random
 from collections import deque
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import contextmanager
 from dataclasses import dataclass, replace
+
+import numpy as np
 
 from windlass import Obj
 from windlass.errors import ConfigError
@@ -25,6 +28,8 @@ STALL_SECONDS = 86_400.0
 """How long tasks may still wait after the last one has arrived or left. A plugin's timers may run for ever."""
 MAX_SPAN_SECONDS = 1e10
 """About 300 years. A longer trace has its times in the wrong unit, and would exceed the precision of the clock."""
+OPEN_QUEUE = {"apiVersion": "scheduling.windlass.dev/v1", "kind": "Queue", "spec": {"namespaces": ["*"]}}
+"""The Queue of tasks whose workload does not describe it."""
 
 Progress = Callable[[float], None]
 """Called with the part of a run that is done, from 0 to 1."""
@@ -42,13 +47,22 @@ class Experiment:
 
 def run(experiment: Experiment, policy: Policy, seed: int, progress: Progress) -> Obj:
     """Replay the workload, and return the run's metrics. Raises PluginError if a plugin fails."""
-    state = random.getstate()
-    random.seed(seed)  # for plugins that use the global generator
+    with _seeded(seed), asyncio.Runner(loop_factory=VirtualLoop) as runner:
+        return runner.run(_run(experiment, policy, seed, progress))
+
+
+@contextmanager
+def _seeded(seed: int) -> Iterator[None]:
+    """Seed the global generators, which a plugin may use, and restore them afterwards."""
+    python_state = random.getstate()
+    numpy_state = np.random.get_state()  # noqa: NPY002
+    random.seed(seed)
+    np.random.seed(seed)  # noqa: NPY002
     try:
-        with asyncio.Runner(loop_factory=VirtualLoop) as runner:
-            return runner.run(_run(experiment, policy, seed, progress))
+        yield
     finally:
-        random.setstate(state)
+        random.setstate(python_state)
+        np.random.set_state(numpy_state)  # noqa: NPY002
 
 
 async def _run(experiment: Experiment, policy: Policy, seed: int, progress: Progress) -> Obj:
@@ -75,7 +89,10 @@ def _initial_objects(workload: Workload) -> list[Obj]:
     described = [*workload.objects, *(task.manifest for task in workload.tasks if task.manifest)]
     namespaces = {obj["metadata"].get("namespace") or NAMESPACE for obj in described} | {NAMESPACE}
     namespaces -= {obj["metadata"]["name"] for obj in workload.objects if obj["kind"] == "Namespace"}
+    queues = {task.queue for task in workload.tasks if task.queue}
+    queues -= {obj["metadata"]["name"] for obj in workload.objects if obj["kind"] == "Queue"}
     return [
+        *({**OPEN_QUEUE, "metadata": {"name": name}} for name in sorted(queues)),
         *({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": name}} for name in sorted(namespaces)),
         *(node_object(node) for node in sorted(workload.nodes, key=lambda node: node.name)),
         *workload.objects,

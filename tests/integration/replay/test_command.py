@@ -12,13 +12,13 @@ import pytest
 PLUGIN = """
 from windlass import SchedulerPluginRegistration, hookimpl
 
-class Fullest:
+class Emptiest:
     def score(self, pod, nodes):
-        return 100.0 * nodes.requested("cpu") / {divisor}
+        return 100 - 100.0 * nodes.requested("cpu") / {divisor}
 
 @hookimpl
 def register_scheduler_plugins():
-    return [SchedulerPluginRegistration("Fullest", lambda config: Fullest(), weight=100)]
+    return [SchedulerPluginRegistration("Emptiest", lambda config: Emptiest(), weight=100)]
 """
 
 
@@ -35,9 +35,9 @@ def replay(tmp_path):
     (tmp_path / "plugins.d").mkdir()
 
     def run(*arguments, divisor="16000", hash_seed="0", stderr=subprocess.PIPE):
-        (tmp_path / "plugins.d/fullest.py").write_text(PLUGIN.format(divisor=divisor))
+        (tmp_path / "plugins.d/emptiest.py").write_text(PLUGIN.format(divisor=divisor))
         command = [sys.executable, "-m", "windlass.cli", "replay", "nodes.csv", "tasks.csv", "--data-dir", "none"]
-        command += ["--policy", "default", "--policy", "Fullest", "--seeds", "2", *arguments]
+        command += ["--policy", "default", "--policy", "Emptiest", "--seeds", "2", *arguments]
         environment = {**os.environ, "PYTHONHASHSEED": hash_seed, "WINDLASS_PLUGINS_DIR": str(tmp_path / "plugins.d")}
         return subprocess.run(
             command,
@@ -61,7 +61,7 @@ def test_the_result_depends_on_neither_the_hash_seed_nor_the_processes(replay):
     assert first.stdout == second.stdout
     policies = json.loads(first.stdout)["policies"]
     assert policies["default"]["preemptions"] > 0
-    assert policies["default"]["gpuAllocatedPercent"] != policies["Fullest"]["gpuAllocatedPercent"]
+    assert policies["default"]["gpuAllocatedPercent"] != policies["Emptiest"]["gpuAllocatedPercent"]
 
 
 def test_a_terminal_gets_a_progress_bar_besides_the_table_and_the_report(replay, tmp_path):
@@ -71,16 +71,16 @@ def test_a_terminal_gets_a_progress_bar_besides_the_table_and_the_report(replay,
         assert lines[0] == "3 nodes, 40 tasks, packing mode, load 1.3; mean ± standard deviation of 2 seeds"
         assert b"\r[" in screen.read(4096)
     assert lines[2].split() == ["POLICY", "GPU", "%", "CPU", "%", "FRAGMENTED", "%", "UNPLACED"]
-    assert [(line.split()[0], line.count("±")) for line in lines[3:]] == [("default", 4), ("Fullest", 4)]
-    assert "Fullest" in (tmp_path / "report.html").read_text(encoding="utf-8")
+    assert [(line.split()[0], line.count("±")) for line in lines[3:]] == [("default", 4), ("Emptiest", 4)]
+    assert "Emptiest" in (tmp_path / "report.html").read_text(encoding="utf-8")
 
 
 @pytest.mark.long
 def test_a_failure_in_a_worker_names_the_plugin_and_its_line(replay):
     failed = replay("--processes", "2", divisor="undefined")
     assert (failed.returncode, failed.stdout) == (1, "")
-    assert "policy 'Fullest', seed " in failed.stderr
-    assert 'fullest.py", line 6, in score' in failed.stderr
+    assert "policy 'Emptiest', seed " in failed.stderr
+    assert 'emptiest.py", line 6, in score' in failed.stderr
 
 
 @pytest.mark.long

@@ -36,7 +36,7 @@ def place(cluster, task):
     return []
 
 
-@pytest.mark.parametrize("policy", ["default"])
+@pytest.mark.parametrize("policy", ["default", pytest.param("best-fit", marks=pytest.mark.long)])
 def test_the_placements_equal_those_of_a_live_cluster(windlass_cluster_factory, policy):
     tasks = {task.name: task for task in generated_tasks()}
     results = compare_policies(Workload(NODES, list(tasks.values())), [policy], placements=True)

@@ -119,3 +119,10 @@ def test_bound_pods_of_the_workload_count():
 def test_bad_input_is_rejected(tasks, options, message):
     with pytest.raises(ConfigError, match=message):
         replay(tasks, **options)
+
+
+def test_a_queue_that_the_workload_does_not_describe_is_open():
+    assert starts(replay([task("queued", 0, 10, queue="lab"), task("next", 1, 10, queue="lab")])) == {
+        "queued": 0,
+        "next": 10,
+    }

@@ -184,7 +184,7 @@ def register_manifest_formats() -> Sequence[DriverRegistration]:
 def register_trace_formats() -> Sequence[DriverRegistration]:
     """Return `TraceFormat` builders. Runs in `windlass replay`, which gives each file to the first that claims it.
 
-    Built-in: `windlass_scheduler.traces.plugin`. Example: `examples/plugins/one-file/sacct_traces.py`.
+    Built-in: `windlass_scheduler.traces.plugin`. Example: `examples/plugins/sacct_traces.py`.
     """
 
 

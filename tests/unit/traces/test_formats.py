@@ -208,7 +208,7 @@ def test_a_nodes_file_replaces_the_header_and_splits_swf_jobs(load):
 
 
 def test_the_example_format_is_read_beside_the_built_in_ones(load):
-    example = runpy.run_path(str(Path(__file__).parents[3] / "examples/plugins/one-file/sacct_traces.py"))
+    example = runpy.run_path(str(Path(__file__).parents[3] / "examples/plugins/sacct_traces.py"))
     registrations = [*example["register_trace_formats"](), *register_trace_formats()]
     [task] = load(NODES, example["HEADER"] + "7|100|60|4\n", registrations=registrations).tasks
     assert task == TraceTask("7", 4000, arrival_seconds=100, duration_seconds=60)

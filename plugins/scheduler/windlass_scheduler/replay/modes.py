@@ -25,7 +25,7 @@ from windlass_scheduler.traces.objects import NAMESPACE, node_object
 PACKING, TIME = "packing", "time"
 MAX_TASKS = 2_000_000
 STALL_SECONDS = 86_400.0
-"""How long tasks may still wait after the last one has arrived or left. A plugin's timers may run for ever."""
+"""How long tasks may still wait after the last one has arrived or left. A plugin's timers may run forever."""
 MAX_SPAN_SECONDS = 1e10
 """About 300 years. A longer trace has its times in the wrong unit, and would exceed the precision of the clock."""
 OPEN_QUEUE = {"apiVersion": "scheduling.windlass.dev/v1", "kind": "Queue", "spec": {"namespaces": ["*"]}}
@@ -108,7 +108,8 @@ def packing_order(tasks: Sequence[TraceTask], demand: Demand, load: float | None
     order = generator.sample(tasks, len(tasks))
     if load is None:
         return order
-    target, total = load * demand.capacity, sum(map(demand.request, order))
+    target = load * demand.capacity
+    total = sum(map(demand.request, order))
     if total * MAX_TASKS < target * len(order) or not total:
         raise ConfigError(f"the tasks are too small for a load of {load:g}; lower it, or use fewer nodes")
     if total > target:
@@ -126,7 +127,8 @@ async def _pack(
 ) -> list[Obj]:
     """Place the tasks one by one, and drop those that do not fit. Return the curve, by arrived load in percent."""
     curve: list[Obj] = [{"x": 0.0, **usage.percentages()}]
-    arrived, step = 0, max(1, len(arrivals) // metrics.CURVE_POINTS)
+    step = max(1, len(arrivals) // metrics.CURVE_POINTS)
+    arrived = 0
     for number, task in enumerate(arrivals, 1):
         submission = tasks.submit(_without_priority(task))
         await tasks.settle()
@@ -155,16 +157,15 @@ def timetable(tasks: Sequence[TraceTask], demand: Demand, load: float | None) ->
     """Return the tasks in order of arrival, the first at 0. With `load`, the time between arrivals is scaled to it."""
     ordered = sorted(tasks, key=lambda task: task.arrival_seconds or 0)
     first = ordered[0].arrival_seconds or 0
-    span, scale = (ordered[-1].arrival_seconds or 0) - first, 1.0
+    span = (ordered[-1].arrival_seconds or 0) - first
+    scale = 1.0
     if load is not None:
         work = sum(demand.request(task) * (task.duration_seconds or 0) for task in tasks)
         if not (work and span and demand.capacity):
             raise ConfigError("a load in time mode needs tasks with durations and with different arrival times")
         scale = work / (demand.capacity * span * load)
-    if (
-        span * scale + max(max(task.duration_seconds or 0, task.estimate_seconds or 0) for task in tasks)
-        > MAX_SPAN_SECONDS
-    ):
+    longest = max(max(task.duration_seconds or 0, task.estimate_seconds or 0) for task in tasks)
+    if span * scale + longest > MAX_SPAN_SECONDS:
         raise ConfigError("the tasks span more than 300 years; give their times in seconds")
     return [replace(task, arrival_seconds=((task.arrival_seconds or 0) - first) * scale) for task in ordered]
 

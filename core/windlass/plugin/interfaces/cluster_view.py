@@ -7,6 +7,7 @@ Only implementations import NumPy, so that processes that do not schedule never 
 from __future__ import annotations
 
 from collections.abc import Callable, Collection, Hashable, Iterable, Mapping, Sequence
+from contextlib import AbstractContextManager
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any, NamedTuple, Protocol
 
@@ -285,4 +286,46 @@ class NodeColumns(Protocol):
 
     def node_infos(self) -> Sequence[NodeInfo]:
         """Return every row as a `NodeInfo`. Slow for many nodes."""
+        ...
+
+
+class Placement(NamedTuple):
+    """A pod and its node. The pod has its `device` if it needs a share of one."""
+
+    pod: PodInfo
+    node_name: str
+
+
+class Simulation(Protocol):
+    """Trial placements with the scheduler's own plugins. Call it on the event loop, and never await inside a `trial`."""
+
+    def find(self, uid: str) -> Placement | None:
+        """Return a pod that is on a node, or one that `pre_enqueue` holds back, with an empty `node_name`."""
+        ...
+
+    def allocatable(self, resource: str) -> int:
+        """Return the sum over all nodes, in the units of `NodeColumns`."""
+        ...
+
+    def trial(self) -> AbstractContextManager[None]:
+        """Return a context at whose end every `add` and `remove` in it is undone. Trials may be nested."""
+        ...
+
+    def place(self, pods: Sequence[PodInfo]) -> list[Placement] | str:
+        """Return where the scheduler would put these pods, one after the other, or why one does not fit."""
+        ...
+
+    def add(self, placement: Placement) -> None:
+        """In a trial, add a pod that is on no node to the given one, even if it does not fit."""
+        ...
+
+    def remove(self, uid: str) -> None:
+        """In a trial, remove a pod from its node."""
+        ...
+
+    def bind(self, placements: Sequence[Placement]) -> str:
+        """Reserve the nodes for all of these held pods, and start binding them. Call it outside a trial.
+
+        If a filter or `reserve` rejects one, bind none and return why. A pod whose binding fails later is retried as usual.
+        """
         ...

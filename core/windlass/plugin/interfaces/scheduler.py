@@ -31,7 +31,7 @@ Only implementations import NumPy, so that processes that do not schedule never 
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from enum import StrEnum
 from typing import TYPE_CHECKING, Any, NamedTuple, Protocol
@@ -44,7 +44,7 @@ if TYPE_CHECKING:
     from windlass.client.informer import InformerFactory
     from windlass.clock import Clock
     from windlass.plugin.interfaces.arrays import Mask, Scores
-    from windlass.plugin.interfaces.cluster_view import NodeColumns, PodInfo
+    from windlass.plugin.interfaces.cluster_view import NodeColumns, PodInfo, Simulation
 
 Obj = ObjView  # the name under which this module first exported it
 
@@ -118,6 +118,8 @@ class SchedulerHandle:
     """Retry waiting pods soon, by UID, whatever they are waiting for. This includes pods gated by `pre_enqueue`."""
     is_read_only: bool = False
     """True in `windlass explain`, which places no pod. A plugin then finishes work that it would otherwise defer."""
+    simulation: Callable[[str], Awaitable[Simulation]] | None = None
+    """Given a plugin's name, return a simulation that ignores its `pre_enqueue`. Waits until all plugins have started."""
 
 
 class StartPlugin(Protocol):

@@ -43,6 +43,7 @@ from windlass_scheduler.framework.profiles import Profile, Profiles, load_framew
 from windlass_scheduler.framework.queue import Place, QueuedPod, SchedulingQueue
 from windlass_scheduler.framework.reporting import SCHEDULER_ERROR, UNSCHEDULABLE, WAITING_FOR_BINDING, Job, Reporter
 from windlass_scheduler.framework.runtime import PluginFailureError
+from windlass_scheduler.framework.simulation import Simulations
 from windlass_scheduler.framework.tracking import ClusterEvents, ClusterTracker
 
 if TYPE_CHECKING:
@@ -129,6 +130,7 @@ class Scheduler:
         })  # fmt: skip
         self.table.followers += [profile.framework for profile in self.profiles.all()]
         self.queue = SchedulingQueue(clock, self.profiles.queue_sort, self.profiles.pre_enqueue)
+        self._simulations = Simulations(self.table, self.queue, self.profiles, self._start_binding)
         self._budgets = self._informers.informer(PODDISRUPTIONBUDGETS)
         self._nominations = Nominations(self.table, lambda uid: self.queue.get(uid) is not None)
         self._tracker = ClusterTracker(
@@ -150,6 +152,7 @@ class Scheduler:
                     self._group.create_task(self._work())
                 for task in (self._tick, self._wake, self._schedule, self._writer.run, self._writer.run):
                     self._group.create_task(task())
+                self._simulations.is_running.set()
 
     @asynccontextmanager
     async def following(self, *, is_read_only: bool = False) -> AsyncIterator[None]:
@@ -164,7 +167,8 @@ class Scheduler:
         for informer, _ in followed:
             await informer.wait_synced()
         stops: list[Callable[[], None]] = []
-        handle = SchedulerHandle(self._client, self._informers, self._clock, self._tracker.activate, is_read_only)
+        activate, simulation = self._tracker.activate, self._simulations.open
+        handle = SchedulerHandle(self._client, self._informers, self._clock, activate, is_read_only, simulation)
         try:
             for profile in self.profiles.all():
                 stops.append(profile.framework.stop)
@@ -347,9 +351,12 @@ class Scheduler:
         elif profile.binder.is_plain(skipped):
             self._plain.append(_Reserved(queued, node_name, skipped, pod.device))
         else:
-            if profile.binder.waits(skipped):
-                self.queue.hold(queued)
-            self._start(partial(self._bind, _Reserved(queued, node_name, skipped, pod.device)))
+            self._start_binding(queued, node_name, skipped, pod.device)
+
+    def _start_binding(self, queued: QueuedPod, node_name: str, skipped: frozenset[str], device: int | None) -> None:
+        if self.profiles.of(queued.pod).binder.waits(skipped):
+            self.queue.hold(queued)
+        self._start(partial(self._bind, _Reserved(queued, node_name, skipped, device)))
 
     def _reject(self, queued: QueuedPod, status: PluginStatus) -> None:
         if status.code is Code.ERROR:

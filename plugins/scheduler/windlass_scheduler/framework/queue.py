@@ -140,15 +140,21 @@ class SchedulingQueue:
             if queued.entry == entry:
                 if batch and not _same_batch(queued.pod, batch[0].pod):
                     break
-                queued.place = Place.IN_FLIGHT
-                queued.attempts += 1
-                queued.entry = 0
-                queued.rejected_by = ""
+                self.take(queued)
                 batch.append(queued)
             heapq.heappop(self._active)
         if not self._active:
             self._has_active.clear()
         return batch
+
+    def take(self, queued: QueuedPod) -> None:
+        """Begin an attempt for a pod that is active or gated."""
+        if queued.place is Place.GATED:
+            queued.admitted_at = self._clock.monotonic()
+        queued.place = Place.IN_FLIGHT
+        queued.attempts += 1
+        queued.entry = 0
+        queued.rejected_by = ""
 
     def done(self, queued: QueuedPod) -> None:
         """Drop a pod that is bound."""

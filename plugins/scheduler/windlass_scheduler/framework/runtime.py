@@ -263,9 +263,9 @@ class Framework:
         except PluginFailureError:
             return (1, _default_queue_sort(pod))
 
-    def pre_enqueue(self, pod: PodInfo) -> PluginStatus:
+    def pre_enqueue(self, pod: PodInfo, skipped: frozenset[str] = frozenset()) -> PluginStatus:
         """Return the first rejection, or SUCCESS. A plugin that fails rejects."""
-        for loaded in self._with("pre_enqueue"):
+        for loaded in self._active_plugins("pre_enqueue", skipped):
             try:
                 status = self._status(loaded, "pre_enqueue", pod)
             except PluginFailureError as error:

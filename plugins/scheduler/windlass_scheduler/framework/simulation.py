@@ -1,0 +1,137 @@
+"""Trial placements in the node table itself, so that plugins that track pods or read several nodes see them too."""
+
+import asyncio
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import ExitStack, contextmanager
+from dataclasses import dataclass, field
+from functools import cache
+
+from windlass.plugin.interfaces.cluster_view import Placement, PodInfo
+from windlass.plugin.interfaces.scheduler import Code
+from windlass_scheduler.framework.batch import BatchPlanner
+from windlass_scheduler.framework.cache.columns import NodeTable
+from windlass_scheduler.framework.cache.view import TableView
+from windlass_scheduler.framework.diagnosis import Diagnosis
+from windlass_scheduler.framework.profiles import Profiles
+from windlass_scheduler.framework.queue import Place, QueuedPod, SchedulingQueue
+from windlass_scheduler.framework.runtime import PluginFailureError
+
+
+@dataclass(frozen=True, slots=True)
+class Simulations:
+    """Gives plugins their simulations once `is_running` is set. `start_binding` takes a pod that is reserved."""
+
+    table: NodeTable
+    queue: SchedulingQueue
+    profiles: Profiles
+    start_binding: Callable[[QueuedPod, str, frozenset[str], int | None], None]
+    is_running: asyncio.Event = field(default_factory=asyncio.Event)
+
+    async def open(self, plugin: str) -> "TableSimulation":
+        """See `SchedulerHandle.simulation`."""
+        await self.is_running.wait()
+        return TableSimulation(self, plugin)
+
+
+class TableSimulation:
+    """Implements `Simulation`. It has planners of its own, so that trials do not change how other pods' ties are broken."""
+
+    def __init__(self, scheduler: Simulations, plugin: str) -> None:
+        self._table, self._queue, self._profiles = scheduler.table, scheduler.queue, scheduler.profiles
+        self._start_binding = scheduler.start_binding
+        self._own_gate = frozenset({plugin})
+        self._trials: list[ExitStack] = []
+
+    def find(self, uid: str) -> Placement | None:
+        """See `Simulation`."""
+        pod, row = self._table.placements.get(uid), self._table.placements.row_of(uid)
+        if pod is not None and row is not None:
+            return Placement(pod, self._table.names[row])
+        queued = self._queue.get(uid)
+        return Placement(queued.pod, "") if queued is not None and queued.place is Place.GATED else None
+
+    def allocatable(self, resource: str) -> int:
+        """See `Simulation`."""
+        index = self._table.resources.get(resource)
+        return 0 if index is None else sum(self._table.allocatable[index].tolist())
+
+    @contextmanager
+    def trial(self) -> Iterator[None]:
+        """See `Simulation`."""
+        self._trials.append(ExitStack())
+        try:
+            yield
+        finally:
+            self._trials.pop().close()
+
+    def place(self, pods: Sequence[PodInfo]) -> list[Placement] | str:
+        """See `Simulation`."""
+        placements: list[Placement] = []
+        planner_of = cache(lambda framework: BatchPlanner(framework, self._table))
+        with self.trial():
+            for pod in pods:
+                framework = self._profiles.of(pod).framework
+                status = framework.pre_enqueue(pod, self._own_gate)
+                if status.code is not Code.SUCCESS:
+                    return status.message
+                self._trials[-1].callback(self._table.forget, pod.uid)
+                try:
+                    result = planner_of(framework).place(pod, len(pods) - len(placements) - 1)
+                except PluginFailureError as error:
+                    return str(error)
+                if isinstance(result, Diagnosis):
+                    progress = f"only {len(placements)} of {len(pods)} pods fit: " if placements else ""
+                    return progress + result.message
+                placements.append(Placement(self._table.placements.get(pod.uid) or pod, self._table.names[result]))
+        return placements
+
+    def add(self, placement: Placement) -> None:
+        """See `Simulation`."""
+        self._trials[-1].callback(self._table.remove_pod, placement.pod.uid)
+        self._table.assume(placement.pod, self._table.rows[placement.node_name])
+
+    def remove(self, uid: str) -> None:
+        """See `Simulation`."""
+        table, placement = self._table, self.find(uid)
+        if placement is None or not table.has_node(placement.node_name):
+            return  # a deleted node would lose its row with its last pod
+        if table.is_assumed(uid):
+            self._trials[-1].callback(table.assume, placement.pod, table.rows[placement.node_name])
+        else:
+            self._trials[-1].callback(table.set_pod, *placement)
+        table.remove_pod(uid)
+
+    def bind(self, placements: Sequence[Placement]) -> str:
+        """See `Simulation`."""
+        reserved = []
+        with ExitStack() as undo:
+            for pod, node_name in placements:
+                queued = self._queue.get(pod.uid)
+                if queued is None or queued.place is not Place.GATED:
+                    return f"pod {pod.key} is not held back"
+                try:
+                    result = self._reserve(pod, node_name, undo)
+                except PluginFailureError as error:
+                    return str(error)
+                if isinstance(result, str):
+                    return result
+                reserved.append((queued, node_name, result, pod.device))
+            undo.pop_all()
+        for queued, node_name, skipped, device in reserved:
+            self._queue.take(queued)
+            self._start_binding(queued, node_name, skipped, device)
+        return ""
+
+    def _reserve(self, pod: PodInfo, node_name: str, undo: ExitStack) -> frozenset[str] | str:
+        """Assume and reserve a pod. Return the plugins that skip it, or why it is rejected."""
+        profile, row = self._profiles.of(pod), self._table.rows.get(node_name)
+        if row is None or not profile.planner.fits(pod, row):
+            return f"pod {pod.key} does not fit on node {node_name} beside the other pods"
+        skipped = profile.framework.pre_filter(pod, TableView(self._table, pod.requirements)).skipped
+        self._table.assume(pod, row)
+        undo.callback(self._table.forget, pod.uid)
+        status = profile.framework.reserve(pod, node_name, skipped)
+        if status.code is not Code.SUCCESS:
+            return status.message or f"plugin {status.plugin} rejected pod {pod.key}"
+        undo.callback(profile.framework.unreserve, pod, node_name, skipped)
+        return skipped

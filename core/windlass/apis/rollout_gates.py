@@ -1,18 +1,31 @@
-"""The gate that holds back the pods of a Deployment or Job until another controller opens it.
+"""The gates that hold back the pods of a Deployment or Job, or a Job's deadline, until another controller opens them.
 
-It consists of annotations, so a manifest with a gate also runs on Kubernetes, which does not wait.
+They are annotations, so a manifest with a gate also runs on Kubernetes, which does not wait.
 """
 
-from windlass.apimachinery.meta import annotations_of
+from windlass.apimachinery.meta import annotations_of, get_condition
 from windlass.apimachinery.types import ObjView
 
 GATE = "windlass.dev/gate"
 OPENED = "windlass.dev/gate-opened"
 WAITING, FAILED = "windlass.dev/gate-waiting", "windlass.dev/gate-failed"
 """Why the gate is closed, for users."""
+AWAITS_ADMISSION = "windlass.dev/awaits-admission"
+ADMITTED = "Admitted"
+"""The deadline of a Job with the annotation counts only while this condition is true."""
 
 
 def is_gated(workload: ObjView) -> bool:
     """Return whether a Deployment or Job has a gate that was not opened for its present value."""
     annotations = annotations_of(workload)
     return GATE in annotations and annotations[GATE] != annotations.get(OPENED)
+
+
+def deadline_start(job: ObjView, start_time: str | None) -> str | None:
+    """Return when a Job's `activeDeadlineSeconds` began to count, or None if it does not count."""
+    if AWAITS_ADMISSION not in annotations_of(job):
+        return start_time
+    condition = get_condition(job, ADMITTED) or {}
+    if condition.get("status") != "True":
+        return None
+    return max(start_time or "", condition.get("lastTransitionTime") or "") or None

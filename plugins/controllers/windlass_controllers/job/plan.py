@@ -8,7 +8,7 @@ from typing import Any
 from windlass import Obj
 from windlass.clock import parse_rfc3339, rfc3339
 from windlass.objects import is_condition_true, remove_condition, set_condition
-from windlass.objects.workloads import is_gated
+from windlass.objects.workloads import deadline_start, is_gated
 from windlass_controllers.job.indexes import index_of, parse_indexes
 from windlass_controllers.job.tally import Tally, limit_uncounted, tally
 from windlass_controllers.replicaset.plan import rank_for_deletion, restarts
@@ -67,7 +67,7 @@ def plan_job(job: Mapping[str, Any], pods: Sequence[Obj], now: datetime) -> JobP
     started = before.get("startTime")
     if not spec.get("suspend") and (started is None or is_condition_true(conditions, "Suspended")):
         conditions, started = _resume(plan, conditions, now), rfc3339(now)  # resuming restarts the deadline
-    outcome = _outcome(spec, conditions, counted, started, now)
+    outcome = _outcome(spec, conditions, counted, deadline_start(job, started), now)
     if outcome is not None:
         started = started or rfc3339(now)  # a suspended Job can finish without having run
         conditions = _mark(conditions, outcome, now)
@@ -79,7 +79,7 @@ def plan_job(job: Mapping[str, Any], pods: Sequence[Obj], now: datetime) -> JobP
         _manage(plan, spec, counted, now)
         if is_gated(job):
             plan.create = []
-        _watch_deadline(plan, spec, started, now)
+        _watch_deadline(plan, spec, deadline_start(job, started), now)
     conditions = plan.status.pop("conditions", conditions)
     kept = {key: before[key] for key in ("completionTime",) if key in before}
     plan.status = {**kept, **plan.status, **_counts(spec, written), "conditions": conditions}

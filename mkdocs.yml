@@ -39,6 +39,7 @@ nav:
       - scheduling.md
       - comparing_policies.md
       - gpus.md
+      - queues.md
       - resizing.md
       - user_namespaces.md
       - images.md

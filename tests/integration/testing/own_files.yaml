@@ -231,3 +231,7 @@
       schema: {openAPIV3Schema: {type: object, x-kubernetes-preserve-unknown-fields: true}}
 - {apiVersion: example.com/v1, kind: Website, metadata: {name: blog}, spec: {title: Blog}}
 - {apiVersion: windlass.dev/v1, kind: PluginReport, metadata: {name: spare}, spec: {process: hostagent, instance: spare, version: 0.3.0}}
+- apiVersion: scheduling.windlass.dev/v1
+  kind: Queue
+  metadata: {name: lab}
+  spec: {namespaces: [default], limit: {cpu: "4"}}

@@ -29,7 +29,7 @@ WEBHOOKS = ["MutatingAdmissionWebhook", "ValidatingAdmissionWebhook"]
 def test_order_and_blocking(blocked, expected):
     manager = PluginManager(PluginsConfig(blocked=blocked))
     manager.load()
-    assert list(manager.build_all(hookspecs.register_admission_plugins, {})) == [*expected, *WEBHOOKS]
+    assert list(manager.build_all(hookspecs.register_admission_plugins, {})) == [*expected, "QueueAdmission", *WEBHOOKS]
 
 
 def test_the_former_import_name_works():

@@ -3,12 +3,13 @@ from windlass.apis import resources
 from windlass.testing.kinds import builtin_kinds, builtin_scheme
 from windlass_cluster.rollouts import wire
 from windlass_images import references
+from windlass_queues import names
 
 
 def test_every_constant_names_a_served_collection_and_the_other_way_round():
     named = {
         value
-        for module in (resources, wire, references)
+        for module in (resources, wire, references, names)
         for value in vars(module).values()
         if isinstance(value, Resource)
     }

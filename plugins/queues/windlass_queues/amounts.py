@@ -1,0 +1,51 @@
+"""Amounts of resources in thousandths, so that a share of a GPU is an integer like millicores. Pure."""
+
+from collections import Counter
+from collections.abc import Iterable, Mapping
+from decimal import Decimal
+
+from windlass.objects import cpu_millis, from_bytes, from_decimal
+from windlass.objects.pods import CPU
+from windlass.plugin.interfaces.cluster_view import PodInfo
+
+Amounts = Counter[str]
+_BYTES = ("memory", "ephemeral-storage")
+
+
+def thousandths(resource: str, amount: int) -> int:
+    """Convert an amount from the scheduler's units."""
+    return amount if resource == CPU else amount * 1000
+
+
+def demand_of(pods: Iterable[PodInfo]) -> Amounts:
+    """Return the sum of the pods' requests."""
+    total = Amounts()
+    for pod in pods:
+        for resource, amount in pod.requirements.requests.items():
+            total[resource] += thousandths(resource, amount)
+        if (share := pod.requirements.device_share) is not None:
+            total[share.resource] += share.thousandths
+    return +total
+
+
+def exceeded(limit: Mapping[str, int], used: Amounts, demand: Amounts) -> list[str]:
+    """Return the requested resources of which there is too little left below a limit."""
+    return [name for name, most in limit.items() if demand[name] and used[name] + demand[name] > most]
+
+
+def parse_amounts(quantities: Mapping[str, str] | None) -> dict[str, int]:
+    """Return the amounts of the API's quantities."""
+    return {resource: cpu_millis(str(text)) for resource, text in (quantities or {}).items()}
+
+
+def format_amounts(amounts: Mapping[str, int]) -> dict[str, str]:
+    """Return amounts as the API's quantities."""
+    return {
+        resource: from_bytes(amount // 1000) if resource in _BYTES else from_decimal(Decimal(amount) / 1000)
+        for resource, amount in sorted(amounts.items())
+    }
+
+
+def describe(amounts: Mapping[str, int]) -> str:
+    """Return amounts for a message, such as `4 cpu, 1Gi memory`."""
+    return ", ".join(f"{quantity} {resource}" for resource, quantity in format_amounts(amounts).items())

@@ -1,0 +1,64 @@
+"""The built-in plugin `windlass-queues`. Every process loads this module, so it imports the others when they are used."""
+
+from collections.abc import Mapping, Sequence
+from pathlib import Path
+from typing import Any
+
+from windlass import DriverRegistration, SchedulerPluginRegistration, hookimpl
+
+windlass_hookspec_versions = (1,)
+windlass_requires = ("windlass-kinds-batch",)
+
+
+@hookimpl
+def register_kinds() -> Sequence[Any]:
+    """Register Queue."""
+    from windlass_queues.kind import KIND  # noqa: PLC0415
+
+    return [KIND]
+
+
+def _build_admission(_config: Mapping[str, Any]) -> Any:
+    from windlass_queues.admission import QueueAdmission  # noqa: PLC0415
+
+    return QueueAdmission()
+
+
+@hookimpl
+def register_admission_plugins() -> Sequence[DriverRegistration]:
+    """Register the checks of queued Jobs."""
+    return [DriverRegistration("QueueAdmission", _build_admission, "limits Jobs to the Queues of their namespace")]
+
+
+def _check_options(options: Mapping[str, Any]) -> list[str]:
+    return [f"accepts only the options enabled and weight, but got {', '.join(sorted(options))}"] if options else []
+
+
+def _build_scheduler_plugin(options: Mapping[str, Any]) -> Any:
+    for mistake in _check_options(options):
+        raise ValueError(mistake)
+    from windlass_queues.dispatcher import Queues  # noqa: PLC0415
+
+    return Queues()
+
+
+@hookimpl
+def register_scheduler_plugins() -> Sequence[SchedulerPluginRegistration]:
+    """Register the plugin that starts and preempts queued Jobs."""
+    return [SchedulerPluginRegistration("Queues", _build_scheduler_plugin, check_options=_check_options)]
+
+
+@hookimpl(optionalhook=True)
+def register_diagnosis_checks() -> Sequence[Any]:
+    """Register the check of waiting Jobs."""
+    from windlass_queues.diagnosis import CHECK  # noqa: PLC0415
+
+    return [CHECK]
+
+
+@hookimpl(optionalhook=True)
+def register_dashboard_pages() -> Sequence[Any]:
+    """Register the page of Queues and waiting Jobs."""
+    from windlass_dashboard import Page  # noqa: PLC0415
+
+    return [Page("queues", "Job queues", Path(__file__).with_name("page"))]

@@ -99,3 +99,27 @@ def test_without_the_plugin_each_pod_has_a_whole_device(windlass_cluster):
     wait_for_shares(windlass_cluster, [1000], [1000])
     windlass_cluster.apply(pod("c", f"{GPU}=100"))
     assert f"Insufficient {GPU}" in unschedulable_message(windlass_cluster, "c")
+
+
+TWO_NODES = [NodeOptions(name, devices={GPU: 2}) for name in ("one", "two")]
+FRAGMENTATION = {"windlass-scheduler": {"plugins": {"fragmentation": {"enabled": True}}}}
+
+
+@pytest.mark.parametrize(
+    "expected_nodes",
+    [
+        pytest.param(1, id="default", marks=pytest.mark.windlass(virtual_clock=True, nodes=TWO_NODES)),
+        pytest.param(
+            1, id="fragmentation", marks=pytest.mark.windlass(virtual_clock=True, nodes=TWO_NODES, config=FRAGMENTATION)
+        ),
+        pytest.param(
+            2,
+            id="blocked",
+            marks=pytest.mark.windlass(virtual_clock=True, nodes=TWO_NODES, blocked=["windlass-devices-packing"]),
+        ),
+    ],
+)
+def test_shares_are_packed_onto_one_node(windlass_cluster, expected_nodes):
+    for name in "ab":
+        run(windlass_cluster, name, 400)
+    assert len({windlass_cluster.get("pods", name)["spec"]["nodeName"] for name in "ab"}) == expected_nodes

@@ -7,6 +7,7 @@ from collections import Counter
 import numpy as np
 import pytest
 
+from tests.unit.scheduler.conftest import Core, build_node, build_pod
 from windlass.errors import PluginError
 from windlass.objects.devices import SHARE_ANNOTATION
 from windlass.plugin.interfaces.scheduler import SchedulerPluginRegistration
@@ -26,25 +27,25 @@ PACKING = tuple(packing_plugin.register_scheduler_plugins())
 BUILT_IN = (*REGISTRATIONS, *sharing_plugin.register_scheduler_plugins(), *PACKING)
 
 
-def gpu_pod(build, name, gpus=1, thousandths=1000, cpu="1", **facts):
+def gpu_pod(name, gpus=1, thousandths=1000, cpu="1", **facts):
     annotations = {SHARE_ANNOTATION: f"{GPU}={thousandths}"} if thousandths < 1000 else {}
-    return build.pod(name, requests={"cpu": cpu, GPU: str(gpus)}, metadata={"annotations": annotations}, **facts)
+    return build_pod(name, requests={"cpu": cpu, GPU: str(gpus)}, metadata={"annotations": annotations}, **facts)
 
 
-def gpu_node(build, name, gpus=8, cpu="64", **facts):
-    return build.node(name, cpu=cpu, **{GPU: str(gpus)}, **facts)
+def gpu_node(name, gpus=8, cpu="64", **facts):
+    return build_node(name, cpu=cpu, **{GPU: str(gpus)}, **facts)
 
 
-def scheduler(build, nodes, config=None, more=()):
-    core = build.core(nodes, (*BUILT_IN, *more), config)
+def scheduler(nodes, config=None, more=()):
+    core = Core(nodes, (*BUILT_IN, *more), config)
     core.table.followers.append(core.framework)
     return core
 
 
-def two_nodes(build, config=None, more=(), **facts):
+def two_nodes(config=None, more=(), **facts):
     """Return a scheduler that would pack the next pod onto the node `used`."""
-    core = scheduler(build, [gpu_node(build, "used", **facts), gpu_node(build, "empty")], config, more)
-    core.add(gpu_pod(build, "first", cpu="8", owner="job", labels={"app": "a"}, node_name="used"), "used")
+    core = scheduler([gpu_node("used", **facts), gpu_node("empty")], config, more)
+    core.add(gpu_pod("first", cpu="8", owner="job", labels={"app": "a"}, node_name="used"), "used")
     return core
 
 
@@ -127,65 +128,65 @@ def test_fragmentation_equals_a_plain_implementation():
 
 @pytest.mark.parametrize("small", [{}, {"thousandths": 500}, {"cpu": "8"}, {"cpu": "12"}, {"owner": "job"}], ids=str)
 @pytest.mark.parametrize(("config", "expected"), [({}, 18), ({"DevicePacking": {"enabled": False}}, 0)], ids=str)
-def test_small_jobs_leave_whole_nodes_for_large_ones(build, small, config, expected):
-    core = scheduler(build, [gpu_node(build, f"node{n}", cpu="96") for n in range(23)], config)
+def test_small_jobs_leave_whole_nodes_for_large_ones(small, config, expected):
+    core = scheduler([gpu_node(f"node{n}", cpu="96") for n in range(23)], config)
     for number in range(40):
-        core.place(gpu_pod(build, f"small{number}", **small))
-    placed = [core.place(gpu_pod(build, f"large{number}", gpus=8, cpu="32")) for number in range(18)]
+        core.place(gpu_pod(f"small{number}", **small))
+    placed = [core.place(gpu_pod(f"large{number}", gpus=8, cpu="32")) for number in range(18)]
     assert sum(name in core.table.rows for name in placed) == expected
 
 
-def test_best_fit_chooses_the_node_with_the_least_left(build):
-    nodes = [gpu_node(build, "large"), gpu_node(build, "few-gpus", gpus=2), gpu_node(build, "little-cpu", cpu="32")]
-    core = scheduler(build, nodes, {"best-fit": {"enabled": True}})
-    placed = [core.place(gpu_pod(build, name)) for name in "abc"]
+def test_best_fit_chooses_the_node_with_the_least_left():
+    nodes = [gpu_node("large"), gpu_node("few-gpus", gpus=2), gpu_node("little-cpu", cpu="32")]
+    core = scheduler(nodes, {"best-fit": {"enabled": True}})
+    placed = [core.place(gpu_pod(name)) for name in "abc"]
     assert placed == ["few-gpus", "few-gpus", "little-cpu"]
 
 
-def test_fragmentation_learns_the_mix(build):
+def test_fragmentation_learns_the_mix():
     def placed_after(thousandths):
-        nodes = [gpu_node(build, "a", gpus=1), gpu_node(build, "b", gpus=1)]
-        core = scheduler(build, nodes, {"fragmentation": {"enabled": True}})
-        assert core.place(gpu_pod(build, "half", thousandths=500)) == "a"
+        nodes = [gpu_node("a", gpus=1), gpu_node("b", gpus=1)]
+        core = scheduler(nodes, {"fragmentation": {"enabled": True}})
+        assert core.place(gpu_pod("half", thousandths=500)) == "a"
         for number in range(50):
-            core.framework.add_pod(core.parser.parse(gpu_pod(build, f"seen{number}", thousandths=thousandths)), "b")
-        return core.place(gpu_pod(build, "small", thousandths=200))
+            core.framework.add_pod(core.parser.parse(gpu_pod(f"seen{number}", thousandths=thousandths)), "b")
+        return core.place(gpu_pod("small", thousandths=200))
 
     assert placed_after(1000) == "a"
     assert placed_after(400) == "b"
 
 
-def test_only_recent_pods_are_remembered(build, monkeypatch):
+def test_only_recent_pods_are_remembered(monkeypatch):
     monkeypatch.setattr(learning, "RECENT_PODS", 10)
-    core, policy = scheduler(build, [gpu_node(build, "a")]), Packing()
-    pods = [core.parser.parse(gpu_pod(build, f"pod{number}", cpu=f"{number + 1}m")) for number in range(30)]
+    core, policy = scheduler([gpu_node("a")]), Packing()
+    pods = [core.parser.parse(gpu_pod(f"pod{number}", cpu=f"{number + 1}m")) for number in range(30)]
     for pod in pods:
         policy.add_pod(pod, "a")
     policy.pre_filter(pods[0], TableView(core.table, pods[0].requirements))
     assert len(policy.mix_for(pods[0]).weights) == 10
 
 
-def test_only_pods_with_devices_are_packed(build):
-    core = two_nodes(build)
-    assert core.place(gpu_pod(build, "second", owner="job")) == "used"
-    assert core.place(build.pod("web", requests={"cpu": "1"})) == "empty"
+def test_only_pods_with_devices_are_packed():
+    core = two_nodes()
+    assert core.place(gpu_pod("second", owner="job")) == "used"
+    assert core.place(build_pod("web", requests={"cpu": "1"})) == "empty"
 
 
-def test_other_pods_keep_their_placements_and_their_cache(build):
+def test_other_pods_keep_their_placements_and_their_cache():
     def placements(registrations):
-        core = build.core([gpu_node(build, f"node{n}") for n in range(5)], registrations)
+        core = Core([gpu_node(f"node{n}") for n in range(5)], registrations)
         core.table.followers.append(core.framework)
         assert core.framework.shares_shapes
         assert core.framework.caches_pre_filter
         assert "DevicePacking" not in core.framework.wide_plugins
-        return [core.place(build.pod(f"pod{n}", owner=f"owner{n % 3}", requests={"cpu": "1"})) for n in range(30)]
+        return [core.place(build_pod(f"pod{n}", owner=f"owner{n % 3}", requests={"cpu": "1"})) for n in range(30)]
 
     assert placements(BUILT_IN) == placements(REGISTRATIONS)
 
 
-def test_a_resource_with_many_units_is_not_packed(build):
-    core = scheduler(build, [gpu_node(build, name, gpus=1000) for name in "ab"])
-    assert {core.place(gpu_pod(build, name)) for name in "xy"} == {"a", "b"}
+def test_a_resource_with_many_units_is_not_packed():
+    core = scheduler([gpu_node(name, gpus=1000) for name in "ab"])
+    assert {core.place(gpu_pod(name)) for name in "xy"} == {"a", "b"}
 
 
 PREFER_EMPTY = {"matchExpressions": [{"key": "kubernetes.io/hostname", "operator": "In", "values": ["empty"]}]}
@@ -202,13 +203,13 @@ PREFERRED = "preferredDuringSchedulingIgnoredDuringExecution"
     ],
     ids=["node affinity", "anti-affinity", "topology spread"],
 )
-def test_a_pods_preference_outweighs_packing(build, spec):
-    assert two_nodes(build).place(gpu_pod(build, "second", **spec)) == "empty"
+def test_a_pods_preference_outweighs_packing(spec):
+    assert two_nodes().place(gpu_pod("second", **spec)) == "empty"
 
 
-def test_a_soft_taint_outweighs_packing(build):
-    core = two_nodes(build, taints=[("busy", "", "PreferNoSchedule")])
-    assert core.place(gpu_pod(build, "second")) == "empty"
+def test_a_soft_taint_outweighs_packing():
+    core = two_nodes(taints=[("busy", "", "PreferNoSchedule")])
+    assert core.place(gpu_pod("second")) == "empty"
 
 
 @pytest.mark.parametrize(
@@ -220,22 +221,22 @@ def test_a_soft_taint_outweighs_packing(build):
     ],
     ids=str,
 )
-def test_a_configured_score_outweighs_packing(build, config, expected):
-    assert two_nodes(build, config).place(gpu_pod(build, "second", owner="job")) == expected
+def test_a_configured_score_outweighs_packing(config, expected):
+    assert two_nodes(config).place(gpu_pod("second", owner="job")) == expected
 
 
-def test_a_third_partys_score_outweighs_packing(build):
+def test_a_third_partys_score_outweighs_packing():
     class SlightlyPrefersEmpty:
         def score(self, _pod, nodes):
             return np.where(nodes.name_in(["empty"]), 52.0, 50.0)
 
-    core = two_nodes(build, more=[SchedulerPluginRegistration("Own", lambda _options: SlightlyPrefersEmpty())])
-    assert core.place(gpu_pod(build, "second")) == "empty"
+    core = two_nodes(more=[SchedulerPluginRegistration("Own", lambda _options: SlightlyPrefersEmpty())])
+    assert core.place(gpu_pod("second")) == "empty"
 
 
-def test_an_unknown_option_is_rejected(build):
+def test_an_unknown_option_is_rejected():
     with pytest.raises(PluginError, match=r"'best-fit' cannot be built.*but got size"):
-        scheduler(build, [], {"best-fit": {"enabled": True, "size": 1}})
+        scheduler([], {"best-fit": {"enabled": True, "size": 1}})
 
 
 class TestCachedScores(SchedulerConformance):
@@ -244,13 +245,13 @@ class TestCachedScores(SchedulerConformance):
         return request.param()
 
     @pytest.fixture
-    def nodes(self, build):
-        return [gpu_node(build, f"node{n}", gpus=8 * n, cpu=str(200 - 40 * n)) for n in range(1, 5)]
+    def nodes(self):
+        return [gpu_node(f"node{n}", gpus=8 * n, cpu=str(200 - 40 * n)) for n in range(1, 5)]
 
     @pytest.fixture
-    def pods(self, build):
+    def pods(self):
         return [
-            gpu_pod(build, "light"),
-            gpu_pod(build, "heavy", cpu="9"),
-            build.pod("plain", requests={"cpu": "2"}),
+            gpu_pod("light"),
+            gpu_pod("heavy", cpu="9"),
+            build_pod("plain", requests={"cpu": "2"}),
         ]

@@ -13,6 +13,7 @@ SKIPPED = {
     "compare.py",
     "failover.py",
     "large_cluster.py",
+    "openb.py",
     "soak.py",
 }
 """This file, the libraries, and the scripts that need more set-up or time."""

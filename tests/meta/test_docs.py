@@ -83,7 +83,8 @@ def validate_configuration(path):
         assert name in schemas() or name in builtin_plugins(), f"there is no section {name}"
         section = validate_section(name, schemas().get(name), sections)
         if name == "windlass-scheduler":
-            load_frameworks(builtin_plugins()[name].register_scheduler_plugins(), section)
+            hooks = (getattr(plugin, "register_scheduler_plugins", list) for plugin in builtin_plugins().values())
+            load_frameworks([registration for hook in hooks for registration in hook()], section)
 
 
 def test_every_toml_example_is_valid(tmp_path):

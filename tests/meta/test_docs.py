@@ -84,7 +84,8 @@ def validate_configuration(path):
         section = validate_section(name, schemas().get(name), sections)
         if name == "windlass-scheduler":
             hooks = (getattr(plugin, "register_scheduler_plugins", list) for plugin in builtin_plugins().values())
-            load_frameworks([registration for hook in hooks for registration in hook()], section)
+            by_name = {registration.name: registration for hook in hooks for registration in hook()}
+            load_frameworks(list(by_name.values()), section)  # a placeholder and its replacement have one name
 
 
 def test_every_toml_example_is_valid(tmp_path):

@@ -1,12 +1,16 @@
 """What `windlass why` and the dashboard report for a Job that waits in a Queue."""
 
-from collections.abc import Iterator
+from collections.abc import AsyncIterator
+from contextlib import suppress
+from typing import Any
 
 from windlass import Obj
 from windlass.apis.resources import JOBS
+from windlass.errors import WindlassError
 from windlass_apps.diagnosis import Check, Problem
 from windlass_queues.gangs import admission_of, is_finishing
-from windlass_queues.names import Reason, queue_name
+from windlass_queues.names import QUEUES, Reason, queue_name
+from windlass_queues.status import FAR_BACK, job_key, waiting_jobs
 
 _ERRORS: dict[str, str] = {
     Reason.NO_QUEUE: "Create the Queue, or create the Job again with one from `windlass get queues`.",
@@ -16,18 +20,28 @@ _ERRORS: dict[str, str] = {
 }
 
 
-def examine(job: Obj, _cluster: object) -> Iterator[Problem]:
+async def examine(job: Obj, cluster: Any) -> AsyncIterator[Problem]:
     """Yield a warning for a Job that waits for its turn, and an error for one that cannot start."""
     condition = admission_of(job)
     if queue_name(job) is None or condition.get("status") != "False" or is_finishing(job) or job["spec"].get("suspend"):
         return
     reason, message = condition.get("reason", ""), condition.get("message", "").removesuffix(".")
+    if message.startswith(FAR_BACK):
+        message = message.replace(FAR_BACK, await _place(job, cluster), 1)
     cause = f"The Job is queued: {message}."
     if reason in _ERRORS:
         yield Problem(reason, cause, _ERRORS[reason])
     else:
         fix = f"Wait. `windlass describe queue/{queue_name(job)}` lists the waiting Jobs."
         yield Problem(reason, cause, fix, severity="warning")
+
+
+async def _place(job: Obj, cluster: Any) -> str:
+    with suppress(WindlassError):  # a tenant may not be allowed to read Queues
+        for entry in waiting_jobs(await cluster.get(QUEUES, queue_name(job), "") or {}):
+            if entry["job"] == job_key(job) and "place" in entry:
+                return f"place {entry['place']}"
+    return FAR_BACK
 
 
 CHECK = Check("queues", JOBS, examine)

@@ -15,11 +15,11 @@ from windlass.logs import get_logger
 from windlass.objects import get_controller_of, is_being_deleted, labels_of
 from windlass.plugin.interfaces.cluster_view import Placement, PodInfo, Simulation
 from windlass.plugin.interfaces.scheduler import SUCCESS, Code, PluginStatus, SchedulerHandle
-from windlass_queues.gangs import admission_of, has_claims, is_finishing, pods_to_stop, read_gang
+from windlass_queues.gangs import admission_of, has_claims, is_finishing, is_stopping, pods_to_stop, read_gang
 from windlass_queues.model import Gang, Plan, Wait
 from windlass_queues.names import PLUGIN, QUEUES, Reason, queue_name
 from windlass_queues.plan import plan_gangs
-from windlass_queues.status import job_key, job_status, places_of, queue_status, read_queue
+from windlass_queues.status import job_key, job_status, places_of, queue_status, read_queue, waiting_jobs
 from windlass_queues.writer import Write, Writer
 
 logger = get_logger(__name__)
@@ -115,8 +115,7 @@ class Dispatcher:
             self._wake()
 
     def _on_job(self, _event: str, old: ObjView | None, new: ObjView | None) -> None:
-        uid = new and new["metadata"]["uid"]
-        is_same = old is not None and old["metadata"]["uid"] == uid
+        is_same = old is not None and new is not None and old["metadata"]["uid"] == new["metadata"]["uid"]
         if old is not None and not is_same and old["metadata"]["uid"] in self._open:
             deleted = {**old["metadata"], "deletionTimestamp": old["metadata"]["creationTimestamp"]}
             self._open[old["metadata"]["uid"]] = {**old, "metadata": deleted}  # its pods still count
@@ -167,8 +166,6 @@ class Dispatcher:
         writes += self._status_writes(jobs, queues, plan)
         rest_seconds = (self._clock.monotonic() - began) * REST_FACTOR
         is_written = await self._writer.run(writes)
-        if plan.stop and is_written:
-            self._changed.set()  # the pods are deleted once their Job has the reason
         await self._clock.sleep(rest_seconds)
         if not is_written:
             return RETRY_SECONDS
@@ -178,7 +175,7 @@ class Dispatcher:
     def _read_gangs(self, queues: Mapping[str, Obj], simulation: Simulation) -> tuple[dict[Gang, ObjView], list[Write]]:
         """Return the Job of each gang, and the deletions that are due."""
         # Timestamps have whole seconds. The listed order keeps the order of arrival for the next leader.
-        listed = [entry["job"] for queue in queues.values() for entry in _waiting_jobs(queue)]
+        listed = [entry["job"] for queue in queues.values() for entry in waiting_jobs(queue)]
         sequences = {key: index for index, key in enumerate(listed)}
         now = self._clock.now().timestamp()
         jobs: dict[Gang, ObjView] = {}
@@ -223,9 +220,9 @@ class Dispatcher:
 
     async def _set_job_status(self, job: ObjView, status: Obj) -> None:
         await self._writer.set_status(self._jobs, job, status)
-        condition = admission_of({"status": status})
-        if condition["reason"] == Reason.STOPPING:
-            self._recorder.event(job, "Normal", "Requeued", condition["message"])
+        written = {"status": status}
+        if is_stopping(written):
+            self._recorder.event(job, "Normal", "Requeued", admission_of(written)["message"])
 
 
 def _bind(gang: Gang, placements: Sequence[Placement], jobs: dict[Gang, ObjView], simulation: Simulation) -> bool:
@@ -236,10 +233,6 @@ def _bind(gang: Gang, placements: Sequence[Placement], jobs: dict[Gang, ObjView]
         return False
     jobs[replace(gang, pending=(), placed=[*gang.placed, *placements])] = job
     return True
-
-
-def _waiting_jobs(queue: ObjView) -> list[Obj]:
-    return list((queue.get("status") or {}).get("waitingJobs") or ())
 
 
 def _job_reference(pod: ObjView) -> ObjView | None:
@@ -254,7 +247,8 @@ def _job_index(pod: ObjView) -> list[str]:
 
 def _job_facts(job: ObjView) -> tuple[object, ...]:
     status = job.get("status") or {}
-    return job["metadata"]["uid"], job["spec"], status.get("succeeded"), status.get("failedIndexes"), is_finishing(job)
+    progress = status.get("succeeded"), status.get("failedIndexes"), is_finishing(job), is_stopping(job)
+    return job["metadata"]["uid"], job["spec"], progress
 
 
 def _pod_facts(pod: ObjView | None) -> tuple[object, ...]:

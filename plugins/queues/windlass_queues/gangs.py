@@ -32,9 +32,14 @@ def is_finishing(job: ObjView) -> bool:
     return is_being_deleted(job) or any(is_condition_true(conditions, outcome) for outcome in outcomes)
 
 
+def is_stopping(job: ObjView) -> bool:
+    """Return whether a Job's pods on nodes are to be deleted."""
+    return bool(admission_of(job).get("reason") == Reason.STOPPING)
+
+
 def pods_to_stop(job: ObjView, pods: Sequence[Placement]) -> list[Placement]:
     """Return the pods that still have to be deleted because the Job was stopped."""
-    if admission_of(job).get("reason") != Reason.STOPPING:
+    if not is_stopping(job):
         return []
     return [placement for placement in pods if placement.node_name and not is_being_deleted(placement.pod.obj)]
 
@@ -45,11 +50,11 @@ def read_gang(job: ObjView, pods: Sequence[Placement], queue: ObjView | None, se
     on_nodes = [placement for placement in pods if placement.node_name]
     placed = [placement for placement in on_nodes if not is_being_deleted(placement.pod.obj)]
     leaving = [placement for placement in on_nodes if _is_terminating(placement.pod, now)]
-    is_stopping = is_being_deleted(job) or bool(pods_to_stop(job, pods))
-    if is_stopping:
+    is_leaving = is_being_deleted(job) or bool(pods_to_stop(job, pods))
+    if is_leaving:
         placed, leaving = [], [*placed, *leaving]
     succeeded = (job.get("status") or {}).get("succeeded") or 0
-    size = 0 if is_stopping else _size(job, succeeded, len(pending) + len(placed))
+    size = 0 if is_leaving else _size(job, succeeded, len(pending) + len(placed))
     return Gang(
         uid=job["metadata"]["uid"],
         queue=queue_name(job) or "",
@@ -109,6 +114,8 @@ def _obstacle(job: ObjView, queue: ObjView | None) -> Wait | None:
         return Wait(Reason.NO_QUEUE, f'Queue "{name}" does not exist')
     if not is_granted(queue, namespace):
         return Wait(Reason.NOT_GRANTED, f'Queue "{name}" is not granted to namespace {namespace}')
+    if is_stopping(job):  # the reason must change before new pods are bound, or they would be deleted too
+        return Wait(Reason.PODS, "waits for its pods to be replaced")
     return None
 
 

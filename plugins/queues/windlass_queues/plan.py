@@ -143,6 +143,10 @@ class _Planner:
             return None
         if not any(claimed[name] for name in names):
             claims.append((self._limit_free_at(gang), gang.demand))
+        if not exceeded(limit, used, gang.demand):
+            return Wait(
+                Reason.TURN, f"the rest of the Queue's limit is reserved for a Job ahead of it; {_DEADLINE_HINT}"
+            )
         needed, most = _describe_some(gang.demand, names), _describe_some(limit, names)
         return Wait(Reason.LIMIT, f"waits for {needed} within the Queue's limit of {most}")
 

@@ -21,12 +21,18 @@ HALF_LIFE_SECONDS = 24 * 3600
 MAX_LISTED_JOBS = 500
 MAX_PLACE_IN_JOB = 20
 """Each start changes the place of every Job behind it, so only the first Jobs are updated with theirs."""
+FAR_BACK = f"behind place {MAX_PLACE_IN_JOB}"
 MAX_MESSAGE_LENGTH = 500
 
 
 def job_key(job: ObjView) -> str:
     """Return `namespace/name`."""
     return f"{job['metadata']['namespace']}/{job['metadata']['name']}"
+
+
+def waiting_jobs(queue: ObjView) -> list[Obj]:
+    """Return the entries of a Queue's status for its waiting Jobs."""
+    return list((queue.get("status") or {}).get("waitingJobs") or ())
 
 
 def read_queue(queue: ObjView, now: float) -> Queue:
@@ -84,7 +90,7 @@ def job_status(job: ObjView, gang: Gang, plan: Plan, place: int | None, now: dat
 def _place_text(gang: Gang, place: int | None) -> str:
     if place is None:
         return ""
-    position = f"place {place}" if place <= MAX_PLACE_IN_JOB else f"behind place {MAX_PLACE_IN_JOB}"
+    position = f"place {place}" if place <= MAX_PLACE_IN_JOB else FAR_BACK
     return f'{position} in Queue "{gang.queue}": '
 
 

@@ -303,6 +303,24 @@ def test_plugins_page_shows_differences_and_a_plugin_adds_a_page(page, cluster, 
     expect(page.get_by_role("row", name="rare:7 1")).to_be_visible()
 
 
+def test_queues_page_shows_each_waiting_jobs_place(page, cluster, namespace):
+    spec = {"namespaces": [namespace], "limit": {"cpu": "1"}}
+    cluster.apply(
+        {"apiVersion": "scheduling.windlass.dev/v1", "kind": "Queue", "metadata": {"name": "lab"}, "spec": spec}
+    )
+    container = {"name": "main", "image": "web:1", "resources": {"requests": {"cpu": "1"}}}
+    template = {"spec": {"restartPolicy": "Never", "containers": [container]}}
+    for name in ("one", "two"):
+        metadata = {"name": name, "namespace": namespace, "labels": {"windlass.dev/queue": "lab"}}
+        cluster.apply({"apiVersion": "batch/v1", "kind": "Job", "metadata": metadata, "spec": {"template": template}})
+        cluster.wait_for("jobs", name, lambda job: job["status"].get("active"), namespace=namespace, seconds=SECONDS)
+    link(page, "Job queues").click()
+    expect(page.get_by_role("row").filter(has_text="within the Queue's limit")).to_contain_text(f"lab1{namespace}/two")
+    link(page, f"{namespace}/two").click()
+    expect(page.get_by_text('The Job is queued: place 1 in Queue "lab"')).to_be_visible()
+    cluster.delete("namespaces", namespace)
+
+
 def test_plugins_page_shows_the_clusters_plugins_and_a_failed_rollout(page, cluster):
     group = {"apiVersion": "cluster.windlass.dev/v1"}
     plugin = {"name": "demo", "version": "1", "requirement": "demo"}

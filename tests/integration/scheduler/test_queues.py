@@ -103,6 +103,18 @@ def test_a_gang_waits_whole_and_keeps_its_deadline(lab):
     lab.wait("gang", lambda it: is_condition_true(it["status"]["conditions"], "FailureTarget"))
 
 
+def test_the_diagnosis_has_the_exact_place_of_a_job_far_back(lab, monkeypatch):
+    monkeypatch.setattr("windlass_queues.status.MAX_PLACE_IN_JOB", 0)
+    lab.cluster.apply(queue("a"))
+    lab.submit(job("first", "a", pods=2))
+    lab.runs("first", 2)
+    lab.submit(job("last", "a"))
+    assert lab.waits("last", "WaitingForCapacity").startswith("behind place")
+    lab.cluster.wait_for(QUEUES, "a", lambda it: any("place" in entry for entry in it["status"].get("waitingJobs", ())))
+    [problem] = lab.get("/windlass.dev/diagnosis", params={"namespace": lab.namespace})["problems"]
+    assert 'queued: place 1 in Queue "a"' in problem["cause"]
+
+
 def test_preemption_stops_the_whole_gang_and_is_no_failure(lab):
     lab.cluster.apply(queue("a"), queue("b", guaranteed={"cpu": "4"}))
     lab.submit(job("borrower", "a", pods=2))

@@ -36,9 +36,9 @@ def task(name, gpus, at=0, runs=100, deadline=None, **more):
     return TraceTask(name, cpu_millis=1000, gpus=gpus, **times, **{"queue": "a", **more})
 
 
-def replay(machines, tasks, *queues):
+def replay(machines, tasks, *queues, config=None):
     workload = Workload(machines, tasks, queues or [queue("a")])
-    return compare_policies(workload, ["default"], mode="time", placements=True)["default"]
+    return compare_policies(workload, ["default"], mode="time", placements=True, config=config)["default"]
 
 
 def outcomes(machines, tasks, *queues):
@@ -229,7 +229,9 @@ def test_changes_of_leader_change_no_decision(seed, monkeypatch):
     rng = random.Random(seed)
     queues = [queue(name, guaranteed=4, promoteAfterSeconds=300) for name in "ab"]
     tasks = [replace(random_task(rng, number, "ab"), arrival_seconds=number // 3 * 40) for number in range(18)]
-    expected = starts(nodes(8, 4), tasks, *queues)
+    # DevicePacking learns the mix of pods again in each term, and may then choose other nodes.
+    config = {"windlass-scheduler": {"plugins": {"DevicePacking": {"enabled": False}}}}
+    expected = replay(nodes(8, 4), tasks, *queues, config=config)["runs"][0]["placements"]
     settle, scheduler_class, builders = Tasks.settle, replay_cluster._ReplayScheduler, []
 
     def build(*arguments, **options):
@@ -247,7 +249,7 @@ def test_changes_of_leader_change_no_decision(seed, monkeypatch):
 
     monkeypatch.setattr(replay_cluster, "_ReplayScheduler", build)
     monkeypatch.setattr(Tasks, "settle", settle_and_change_leader)
-    assert starts(nodes(8, 4), tasks, *queues) == expected
+    assert replay(nodes(8, 4), tasks, *queues, config=config)["runs"][0]["placements"] == expected
 
 
 def first_come_first_served(tasks, gpus):

@@ -17,7 +17,9 @@ from tests.meta.reference.markdown import anchor
 from windlass.client.manifests import apply_manifests, raise_for_failures
 from windlass.config import load_config
 from windlass.errors import WindlassError
+from windlass.plugin import hookspecs
 from windlass.plugin.loading.config import validate_section
+from windlass.plugin.loading.manager import PluginManager
 from windlass_scheduler.framework.profiles import load_frameworks
 
 ROOT = Path(__file__).parents[2]
@@ -83,9 +85,10 @@ def validate_configuration(path):
         assert name in schemas() or name in builtin_plugins(), f"there is no section {name}"
         section = validate_section(name, schemas().get(name), sections)
         if name == "windlass-scheduler":
-            hooks = (getattr(plugin, "register_scheduler_plugins", list) for plugin in builtin_plugins().values())
-            by_name = {registration.name: registration for hook in hooks for registration in hook()}
-            load_frameworks(list(by_name.values()), section)  # a placeholder and its replacement have one name
+            manager = PluginManager(probes_imports=False)
+            manager.load()
+            registered = manager.registrations(hookspecs.register_scheduler_plugins)
+            load_frameworks([owned.value for owned in registered], section)
 
 
 def test_every_toml_example_is_valid(tmp_path):

@@ -6,7 +6,7 @@ from dataclasses import dataclass
 
 from windlass.apimachinery.scheme import Resource
 from windlass.apimachinery.types import Obj
-from windlass.apis.core.v1.pods.references import referenced_names
+from windlass.apis.pod_references import referenced_names
 from windlass.apis.resources import PODS, REPLICASETS
 from windlass.client.client import path_of
 from windlass.errors import ApiError, ForbiddenError, NotFoundError

@@ -1,6 +1,6 @@
 """The node authorizer: an agent may access its own Node, Lease and pods and the objects they refer to, and read all Nodes."""
 
-from windlass.apis.core.v1.pods.references import referenced_names
+from windlass.apis.pod_references import referenced_names
 from windlass.plugin.interfaces.authn import Attributes, Decision, ObjectReader, Rules, UserInfo
 from windlass_auth.authz.node_devices import authorize_devices
 from windlass_auth.authz.node_storage import (

@@ -5,6 +5,7 @@ import random
 import sys
 from collections import Counter
 from dataclasses import replace
+from statistics import fmean
 from types import ModuleType
 
 import pytest
@@ -278,7 +279,9 @@ def overloaded(seed, count, gpus, load):
 
 @pytest.mark.long
 def test_backfill_lowers_the_bounded_slowdown_fivefold():
-    tasks = overloaded(seed=1, count=100, gpus=16, load=1.2)
-    result = replay(nodes(8, 8), tasks)
-    assert result["unplacedTasks"] == 0
-    assert 5 * result["meanBoundedSlowdown"] <= first_come_first_served(tasks, 16)
+    """Workloads of this size differ widely, so the means of five are compared."""
+    workloads = [overloaded(seed, count=100, gpus=16, load=1.2) for seed in range(5)]
+    results = [replay(nodes(8, 8), tasks) for tasks in workloads]
+    assert [result["unplacedTasks"] for result in results] == [0] * 5
+    in_order = fmean(first_come_first_served(tasks, 16) for tasks in workloads)
+    assert 5 * fmean(result["meanBoundedSlowdown"] for result in results) <= in_order

@@ -41,7 +41,7 @@ def test_a_removed_service_disappears_and_its_volume_stays(cluster):  # noqa: F8
     assert invoke("diff", "-f", "shop").exit_code == 1
     assert sum("not fully checked" in line for line in run("apply", "-f", "shop", "--dry-run")) == 1
     assert "shop" not in names(cluster, "namespaces")
-    run("apply", "-f", "shop", "-O", "profile=debug")
+    run("apply", "-f", "shop", "-O", "profile=debug", "--wait")
     assert invoke("diff", "-f", "shop/compose.yaml", "--prune").exit_code == 0
     write("shop/compose.yaml", WEB + DEBUG + DATABASE.replace("image: db", "image: db, profiles: [db]"))
     assert invoke("diff", "-f", "shop", "--prune", "--delete-data").exit_code == 0

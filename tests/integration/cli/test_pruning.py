@@ -8,7 +8,9 @@ import pytest
 from click.testing import CliRunner
 
 from tests.integration.cli.test_apply_command import DEPLOYMENT, cluster, config_map, names, run  # noqa: F401
+from windlass.apis.resources import CONFIGMAPS
 from windlass.cli.main import cli
+from windlass.client.manifests import apply_manifests
 from windlass_api.manifests.applyset import ID, KINDS, ApplySet
 
 pytestmark = pytest.mark.usefixtures("cluster")
@@ -38,6 +40,18 @@ def test_diff_shows_what_is_then_pruned(cluster):  # noqa: F811
     ]
     run("delete", "-f", "app")
     assert not [name for name in names(cluster, "configmaps") if name.startswith("windlass-applyset-app-")]
+
+
+def test_diff_ignores_what_a_controller_changes_after_the_dry_run(monkeypatch):
+    async def dry_run_then_annotate(client, *arguments, **options):
+        results = await apply_manifests(client, *arguments, **options)
+        await client.patch(CONFIGMAPS, "busy", {"metadata": {"annotations": {"seen": "yes"}}}, "default")
+        return results
+
+    write("busy.yaml", config_map("busy"))
+    run("apply", "-f", "busy.yaml")
+    monkeypatch.setattr("windlass_apps.commands.diff.apply_manifests", dry_run_then_annotate)
+    assert run("diff", "-f", "busy.yaml") == []
 
 
 def test_other_paths_are_other_files():

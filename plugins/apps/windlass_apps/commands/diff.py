@@ -56,7 +56,8 @@ def diff(
             apply_set=submission.apply_set,
         )
     )
-    changes = [result for result in results if result.action not in ("failed", "kept")]
+    # Reading an unchanged object again would only show what controllers have done since the dry run.
+    changes = [result for result in results if result.action not in ("failed", "kept", "unchanged")]
     differences = [line for result in changes for line in _compare(scope, result)]
     for line in differences:
         echo_styled(next(((line, style) for start, style in STYLES if line.startswith(start)), line))

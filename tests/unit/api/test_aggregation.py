@@ -119,7 +119,9 @@ async def test_groups_are_listed_by_their_priority(api, aggregation):
     assert [(one.group, one.version, one.document["freshness"]) for one in aggregation.remote_versions()] == [
         ("b.org", "v1", "Stale"), ("b.org", "v1beta1", "Stale"), ("a.org", "v1", "Current"),
     ]  # fmt: skip
-    assert [one["name"] for one in (await api.get("/apis"))["groups"]][-2:] == ["b.org", "a.org"]
+    groups = [one["name"] for one in (await api.get("/apis"))["groups"]]
+    own = [name for name in groups if name.endswith(".windlass.dev")]
+    assert groups[groups.index("b.org") :] == ["b.org", "a.org", *own]
 
 
 async def test_an_unchecked_one_from_a_backup_stops_nothing(api, upkeep):

@@ -8,6 +8,7 @@ import stat
 import subprocess
 import sys
 import time
+from concurrent.futures import ThreadPoolExecutor
 from dataclasses import replace
 from functools import partial
 from itertools import accumulate
@@ -45,6 +46,19 @@ def test_start_is_idempotent_and_stop_ends_it(table):
     table.stop("a", 10)
     assert not first.running
     assert table.get("a") is None
+
+
+def test_threads_that_share_the_table_each_get_their_own_response(table):
+    def is_rejected(op):
+        try:
+            table._connected().request(op)
+        except WindlassError:
+            return True
+        return False
+
+    table.start("a", SLEEPER)
+    with ThreadPoolExecutor(4) as pool:
+        assert list(pool.map(is_rejected, ["ping", "unknown"] * 200)) == [False, True] * 200
 
 
 def test_a_reused_pid_is_not_ours(table):

@@ -9,6 +9,7 @@ import select
 import signal
 import socket
 import struct
+import threading
 from contextlib import suppress
 from pathlib import Path
 from typing import Any
@@ -30,6 +31,8 @@ class Control:
         self._connection = connection
         self.pid: int = struct.unpack("3i", connection.getsockopt(socket.SOL_SOCKET, socket.SO_PEERCRED, 12))[0]
         self.revision = 0
+        self._lock = threading.Lock()
+        """Responses do not name their request, so a thread could otherwise read another's."""
 
     @classmethod
     def connect(cls, run_dir: Path) -> "Control | None":
@@ -49,7 +52,8 @@ class Control:
     def request(self, op: str, **arguments: Any) -> None:
         """Send a request and wait until it is carried out. Raises WindlassError."""
         try:
-            error = self._exchange({"op": op, **arguments}).get("error")
+            with self._lock:
+                error = self._exchange({"op": op, **arguments}).get("error")
         except OSError as cause:
             raise WindlassError(f"the supervisor (pid {self.pid}) did not respond: {cause}; try again") from cause
         if error:

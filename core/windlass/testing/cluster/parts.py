@@ -86,8 +86,10 @@ def import_parts() -> None:
     plugins = PluginManager(probes_imports=False)
     plugins.load(chosen_plugins(()))
     plugins.inventory()
-    with TemporaryDirectory() as directory:  # the API server's plugins import their implementations when it is built
+    with TemporaryDirectory() as directory:  # plugins import their implementations when they are built
         compose(ServerOptions(Path(directory), "memory://", (f"{HOST}:0",)), plugins, SystemClock())
+        for hook in (hookspecs.register_device_drivers, hookspecs.register_image_providers):
+            plugins.build_all(hook, {"state_dir": f"{directory}/node/drivers/any", "node_name": "node"})
     plugins.driver(hookspecs.register_runtimes, "hollow", {})
     _agent_builder()
 

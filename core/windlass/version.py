@@ -7,7 +7,7 @@ from contextlib import suppress
 from functools import cache
 from pathlib import Path
 
-__version__ = "0.3.0"
+__version__ = "0.4.0"
 
 KUBERNETES_RELEASE = "1.34.3"
 """The release whose API Windlass serves. `.ci/setup` reads this line, and installs the release as the tests' reference."""

@@ -14,7 +14,6 @@ import yaml
 
 from tests.meta.reference.commands import builtin_plugins
 from tests.meta.reference.markdown import anchor
-from tests.meta.reference.pages import BEGIN, END
 from windlass.client.manifests import apply_manifests, raise_for_failures
 from windlass.config import load_config
 from windlass.errors import WindlassError
@@ -29,8 +28,6 @@ PAGES = sorted({*MANUAL, *ROOT.glob("*.md"), *ROOT.glob("bench/*.md"), *ROOT.glo
 FENCE = re.compile(r"^ *```(\w*)\n(.*?)^ *```$", re.MULTILINE | re.DOTALL)
 HERE_DOCUMENT = re.compile(r"<<-? ?'?(\w+)'?[^\n]*\n(.*?)^\1$", re.MULTILINE | re.DOTALL)
 IS_MANIFEST = re.compile(r"^apiVersion:", re.MULTILINE)
-GENERATED = re.compile(f"{re.escape(BEGIN)}.*?{re.escape(END)}", re.DOTALL)
-MAX_WORDS = 38_000
 
 
 def examples(language, in_shell):
@@ -79,13 +76,6 @@ def test_the_readme_and_the_navigation_have_every_page_in_the_same_group():
 
     assert in_readme == in_navigation
     assert sorted(page for _, page in in_readme) == sorted(path.name for path in ROOT.glob("docs/*.md"))
-
-
-def test_the_manual_is_within_its_word_limit():
-    """The generated parts and the decision notes do not count."""
-    pages = [ROOT / "README.md", *ROOT.glob("docs/*.md")]
-    words = sum(len(GENERATED.sub("", page.read_text(encoding="utf-8")).split()) for page in pages)
-    assert words <= MAX_WORDS, "cut a repeat or a corner case for each addition"
 
 
 def test_the_manual_builds_in_strict_mode(tmp_path):

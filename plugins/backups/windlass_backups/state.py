@@ -6,49 +6,47 @@ from datetime import datetime
 from typing import TypeVar
 
 from windlass import Obj, ObjView
-from windlass.clock import parse_rfc3339
 from windlass.objects import from_label_selector, is_being_deleted, labels_of
 from windlass_backups.builtin_objects import is_short_lived
+from windlass_backups.last_good import LastGood, last_good
 from windlass_backups.names import FINISHED, Phase, phase_of
+from windlass_backups.ordering import is_future, order_of, time_of
 
 View = TypeVar("View", bound=ObjView)
 
 
 @dataclass(frozen=True, slots=True)
 class ClaimBackups:
-    """A claim's latest VolumeBackups: the one that succeeded, the one that failed, and one that has not finished."""
+    """A claim's latest VolumeBackups: the one that succeeded, the one that failed, and one that has not finished.
 
-    last_good: Obj | None
+    `taken` is the point in time of the last good backup that is not dated in the future, and so shows a real age.
+    """
+
+    last_good: LastGood | None
+    taken: datetime | None
     last_failure: Obj | None
     running: Obj | None
 
     @property
-    def taken(self) -> datetime | None:
-        """The point in time of the last good backup."""
-        return time_of(self.last_good) if self.last_good else None
-
-    @property
     def failure(self) -> Obj | None:
         """The last failed backup, unless one has succeeded since."""
-        if self.last_good and self.last_failure and time_of(self.last_good) > time_of(self.last_failure):
+        if self.last_good and self.last_failure and order_of(self.last_good.backup) > order_of(self.last_failure):
             return None
         return self.last_failure
 
 
-def time_of(backup: ObjView) -> datetime:
-    """Return the point in time of a good backup, when another one failed, or else when it was created."""
-    field = "pointInTime" if phase_of(backup) == Phase.SUCCEEDED else "completionTime"
-    return parse_rfc3339((backup.get("status") or {}).get(field) or backup["metadata"]["creationTimestamp"])
+def backups_of(claim_name: str, backups: Iterable[Obj]) -> list[Obj]:
+    """Select among a namespace's backups by the claim's name, since a restore or a move creates the claim again."""
+    return [backup for backup in backups if backup["spec"]["claimName"] == claim_name]
 
 
-def claim_state(claim: ObjView, backups: Iterable[Obj]) -> ClaimBackups:
-    """Summarize a claim's backups. They are matched by name, since a restore or a move creates the claim again."""
-    key = (claim["metadata"]["namespace"], claim["metadata"]["name"])
-    own = [backup for backup in backups if (backup["metadata"]["namespace"], backup["spec"]["claimName"]) == key]
-    # The revision orders backups of the same second.
-    own.sort(key=lambda backup: (time_of(backup), int(backup["metadata"].get("resourceVersion", 0))), reverse=True)
+def claim_state(claim: ObjView, backups: Iterable[Obj], now: datetime) -> ClaimBackups:
+    """Summarize the backups of one claim."""
+    own = sorted(backups, key=order_of, reverse=True)
+    datable = last_good((backup for backup in own if not is_future(time_of(backup), now)), claim, now)
     return ClaimBackups(
-        last_good=next((backup for backup in own if phase_of(backup) == Phase.SUCCEEDED), None),
+        last_good=last_good(own, claim, now),
+        taken=time_of(datable.backup) if datable else None,
         last_failure=next((backup for backup in own if phase_of(backup) == Phase.FAILED), None),
         running=next((backup for backup in own if phase_of(backup) not in FINISHED), None),
     )

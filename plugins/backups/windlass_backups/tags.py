@@ -20,7 +20,7 @@ CLAIM = "claim"
 NAME = "name"
 IS_SCHEDULED = "scheduled"
 STATUS = "status"
-STATUS_FIELDS = ("claim", "method", "node", "volumeName", "pointInTime", "pauseMilliseconds")
+STATUS_FIELDS = ("claim", "method", "node", "volumeName", "pointInTime", "sequence", "pauseMilliseconds")
 MAX_STATUS_CHARACTERS = 16 * 1024  # a tag is an argument of restic
 
 

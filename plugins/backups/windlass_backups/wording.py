@@ -4,7 +4,7 @@ from datetime import datetime
 
 from windlass import Obj, ObjView
 from windlass_backups.names import Phase, phase_of
-from windlass_backups.state import time_of
+from windlass_backups.ordering import is_future, time_of
 
 UNITS = ((2 * 86400, 86400, "days"), (7200, 3600, "h"), (120, 60, "min"))
 
@@ -21,7 +21,7 @@ def age_text(moment: datetime, now: datetime) -> str:
 def describe_backup(backup: ObjView, now: datetime) -> str:
     """Return a backup's name, point in time, age and size."""
     taken = time_of(backup)
-    details = f"{age_text(taken, now)} ago"
+    details = f"{age_text(now, taken)} in the future" if is_future(taken, now) else f"{age_text(taken, now)} ago"
     if phase_of(backup) == Phase.SUCCEEDED:
         details += f", {mebibytes(backup['status'].get('sizeBytes', 0))}"
     return f"backup {backup['metadata']['name']} of {taken:%Y-%m-%d %H:%M:%S} UTC ({details})"

@@ -11,7 +11,7 @@ from windlass_cluster.doctor.volume_backups import check_backups, describe_backu
 
 CREATED = {"creationTimestamp": "2026-01-01T00:00:00Z"}
 CLAIM = {
-    "metadata": {"name": "data", "namespace": "shop", **CREATED},
+    "metadata": {"name": "data", "namespace": "shop", "uid": "1", **CREATED},
     "spec": {"volumeName": "pv"},
     "status": {"phase": "Bound"},
 }
@@ -53,6 +53,19 @@ def reader(hour, repositories=(), backups=()):
         (3, [repository(schedule="@hourly")], [backup("Succeeded"), backup("Pending")], ["BackupAge", "BackupOverdue"]),
         (3, [repository(schedule="@hourly")], [backup("Succeeded"), backup("Running")], ["BackupAge"]),
         (3, [repository(schedule="@hourly", suspend=True)], [backup("Succeeded")], ["BackupAge"]),
+        (1, [repository(schedule="@hourly")], [backup("Succeeded", 23)], ["BackupAge", "BackupFromFuture"]),
+        (
+            3,
+            [repository(schedule="@hourly")],
+            [backup("Succeeded", 23)],
+            ["BackupAge", "BackupFromFuture", "BackupOverdue"],
+        ),
+        (
+            3,
+            [repository(schedule="@hourly")],
+            [backup("Succeeded"), backup("Succeeded", 23)],
+            ["BackupAge", "BackupOverdue"],
+        ),
         (3, [repository(schedule="@hourly")], [backup("Failed")], ["BackupMissing", "BackupFailed"]),
     ],
 )

@@ -30,7 +30,7 @@ from windlass_backups.names import (
     exclude_free_volumes,
     phase_of,
 )
-from windlass_backups.state import time_of
+from windlass_backups.ordering import time_of
 
 LOST = f"{GROUP}/lost-with"
 """Annotation of a volume whose data is in no backup: its node. No node has it as a label, so no pod can use the volume."""

@@ -12,7 +12,7 @@ from windlass.commands import Connection
 from windlass_backups.commands import session
 from windlass_backups.lookups import items
 from windlass_backups.names import BACKUPS, TEMPORARY, phase_of
-from windlass_backups.state import time_of
+from windlass_backups.ordering import is_future, order_of, time_of
 from windlass_backups.wording import age_text, mebibytes
 
 HEADER = ("NAMESPACE", "CLAIM", "BACKUP", "STATUS", "AGE", "SIZE", "MESSAGE")
@@ -27,7 +27,7 @@ async def list_(*, client: Client, connection: Connection, claim: str, all_names
     """List the backups of every claim or of one, oldest first, and the claims that have none."""
     namespace = "" if all_namespaces else session.namespace_of(connection, namespace)
     now = datetime.now(UTC)
-    backups = sorted(await items(client, BACKUPS, namespace), key=time_of)
+    backups = sorted(await items(client, BACKUPS, namespace), key=order_of)
     rows = [_row(backup, now) for backup in backups]
     backed_up = {row[:2] for row in rows}
     for found in await items(
@@ -50,7 +50,7 @@ def _row(backup: Obj, now: datetime) -> tuple[str, ...]:
         backup["spec"]["claimName"],
         backup["metadata"]["name"],
         phase_of(backup),
-        age_text(time_of(backup), now),
+        "<future>" if is_future(time_of(backup), now) else age_text(time_of(backup), now),
         mebibytes(status["sizeBytes"]) if "sizeBytes" in status else "",
         " ".join(status.get("message", "").split()),
     )

@@ -15,12 +15,12 @@ from windlass.commands import Connection
 from windlass.objects import annotations_of
 from windlass.objects.volumes import PROVISIONED_BY
 from windlass_backups.commands import session
-from windlass_backups.commands.lineage import lineage_warning
 from windlass_backups.commands.moving import Group, find_groups, run_moves
+from windlass_backups.last_good import last_good
 from windlass_backups.lookups import by_name, find, items
 from windlass_backups.moves.model import is_old_copy
 from windlass_backups.names import BACKUPS, REPOSITORIES
-from windlass_backups.state import claim_state
+from windlass_backups.state import backups_of
 from windlass_backups.wording import describe_backup
 
 PROBE_SECONDS = 2.0
@@ -34,7 +34,8 @@ PROBE_SECONDS = 2.0
 @click.option(
     "--force",
     is_flag=True,
-    help="Ignore PodDisruptionBudgets, delete pods that no controller replaces, and allow --from-backup on a running node.",
+    help="Ignore PodDisruptionBudgets, and delete pods that no controller replaces. "
+    "With --from-backup, accept a running node and an empty backup.",
 )
 @session.timeout_option
 @session.namespace_option
@@ -107,11 +108,15 @@ async def _show_losses(client: Client, groups: Sequence[Group]) -> None:
     for group in groups:
         backups = await items(client, BACKUPS, group.namespace)
         for claim in group.claims:
-            backup = claim_state(claim, backups).last_good
-            loss = f"loses what was written after {describe_backup(backup, now)}" if backup else "has no good backup"
-            click.echo(f"claim {group.namespace}/{claim['metadata']['name']} on node {group.node} {loss}", err=True)
-            if backup and (warning := lineage_warning(backup, claim, backups, now)):
-                click.echo(warning, err=True)
+            name = claim["metadata"]["name"]
+            subject = f"claim {group.namespace}/{name} on node {group.node}"
+            chosen = last_good(backups_of(name, backups), claim, now)
+            if chosen is None:
+                click.echo(f"{subject} has no good backup", err=True)
+                continue
+            click.echo(f"{subject} loses what was written after {describe_backup(chosen.backup, now)}", err=True)
+            for warning in filter(None, (chosen.objection, *chosen.warnings)):
+                click.echo(f"warning: {warning}", err=True)
 
 
 def _confirm(node: str) -> bool:

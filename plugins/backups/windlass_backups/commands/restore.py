@@ -10,11 +10,11 @@ from windlass.client import Client
 from windlass.commands import Connection
 from windlass.objects.volumes import is_bound, is_owned
 from windlass_backups.commands import session
-from windlass_backups.commands.lineage import earlier_backups, lineage_warning
 from windlass_backups.commands.moving import move_request, run_moves
+from windlass_backups.last_good import last_good
 from windlass_backups.lookups import find, items
 from windlass_backups.names import BACKUPS, GROUP, RESTORE_NOW, RESTORES, Phase, phase_of
-from windlass_backups.state import claim_state
+from windlass_backups.state import backups_of
 from windlass_backups.wording import describe_backup, describe_task
 
 ADVICE = "`windlass volumes list -n {}` shows the backups"
@@ -70,17 +70,15 @@ async def restore(  # noqa: PLR0913 - one per option
 
 
 async def _last_good_backup(client: Client, namespace: str, claim: str) -> Obj:
-    now, backups = datetime.now(UTC), await items(client, BACKUPS, namespace)
-    backup = claim_state({"metadata": {"namespace": namespace, "name": claim}}, backups).last_good
-    if backup is None:
+    backups = backups_of(claim, await items(client, BACKUPS, namespace))
+    chosen = last_good(backups, await find(client, PERSISTENTVOLUMECLAIMS, claim, namespace), datetime.now(UTC))
+    if chosen is None:
         raise WindlassError(f"claim {claim} has no good backup; {ADVICE.format(namespace)}")
-    with_data = [other for other in earlier_backups(backup, backups) if other["status"].get("sizeBytes")]
-    if with_data and not backup["status"].get("sizeBytes"):
-        problem = f"{describe_backup(backup, now)} is empty, but {describe_backup(with_data[0], now)} is not"
-        raise WindlassError(f"{problem}; choose one with --backup")
-    if warning := lineage_warning(backup, await find(client, PERSISTENTVOLUMECLAIMS, claim, namespace), backups, now):
-        click.echo(warning, err=True)
-    return backup
+    if chosen.objection:
+        raise WindlassError(f"{chosen.objection}; choose one with --backup")
+    for warning in chosen.warnings:
+        click.echo(f"warning: {warning}", err=True)
+    return chosen.backup
 
 
 async def _named_backup(client: Client, namespace: str, claim: str, backup_name: str) -> Obj:

@@ -12,7 +12,7 @@ from windlass.objects.volumes import READ_WRITE_ONCE_POD, is_bound, storage_clas
 from windlass_backups.controllers import placement, snapshots, temporaries
 from windlass_backups.controllers.catalog import is_spoiled
 from windlass_backups.controllers.cluster import BY_CLAIM, Cluster, claim_key, status_of
-from windlass_backups.controllers.obstacles import FailedError, NotYetError
+from windlass_backups.controllers.obstacles import FailedError, NotYetError, ObstacleError
 from windlass_backups.controllers.tasks import RECHECK_SECONDS, TEMPORARY_RESOURCES, TaskLoop, check_ready
 from windlass_backups.names import (
     BACKUPS,
@@ -26,7 +26,8 @@ from windlass_backups.names import (
     phase_of,
     temporary_name,
 )
-from windlass_backups.state import choose_repository, time_of
+from windlass_backups.ordering import distance, next_sequence, order_of, time_of
+from windlass_backups.state import choose_repository
 
 PREPARATION = {Method.COPY: timedelta(minutes=5), Method.SNAPSHOT: timedelta(hours=1)}
 KEPT_FAILURES = 3
@@ -85,12 +86,13 @@ class Backups(TaskLoop):
 
     async def _trim_failures(self, key: str, backups: list[Obj]) -> float | None:
         """Delete old failures, and return when to look again."""
-        failures = sorted((backup for backup in backups if phase_of(backup) == Phase.FAILED), key=time_of)
-        recent = self.cluster.clock.now() - SPOILED_LIFETIME
-        expired = [old for old in failures[:-KEPT_FAILURES] if not is_spoiled(old) or time_of(old) < recent]
+        failures = sorted((backup for backup in backups if phase_of(backup) == Phase.FAILED), key=order_of)
+        now = self.cluster.clock.now()
+        surplus = failures[:-KEPT_FAILURES]
+        expired = [old for old in surplus if not is_spoiled(old) or distance(time_of(old), now) > SPOILED_LIFETIME]
         lifetime_seconds = None
         if failures and self.cluster.claims.get(*split_key(key)) is None:
-            lifetime_seconds = (time_of(failures[-1]) + FAILURE_LIFETIME - self.cluster.clock.now()).total_seconds()
+            lifetime_seconds = (FAILURE_LIFETIME - distance(time_of(failures[-1]), now)).total_seconds()
             if lifetime_seconds <= 0:
                 expired, lifetime_seconds = failures, None
         for backup in expired:
@@ -130,6 +132,7 @@ class Backups(TaskLoop):
             "reason": None,
             "message": None,
             "startTime": cluster.now(),
+            "sequence": self._next_sequence(backup),
             "repository": name,
             "clusterID": cluster.id(),
             "namespaceUID": namespace["metadata"]["uid"],
@@ -140,6 +143,15 @@ class Backups(TaskLoop):
             await self.write(backup, started)
         if SCHEDULED not in labels_of(backup):
             self._requests[name, namespace["metadata"]["name"]].append(cluster.clock.monotonic())
+
+    async def fail(self, task: Obj, obstacle: ObstacleError) -> None:
+        """End a backup. One that has not started gets a number too, so that no earlier success hides its failure."""
+        numbered = {"sequence": self._next_sequence(task), **status_of(task)}
+        await super().fail({**task, "status": numbered}, obstacle)
+
+    def _next_sequence(self, backup: Obj) -> int:
+        finished = (other for other in self.tasks.by_index(BY_CLAIM, *claim_key(backup)) if phase_of(other) in FINISHED)
+        return next_sequence(finished, self.cluster.clock.now())
 
     def _check_limits(self, backup: Obj, repository: Obj) -> None:
         name, namespace, spec = repository["metadata"]["name"], backup["metadata"]["namespace"], repository["spec"]
@@ -166,7 +178,7 @@ class Backups(TaskLoop):
         try:
             await prepare(backup, *self._source(backup))
         except NotYetError as obstacle:
-            if self.cluster.clock.now() - parse_rfc3339(status["startTime"]) < PREPARATION[status["method"]]:
+            if distance(parse_rfc3339(status["startTime"]), self.cluster.clock.now()) < PREPARATION[status["method"]]:
                 raise
             raise FailedError("Timeout", f"gave up while {obstacle}") from obstacle
 

@@ -11,7 +11,8 @@ from windlass import Obj
 from windlass.client import own_key
 from windlass.clock import parse_rfc3339
 from windlass_backups.controllers.cluster import BY_CLAIM, Cluster, status_of
-from windlass_backups.state import claim_state, is_scheduled, time_of
+from windlass_backups.ordering import time_of
+from windlass_backups.state import claim_state, is_scheduled
 
 
 class BackupMetrics(Collector):
@@ -43,9 +44,9 @@ class BackupMetrics(Collector):
         for claim in self._cluster.claims.list():
             backups = self._cluster.backups.by_index(BY_CLAIM, *own_key(claim))
             if backups or self._is_scheduled(claim):
-                state = claim_state(claim, backups)
+                state = claim_state(claim, backups, self._cluster.clock.now())
                 labels = (claim["metadata"]["namespace"], claim["metadata"]["name"])
-                success.add_metric(labels, time_of(state.last_good).timestamp() if state.last_good else 0)
+                success.add_metric(labels, state.taken.timestamp() if state.taken else 0)
                 failure.add_metric(labels, time_of(state.last_failure).timestamp() if state.last_failure else 0)
         yield from (success, failure)
 

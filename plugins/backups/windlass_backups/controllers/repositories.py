@@ -174,7 +174,7 @@ class Repositories:
 
     def _seconds_until_check(self, repository: Obj) -> float:
         status = status_of(repository)
-        due = due_time(repository, "checkSchedule", "lastCheckTime")
+        due = due_time(repository, "checkSchedule", "lastCheckTime", self._cluster.clock.now())
         conditions = (find_condition(status.get("conditions"), name) or {} for name in ("Checked", "Pruned"))
         if any(condition.get("status") == "False" for condition in conditions):
             last = status.get("lastCheckTime") or repository["metadata"]["creationTimestamp"]

@@ -44,6 +44,7 @@ from windlass_backups.names import (
     phase_of,
     temporary_name,
 )
+from windlass_backups.ordering import distance
 
 IDLE_RECHECK_SECONDS = 30.0
 RETRY_AFTER = timedelta(minutes=1)
@@ -127,7 +128,7 @@ class Restores(TaskLoop):
     async def _retry(self, claim: Obj, restore: Obj) -> None:
         status = restore["status"]
         failed_at = parse_rfc3339(status.get("completionTime") or restore["metadata"]["creationTimestamp"])
-        if status.get("reason") in FINAL_REASONS or self.cluster.clock.now() < failed_at + RETRY_AFTER:
+        if status.get("reason") in FINAL_REASONS or distance(failed_at, self.cluster.clock.now()) < RETRY_AFTER:
             return
         if status.get("reason") in PLACEMENT_REASONS:
             # This is how a provisioner asks the scheduler for another node.

@@ -6,7 +6,7 @@ from datetime import UTC, datetime, timedelta
 from windlass import Obj, ObjView
 from windlass.objects import labels_of
 from windlass_backups.names import SCHEDULED
-from windlass_backups.state import time_of
+from windlass_backups.ordering import time_of
 
 PERIODS = {"hourly": "%Y%j%H", "daily": "%Y%j", "weekly": "%G%V", "monthly": "%Y%m"}
 KEPT_INCARNATIONS = 3

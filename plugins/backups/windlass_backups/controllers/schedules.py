@@ -11,18 +11,21 @@ from windlass.objects import annotations_of, is_being_deleted, labels_of
 from windlass.objects.schedules import Schedule
 from windlass_backups.controllers.cluster import BY_CLAIM, Cluster, status_of
 from windlass_backups.names import BACKUPS, FINISHED, IMPORTED, REPOSITORIES, SCHEDULED, phase_of
+from windlass_backups.ordering import MAX_CLOCK_SKEW, is_future
 from windlass_backups.state import is_scheduled
 
 MAX_PREFIX_LENGTH = 200
-MAX_SLEEP_SECONDS = 3600.0
+MAX_SLEEP_SECONDS = 60.0
 """A timer does not notice that the clock was set."""
 
 
-def due_time(repository: ObjView, schedule_field: str, last_field: str) -> datetime:
+def due_time(repository: ObjView, schedule_field: str, last_field: str, now: datetime) -> datetime:
     """Return when one of a repository's schedules is due next. That may be in the past."""
     spec = repository["spec"]
-    last = status_of(repository).get(last_field) or repository["metadata"]["creationTimestamp"]
-    return Schedule(spec[schedule_field], spec.get("timeZone", "")).next_after(parse_rfc3339(last))
+    last = parse_rfc3339(status_of(repository).get(last_field) or repository["metadata"]["creationTimestamp"])
+    if is_future(last, now):
+        return now  # the time of the last run is unknown, and a new run replaces it
+    return Schedule(spec[schedule_field], spec.get("timeZone", "")).next_after(last)
 
 
 def backup_name(claim_name: str, repository_name: str, moment: datetime) -> str:
@@ -50,22 +53,23 @@ class Schedules:
         repository = cluster.repositories.get("", name)
         if repository is None or not repository["spec"].get("schedule") or repository["spec"].get("suspend"):
             return None
-        now, due = cluster.clock.now(), due_time(repository, "schedule", "lastScheduleTime")
+        now = cluster.clock.now()
+        due = due_time(repository, "schedule", "lastScheduleTime", now)
         if now < due:
             return min((due - now).total_seconds(), MAX_SLEEP_SECONDS)
         for claim in cluster.claims.list():
-            if self._needs_backup(claim, repository, due):
+            if self._needs_backup(claim, repository, due, now):
                 await self._create(claim, name, now)
         await cluster.patch(REPOSITORIES, repository, {"status": {"lastScheduleTime": rfc3339(now)}}, "status")
         return None
 
-    def _needs_backup(self, claim: Obj, repository: Obj, due: datetime) -> bool:
+    def _needs_backup(self, claim: Obj, repository: Obj, due: datetime, now: datetime) -> bool:
         namespace = self._cluster.namespaces.get("", claim["metadata"]["namespace"])
         if namespace is None or is_being_deleted(namespace) or not is_scheduled(claim, namespace, repository):
             return False
         for backup in self._cluster.backups.by_index(BY_CLAIM, *own_key(claim)):
             # An interrupted round has served some of the claims already.
-            is_of_round = parse_rfc3339(backup["metadata"]["creationTimestamp"]) >= due
+            is_of_round = due <= parse_rfc3339(backup["metadata"]["creationTimestamp"]) <= now + MAX_CLOCK_SKEW
             is_of_schedule = labels_of(backup).get(SCHEDULED) == repository["metadata"]["name"]
             is_ours = is_of_schedule and IMPORTED not in annotations_of(backup)
             if is_ours and (phase_of(backup) not in FINISHED or is_of_round):

@@ -44,6 +44,7 @@ class VolumeBackupStatus(tasks.TaskStatus):
     method = Str("Snapshot reads a clone. Copy pauses the containers for a last pass.", enum=tuple(map(str, Method)))
     claim = Nested("The claim when it was backed up.", BackedUpClaim)
     point_in_time = Time("The backup has everything that was written before this time.")
+    sequence = Int("Orders the backups of a claim, even if a clock was wrong.", bits=64, minimum=0)
     pause_milliseconds = Int("How long the containers were paused.", minimum=0)
     size_bytes = Int("Total size of the files.", bits=64, minimum=0)
 

@@ -29,7 +29,9 @@ class VolumeMoveSpec(ObjectSchema):
     node_name = tasks.object_name("The target. By default, the scheduler chooses another node that suits the pods.")
     from_backup = Bool("Whether to treat the node as lost: use the last good backups, and lose what was written since.")
     backup_name = tasks.object_name("A VolumeBackup that replaces the data of this claim alone, on the same node.")
-    force = Bool("Whether to ignore PodDisruptionBudgets, and to delete pods that no controller replaces.")
+    force = Bool(
+        "Whether to ignore PodDisruptionBudgets, delete pods without a controller, and accept an empty backup."
+    )
 
 
 class MovedVolume(ObjectSchema):
@@ -39,6 +41,7 @@ class MovedVolume(ObjectSchema):
     claim_uid = Str("UID of the claim before the move.", data_key="claimUID", required=True)
     old_volume = Str("The PersistentVolume that it had, which is kept.", required=True)
     backup_name = Str("The VolumeBackup that is restored.", required=True)
+    warnings = ListOf("Why that may not be the backup that you want.", Str(""))
     new_volume = Str("The PersistentVolume that it gets.")
     new_claim = Str("The claim that replaces it, as JSON.")
 

@@ -8,6 +8,7 @@ from windlass.apis.resources import PERSISTENTVOLUMECLAIMS, PERSISTENTVOLUMES, P
 from windlass.objects import annotations_of, find_condition, get_controller_of, is_being_deleted
 from windlass.objects.volumes import SELECTED_NODE, claim_ref, is_bound, requested
 from windlass_backups import names
+from windlass_backups.last_good import last_good
 from windlass_backups.moves import objects
 from windlass_backups.moves.model import (
     FINALIZER,
@@ -24,7 +25,7 @@ from windlass_backups.moves.model import (
 from windlass_backups.moves.steps import MoveFailedError, Plan, View, Write, finalizers_of, with_finalizers
 from windlass_backups.moves.switch import plan_switch
 from windlass_backups.names import BACKUPS, MOVES, RESTORES, Phase
-from windlass_backups.state import claim_state
+from windlass_backups.state import backups_of
 from windlass_backups.wording import describe_task
 
 PLACEMENT_SECONDS = 45.0
@@ -105,22 +106,21 @@ def _check_pods(view: View, group: Sequence[str]) -> None:
 
 def _entry(view: View, claim_name: str) -> Obj:
     claim = view.inventory.claims[claim_name]
-    backup_name = view.move["spec"].get("backupName")
+    entry = {"claimName": claim_name, "claimUID": claim["metadata"]["uid"], "oldVolume": claim["spec"]["volumeName"]}
     if is_live(view.move):
-        backup_name = objects.name_for(view.move, claim_name, "last")
-    elif backup_name:
-        if backup_name not in view.backups or names.phase_of(view.backups[backup_name]) != Phase.SUCCEEDED:
-            raise MoveFailedError("NoBackup", f"VolumeBackup {backup_name} does not exist or has not succeeded")
-    elif backup := claim_state(claim, view.backups.values()).last_good:
-        backup_name = backup["metadata"]["name"]
-    else:
+        return entry | {"backupName": objects.name_for(view.move, claim_name, "last")}
+    if name := view.move["spec"].get("backupName"):
+        if names.phase_of(view.backups.get(name, {})) != Phase.SUCCEEDED:
+            raise MoveFailedError("NoBackup", f"VolumeBackup {name} does not exist or has not succeeded")
+        return entry | {"backupName": name}
+    chosen = last_good(backups_of(claim_name, view.backups.values()), claim, view.now)
+    if chosen is None:
         raise MoveFailedError("NoBackup", f"claim {claim_name} has no good backup")
-    return {
-        "claimName": claim_name,
-        "claimUID": claim["metadata"]["uid"],
-        "oldVolume": claim["spec"]["volumeName"],
-        "backupName": backup_name,
-    }
+    if chosen.objection and not view.move["spec"].get("force"):
+        advice = "Use --force to move it empty. `windlass volumes restore --backup` then brings the other one back"
+        raise MoveFailedError("EmptyBackup", f"{chosen.objection}. {advice}")
+    warnings = {"warnings": list(chosen.warnings)} if chosen.warnings else {}
+    return entry | {"backupName": chosen.backup["metadata"]["name"], **warnings}
 
 
 def _check_unchanged(view: View) -> None:

@@ -13,6 +13,7 @@ from windlass_backups.moves.groups import Inventory
 from windlass_backups.moves.model import MovePhase, volumes_of
 from windlass_backups.moves.objects import placement_name
 from windlass_backups.names import MOVES
+from windlass_backups.ordering import distance
 
 
 class Write(NamedTuple):
@@ -55,7 +56,7 @@ class View:
     @property
     def phase_seconds(self) -> float:
         """How long the move has been in its phase."""
-        return (self.now - parse_rfc3339(self.move["status"]["phaseTime"])).total_seconds()
+        return distance(parse_rfc3339(self.move["status"]["phaseTime"]), self.now).total_seconds()
 
     def set_status(self, **fields: Any) -> Plan:
         """Change fields of the status."""

@@ -15,6 +15,7 @@ from windlass_apps.diagnosis import Check, Problem
 from windlass_backups.builtin_objects import is_short_lived
 from windlass_backups.moves.model import OLD_COPY, is_old_copy
 from windlass_backups.names import BACKUPS, REPOSITORIES, Phase, phase_of
+from windlass_backups.ordering import is_future, time_of
 from windlass_backups.state import ClaimBackups, claim_state, is_scheduled
 from windlass_backups.wording import age_text, describe_backup, describe_task
 
@@ -44,7 +45,7 @@ async def examine_claim(claim: Obj, cluster: Any) -> AsyncIterator[Problem]:
             )
     if not repositories and not by_claim:
         return
-    state = claim_state(claim, by_claim.get(name, ()))
+    state = claim_state(claim, by_claim.get(name, ()), cluster.now)
     for problem in _explain(state, f"{name} -n {namespace}", cluster.now):
         yield problem
     if repositories and not state.failure:
@@ -65,10 +66,17 @@ async def _backups_by_claim(namespace: str, cluster: Any) -> Mapping[str, list[O
 
 def _explain(state: ClaimBackups, arguments: str, now: datetime) -> Iterator[Problem]:
     back_up = f"`windlass volumes backup {arguments}`"
-    if state.last_good and state.taken:
-        evidence = [f"last good {describe_backup(state.last_good, now)}"]
-        cause = f"Its last good backup is {age_text(state.taken, now)} old."
-        yield Problem("BackupAge", cause, f"For a newer one, run {back_up}.", severity="note")
+    if chosen := state.last_good:
+        evidence = [f"last good {describe_backup(chosen.backup, now)}", *filter(None, [chosen.objection])]
+        evidence += chosen.warnings
+        taken = time_of(chosen.backup)
+        age = "of unknown age" if is_future(taken, now) else f"{age_text(taken, now)} old"
+        yield Problem(
+            "BackupAge", f"Its last good backup is {age}.", f"For a newer one, run {back_up}.", severity="note"
+        )
+        if is_future(taken, now):
+            cause = f"Its last good backup is dated {age_text(now, taken)} in the future."
+            yield Problem("BackupFromFuture", cause, f"Correct the clocks, and run {back_up}.", severity="warning")
         fix = f"If the node is lost, `windlass volumes move {arguments} --from-backup` restores that backup on another."
         yield Problem("VolumeNodeLost", "", fix, evidence, extends=True)
     else:
@@ -87,7 +95,10 @@ def _overdue(claim: Obj, state: ClaimBackups, repositories: Sequence[Obj], now: 
     if state.running and phase_of(state.running) == Phase.RUNNING:
         return
     for repository in repositories:
-        since = max(state.taken or _created(claim), _created(repository))
+        starts = [
+            start for start in (state.taken or _created(claim), _created(repository)) if not is_future(start, now)
+        ]
+        since = max(starts, default=now)
         if repository["spec"].get("suspend") or not (due := _missed(repository, "schedule", since, now)):
             continue
         cause = f"Its backup to repository {repository['metadata']['name']} was due {age_text(due, now)} ago."

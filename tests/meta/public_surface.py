@@ -21,6 +21,7 @@ import pluggy
 RECORD = Path(__file__).with_suffix(".json")
 PACKAGES = ["plugin.interfaces", "plugin.hostfs", "plugin.hostnet", "testing.conformance", "objects"]
 MODULES = ["kinds", "client", "apis.resources", "commands", "operators", "plugin.reports"]
+MODULES += [f"plugin.{name}" for name in ("apiserver", "formats", "node_workers", "traces")]
 MODULES += [
     "errors",
     "aio",
@@ -111,7 +112,8 @@ def exported(module):
 
 
 def importable_names():
-    modules = ["windlass", "windlass_dashboard", *(f"windlass.{name}" for name in (*MODULES, *PACKAGES))]
+    modules = ["windlass", "windlass_dashboard", "windlass_apps.diagnosis"]
+    modules += [f"windlass.{name}" for name in (*MODULES, *PACKAGES)]
     for package in (f"windlass.{name}" for name in PACKAGES):
         modules += [found.name for found in pkgutil.iter_modules(import_module(package).__path__, f"{package}.")]
     return {(module, name) for module in modules for name in exported(import_module(module))} - INTERNAL

@@ -7,7 +7,7 @@ from pathlib import Path
 
 ROOT = Path(__file__).parents[3]
 INSTALLED = ROOT / "build/reference"
-PREVIOUS_RELEASE = "1826f778"
+PREVIOUS_RELEASE = "35ab9448"
 
 
 def previous_windlass(outside, release=PREVIOUS_RELEASE):

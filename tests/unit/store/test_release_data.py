@@ -1,4 +1,4 @@
-"""The SQLite file, the backup and the options that release 0.1.0 wrote open whole."""
+"""The SQLite file, the backup and the options that earlier releases wrote open whole."""
 
 import shutil
 
@@ -13,6 +13,8 @@ from windlass.store.backup.transfer import restore
 from windlass.store.sqlite import SqliteStore
 from windlass_cluster.cluster import Cluster
 
+COMPLETE = [stored.RELEASE, stored.RELEASE_0_3_0]
+
 
 async def forget_identity(path):
     """Let a server with new keys open a store, because the recorded cluster's keys are not kept."""
@@ -22,7 +24,7 @@ async def forget_identity(path):
     await store.close()
 
 
-@pytest.mark.parametrize("release", [stored.RELEASE, stored.LATER_RELEASE], ids=lambda path: path.name)
+@pytest.mark.parametrize("release", [*COMPLETE, stored.LATER_RELEASE], ids=lambda path: path.name)
 async def test_sqlite_file(tmp_path, release):
     path = tmp_path / "state.db"
     stored.unpack(release / "state.db.gz", path)
@@ -37,19 +39,24 @@ async def test_sqlite_file(tmp_path, release):
         await stored.check_served(server, items)
 
 
-async def test_backup(tmp_path):
+@pytest.mark.parametrize("release", COMPLETE, ids=lambda path: path.name)
+async def test_backup(tmp_path, release):
     store = SqliteStore(tmp_path / "state.db")
     await store.start()
-    with open_backup(stored.RELEASE / "cluster.backup", str) as (file, keys):
+    with open_backup(release / "cluster.backup", str) as (file, keys):
         await restore(store, file)
     items = (await store.list("")).items
     await store.close()
-    assert (stored.hashes(stored.fingerprints(items)), keys) == (stored.hashes(stored.recorded("sqlite")), {})
+    expected = stored.hashes(stored.recorded("sqlite", release))
+    expected.pop(identity.KEY, None)  # a backup can be restored under other keys
+    assert stored.hashes(stored.fingerprints(items)) == expected
+    assert keys == {}
     async with serving(tmp_path) as server:
         await stored.check_served(server, items)
 
 
-def test_options(tmp_path):
-    shutil.copy(stored.RELEASE / "cluster.json", tmp_path)
+@pytest.mark.parametrize("release", COMPLETE, ids=lambda path: path.name)
+def test_options(tmp_path, release):
+    shutil.copy(release / "cluster.json", tmp_path)
     cluster = Cluster.load(DataDir(tmp_path))
     assert (cluster.store, cluster.runtime, cluster.node_name, cluster.port) == ("sqlite", "hollow", "node1", 6443)

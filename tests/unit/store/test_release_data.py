@@ -48,7 +48,7 @@ async def test_backup(tmp_path, release):
     items = (await store.list("")).items
     await store.close()
     expected = stored.hashes(stored.recorded("sqlite", release))
-    expected.pop(identity.KEY, None)  # a backup can be restored under other keys
+    expected.pop("windlass.dev/clusters/_/identity", None)  # a backup omits it
     assert stored.hashes(stored.fingerprints(items)) == expected
     assert keys == {}
     async with serving(tmp_path) as server:

@@ -6,7 +6,7 @@ word from it is shown only if the spec or a ConfigMap has it too.
 
 import re
 from collections.abc import Iterator, Sequence
-from urllib.parse import unquote
+from urllib.parse import quote, quote_plus, unquote, unquote_plus
 
 from windlass_apps.diagnosis.causes.settings import Settings, sources_of
 from windlass_apps.diagnosis.wording import MAX_LINE_LENGTH
@@ -32,8 +32,9 @@ class Censor:
         is_too_long = sum(map(len, values)) > MAX_SECRET_LENGTH
         self.is_blind = is_too_long or any(source not in settings.data for source in secrets)
         self._settings = settings
-        self._values = [] if is_too_long else [value.lower() for value in values]
-        self._parts = {part for value in self._values for part in _parts(value)}
+        searched = [] if is_too_long else values
+        self._values = [value.lower() for value in searched]
+        self._parts = {part for value in searched for part in _parts(value)}
         for value in settings.variables.values():
             if value.text and (value.source is None or value.source.kind != "Secret"):
                 self._parts.discard(value.text.lower())  # the spec shows it
@@ -74,12 +75,15 @@ class Censor:
 
 
 def _parts(value: str) -> set[str]:
+    """Return what to hide of a value, in lower case."""
     lines = [line.strip() for line in value.splitlines()]
     parts = {value.strip(), *lines, *_ASSIGNED.findall(value), *_HOST_AND_PORT.findall(value)}
     parts.update(words[1].strip(";'\"") for words in map(str.split, lines) if len(words) == 2)  # `requirepass x`
     for rest in _URL.findall(value):
         parts.update(re.split(r"[:@/?&=,]", rest))
-    parts |= {unquote(part) for part in parts}
+    # A program decodes the password in a URL, and encodes one to build a URL.
+    parts |= {decode(part) for part in parts for decode in (unquote, unquote_plus)}
+    parts = {form.lower() for part in parts for form in (part, quote(part, safe=""), quote_plus(part))}
     for host in filter(None, map(_HOST.fullmatch, list(parts))):
         parts |= {host[1], host[0].partition(":")[0]}  # the name of its Service, and the host without the port
     return {part for part in parts if len(part) > 1}

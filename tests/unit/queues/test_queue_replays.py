@@ -121,6 +121,33 @@ def test_priority_goes_before_recent_use_and_that_before_arrival():
     assert sorted(found, key=found.get) == ["first", "urgent", "other-queue", "same-queue"]
 
 
+@pytest.mark.parametrize(("weights", "running"), [((1, 1), (4, 4)), ((3, 1), (6, 2)), ((1, 7), (1, 7))])
+def test_queues_share_the_cluster_by_weight(weights, running):
+    tasks = [task("first", 8, runs=10, queue="other")]
+    tasks += [task(f"{name}{number}", 1, at=1, queue=name) for name in "ab" for number in range(8)]
+    queues = [queue(name, weight=weight) for name, weight in zip("ab", weights, strict=True)]
+    found = starts(nodes(8), tasks, queue("other"), *queues)
+    assert Counter(name[0] for name, start in found.items() if start == 10) == dict(zip("ab", running, strict=True))
+
+
+def test_recent_use_is_divided_by_the_weight():
+    tasks = [task("used-more", 6, runs=HOUR), task("used-less", 2, runs=HOUR, queue="b")]
+    tasks += [task("light", 8, at=1, queue="b"), task("heavy", 8, at=2)]
+    found = starts(nodes(8), tasks, queue("a", weight=6), queue("b"))
+    assert found["heavy"] < found["light"]
+
+
+@pytest.mark.parametrize("has_other_borrower", [False, True])
+def test_a_queue_never_preempts_its_own_jobs(has_other_borrower):
+    """No guarantee covers a Job without GPUs, and as the latest to start it would be the first victim."""
+    tasks = [replace(task("own", 0, at=int(has_other_borrower)), cpu_millis=32_000)]
+    tasks += [replace(task("other", 0, queue="b"), cpu_millis=32_000)] * has_other_borrower
+    tasks += [replace(task("owner", 4, at=10, priority=10), cpu_millis=32_000 if has_other_borrower else 64_000)]
+    found = outcomes(nodes(8), tasks, queue("a", guaranteed=4), queue("b"))
+    assert [name for name, outcome in found.items() if outcome["preemptions"]] == ["other"] * has_other_borrower
+    assert found["owner"]["startSeconds"] == (10 if has_other_borrower else 100)
+
+
 def test_a_queue_reclaims_its_guarantee_from_as_few_borrowers_as_possible():
     tasks = [
         task("covered", 4, runs=1000),

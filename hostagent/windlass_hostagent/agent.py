@@ -310,7 +310,8 @@ class HostAgent:
             if self.context.services is not None:
                 group.create_task(self.context.services.run(), name="services")
             for worker in self.settings.workers:
-                group.create_task(WorkerRunner(worker, self.context, informer, self.pods).run(), name=worker.name)
+                runner = WorkerRunner(worker, self.context, informer, self.pods, self.settings.maintenance.eviction)
+                group.create_task(runner.run(), name=worker.name)
             group.create_task(informer.run(), name="pods")
             group.create_task(self.pods.run(informer.wait_synced), name="workers")
 

@@ -16,6 +16,7 @@ CONTROLLERS = [
     "statefulset",
 ]  # fmt: skip
 CLAIM_SPEC = {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Mi"}}}
+PLENTY_OF_SPACE = {"device": "1", "neededBytes": 5, "spareBytes": 1000}
 
 
 def claim(name, **metadata):
@@ -51,6 +52,7 @@ class FakeTasks:
     def __init__(self):
         self.data, self.stored = {}, {}
         self.fails = lambda _task: False
+        self.space = PLENTY_OF_SPACE
         self._seconds = itertools.count()
 
     async def finish(self, client, namespace=""):
@@ -65,6 +67,8 @@ class FakeTasks:
         spec, namespace = task["spec"], task["metadata"]["namespace"]
         found = await client.get(PERSISTENTVOLUMECLAIMS, spec["claimName"], namespace)
         volume = found["spec"]["volumeName"]
+        if spec.get("checkOnly"):
+            return {"phase": "Succeeded", "space": self.space}
         if "backupName" in spec:
             self.data[volume] = self.stored[namespace, spec["backupName"]]
             return {"phase": "Succeeded"}

@@ -53,6 +53,13 @@ class WorkerNode(Protocol):
         """
         ...
 
+    async def eviction_thresholds(self, path: str) -> tuple[int, int]:
+        """Return the free bytes and inodes below which the agent evicts pods, for the file system of a path.
+
+        Both are 0 for a file system that the agent does not watch, such as a volume's own. Raises OSError.
+        """
+        ...
+
     async def exec(
         self, pod: ObjView, container: str, command: Sequence[str], *, timeout_seconds: float
     ) -> "ExecResult":

@@ -6,11 +6,12 @@ separate option: `memory.available=1m30s`.
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
+from pathlib import Path
 
 from windlass import ConfigError
 from windlass.apimachinery import durations
 from windlass.apimachinery.quantity import int_value
-from windlass_hostagent.stats.sample import NodeSample
+from windlass_hostagent.stats.sample import NodeSample, read_filesystem
 
 DEFAULT_HARD = (
     "memory.available<100Mi,nodefs.available<10%,nodefs.inodesFree<5%,imagefs.available<15%,pid.available<10%"
@@ -125,6 +126,22 @@ def signals(sample: NodeSample) -> dict[str, tuple[int, int]]:
         if filesystem.inodes:  # some file systems report no inode counts
             found[name] = (filesystem.inodes_free, filesystem.inodes)
     return found
+
+
+def disk_floors(path: str, nodefs: str, imagefs: str, thresholds: Sequence[Threshold]) -> tuple[int, int]:
+    """Return the bytes and inodes that must stay free on a path's file system. Blocks. Raises OSError."""
+    watched = {"nodefs": nodefs, "imagefs": imagefs}
+    device, found = Path(path).stat().st_dev, read_filesystem(path)
+    # The runtime may report a directory that it has not created yet, or one in another mount namespace.
+    names = [name for name, place in watched.items() if Path(place).exists() and Path(place).stat().st_dev == device]
+
+    def floor(measure: str, capacity: int) -> int:
+        signal_names = [f"{name}.{measure}" for name in names]
+        return max(
+            (threshold.floor(capacity) for threshold in thresholds if threshold.signal in signal_names), default=0
+        )
+
+    return floor("available", found.capacity), floor("inodesFree", found.inodes)
 
 
 def shortages(sample: NodeSample, thresholds: Sequence[Threshold]) -> list[Shortage]:

@@ -6,9 +6,11 @@ from contextlib import asynccontextmanager
 
 from windlass import Obj, ObjView, RuntimeDriverError, VolumeDriverError
 from windlass.client import Informer
+from windlass.plugin.hostfs.threads import in_own_thread
 from windlass.plugin.interfaces.runtime import ContainerState, ContainerStatus, ExecResult
 from windlass.plugin.node_workers import ClaimMount
 from windlass.rules.claimed_volumes import claim_of
+from windlass_hostagent.eviction.thresholds import Threshold, disk_floors
 from windlass_hostagent.pausing.pauses import freezer_file
 from windlass_hostagent.pods.context import AgentContext
 from windlass_hostagent.pods.observation import LABEL_UID
@@ -32,7 +34,13 @@ def containers_mounting(pod: Obj, volume: str, *, only_writers: bool = False) ->
 class AgentNode:
     """One worker's view. `managed_pods` also returns static pods, and deleted pods whose containers still run."""
 
-    def __init__(self, context: AgentContext, informer: Informer, managed_pods: Callable[[], Sequence[Obj]]) -> None:
+    def __init__(
+        self,
+        context: AgentContext,
+        informer: Informer,
+        managed_pods: Callable[[], Sequence[Obj]],
+        thresholds: Sequence[Threshold],
+    ) -> None:
         self.name = context.node_name
         self.client = context.client
         self.clock = context.clock
@@ -40,6 +48,7 @@ class AgentNode:
         self._context = context
         self._informer = informer
         self._managed_pods = managed_pods
+        self._thresholds = tuple(thresholds)
 
     def pods(self) -> Sequence[Obj]:
         """Return the node's pods in the API."""
@@ -71,6 +80,12 @@ class AgentNode:
                 raise VolumeDriverError(f"claim {claim} has volumeMode Block; only Filesystem is supported")
             mounts.append(ClaimMount(pod, published.path, containers_mounting(pod, volume)))
         return mounts
+
+    async def eviction_thresholds(self, path: str) -> tuple[int, int]:
+        """Return the free bytes and inodes below which the agent evicts pods, for the file system of a path."""
+        data_dir = str(self._context.data_dir)
+        images = (await self._context.runtime.status()).image_filesystem or data_dir
+        return await in_own_thread(disk_floors, path, data_dir, images, self._thresholds)
 
     async def _started(self, wanted: set[tuple[str, str]]) -> list[ContainerStatus]:
         """Return the attempts of containers, given by pod uid and name, that run or have run."""

@@ -6,6 +6,7 @@ from contextlib import suppress
 from windlass import Obj
 from windlass.client import Informer
 from windlass.plugin.node_workers import NodeWorker
+from windlass_hostagent.eviction.manager import EvictionPolicy
 from windlass_hostagent.extensions import Extension
 from windlass_hostagent.pods.context import AgentContext
 from windlass_hostagent.pods.manager import PodManager
@@ -19,12 +20,17 @@ class WorkerRunner:
     """Isolates one worker's failures from the agent. Create it before the informer runs."""
 
     def __init__(
-        self, worker: Extension[NodeWorker], context: AgentContext, informer: Informer, pods: PodManager
+        self,
+        worker: Extension[NodeWorker],
+        context: AgentContext,
+        informer: Informer,
+        pods: PodManager,
+        eviction: EvictionPolicy,
     ) -> None:
         self._worker = worker
         self._state_dir = context.data_dir / worker.name
         self._adopted = pods.adopted
-        self._node = AgentNode(context, informer, pods.pods)
+        self._node = AgentNode(context, informer, pods.pods, [*eviction.hard, *eviction.soft])
         self._due = asyncio.Event()
         informer.on_event(self._on_pod)
         if context.volumes is not None:

@@ -8,6 +8,7 @@ from windlass.objects.volumes import claim_of
 from windlass_backups.names import AFTER_COMMAND, BEFORE_COMMAND, COMMAND_CONTAINER
 
 TIMEOUT_SECONDS = 60.0
+MAX_OUTPUT_BYTES = 500
 
 
 @dataclass(frozen=True, slots=True)
@@ -37,6 +38,11 @@ def commands_of(pod: ObjView, claim_name: str) -> PodCommands | None:
     states = [*(status.get("containerStatuses") or ()), *(status.get("initContainerStatuses") or ())]
     is_running = any(state["name"] == name and "running" in state.get("state", {}) for state in states)
     return PodCommands(name, before, after) if is_running else None
+
+
+def hidden_output(process: str) -> str:
+    """Return what a status has instead of a command's output. The role `view` reads it, but may read no Secret."""
+    return f"Its output may contain secrets, so only the log of {process} has it. Try the command with `windlass exec`"
 
 
 def _in_shell(script: str | None) -> tuple[str, ...]:

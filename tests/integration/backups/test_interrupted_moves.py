@@ -127,7 +127,7 @@ def test_no_pod_ever_gets_an_empty_or_outdated_volume(windlass_module_cluster, s
     for name in world.claims:
         world.request("VolumeBackup", name, claimName=name)
     cluster.run(lambda client: world.tasks.finish(client, world.namespace))
-    failing = world.rng.choice(["-first", "-last", "-new"])
+    failing = world.rng.choice(["-first", "-check", "-last", "-new"])
     world.tasks.fails = lambda task: scenario == "failure" and task["metadata"]["name"].endswith(failing)
     cancel_in = world.rng.choice(["Preparing", "Stopping", "Copying", "Switching"]) if scenario == "cancel" else ""
     world.request("VolumeMove", "move", claimName="data-db-0", fromBackup=scenario == "lost")

@@ -5,7 +5,6 @@ import errno
 import mmap
 import os
 import random
-import shutil
 import stat
 import struct
 import subprocess
@@ -14,7 +13,6 @@ import threading
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import asynccontextmanager, nullcontext, suppress
 from pathlib import Path
-from types import SimpleNamespace
 
 import pytest
 
@@ -25,6 +23,7 @@ from windlass_backups.copying.building import build_tree
 from windlass_backups.copying.mirror import PROGRAM, consistent_mirror
 from windlass_backups.copying.passes import Passes
 
+PLENTY = 1 << 40
 SECRET = b"outside the volume"
 ANY = 0xFFFFFFFF
 ACL = struct.pack("<I" + "HHI" * 5, 2, 1, 7, ANY, 2, 5, 1234, 4, 5, ANY, 16, 5, ANY, 32, 0, ANY)
@@ -134,7 +133,7 @@ async def test_the_mirror_is_of_the_pause_and_is_removed(volume, tmp_path):
     with ThreadPoolExecutor(1) as writer:
         writer.submit(application.run)
         try:
-            async with consistent_mirror(str(volume), tmp_path / "mirrors/claim", pause) as mirrored:
+            async with consistent_mirror(str(volume), tmp_path / "mirrors/claim", pause, PLENTY) as mirrored:
                 assert [describe(tmp_path / "mirrors/claim")] == at_pause
                 assert mirrored.pause_seconds > 0
         finally:
@@ -219,17 +218,16 @@ def test_a_volume_that_was_replaced_is_an_error(volume):
         finish(passes, volume)
 
 
-def test_the_copy_leaves_a_tenth_of_the_disk_free(volume, monkeypatch):
+def test_the_copy_must_fit_into_the_spare_space(volume, monkeypatch):
     (volume / "file").write_bytes(os.urandom(5 << 19))
     monkeypatch.setattr(content, "clone", lambda *_: False)
-    monkeypatch.setattr(shutil, "disk_usage", lambda _: SimpleNamespace(total=100 << 20, free=11 << 20))
-    with pytest.raises(OSError, match=r"needs 3 MiB .* only 1 MiB"):
-        program.check_space(str(volume), volume.with_name("store"))
+    with pytest.raises(OSError, match=r"needs 3 MiB .* only 1 MiB .* discard"):
+        program.check_space(str(volume), volume.with_name("store"), 1 << 20)
 
 
 async def test_a_failure_is_named_and_leaves_nothing(tmp_path):
     with pytest.raises(BackupError, match=f"cannot copy the volume: .*{os.strerror(errno.ENOENT)}"):
-        async with consistent_mirror(str(tmp_path / "absent"), tmp_path / "mirrors/claim", nullcontext):
+        async with consistent_mirror(str(tmp_path / "absent"), tmp_path / "mirrors/claim", nullcontext, PLENTY):
             pass
     assert list((tmp_path / "mirrors").iterdir()) == []
 
@@ -242,13 +240,16 @@ async def test_cancellation_in_the_pause_leaves_nothing(volume, tmp_path):
 
     (volume / "file").write_text("text")
     with pytest.raises(TimeoutError):
-        async with asyncio.timeout(None) as scope, consistent_mirror(str(volume), tmp_path / "mirrors/claim", pause):
+        async with (
+            asyncio.timeout(None) as scope,
+            consistent_mirror(str(volume), tmp_path / "mirrors/claim", pause, PLENTY),
+        ):
             pass
     assert list((tmp_path / "mirrors").iterdir()) == []
 
 
 def test_the_copying_process_exits_with_the_agent(volume, tmp_path):
-    command = [*PROGRAM, volume, tmp_path / "store", tmp_path / "mirror"]
+    command = [*PROGRAM, volume, tmp_path / "store", tmp_path / "mirror", str(PLENTY)]
     assert subprocess.run(command, input=b"", capture_output=True, check=False, timeout=60).returncode == 1
 
 
@@ -257,6 +258,6 @@ def test_a_volume_that_hangs_is_an_error(volume, tmp_path):
         "import signal, sys; from windlass_backups.copying import program; program.STALL_SECONDS = 0.05;"
         "program.check_space = lambda *_: signal.pause(); program._main(*sys.argv[1:])"
     )
-    command = [sys.executable, "-c", script, volume, tmp_path / "store", tmp_path / "mirror"]
+    command = [sys.executable, "-c", script, volume, tmp_path / "store", tmp_path / "mirror", str(PLENTY)]
     with subprocess.Popen(command, stdin=subprocess.PIPE, stderr=subprocess.PIPE) as copier:
         assert b"has not responded" in copier.stderr.read()

@@ -3,6 +3,8 @@
 import asyncio
 import shutil
 from contextlib import asynccontextmanager
+from types import SimpleNamespace
+from unittest.mock import AsyncMock
 
 import pytest
 import pytest_asyncio
@@ -50,6 +52,7 @@ class Node:
         self.repository = Repository(str(create_repository(directory / "repository")), {"password": PASSWORD})
         self.by_name, self.steps, self.hanging = {}, [], set()
         self.changed = asyncio.Event()
+        self.thresholds = (0, 0)
 
     def pods(self):
         return list(self.by_name.values())
@@ -62,11 +65,14 @@ class Node:
         pods = [pod for pod in self.pods() if pod["spec"]["volumes"][0]["persistentVolumeClaim"]["claimName"] == claim]
         return [ClaimMount(pod, str(self.directory / claim), ["holder"]) for pod in pods]
 
+    async def eviction_thresholds(self, path):
+        return self.thresholds
+
     async def exec(self, pod, container, command, *, timeout_seconds):
         self.steps.append(command[-1])
         if command[-1] in self.hanging:
             await asyncio.Event().wait()
-        return ExecResult(int(command[-1] == "fail"), b"\x1b[31mno")
+        return ExecResult(int(command[-1] == "fail"), b"\x1b[31mpassword")
 
     @asynccontextmanager
     async def pause(self, namespace, claim, *, max_seconds):
@@ -83,10 +89,10 @@ class Node:
         self.by_name["app"] = build_pod("app", metadata=metadata, spec=spec, status=status)
         self.changed.set()
 
-    async def assign(self, claim, snapshot_id="", **status):
+    async def assign(self, claim, snapshot_id="", spec=None, **status):
         """Assign a backup, or with `snapshot_id` a restore."""
         (self.directory / claim).mkdir(exist_ok=True)
-        resource, spec = BACKUPS, {"claimName": claim}
+        resource, spec = BACKUPS, {"claimName": claim, **(spec or {})}
         fields = {"method": "Copy", "claim": {"uid": "u", "storage": "1Gi"}}
         if snapshot_id:
             resource, spec, fields = RESTORES, {**spec, "backupName": "any"}, {"snapshotID": snapshot_id}
@@ -173,6 +179,82 @@ async def test_a_restore_needs_its_namespaces_snapshot_and_an_empty_unused_volum
     assert list((node.directory / "new").iterdir()) == []
 
 
+@pytest.fixture
+def disk(node, monkeypatch):
+    """A node's disk of 1,000 blocks of 4 KiB, of which 150 and 10 inodes must stay free. Tests set what is free."""
+    disk = SimpleNamespace(f_blocks=1000, f_frsize=4096, f_bavail=1000, f_files=1000, f_favail=1000)
+    monkeypatch.setattr("windlass_backups.node.disks.os", SimpleNamespace(statvfs=lambda _path: disk))
+    node.thresholds = (150 * 4096, 10)
+    return disk
+
+
+async def back_up_blocks(node, count):
+    """Back up files of one byte, each of which takes a block."""
+    (node.directory / "data").mkdir()
+    for number in range(count):
+        (node.directory / "data" / str(number)).write_text("x")
+    return (await node.run("data"))["snapshotID"]
+
+
+async def test_a_restore_starts_only_if_it_stays_above_the_eviction_thresholds(node, disk):
+    snapshot_id = await back_up_blocks(node, 20)
+    disk.f_bavail = 179
+    status = await node.run("new", snapshot_id)
+    assert (status["reason"], "windlass volumes discard" in status["message"]) == ("NodeFull", True)
+    disk.f_bavail, disk.f_favail = 180, 29
+    assert "needs 20 inodes" in (await node.run("new", snapshot_id))["message"]
+    disk.f_files = 0  # as on Btrfs
+    space = (await node.run("new", snapshot_id, spec={"checkOnly": True}))["space"]
+    assert (space["neededBytes"], space["spareBytes"]) == (20 * 4096, 20 * 4096)
+    assert list((node.directory / "new").iterdir()) == []
+
+    node.thresholds, disk.f_bavail = (0, 0), 19  # a volume with its own file system
+    assert (await node.run("new", snapshot_id))["reason"] == "VolumeFull"
+    disk.f_bavail = 20
+    assert (await node.run("new", snapshot_id))["phase"] == "Succeeded"
+
+
+async def test_a_backup_without_a_footprint_is_measured_by_restic(node, disk):
+    (node.directory / "data").mkdir()
+    (node.directory / "data/file").write_bytes(b"x" * 40_000)
+    (node.directory / "data/link").hardlink_to(node.directory / "data/file")
+    snapshot = await node.repository.backup(node.directory / "data", series="old", tags={"namespace-uid": "n"})
+    assert (await node.run("new", snapshot.id, spec={"checkOnly": True}))["space"]["neededBytes"] == 40_000
+
+
+@pytest.mark.parametrize(("keeps_holes", "phase"), [(False, "Failed"), (True, "Succeeded")])
+async def test_holes_count_only_if_restic_fills_them(node, disk, monkeypatch, keeps_holes, phase):
+    (node.directory / "data").mkdir()
+    with (node.directory / "data/image").open("wb") as file:
+        file.seek(8 << 20)
+        file.write(b"end")
+    snapshot_id = (await node.run("data"))["snapshotID"]
+    monkeypatch.setattr(Repository, "keeps_holes", AsyncMock(return_value=keeps_holes))
+    assert (await node.run("new", snapshot_id, spec={"checkOnly": True}))["phase"] == phase
+
+
+async def test_a_restore_stops_and_frees_its_space_when_others_fill_the_disk(node, disk, monkeypatch):
+    async def restore(_repository, _snapshot, directory, **_options):
+        fill(directory / "partial")
+        disk.f_bavail = 160
+        await asyncio.Event().wait()
+
+    snapshot_id = await back_up_blocks(node, 1)
+    monkeypatch.setattr(Repository, "restore", restore)
+    (node.directory / "new/lost+found").mkdir(parents=True)
+    assert "stopped before it filled" in (await node.run("new", snapshot_id))["message"]
+    assert [path.name for path in (node.directory / "new").iterdir()] == ["lost+found"]
+
+
+async def test_a_backup_does_not_fill_the_node_with_its_copy_or_its_repository(node, disk):
+    fill(node.directory / "data")
+    disk.f_bavail = 160
+    assert (await node.run("data"))["reason"] == "Full"
+    node.add_application("data")
+    assert (await node.run("data"))["reason"] == "NodeFull"
+    assert (node.steps, list((node.directory / "state/mirrors").iterdir())) == ([], [])
+
+
 @pytest.mark.parametrize(
     ("before", "after", "steps"), [("fail", "unlock", ["fail", "unlock"]), ("", "fail", ["pause", "resume", "fail"])]
 )
@@ -180,7 +262,8 @@ async def test_a_failed_command_fails_the_backup(node, before, after, steps):
     node.add_application("data", before, after)
     status = await node.run("data")
     assert (status["phase"], status["reason"], node.steps) == ("Failed", "CommandFailed", steps)
-    assert status["message"].isprintable()
+    assert "password" not in status["message"]
+    assert "exit code 1" in status["message"]
     assert await node.repository.snapshots() == []
 
 

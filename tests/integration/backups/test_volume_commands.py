@@ -8,7 +8,7 @@ import pytest
 
 from tests.support import volume_moves
 from tests.support.pods import pod_manifest
-from tests.support.volume_moves import CONTROLLERS, TASKS, claim, mounting, workload
+from tests.support.volume_moves import CONTROLLERS, PLENTY_OF_SPACE, TASKS, claim, mounting, workload
 from tests.unit.apps.commands.conftest import user  # noqa: F401
 from windlass import ApiError
 from windlass.apis import resources
@@ -36,7 +36,7 @@ def repository(user):
         {"apiVersion": REPOSITORIES.api_version, "kind": "BackupRepository", "metadata": {"name": "main"}, "spec": spec}
     )
     yield
-    TASKS.fails = lambda _task: False
+    TASKS.fails, TASKS.space = lambda _task: False, PLENTY_OF_SPACE
     user.cluster.delete("namespaces", user.namespace)
 
 
@@ -144,6 +144,39 @@ def test_restore_notices_a_claim_that_was_created_again(user):
     TASKS.data[volume_of(user)] = "initialized"
     user.ok("volumes backup data-db-0")
     assert f"its predecessor has backup {good}" in user("volumes restore data-db-0 --to second --lazy").err
+
+
+def test_move_from_an_empty_backup_needs_force(user):
+    start_database(user)
+    TASKS.data[volume_of(user)] = "rows"
+    user.ok("volumes backup data-db-0")
+    del TASKS.data[volume_of(user)]
+    user.ok("volumes backup data-db-0")
+    user.create(move_request("", {"claimName": "data-db-0", "fromBackup": True}) | {"metadata": {"name": "lost"}})
+    user.wait("volumemoves", "lost", lambda move: move.get("status", {}).get("reason") == "EmptyBackup")
+    done = user("volumes move data-db-0 --from-backup --force")
+    assert (done.code, "is empty, but backup" in done.err) == (0, True)
+
+
+@pytest.mark.parametrize(
+    ("command", "space", "message"),
+    [
+        ("move data-db-0", None, "Upgrade it first"),
+        ("move data-db-0", {"device": "1", "neededBytes": 600, "spareBytes": 1000}, "windlass volumes discard"),
+        ("move data-db-0", "fails", "VolumeRestore"),
+        ("move data-db-0 --from-backup --force", "fails", "VolumeRestore"),
+        ("restore data-db-0 --to data-db-0 --overwrite", "fails", "VolumeRestore"),
+    ],
+)
+def test_no_pod_stops_for_a_backup_that_does_not_fit(user, command, space, message):
+    start_database(user, "data", "log")
+    pod = user.get("pods", "db-0")["metadata"]["uid"]
+    user.ok("volumes backup data-db-0")
+    user.ok("volumes backup log-db-0")
+    TASKS.fails, TASKS.space = lambda task: space == "fails" and "backupName" in task["spec"], space
+    done = user(f"volumes {command}")
+    assert (done.code, message in done.err.splitlines()[-1]) == (1, True), done.err
+    assert user.get("pods", "db-0")["metadata"]["uid"] == pod
 
 
 def test_node_is_emptied_onto_one_that_suits_the_pod(user):

@@ -6,6 +6,7 @@ from types import SimpleNamespace
 
 import pytest
 
+from windlass_backups.moves.model import OLD_COPY
 from windlass_backups.reports.diagnosis import examine_claim, examine_repository
 from windlass_cluster.doctor.volume_backups import check_backups, describe_backups
 
@@ -72,6 +73,15 @@ def reader(hour, repositories=(), backups=()):
 async def test_claim(hour, repositories, backups, reasons):
     problems = [problem async for problem in examine_claim(CLAIM, reader(hour, repositories, backups))]
     assert [problem.reason for problem in problems if not problem.extends] == reasons
+
+
+@pytest.mark.parametrize(("annotations", "fixes"), [({}, 0), ({OLD_COPY: "node1"}, 1)])
+async def test_claim_without_a_volume_is_pointed_to_old_copies(annotations, fixes):
+    volume = {"metadata": {"annotations": annotations}, "status": {"phase": "Released"}}
+    problems = [problem async for problem in examine_claim({**CLAIM, "spec": {}, "status": {}}, reader(1, [volume]))]
+    assert [(found.reason, "volumes discard" in found.fix) for found in problems] == [
+        ("ProvisioningFailed", True)
+    ] * fixes
 
 
 def test_repository_reports_a_failed_or_overdue_check():

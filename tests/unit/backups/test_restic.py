@@ -2,6 +2,7 @@
 
 import asyncio
 import os
+import stat
 import subprocess
 import sys
 from dataclasses import replace
@@ -12,6 +13,8 @@ import pytest
 
 from tests.support.restic import PASSWORD, create_repository, describe_tree, fill
 from tests.support.waiting import eventually
+from windlass.plugin.hostfs import trees
+from windlass_backups.node import footprint
 from windlass_backups.restic import process
 from windlass_backups.restic import repository as module
 from windlass_backups.restic.errors import ResticError
@@ -90,6 +93,31 @@ async def test_an_empty_directory_is_a_backup(repository, tmp_path, target):
     (tmp_path / "empty").mkdir(mode=0o710)
     await repository.restore(await repository.backup(tmp_path / "empty", series="db", tags={}), target)
     assert describe_tree(target) == describe_tree(tmp_path / "empty")
+
+
+async def test_a_directory_with_only_a_socket_is_an_empty_backup(repository, tmp_path, target):
+    (tmp_path / "run").mkdir()
+    os.mknod(tmp_path / "run/app.sock", stat.S_IFSOCK)
+    await repository.restore(await repository.backup(tmp_path / "run", series="db", tags={}), target)
+    assert list(target.iterdir()) == []
+    (tmp_path / "run/link").symlink_to("app.sock")
+    await repository.restore(await repository.backup(tmp_path / "run", series="db", tags={}), target)
+    assert [path.name for path in target.iterdir()] == ["link"]
+
+
+async def test_a_restore_takes_no_more_than_its_footprint(repository, tmp_path, target):
+    source = fill(tmp_path / "sparse")
+    with (source / "image").open("wb") as file:
+        for mebibytes in (0, 3, 16):
+            file.seek(mebibytes << 20)
+            file.write(b"data")
+    expected = footprint.measure(source)
+    await repository.restore(await repository.backup(source, series="db", tags={}), target)
+    used = trees.measure(str(target))
+    assert expected.inodes == used.inodes - 1
+    assert expected.sparse_bytes < 2 << 20 < 16 << 20 < expected.full_bytes
+    needed_bytes = expected.sparse_bytes if await repository.keeps_holes() else expected.full_bytes
+    assert used.bytes == pytest.approx(needed_bytes, abs=footprint.CHUNK_BYTES + (64 << 10))
 
 
 async def test_an_incomplete_snapshot_is_never_listed_and_only_its_owner_prunes_it(repository, source, monkeypatch):

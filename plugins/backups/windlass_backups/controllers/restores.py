@@ -45,12 +45,13 @@ from windlass_backups.names import (
     temporary_name,
 )
 from windlass_backups.ordering import distance
+from windlass_backups.wording import FREE_SPACE_ADVICE
 
 IDLE_RECHECK_SECONDS = 30.0
 RETRY_AFTER = timedelta(minutes=1)
 FINAL_REASONS = ("BackupFailed", "BlockVolume", "ClaimTooSmall", "VolumeFull")
 """Another attempt would fail in the same way."""
-PLACEMENT_REASONS = ("NodeLost", "NodeUnsupported", "ProvisioningFailed")
+PLACEMENT_REASONS = ("NodeFull", "NodeLost", "NodeUnsupported", "ProvisioningFailed")
 """Another attempt needs another node."""
 ROUTINE_REASONS = ("WaitingForConsumer", "WaitingForVolume", "WaitingForMount")
 LASTING_REASONS = ("WaitingForConsumer", "BackupNotFound")
@@ -210,7 +211,7 @@ class Restores(TaskLoop):
         if selected := annotations_of(temporary).get(SELECTED_NODE):
             placement.check_node(selected, cluster.nodes.get("", selected))
         elif self._needs_consumer(claim) and not is_bound(temporary):
-            raise FailedError("ProvisioningFailed", f"node {node} cannot provision the volume")
+            raise FailedError("ProvisioningFailed", f"node {node} cannot provision the volume. {FREE_SPACE_ADVICE}")
         return temporary
 
     def _needs_consumer(self, claim: Obj) -> bool:

@@ -8,17 +8,18 @@ from windlass import ApiError, Obj
 from windlass.aio import every, within
 from windlass.apis.resources import VOLUMESNAPSHOTS
 from windlass.client import HttpRequest, HttpTransport
+from windlass.logs import get_logger
 from windlass_backups.controllers import temporaries
 from windlass_backups.controllers.cluster import Cluster, status_of
 from windlass_backups.controllers.obstacles import FailedError
 from windlass_backups.names import temporary_name
-from windlass_backups.pod_commands import TIMEOUT_SECONDS, PodCommands, commands_of
+from windlass_backups.pod_commands import MAX_OUTPUT_BYTES, TIMEOUT_SECONDS, PodCommands, commands_of, hidden_output
 
 CUT_SECONDS = 60.0
 """How long an application waits for the snapshot between its two commands."""
 EXEC_PROTOCOL = "v4.channel.k8s.io"
 STDERR, RESULT = b"\x02", b"\x03"
-MAX_OUTPUT_BYTES = 500
+log = get_logger(__name__)
 
 Commands = Sequence[tuple[Obj, PodCommands]]
 
@@ -96,6 +97,9 @@ async def execute(cluster: Cluster, pod: Obj, container: str, command: Sequence[
                 errors = (errors + data[1:])[-MAX_OUTPUT_BYTES:]
             elif data.startswith(RESULT) and data != RESULT:
                 result = json.loads(data[1:])
-                printed = "".join(filter(str.isprintable, " ".join(errors.decode(errors="replace").split())))
-                return "" if result.get("status") == "Success" else f"{result.get('message')}: {printed}"
+                if result.get("status") == "Success":
+                    return ""
+                name = f"{pod['metadata']['namespace']}/{pod['metadata']['name']}"
+                log.warning("backup_command_failed", pod=name, output=repr(errors.decode(errors="replace").strip()))
+                return f"{result.get('message')}. {hidden_output('the manager')}"
     return "the connection closed before the command had finished"

@@ -37,14 +37,14 @@ def update(source: int, copy: int, size: int, threads: Executor | None) -> None:
 
 def _data_in_either(source: int, copy: int, size: int) -> Iterator[range]:
     hole_start = 0
-    for extent in _data(source, 0, size):
-        yield from _data(copy, hole_start, extent.start)
+    for extent in data_extents(source, 0, size):
+        yield from data_extents(copy, hole_start, extent.start)
         yield extent
         hole_start = extent.stop
-    yield from _data(copy, hole_start, size)
+    yield from data_extents(copy, hole_start, size)
 
 
-def _data(file: int, position: int, end: int) -> Iterator[range]:
+def data_extents(file: int, position: int, end: int) -> Iterator[range]:
     """Yield the parts of a range that are not holes."""
     while position < end:
         try:

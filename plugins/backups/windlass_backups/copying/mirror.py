@@ -31,11 +31,11 @@ async def remove_mirrors(directory: Path) -> None:
 
 
 @asynccontextmanager
-async def consistent_mirror(source: str, mirror: Path, pause: Pause) -> AsyncIterator[Mirrored]:
+async def consistent_mirror(source: str, mirror: Path, pause: Pause, spare_bytes: int) -> AsyncIterator[Mirrored]:
     """Provide at `mirror` what `source` contained inside `pause()`, until the block ends. Raises BackupError."""
     try:
         try:
-            mirrored = await _create(source, mirror, pause)
+            mirrored = await _create(source, mirror, pause, spare_bytes)
         except OSError as error:
             raise BackupError(f"cannot copy the volume: {error}") from error
         yield mirrored
@@ -43,14 +43,14 @@ async def consistent_mirror(source: str, mirror: Path, pause: Pause) -> AsyncIte
         await remove_mirrors(mirror)
 
 
-async def _create(source: str, mirror: Path, pause: Pause) -> Mirrored:
+async def _create(source: str, mirror: Path, pause: Pause, spare_bytes: int) -> Mirrored:
     await remove_mirrors(mirror)
     mirror.parent.mkdir(mode=0o700, parents=True, exist_ok=True)  # a mirror may have set-user-ID programs
     store = tempfile.mkdtemp(prefix=".store-", dir=mirror.parent)
     try:
         pipe = asyncio.subprocess.PIPE
         copier = await asyncio.create_subprocess_exec(
-            *PROGRAM, source, store, mirror, stdin=pipe, stdout=pipe, stderr=pipe
+            *PROGRAM, source, store, mirror, str(spare_bytes), stdin=pipe, stdout=pipe, stderr=pipe
         )
         try:
             return await _direct(copier, pause)

@@ -42,7 +42,8 @@ def key_of(found: os.stat_result) -> str:
 
 
 @contextmanager
-def _opened(path: str, flags: int, parent: int | None = None) -> Iterator[int]:
+def opened(path: str, flags: int, parent: int | None = None) -> Iterator[int]:
+    """Provide a file descriptor."""
     descriptor = os.open(path, flags, 0o600, dir_fd=parent)
     try:
         yield descriptor
@@ -108,7 +109,7 @@ class Passes:
         """Read one entry. Return None if the running application has deleted or replaced it."""
         started_ns = time.time_ns()
         try:
-            with _opened(name, os.O_PATH | os.O_NOFOLLOW, parent) as pinned:
+            with opened(name, os.O_PATH | os.O_NOFOLLOW, parent) as pinned:
                 found = os.fstat(pinned)
                 if key_of(found) == key:
                     return self._read_pinned(pinned, found, started_ns)
@@ -134,8 +135,8 @@ class Passes:
         """Update a file's copy, and return whether it is still settled."""
         key = key_of(found)
         with (
-            _opened(path, os.O_RDONLY | os.O_NOATIME) as source,
-            _opened(f"{self._store}/{key}", os.O_RDWR | os.O_CREAT) as copy,
+            opened(path, os.O_RDONLY | os.O_NOATIME) as source,
+            opened(f"{self._store}/{key}", os.O_RDWR | os.O_CREAT) as copy,
         ):
             is_settled = is_settled and timestamps.protect_mapped_pages(source)
             # A clone waits until the source is on disk.

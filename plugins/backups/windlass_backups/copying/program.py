@@ -1,4 +1,4 @@
-"""The process that copies: `python -m windlass_backups.copying.program SOURCE STORE MIRROR`.
+"""The process that copies: `python -m windlass_backups.copying.program SOURCE STORE MIRROR SPARE_BYTES`.
 
 It prints a line when it is ready for the pause, reads one when the application is paused, and prints another when that
 may resume. It exits as soon as its standard input closes, because the agent has died.
@@ -7,7 +7,6 @@ may resume. It exits as soon as its standard input closes, because the agent has
 import math
 import os
 import resource
-import shutil
 import sys
 import threading
 import time
@@ -29,8 +28,6 @@ LEAST_PROGRESS_SECONDS = 0.01
 MAX_THREADS = 4
 MAX_MEMORY_BYTES = 2 << 30
 """Enough for the listings of about a million files."""
-RESERVED_SHARE = 0.1
-"""The free share of a disk below which the agent evicts pods by default."""
 MIB = 1 << 20
 
 
@@ -39,16 +36,13 @@ def _can_clone(source: str, store: Path) -> bool:
         return Path(source).stat().st_dev == store.stat().st_dev and content.clone(first.fileno(), second.fileno())
 
 
-def check_space(source: str, store: Path) -> None:
-    """Raise OSError unless the copy leaves the node enough free space."""
+def check_space(source: str, store: Path, spare_bytes: int) -> None:
+    """Raise OSError unless the copy fits."""
     needed = 0 if _can_clone(source, store) else trees.measure(os.path.realpath(source)).bytes
-    disk = shutil.disk_usage(store)
-    reserved = int(disk.total * RESERVED_SHARE)
-    spare = disk.free - reserved if disk.free > reserved else disk.free // 2  # then the node has another threshold
-    if needed > spare:
+    if needed > spare_bytes:
         raise OSError(
-            f"the copy needs {math.ceil(needed / MIB)} MiB in {store.parent}, but only {spare // MIB} MiB can be spared; "
-            "free some space, or use a StorageClass with snapshots"
+            f"the copy needs {math.ceil(needed / MIB)} MiB in {store.parent}, but only {spare_bytes // MIB} MiB can be "
+            "spared; use a StorageClass with snapshots, or free some space, for example with `windlass volumes discard`"
         )
 
 
@@ -79,13 +73,13 @@ def _exit_on_stall(is_ready: threading.Event) -> None:
         used_seconds = time.process_time()
 
 
-def _copy(source: str, store: Path, mirror: Path) -> None:
+def _copy(source: str, store: Path, mirror: Path, spare_bytes: int) -> None:
     is_ready = threading.Event()
     is_paused = threading.Event()
     threading.Thread(target=_exit_on_stall, args=(is_ready,), daemon=True).start()
     threading.Thread(target=_follow_agent, args=(is_paused,), daemon=True).start()
     passes = Passes(source, store)
-    check_space(source, store)
+    check_space(source, store, spare_bytes)
     _converge(passes)
     is_ready.set()
     os.write(sys.stdout.fileno(), b"ready\n")
@@ -96,10 +90,10 @@ def _copy(source: str, store: Path, mirror: Path) -> None:
     build_tree(passes.listing, store, mirror)
 
 
-def _main(source: str, store: str, mirror: str) -> None:
+def _main(source: str, store: str, mirror: str, spare_bytes: str) -> None:
     resource.setrlimit(resource.RLIMIT_DATA, (MAX_MEMORY_BYTES, MAX_MEMORY_BYTES))
     try:
-        _copy(source, Path(store), Path(mirror))
+        _copy(source, Path(store), Path(mirror), int(spare_bytes))
     except OSError as error:
         sys.exit(str(error))
     except MemoryError:

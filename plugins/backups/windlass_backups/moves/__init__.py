@@ -3,7 +3,8 @@
 A claim's volume cannot be changed, so the claim is deleted and created again. The phases of a VolumeMove:
 
 1. Preparing. A holder pod with the application's scheduling rules finds the target and reserves its resources there.
-   A temporary claim gets an empty volume on it. A first backup makes the last one short. The application still runs.
+   A temporary claim gets an empty volume on it. A first backup makes the last one short, and the target checks that
+   it fits. The application still runs.
 2. Stopping. The pods are removed. From here on, admission gives their replacements a scheduling gate, and rejects any
    other claim of that name, such as the empty one that a StatefulSet creates.
 3. Copying. The last backup is taken and restored into the new volume.
@@ -11,5 +12,6 @@ A claim's volume cannot be changed, so the claim is deleted and created again. T
 
 Until the last phase the claim is untouched, so a failure only has to remove the gates. The last phase is always
 completed: the move has a finalizer, and its status has all that is needed. Every step is planned from stored state.
-A move from an existing backup takes none, and stops the pods before it waits for a target, since they may be in the way.
+A move from an existing backup takes none, and restores it in the first phase, so a failure stops no pod. Only if no
+node suits the pods does it stop them first, since they may be in the way.
 """

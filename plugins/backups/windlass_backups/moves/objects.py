@@ -76,6 +76,14 @@ def restore(move: ObjView, entry: ObjView) -> Obj:
     }
 
 
+def space_check(move: ObjView, claim_name: str) -> Obj:
+    """Return the VolumeRestore that checks whether the first backup fits into the temporary claim."""
+    task = restore(move, {"claimName": claim_name, "backupName": name_for(move, claim_name, "first")})
+    task["metadata"]["name"] = name_for(move, claim_name, "check")
+    task["spec"]["checkOnly"] = True
+    return task
+
+
 def temporary_claim(move: ObjView, claim: ObjView) -> Obj:
     """Return the claim that gets an empty volume on the target."""
     metadata = _temporary(move, name_for(move, claim["metadata"]["name"], "new"))

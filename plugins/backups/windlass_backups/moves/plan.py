@@ -1,6 +1,7 @@
 """Plans the next writes of a move, up to the switch. Pure."""
 
 import json
+from collections import Counter
 from collections.abc import Sequence
 
 from windlass import Obj
@@ -26,7 +27,7 @@ from windlass_backups.moves.steps import MoveFailedError, Plan, View, Write, fin
 from windlass_backups.moves.switch import plan_switch
 from windlass_backups.names import BACKUPS, MOVES, RESTORES, Phase
 from windlass_backups.state import backups_of
-from windlass_backups.wording import describe_task
+from windlass_backups.wording import DISCARD_ADVICE, FREE_SPACE_ADVICE, describe_task, mebibytes
 
 PLACEMENT_SECONDS = 45.0
 PROVISIONING_SECONDS = 300.0
@@ -88,7 +89,11 @@ def _begin(view: View) -> Plan:
         if phase_of(other) not in FINISHED and any(entry["claimName"] in group for entry in volumes_of(other)):
             raise MoveFailedError("AlreadyMoving", f"VolumeMove {other['metadata']['name']} is moving the claim")
     _check_pods(view, group)
-    return view.enter(MovePhase.PREPARING, sourceNode=source, volumes=[_entry(view, name) for name in group])
+    entries = [_entry(view, name) for name in group]
+    # A known target is filled before the scheduler confirms it, which it may not do until the pods have stopped.
+    return view.enter(
+        MovePhase.PREPARING, sourceNode=source, node="" if is_live(view.move) else target, volumes=entries
+    )
 
 
 def _check_pods(view: View, group: Sequence[str]) -> None:
@@ -141,14 +146,47 @@ def _check_unchanged(view: View) -> None:
 
 
 def _prepare(view: View) -> Plan:
-    if not is_live(view.move):
-        # The pod is built first, because it takes its rules from those that are about to be stopped.
-        return view.enter(MovePhase.STOPPING) if view.placement else _place(view)
+    plan = _prepare_live(view) if is_live(view.move) else _prepare_from_backup(view)
+    return view.enter(MovePhase.STOPPING) if plan is None else plan
+
+
+def _prepare_live(view: View) -> Plan | None:
+    move = view.move
     if (plan := _provide(view)) is not None:
         return plan
-    first = [objects.backup(view.move, name, objects.name_for(view.move, name, "first")) for name in view.claim_names]
-    plan = _run_tasks(view, first)
-    return view.enter(MovePhase.STOPPING) if plan is None else plan
+    first = [objects.backup(move, name, objects.name_for(move, name, "first")) for name in view.claim_names]
+    checks = [objects.space_check(move, name) for name in view.claim_names]
+    for tasks in (first, checks):
+        if (plan := _run_tasks(view, tasks)) is not None:
+            return plan
+    _check_total_space(move["status"]["node"], [view.restores[check["metadata"]["name"]] for check in checks])
+    return None
+
+
+def _check_total_space(node: str, checks: Sequence[Obj]) -> None:
+    """Fail if volumes that fit one by one do not fit together."""
+    needed_bytes: Counter[str] = Counter()
+    for check in checks:
+        space = check["status"].get("space")
+        if space is None:
+            raise MoveFailedError("NodeUnsupported", f"node {node} cannot check its free space. Upgrade it first")
+        needed_bytes[space["device"]] += space.get("neededBytes", 0)
+        if needed_bytes[space["device"]] > space.get("spareBytes", 0):
+            text = (
+                f"the volumes need {mebibytes(needed_bytes[space['device']])} or more, which node {node} cannot spare"
+            )
+            raise MoveFailedError("NodeFull", f"{text}. {FREE_SPACE_ADVICE}")
+
+
+def _prepare_from_backup(view: View) -> Plan | None:
+    # The pod is built first, because it takes its rules from those that are about to be stopped.
+    if view.placement is None and (_required_node(view) or not view.move["status"].get("node")):
+        return _place(view)
+    if not view.move["status"].get("node") and _why_unschedulable(view.placement):
+        return None  # the pods themselves may be in the way
+    if (plan := _provide(view)) is not None:
+        return plan
+    return _run_tasks(view, [objects.restore(view.move, entry) for entry in volumes_of(view.move)])
 
 
 def _stop(view: View) -> Plan:
@@ -158,6 +196,8 @@ def _stop(view: View) -> Plan:
 
 def _copy(view: View) -> Plan:
     move, entries = view.move, volumes_of(view.move)
+    if not is_live(move) and _required_node(view) and not (view.placement and view.placement["spec"].get("nodeName")):
+        return _place(view)
     if (plan := _provide(view)) is not None:
         return plan
     if is_live(move):
@@ -179,11 +219,19 @@ def _place(view: View) -> Plan:
         return [Write("create", PODS, objects.placement_pod(view.move, view.inventory))]
     if node := pod["spec"].get("nodeName"):
         return view.set_status(node=node, reason="", message="")
-    condition = find_condition((pod.get("status") or {}).get("conditions"), "PodScheduled")
-    message = f"no node suits the pods: {condition.get('message')}" if condition else "choosing a node"
+    message = _why_unschedulable(pod) or "choosing a node"
     if view.phase_seconds > PLACEMENT_SECONDS:
         raise MoveFailedError("Unschedulable", message)
     return view.wait("Placing", message)
+
+
+def _required_node(view: View) -> str:
+    return objects.required_node(view.move, view.move["status"].get("sourceNode", ""))
+
+
+def _why_unschedulable(pod: Obj | None) -> str:
+    condition = find_condition(((pod or {}).get("status") or {}).get("conditions"), "PodScheduled")
+    return f"no node suits the pods: {condition.get('message')}" if condition and condition["status"] == "False" else ""
 
 
 def _provide(view: View) -> Plan | None:
@@ -203,8 +251,8 @@ def _provide(view: View) -> Plan | None:
             raise MoveFailedError("ClaimResized", f"claim {entry['claimName']} was resized during the move")
         if not is_bound(claim):
             if annotations_of(claim).get(SELECTED_NODE) != node or view.phase_seconds > PROVISIONING_SECONDS:
-                text = f"node {node} did not provision a volume for claim {entry['claimName']}; check its free space, or use --to-node"
-                raise MoveFailedError("ProvisioningFailed", text)
+                text = f"node {node} did not provision a volume for claim {entry['claimName']}"
+                raise MoveFailedError("ProvisioningFailed", f"{text}. Use --to-node, or free space: {DISCARD_ADVICE}")
             return view.wait("Provisioning", f"creating a volume for claim {entry['claimName']}")
         if not entry.get("newVolume"):
             provided = entry | {"newVolume": claim["spec"]["volumeName"]}
@@ -244,8 +292,8 @@ def _clean_up(view: View) -> Plan:
     writes = [Write("force delete", PODS, view.placement)] if view.placement else []
     for entry in volumes_of(view.move):
         name = objects.name_for(view.move, entry["claimName"], "new")
-        if restore := view.restores.get(name):
-            writes.append(Write("delete", RESTORES, restore))
+        tasks = (name, objects.name_for(view.move, entry["claimName"], "check"))
+        writes += [Write("delete", RESTORES, view.restores[task]) for task in tasks if task in view.restores]
         if claim := view.inventory.claims.get(name):
             writes.append(Write("delete", PERSISTENTVOLUMECLAIMS, claim))
         volume = view.inventory.volumes.get(entry.get("newVolume", ""))

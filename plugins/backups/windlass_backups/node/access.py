@@ -18,7 +18,7 @@ ALLOWED = Decision(True)
 REPORTED = frozenset({"phase", "reason", "message", "progress", "heartbeatTime", "completionTime"})
 WRITABLE = {
     BACKUPS.plural: REPORTED | {"snapshotID", "sizeBytes", "pointInTime", "pauseMilliseconds"},
-    RESTORES.plural: REPORTED,
+    RESTORES.plural: REPORTED | {"space"},
 }
 
 

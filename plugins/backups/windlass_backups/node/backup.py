@@ -3,17 +3,20 @@
 import asyncio
 from collections import defaultdict
 from collections.abc import AsyncIterator
-from contextlib import asynccontextmanager
+from contextlib import AsyncExitStack, asynccontextmanager
 from functools import partial
 from pathlib import Path
 
 from windlass import Obj
 from windlass.aio import first
 from windlass.clock import rfc3339
+from windlass.plugin.hostfs.threads import in_own_thread
 from windlass_backups import tags
 from windlass_backups.copying.mirror import consistent_mirror
 from windlass_backups.names import Method
+from windlass_backups.node import footprint
 from windlass_backups.node.commands import Commands
+from windlass_backups.node.disks import Disk
 from windlass_backups.node.task import Task
 from windlass_backups.restic.repository import Repository
 
@@ -44,7 +47,12 @@ class Backups:
     async def _upload_mirror(self, task: Task, repository: Repository) -> Obj:
         taken: Obj = {}
         mirror = self._mirrors / task.uid
-        async with consistent_mirror(str(task.directory()), mirror, partial(self._pause, task, taken)) as copy:
+        self._mirrors.mkdir(mode=0o700, parents=True, exist_ok=True)
+        disk = await Disk.of(task.node, self._mirrors)
+        spare_bytes, _ = await disk.spare()
+        mirroring = consistent_mirror(str(task.directory()), mirror, partial(self._pause, task, taken), spare_bytes)
+        async with AsyncExitStack() as stack:
+            copy = await disk.guard(stack.enter_async_context(mirroring), "NodeFull", "the copy of the volume")
             taken["pauseMilliseconds"] = round(copy.pause_seconds * 1000)
             return await _upload(task, repository, mirror, taken)
 
@@ -60,6 +68,17 @@ class Backups:
 async def _upload(task: Task, repository: Repository, directory: Path, taken: Obj) -> Obj:
     described = tags.tags_of({**task.obj, "status": {**task.status, **taken}})
     series = "/".join(described[name] for name in (tags.CLUSTER, tags.NAMESPACE, tags.CLAIM))
-    snapshot = await repository.backup(directory, series=series, tags=described, progress=task.note_progress)
+    described[footprint.TAG] = (await in_own_thread(footprint.measure, directory)).to_tag()
+    upload = partial(repository.backup, directory, series=series, tags=described, progress=task.note_progress)
+    if await in_own_thread(_is_directory, repository.url):
+        disk = await Disk.of(task.node, Path(repository.url))
+        snapshot = await disk.guard(upload(), "Full", f"the upload to {repository.url}")
+    else:
+        snapshot = await upload()
     task.note_progress(snapshot.size_bytes, snapshot.size_bytes)
     return {**taken, "snapshotID": snapshot.id, "sizeBytes": snapshot.size_bytes}
+
+
+def _is_directory(url: str) -> bool:
+    """Return whether a repository is a directory of this machine, which may be on the node's own disk."""
+    return url.startswith("/") and Path(url).is_dir()

@@ -16,9 +16,8 @@ from windlass.plugin.hostfs.files import write_atomically
 from windlass.plugin.interfaces.runtime import ExecTimeoutError
 from windlass.plugin.node_workers import WorkerNode
 from windlass_backups.node.task import TaskError
-from windlass_backups.pod_commands import TIMEOUT_SECONDS, commands_of
+from windlass_backups.pod_commands import MAX_OUTPUT_BYTES, TIMEOUT_SECONDS, commands_of, hidden_output
 
-MAX_OUTPUT_BYTES = 500
 RETRY_SECONDS = 1.0
 MAX_ATTEMPTS = 10  # the runtime may be restarting
 log = get_logger(__name__)
@@ -92,7 +91,9 @@ class Commands:
         result = await self._node.exec(pod, container, command, timeout_seconds=TIMEOUT_SECONDS)
         if result.exit_code:
             output = result.output[-MAX_OUTPUT_BYTES:].decode(errors="replace").strip()
-            raise _failure(when, pod, f"exit code {result.exit_code}, output {output!r}")
+            name = f"{pod['metadata']['namespace']}/{pod['metadata']['name']}"
+            log.warning("backup_command_failed", pod=name, when=when, output=repr(output))
+            raise _failure(when, pod, f"exit code {result.exit_code}. {hidden_output('the host agent')}")
 
 
 def _failure(when: str, pod: ObjView, cause: str) -> TaskError:

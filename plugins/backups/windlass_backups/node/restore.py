@@ -5,25 +5,38 @@ from pathlib import Path
 
 from windlass import Obj
 from windlass.aio import first
+from windlass.plugin.hostfs import trees
 from windlass.plugin.hostfs.threads import in_own_thread
 from windlass_backups import tags
+from windlass_backups.node import footprint
+from windlass_backups.node.disks import Disk
 from windlass_backups.node.task import Task, TaskError
 from windlass_backups.restic.errors import ResticError
 from windlass_backups.restic.repository import Repository, Snapshot
+from windlass_backups.wording import FREE_SPACE_ADVICE, mebibytes
 
 SYNC_SECONDS = 1800
 
 
 async def restore(task: Task, repository: Repository) -> Obj:
-    """Restore, verify and sync the files. Return what is added to the status. Raises WindlassError."""
+    """Restore, verify and sync the files, or only check that they fit.
+
+    Return what is added to the status. Raises WindlassError.
+    """
     snapshot = await _find_snapshot(task, repository)
     directory = task.directory()
     if not await in_own_thread(_is_empty, directory):
         raise TaskError(
             "NotEmpty", f"claim {task.claim()} has files, and nothing is overwritten. Restore to a new claim"
         )
+    disk = await Disk.of(task.node, directory)
+    needed_bytes, needed_inodes = await _needs(repository, snapshot)
+    spare_bytes = await _check_space(disk, needed_bytes, needed_inodes)
+    if task.obj["spec"].get("checkOnly"):
+        device = str((await in_own_thread(directory.stat)).st_dev)
+        return {"space": {"device": device, "neededBytes": needed_bytes, "spareBytes": spare_bytes}}
     # A container could redirect what restic writes as root, with a symbolic link.
-    if task.is_volume_used() or 0 in await first(task.wait_until_used(), _fill(task, repository, snapshot, directory)):
+    if task.is_volume_used() or 0 in await first(task.wait_until_used(), _fill(task, repository, snapshot, disk)):
         raise TaskError("VolumeInUse", f"a pod uses claim {task.claim()}, which is not filled yet. Delete that pod")
     task.note_progress(snapshot.size_bytes, snapshot.size_bytes)
     return {}
@@ -42,24 +55,56 @@ async def _find_snapshot(task: Task, repository: Repository) -> Snapshot:
     )
 
 
+async def _needs(repository: Repository, snapshot: Snapshot) -> tuple[int, int]:
+    """Return the bytes and inodes that this node's restic will use."""
+    recorded = footprint.Footprint.from_tag(snapshot.tags.get(footprint.TAG, ""))
+    if recorded is None:
+        return await repository.restored_size(snapshot)
+    return recorded.sparse_bytes if await repository.keeps_holes() else recorded.full_bytes, recorded.inodes
+
+
+async def _check_space(disk: Disk, needed_bytes: int, needed_inodes: int) -> int:
+    """Return the bytes that the disk can spare. Raises TaskError unless they suffice."""
+    spare_bytes, spare_inodes = await disk.spare()
+    if needed_bytes > spare_bytes:
+        needed, spare = mebibytes(needed_bytes), f"{spare_bytes // 2**20} MiB"
+    elif spare_inodes is not None and needed_inodes > spare_inodes:
+        needed, spare = f"{needed_inodes} inodes", str(spare_inodes)
+    else:
+        return spare_bytes
+    if disk.is_shared:
+        problem = f"the backup needs {needed}, but the node's disk can spare only {spare} without evicting pods"
+        raise TaskError("NodeFull", f"{problem}. {FREE_SPACE_ADVICE}")
+    raise TaskError("VolumeFull", f"the backup needs {needed}, but the volume has only {spare}. Use a larger claim")
+
+
 def _is_empty(directory: Path) -> bool:
     """Return whether a directory has nothing but what a new ext4 file system has."""
-    return all(entry.name == "lost+found" and _is_empty_directory(entry) for entry in directory.iterdir())
+    return all(map(_is_new_lost_and_found, directory.iterdir()))
 
 
-def _is_empty_directory(path: Path) -> bool:
-    return not path.is_symlink() and path.is_dir() and not any(path.iterdir())
+def _is_new_lost_and_found(path: Path) -> bool:
+    return path.name == "lost+found" and not path.is_symlink() and path.is_dir() and not any(path.iterdir())
 
 
-async def _fill(task: Task, repository: Repository, snapshot: Snapshot, directory: Path) -> None:
+async def _fill(task: Task, repository: Repository, snapshot: Snapshot, disk: Disk) -> None:
+    restoring = repository.restore(snapshot, disk.path, progress=task.note_progress)
     try:
-        await repository.restore(snapshot, directory, progress=task.note_progress)
-    except ResticError as error:
+        await disk.guard(restoring, "VolumeFull", "the restore")
+    except (TaskError, ResticError) as error:
+        # The volume was empty. Deleting it would free the space too, but only after the agent has evicted pods.
+        await in_own_thread(_empty, disk.path)
         if error.reason != "Full":
             raise
-        message = f"the volume has no space for the backup's {snapshot.size_bytes} bytes. Restore to a larger claim"
-        raise TaskError("VolumeFull", message) from error
-    await in_own_thread(_sync_file_system, directory)
+        advice = FREE_SPACE_ADVICE if disk.is_shared else "Use a larger claim"
+        raise TaskError("VolumeFull", f"the volume has no space for the backup. {advice}") from error
+    await in_own_thread(_sync_file_system, disk.path)
+
+
+def _empty(directory: Path) -> None:
+    for entry in directory.iterdir():
+        if not _is_new_lost_and_found(entry):
+            trees.remove(str(entry))
 
 
 def _sync_file_system(directory: Path) -> None:

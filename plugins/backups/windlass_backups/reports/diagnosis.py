@@ -17,7 +17,7 @@ from windlass_backups.moves.model import OLD_COPY, is_old_copy
 from windlass_backups.names import BACKUPS, REPOSITORIES, Phase, phase_of
 from windlass_backups.ordering import is_future, time_of
 from windlass_backups.state import ClaimBackups, claim_state, is_scheduled
-from windlass_backups.wording import age_text, describe_backup, describe_task
+from windlass_backups.wording import FREE_SPACE_ADVICE, age_text, describe_backup, describe_task
 
 MAX_DELAY = timedelta(hours=1)
 SLACK = timedelta(minutes=1)
@@ -32,6 +32,9 @@ MANAGER = "Check with `windlass status` that a manager runs, and read its log."
 
 async def examine_claim(claim: Obj, cluster: Any) -> AsyncIterator[Problem]:
     """Yield the age of a claim's last good backup, and what keeps it from getting a newer one."""
+    if not is_bound(claim):
+        async for problem in _old_copies_in_the_way(cluster):
+            yield problem
     if not is_bound(claim) or is_short_lived(claim):
         return
     name, namespace = claim["metadata"]["name"], claim["metadata"]["namespace"]
@@ -54,6 +57,13 @@ async def examine_claim(claim: Obj, cluster: Any) -> AsyncIterator[Problem]:
             covering = [repository for repository in repositories if found and is_scheduled(claim, found, repository)]
             for problem in _overdue(claim, state, covering, cluster.now):
                 yield problem
+
+
+async def _old_copies_in_the_way(cluster: Any) -> AsyncIterator[Problem]:
+    """Add to the advice for a claim that gets no volume. An old copy reserves its whole capacity on its node."""
+    with cluster.optional():  # tenants cannot read volumes
+        if any(map(is_old_copy, await cluster.find(PERSISTENTVOLUMES))):
+            yield Problem("ProvisioningFailed", "", f"{FREE_SPACE_ADVICE}.", extends=True)
 
 
 async def _backups_by_claim(namespace: str, cluster: Any) -> Mapping[str, list[Obj]]:

@@ -8,7 +8,6 @@ never listed. An empty directory has only a receipt, because restic rejects a sn
 
 import asyncio
 import json
-import os
 import secrets
 import time
 from collections.abc import Callable, Iterable, Mapping
@@ -85,7 +84,7 @@ class Repository:
         arguments = ["backup", "--json", f"--host={series}", _tag_option({**tags, **run_tag})]
         try:
             root = await asyncio.to_thread(describe_root, directory)
-            has_files = bool(await asyncio.to_thread(os.listdir, directory))
+            has_files = await asyncio.to_thread(_has_files, directory)
         except OSError as error:
             raise failure("Incomplete", str(error)) from error
         size = await self._upload(arguments, directory, progress) if has_files else EMPTY
@@ -104,12 +103,29 @@ class Repository:
 
         if snapshot.id != snapshot.receipt_id:
             # The lock of a lost machine must not delay a restore. A concurrent prune can only make it fail.
-            arguments = ["restore", "--no-lock", "--verify", f"--target={directory}", "--", snapshot.id]
+            sparse = ["--sparse"] if await self.keeps_holes() else []
+            arguments = ["restore", "--no-lock", "--verify", *sparse, f"--target={directory}", "--", snapshot.id]
             await self._run(Command(arguments, on_written=report))
         try:
             await asyncio.to_thread(apply_root, directory, snapshot.root)
         except (OSError, ValueError, TypeError) as error:
             raise failure("Failed", f"cannot set the metadata of the top directory: {error}") from error
+
+    async def keeps_holes(self) -> bool:
+        """Return whether this machine's restic can restore sparse files, as it can since 0.15."""
+        lines: list[bytes] = []
+        await self._run(Command(["restore", "--help"], on_line=lines.append))
+        return any(b"--sparse" in line for line in lines)
+
+    async def restored_size(self, snapshot: Snapshot) -> tuple[int, int]:
+        """Return the total size and the number of a snapshot's files. Holes count, and hard links count once."""
+        lines: list[bytes] = []
+        await self._run(Command(["stats", "--json", "--no-lock", "--", snapshot.id], on_line=lines.append))
+        try:
+            stats = json.loads(lines[-1])
+            return stats["total_size"], stats.get("total_file_count", 0)
+        except (ValueError, LookupError) as error:
+            raise failure("Failed", f"cannot read the size of snapshot {snapshot.id[:8]}: {error}") from error
 
     async def snapshots(self, tags: Mapping[str, str] | None = None) -> list[Snapshot]:
         """Return the complete backups that have all these tags, oldest first."""
@@ -174,6 +190,11 @@ class Repository:
             await asyncio.sleep(delay_seconds)
             await run(self.url, self.secret, Command([cache, "unlock"]))
             delay_seconds = min(2 * delay_seconds + 1, 30)
+
+
+def _has_files(directory: Path) -> bool:
+    """Return whether restic would store anything. It skips sockets."""
+    return any(entry.is_symlink() or not entry.is_socket() for entry in directory.iterdir())
 
 
 def _tag_option(tags: Mapping[str, str]) -> str:

@@ -5,6 +5,7 @@ import pytest
 from windlass.errors import ConfigError
 from windlass_hostagent.eviction.thresholds import (
     DEFAULT_HARD,
+    disk_floors,
     parse_soft_thresholds,
     parse_thresholds,
     shortages,
@@ -97,3 +98,12 @@ def test_a_grace_period_may_be_zero():
 def test_an_invalid_grace_period_is_named(grace):
     with pytest.raises(ConfigError, match=f"eviction grace period '{grace}'"):
         parse_soft_thresholds("memory.available<1Gi", grace)
+
+
+def test_disk_floors_apply_only_to_the_watched_file_systems(tmp_path):
+    here, other = str(tmp_path), "/proc"
+    thresholds = parse_thresholds("nodefs.available<1Mi,imagefs.available<2Mi,nodefs.inodesFree<7,memory.available<1Gi")
+    assert disk_floors(here, here, here, thresholds) == (2 << 20, 7)
+    assert disk_floors(here, here, other, thresholds) == (1 << 20, 7)
+    assert disk_floors(here, here, f"{here}/absent", thresholds) == (1 << 20, 7)
+    assert disk_floors(here, other, other, thresholds) == (0, 0)

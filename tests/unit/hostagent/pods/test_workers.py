@@ -8,6 +8,7 @@ from windlass.apis.resources import PODS
 from windlass.plugin.interfaces.runtime import ExecTimeoutError
 from windlass.plugin.interfaces.runtime_features import RuntimeFeatures
 from windlass.plugin.node_workers import holder_pod_spec
+from windlass_hostagent.eviction.thresholds import DEFAULT_HARD, parse_thresholds
 from windlass_hostagent.workers.node import AgentNode
 
 VOLUMES = [{"name": "data", "persistentVolumeClaim": {"claimName": "data"}}]
@@ -24,7 +25,7 @@ async def running(boxes, *pods):
     for pod in pods:
         box.api.put(PODS, pod)
     await box.advance(1)
-    return box, AgentNode(box.context, None, box.manager.pods)
+    return box, AgentNode(box.context, None, box.manager.pods, parse_thresholds(DEFAULT_HARD))
 
 
 async def test_a_holder_runs_nothing_whatever_else_it_declares(boxes, pod):

@@ -1,0 +1,60 @@
+"""What a backup occupies once it is restored. The total size of its files does not show holes, hard links or blocks."""
+
+import os
+import stat
+from dataclasses import astuple, dataclass
+from pathlib import Path
+
+from windlass.plugin.hostfs import trees
+from windlass_backups.copying.content import data_extents
+from windlass_backups.copying.passes import key_of, opened
+
+TAG = "footprint"
+BLOCK_BYTES = 4096
+CHUNK_BYTES = 512 << 10
+"""restic's smallest chunk. A sparse restore writes the zeros between the end of the data and the end of its chunk."""
+
+
+@dataclass(frozen=True, slots=True)
+class Footprint:
+    """`sparse_bytes` are needed if restic keeps holes, and `full_bytes` if it does not."""
+
+    full_bytes: int
+    sparse_bytes: int
+    inodes: int
+
+    def to_tag(self) -> str:
+        """Return the value of the snapshot's tag."""
+        return "/".join(map(str, astuple(self)))
+
+    @classmethod
+    def from_tag(cls, value: str) -> "Footprint | None":
+        """Parse a tag. Return None for a backup of release 0.3.0, which has none."""
+        try:
+            full_bytes, sparse_bytes, inodes = map(int, value.split("/"))
+        except ValueError:
+            return None
+        return cls(full_bytes, sparse_bytes, inodes)
+
+
+def measure(directory: Path) -> Footprint:
+    """Return the footprint of a tree. Blocks. Raises OSError."""
+    seen: set[str] = set()
+    full_bytes = sparse_bytes = 0
+    for parent, name, found in trees.walk(str(directory)):
+        if key_of(found) in seen:
+            continue
+        seen.add(key_of(found))
+        size = 0 if stat.S_ISLNK(found.st_mode) else -(-found.st_size // BLOCK_BYTES) * BLOCK_BYTES
+        may_have_holes = stat.S_ISREG(found.st_mode) and found.st_blocks * trees.BLOCK + CHUNK_BYTES < size
+        full_bytes += size
+        sparse_bytes += min(size, _written_bytes(parent, name, found)) if may_have_holes else size
+    return Footprint(full_bytes, sparse_bytes, len(seen))
+
+
+def _written_bytes(parent: int, name: str, found: os.stat_result) -> int:
+    with opened(name, os.O_PATH | os.O_NOFOLLOW, parent) as pinned:
+        if key_of(os.fstat(pinned)) != key_of(found):  # a pod that has just started may have put a device there
+            return found.st_size
+        with opened(f"/proc/self/fd/{pinned}", os.O_RDONLY) as file:
+            return sum(len(extent) + CHUNK_BYTES for extent in data_extents(file, 0, found.st_size))

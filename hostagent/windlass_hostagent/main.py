@@ -6,6 +6,7 @@ import socket
 from collections.abc import Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field
+from functools import partial
 from pathlib import Path
 from typing import Any
 
@@ -26,6 +27,7 @@ from windlass.plugin.interfaces.policy import PolicyDriver
 from windlass.plugin.interfaces.proxy import ProxyDriver
 from windlass.plugin.interfaces.runtime import RuntimeDriver
 from windlass.plugin.interfaces.volume import NodeVolumeDriver
+from windlass.plugin.isolation.watchdog import watched_loop
 from windlass.plugin.loading.in_use import write_in_use
 from windlass.plugin.loading.manager import PluginManager
 from windlass.plugin.reports.publishing import publish_node_report
@@ -330,16 +332,21 @@ async def run_until_signal(config: AgentConfig) -> None:
     startup = plugins.start(PROCESS, lambda: client)
     try:
         clock = SystemClock()
-        await first(
-            agent.run(lambda: write_in_use(config.data_dir, plugins.built, plugins.config)),
-            Failover(transport, clock, config.data_dir / MEMORY).run(),
-            *([NodeCertificate(client, config.tls_cert, config.kubeconfig, clock).run()] if config.tls_cert else ()),
-            until_replaced(client, lambda: agent.registered, clock, agent.pods.remove_all),
-            publish_node_report(plugins, lambda: agent.registered, client, clock),
-            startup.run(),
-            heartbeat(),
-            stop.wait(),
-        )
+        with watched_loop(plugins.owner_of, partial(plugins.note_failure, hangs=True)):
+            await first(
+                agent.run(lambda: write_in_use(config.data_dir, plugins.built, plugins.config)),
+                Failover(transport, clock, config.data_dir / MEMORY).run(),
+                *(
+                    [NodeCertificate(client, config.tls_cert, config.kubeconfig, clock).run()]
+                    if config.tls_cert
+                    else ()
+                ),
+                until_replaced(client, lambda: agent.registered, clock, agent.pods.remove_all),
+                publish_node_report(plugins, lambda: agent.registered, client, clock),
+                startup.run(),
+                heartbeat(),
+                stop.wait(),
+            )
     finally:
         await transport.close()
         plugins.notify(hookspecs.on_shutdown, process=PROCESS)

@@ -8,7 +8,7 @@ from dataclasses import replace
 from typing import Any
 
 from windlass import NetworkDriverError, Obj, RuntimeDriverError
-from windlass.aio import every, first
+from windlass.aio import every, first, wait_event
 from windlass.apimachinery.meta import key_of, namespaced_name
 from windlass.apis.resources import NODES
 from windlass.clock import housekeeping, rfc3339
@@ -23,6 +23,7 @@ from windlass_hostagent.pods.probes.table import ProbeTable
 from windlass_hostagent.pods.status.announcer import Announcer
 from windlass_hostagent.pods.steps.teardown import remove_sandboxes
 from windlass_hostagent.pods.termination_reason import TerminationReason
+from windlass_hostagent.pods.trial import TrialWorker
 from windlass_hostagent.pods.worker import PodWorker
 from windlass_hostagent.static.manifest import is_mirror, is_static
 from windlass_hostagent.static.mirror import MirrorKeeper
@@ -33,6 +34,8 @@ RELISTS_PER_ROUND = 10
 RECONNECT_SECONDS = 1.0
 COLLECT_SECONDS = 5.0
 """How long the pods of a new agent wait for each step of the removal of orphans, which frees addresses and devices."""
+TRIAL_SECONDS = 30.0
+"""For the sync of a trial pod, and again for its removal."""
 Snapshot = set[tuple[str, str, str]]
 """(sandbox, container or empty, state) of everything in the runtime."""
 log = get_logger(__name__)
@@ -45,6 +48,7 @@ class PodManager:
         self._context = context
         self._workers: dict[str, PodWorker] = {}
         self._finished: set[str] = set()
+        self._trials: set[str] = set()
         self._by_sandbox: dict[str, str] = {}
         self._sandboxes: dict[str, list[SandboxStatus]] = defaultdict(list)
         self.probes = ProbeTable(context, self._poke)
@@ -210,6 +214,32 @@ class PodManager:
             self._finished.add(uid)
         self._by_sandbox = {s: u for s, u in self._by_sandbox.items() if u != uid}
 
+    async def try_pod(self) -> str:
+        """Sync and remove a trial pod. Return what did not work, or ''."""
+        clock = self._context.clock
+        await wait_event(self.adopted, clock, TRIAL_SECONDS)
+        if self._group is None:
+            return "the agent has not adopted the node's pods"
+        worker, removed = TrialWorker(self._context, self.probes, self._announcer), asyncio.Event()
+        self._group.create_task(self._work_on_trial(worker, removed), name="trial")
+        try:
+            await wait_event(worker.synced, clock, TRIAL_SECONDS)
+            if not worker.synced.is_set():
+                return worker.problem
+        finally:
+            worker.gone()
+        await wait_event(removed, clock, TRIAL_SECONDS)
+        return "" if removed.is_set() else worker.problem
+
+    async def _work_on_trial(self, worker: TrialWorker, removed: asyncio.Event) -> None:
+        uid = worker.pod["metadata"]["uid"]
+        self._trials.add(uid)
+        await worker.run()
+        if self._context.policies is not None:
+            self._context.policies.release(worker.pod)
+        self._trials.remove(uid)
+        removed.set()
+
     async def run(self, wait_synced: Callable[[], Any]) -> None:
         """Adopt, clean up orphans, then serve until cancelled. `wait_synced` returns when all pods are known."""
         await self._list_sandboxes()
@@ -311,7 +341,7 @@ class PodManager:
         """Release the devices, volumes and log files of deleted pods, unless their containers could not be removed."""
 
         def is_kept(uid: str) -> bool:
-            return uid in early or uid in self._workers or bool(self._sandboxes.get(uid))
+            return uid in early or uid in self._workers or uid in self._trials or bool(self._sandboxes.get(uid))
 
         self._context.devices.collect(is_kept)
         self._context.log_files.collect(is_kept)

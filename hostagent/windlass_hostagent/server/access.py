@@ -1,7 +1,7 @@
 """Authorization for the agent's server.
 
-/healthz is open. Metrics and stats accept bearer tokens, which the API server checks. All other paths can run commands or
-reveal data, so they require the API server's client certificate.
+/healthz is open. Metrics and stats accept bearer tokens, which the API server checks. /trial also accepts the node's own
+certificate, which rollouts use. All other paths can run commands or reveal data, so they require the API server's.
 """
 
 from collections.abc import Mapping, Sequence
@@ -63,6 +63,8 @@ class Access:
                 wanted = {"verb": "get", "resource": "nodes", "subresource": subresource, "name": self._node_name}
                 await self._tokens.check(req.auth or "", {"resourceAttributes": wanted})
                 _identify(req.scope, "a bearer token")
+            elif req.path == "/trial" and peer_subject(req.scope)[0] == f"system:node:{self._node_name}":
+                _identify(req.scope, None)
             else:
                 check_peer(req.scope)
         except ApiError as error:

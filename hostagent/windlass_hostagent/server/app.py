@@ -38,6 +38,12 @@ class AgentInfo:
         """Respond with ok, which shows that the event loop runs."""
         resp.content_type, resp.text = "text/plain; charset=utf-8", "ok"
 
+    async def on_post_trial(self, _req: falcon.asgi.Request, resp: falcon.asgi.Response) -> None:
+        """Sync a trial pod, and respond with ok or with what did not work."""
+        if problem := await self._pods.try_pod():
+            raise falcon.HTTPInternalServerError(description=problem)
+        resp.content_type, resp.text = "text/plain; charset=utf-8", "ok"
+
     async def on_get_metrics(self, _req: falcon.asgi.Request, resp: falcon.asgi.Response) -> None:
         """Respond with the agent's Prometheus metrics."""
         resp.content_type, resp.data = PROMETHEUS_TEXT, generate_latest(self._registry)
@@ -145,7 +151,7 @@ def build_app(  # noqa: PLR0913 - the parts of the agent that the routes use
     """Build the ASGI application. Uploads are stored below `data_dir` until they are imported."""
     app: Any = falcon.asgi.App(middleware=[access or Access()])
     app.add_error_handler(falcon.HTTPError, _on_error)
-    for name in ("healthz", "metrics", "pods"):
+    for name in ("healthz", "metrics", "pods", "trial"):
         app.add_route(f"/{name}", AgentInfo(pods, registry), suffix=name)
     app.add_route("/metrics/probes", AgentInfo(pods, registry), suffix="probes")
     app.add_route("/stats/summary", Stats(stats))

@@ -8,6 +8,7 @@ from windlass.cli.connection import connect, kubeconfig_options
 from windlass.cli.local.datadir import DataDir
 from windlass.cli.options import config_option, data_dir_option
 from windlass.errors import ConfigError
+from windlass_cluster.api_address.announced import extend_addresses
 from windlass_cluster.cluster import Cluster, issue_identities
 from windlass_cluster.commands.up import changed_options, plan_cluster, start, up
 from windlass_cluster.doctor.degradations import note_auto_warning, report_degradations
@@ -97,7 +98,8 @@ def _restart_machine(names: tuple[str, ...], data_dir: DataDir, config_path: Pat
         chosen = [name for name in own if name in names or not names]
         if ZOOKEEPER in chosen:
             restart_member(cluster, data_dir, processes, is_named=bool(names))
-        restart_processes(cluster, data_dir, processes, drivers, [name for name in chosen if name != ZOOKEEPER])
+        others = [name for name in chosen if name != ZOOKEEPER]
+        restart_processes(cluster, data_dir, processes, drivers, others, extend_addresses=extend_addresses)
     processes.keep_running()
     report_degradations(cluster, data_dir)
 

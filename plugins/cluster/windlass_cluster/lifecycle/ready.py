@@ -23,6 +23,8 @@ OTHER_CONTROLLER_SECONDS = 2
 READINESS_TAINTS = ("node.kubernetes.io/not-ready", "node.kubernetes.io/unreachable")
 NO_NETWORK_PLUGIN = "container runtime network not ready: NetworkPluginNotReady: "
 """How the Node's condition starts if its agent runs, and waits for a pod to install the network."""
+RESTART_HOLDER = "windlass restart"
+"""The holder of a Node's Lease while that command renews it, which does not show that the agent runs."""
 
 
 class NotReadyError(WindlassError):
@@ -42,7 +44,14 @@ class LeaseRenewal:
         if not (spec.get("holderIdentity") and (renewed := spec.get("renewTime"))):
             return False
         self._first_seen = self._first_seen or renewed
+        if spec["holderIdentity"] == RESTART_HOLDER:
+            return False
         return renewed != self._first_seen or self._since <= parse_rfc3339(renewed) <= datetime.now(UTC)
+
+
+def node_lease_path(node: str) -> str:
+    """Return the path of the Lease that is a node's heartbeat."""
+    return f"/apis/coordination.k8s.io/v1/namespaces/kube-node-lease/leases/{node}"
 
 
 def wait_for_node(api: Api, node: str, since: datetime, processes: ProcessTable, name: str) -> bool:
@@ -51,7 +60,7 @@ def wait_for_node(api: Api, node: str, since: datetime, processes: ProcessTable,
     Warn and return False if the Node lacks only its network plugin, which the user can install once this command returns.
     """
     began = time.monotonic()
-    lease = LeaseRenewal(api, f"/apis/coordination.k8s.io/v1/namespaces/kube-node-lease/leases/{node}", since)
+    lease = LeaseRenewal(api, node_lease_path(node), since)
 
     def is_alive() -> bool:
         # At first, the problem may be one that the previous agent reported.

@@ -1,6 +1,7 @@
 """Restart the processes of a running cluster one at a time. Pods keep running."""
 
 from collections.abc import Sequence
+from contextlib import AbstractContextManager, nullcontext
 from datetime import UTC, datetime
 
 from windlass.cli.local.datadir import DataDir
@@ -9,6 +10,7 @@ from windlass_cluster.api import Api
 from windlass_cluster.cluster import Cluster
 from windlass_cluster.lifecycle.ingress import end_controller, ingress_process, start_ingress, wait_for_ingress
 from windlass_cluster.lifecycle.members import Member, members, start_agent, wait_alive
+from windlass_cluster.lifecycle.node_lease import ExtendAddresses, kept_ready
 from windlass_cluster.lifecycle.ready import LeaseRenewal, wait_for_api, wait_until
 from windlass_cluster.lifecycle.sequence import (
     GRACE_SECONDS,
@@ -28,7 +30,13 @@ DNS_PORT = 53
 
 
 def restart_processes(
-    cluster: Cluster, data_dir: DataDir, processes: ProcessTable, drivers: Drivers, names: Sequence[str]
+    cluster: Cluster,
+    data_dir: DataDir,
+    processes: ProcessTable,
+    drivers: Drivers,
+    names: Sequence[str],
+    *,
+    extend_addresses: ExtendAddresses | None = None,
 ) -> None:
     """Restart each process and wait until it is ready before the next. Raises WindlassError at the first that fails."""
     controllers = {ingress_process(member): member for member in members(cluster, data_dir)}
@@ -38,8 +46,9 @@ def restart_processes(
                 _restart_controller(cluster, data_dir, controllers[name], processes)
             else:
                 _hold_sockets(cluster, data_dir, processes, name)
-                processes.end(name, GRACE_SECONDS)
-                _start(cluster, data_dir, processes, drivers, name)
+                with _node_kept_ready(cluster, data_dir, processes, name, extend_addresses):
+                    processes.end(name, GRACE_SECONDS)
+                    _start(cluster, data_dir, processes, drivers, name)
         except WindlassError as error:
             raise WindlassError(
                 f"{error}\nPods keep running, and no later process was restarted. "
@@ -70,6 +79,15 @@ def _hold_sockets(cluster: Cluster, data_dir: DataDir, processes: ProcessTable, 
     for member in members(cluster, data_dir):
         if member.process == name:
             hold_sockets(processes.get(name), DNS_PORT, data_dir.dns_keeper(member.name))
+
+
+def _node_kept_ready(
+    cluster: Cluster, data_dir: DataDir, processes: ProcessTable, name: str, extend_addresses: ExtendAddresses | None
+) -> AbstractContextManager[None]:
+    for member in members(cluster, data_dir):
+        if member.process == name and name in processes.running():
+            return kept_ready(Api.of_agent(cluster, data_dir), member, extend_addresses)
+    return nullcontext()
 
 
 def _restart_controller(cluster: Cluster, data_dir: DataDir, member: Member, processes: ProcessTable) -> None:

@@ -9,9 +9,11 @@ from collections.abc import Collection, Iterable
 from contextlib import suppress
 from typing import Any
 
+from pyroute2 import IPRoute
 from pyroute2.netlink.exceptions import NetlinkError
 from pyroute2.netlink.rtnl.ifaddrmsg import IFA_F_DEPRECATED, IFA_F_NODAD, IFA_F_PERMANENT
 
+from windlass.plugin.hostnet.namespaces import entered
 from windlass_network.services.neighbours import Link, notify_neighbours, query_neighbours
 
 
@@ -27,6 +29,13 @@ class LinkAddresses:
         removed, self._held = self._held - wanted, wanted
         _release(netlink, node_ip, removed)
         _hold(netlink, node_ip, wanted, seconds)
+
+
+def extend_announced(node_ip: str, addresses: Collection[str], seconds: float, namespace: str = "") -> None:
+    """Renew those addresses that an agent has announced and that have not expired. It adds none. Raises OSError."""
+    with entered(namespace), IPRoute() as netlink, suppress(NetlinkError):
+        announced = {str(entry.get_attr("IFA_ADDRESS")) for entry in netlink.get_addr() if _is_announced(entry)}
+        _hold(netlink, node_ip, announced.intersection(addresses), seconds)
 
 
 def claimed(netlink: Any, node_ip: str, addresses: Collection[str]) -> set[str]:

@@ -5,21 +5,24 @@ import json
 import sys
 import zipfile
 from dataclasses import replace
+from types import SimpleNamespace
 
 import pytest
 
 from tests.support.small_wheels import write_wheel
 from windlass.cli.local.datadir import DataDir
 from windlass.config import load_config
-from windlass.config.cluster_plugins import FILE_VARIABLE, NODE_VARIABLE, extend_path
+from windlass.config.cluster_plugins import FILE_VARIABLE, NODE_VARIABLE, extend_path, read_entries
+from windlass.version import __version__, commit
 from windlass_cluster.cluster import Cluster
 from windlass_cluster.processes import ProcessTable
 from windlass_cluster.rollouts.directory import Default, RolloutDir
+from windlass_cluster.rollouts.machine import inspection, plugin_sets, releases, wheels
 from windlass_cluster.rollouts.machine.hosts import accepts_rollouts, adopt_default
 from windlass_cluster.rollouts.machine.plugin_sets import PluginSets, concerned_processes
 from windlass_cluster.rollouts.machine.step import Host, Plan
 from windlass_cluster.rollouts.machine.wheels import download, unpack_wheel
-from windlass_cluster.rollouts.model import File, Plugin, Rollout, RolloutError
+from windlass_cluster.rollouts.model import Change, File, Plugin, Rollout, RolloutError
 from windlass_cluster.rollouts.starting import note_new_machine
 
 CONTROL_PLANE = Cluster("sqlite", "hollow", 6443, "node", "127.0.0.1", "")
@@ -50,6 +53,19 @@ def test_a_file_with_another_hash_is_not_kept(tmp_path):
         download(tmp_path, lambda _file: [b"right"], replace(file, name="../sample.whl"))
 
 
+def test_a_download_is_limited_and_not_repeated(tmp_path):
+    file = File("sample.whl", hashlib.sha256(b"right").hexdigest(), 5)
+    with pytest.raises(RolloutError, match="larger than was recorded"):
+        download(tmp_path, lambda _file: [b"right", b"more"], file)
+    assert download(tmp_path, lambda _file: [b"right"], file) == download(tmp_path, lambda _file: [b"wrong"], file)
+
+
+def test_a_wheel_that_unpacks_to_too_much_is_rejected(tmp_path, monkeypatch):
+    monkeypatch.setattr(wheels, "MAX_UNPACKED_BYTES", 10)
+    with pytest.raises(RolloutError, match="unpacks to more than"):
+        unpack_wheel(write_wheel(tmp_path, "sample", "1"), tmp_path / "target")
+
+
 @pytest.mark.parametrize("name", ["../outside.py", "{root}/outside.py", "a-1.data/purelib/../../../outside.py"])
 def test_a_wheel_cannot_write_outside_its_directory(tmp_path, name):
     with zipfile.ZipFile(tmp_path / "a.whl", "w") as wheel:
@@ -61,7 +77,7 @@ def test_a_wheel_cannot_write_outside_its_directory(tmp_path, name):
 
 def test_only_importable_files_are_unpacked(tmp_path):
     with zipfile.ZipFile(tmp_path / "a.whl", "w") as wheel:
-        for name in ("a/__init__.py", "a-1.data/platlib/b.py", "a-1.data/scripts/tool"):
+        for name in ("a/__init__.py", "a-1.data/platlib/b.py", "a-1.data/scripts/tool", "empty/"):
             wheel.writestr(name, "")
     unpack_wheel(tmp_path / "a.whl", tmp_path / "target")
     assert {path.name for path in (tmp_path / "target").iterdir()} == {"a", "b.py"}
@@ -111,6 +127,57 @@ def test_a_plugin_that_is_not_allowed_is_never_imported(tmp_path):
     host = host_of(tmp_path, replace(CONTROL_PLANE, config=str(config)), wheel)
     plugin = plugin_of(wheel.name, config={"its-section": {"a": 1}})
     assert PluginSets().prepare(host, Rollout(plugins=(plugin,))).processes == ()
+
+
+def test_only_what_has_changed_is_fetched_and_watched(tmp_path, monkeypatch):
+    monkeypatch.setattr(plugin_sets, "_checked", lambda _host, entries: entries)
+    wheel, step = write_wheel(tmp_path, "sample", "1", plugin=""), PluginSets()
+    first = plugin_of(wheel.name, f"windlass-{__version__}-py3-none-any.whl")
+    host = host_of(tmp_path, wheel=wheel)
+    step.apply(host, step.prepare(host, Rollout(plugins=(first,))))
+    assert read_entries(host.data_dir.cluster_plugins)[0]["paths"] == [f"wheels/{'0' * 64}"]
+    wheel.unlink()
+    assert step.prepare(host, Rollout(plugins=(first, plugin_of(name="second")))).plugins == ("second",)
+
+
+def test_a_node_that_the_selector_matches_installs_the_plugin(tmp_path):
+    host = host_of(tmp_path, replace(CONTROL_PLANE, joined="https://127.0.0.1:1"))
+    with pytest.raises(RolloutError, match="was not resolved for this machine"):
+        PluginSets().prepare(host, Rollout(plugins=(Plugin("sample", "1", node_selector="!gpu"),)))
+
+
+def test_a_plugin_that_ends_its_check_is_rejected(tmp_path, monkeypatch):
+    monkeypatch.setattr(plugin_sets, "run_child", lambda *_: None)
+    with pytest.raises(RolloutError, match="terminated the process"):
+        PluginSets().prepare(host_of(tmp_path), Rollout(plugins=(plugin_of(),)))
+
+
+def test_the_check_tolerates_only_names_that_the_cluster_lacks(tmp_path, monkeypatch):
+    monkeypatch.setattr(
+        inspection, "PluginManager", lambda config: SimpleNamespace(load=dict, config=config, records={})
+    )
+    monkeypatch.setattr(inspection, "find_problems", lambda _manager: ["unknown name", "it fails"])
+    monkeypatch.setattr(inspection, "name_mistakes", lambda *_: ["unknown name"])
+    with pytest.raises(SystemExit, match=r"^it fails$"):
+        inspection.main(str(tmp_path / "result"))
+
+
+def test_an_upgrade_skips_a_machine_that_has_the_release_and_checks_the_others_again(tmp_path, monkeypatch):
+    monkeypatch.setattr(releases.Installation, "current", lambda: releases.Installation(tmp_path, tmp_path))
+    monkeypatch.setattr(releases, "find_problem", lambda *_: "it is read-only")
+
+    def prepare(version):
+        change = Change(parameters={"version": version, "commit": commit()})
+        return releases.UpgradeStep().prepare(host_of(tmp_path), Rollout(change=change))
+
+    assert prepare(__version__) == Plan()
+    with pytest.raises(RolloutError, match="read-only"):
+        prepare("99")
+
+
+def test_a_restart_reports_only_the_processes_that_are_stopped(tmp_path):
+    host = replace(host_of(tmp_path), processes=SimpleNamespace(running=lambda: {"apiserver", "hostagent"}))
+    assert releases.RestartStep().describe(host) == {"stopped": ["manager"]}
 
 
 def test_the_machines_file_overrides_the_clusters_section(tmp_path, monkeypatch):

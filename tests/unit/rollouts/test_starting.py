@@ -1,7 +1,8 @@
 """A machine catches up before its processes start, and control planes collect what no rollout needs."""
 
+import io
 from dataclasses import replace
-from datetime import UTC, datetime
+from datetime import UTC, datetime, timedelta
 
 import pytest
 
@@ -12,12 +13,13 @@ from windlass.config.cluster_plugins import read_entries
 from windlass.errors import WindlassError
 from windlass_cluster.cluster import Cluster
 from windlass_cluster.processes import ProcessTable
-from windlass_cluster.rollouts import starting, wire
+from windlass_cluster.rollouts import restoring, starting, wire
 from windlass_cluster.rollouts.directory import Default, RolloutDir
 from windlass_cluster.rollouts.machine import plugin_sets
 from windlass_cluster.rollouts.machine.connection import RequestError
 from windlass_cluster.rollouts.machine.coordinator import UPLOAD_AGE, collect
 from windlass_cluster.rollouts.machine.journal import Journal
+from windlass_cluster.rollouts.machine.step import Plan
 from windlass_cluster.rollouts.model import Change, File, Plugin, Report, Rollout, RolloutError, State
 
 WORKER = Cluster("", "hollow", 0, "node", "127.0.0.1", "", joined="https://127.0.0.1:1")
@@ -97,9 +99,49 @@ def test_a_step_that_a_power_failure_has_interrupted_is_undone(start, directory)
     assert Journal.load(directory).state is State.FAILED
 
 
+def test_a_machine_that_has_opted_out_or_has_the_plugins_changes_nothing(start, directory):
+    directory.record_default(Default.REJECT)
+    assert start() == []
+    directory.record_default(Default.ACCEPT)
+    start()
+    before = Journal.load(directory)
+    assert start(replace(ROLLOUT, survey="later")) == ["sample"]
+    assert Journal.load(directory) == before
+
+
+def test_a_machine_that_joins_must_reach_the_cluster(start):
+    with pytest.raises(RolloutError, match="connection refused"):
+        start(rollout=None, joins=WORKER.joined)
+
+
+def test_a_machine_joins_a_cluster_that_serves_no_rollouts(start, monkeypatch):
+    def not_served(*_):
+        raise RequestError("not found", 404)
+
+    monkeypatch.setattr(FakeConnection, "stored_rollout", not_served)
+    assert start(joins=WORKER.joined) == []
+
+
+def test_the_journal_of_an_unfinished_upgrade_is_left_to_the_helper(start, directory):
+    Journal("id", "upgrade", State.CHECKED, plan=Plan(("hostagent",))).save(directory)
+    assert start() == []
+
+
+def test_a_backup_without_options_or_with_a_missing_part_installs_nothing(tmp_path):
+    restoring.restore_plugins(DataDir(tmp_path), io.BytesIO())
+    assert not list(tmp_path.iterdir())
+    with pytest.raises(RolloutError, match="the backup lacks a part"):
+        list(restoring._chunks({}, File("a.whl", "hash", 1)))
+
+
 def test_old_chunks_and_the_reports_of_deleted_nodes_are_collected():
     old, new = rfc3339(datetime.now(UTC) - 2 * UPLOAD_AGE), rfc3339(datetime.now(UTC))
-    chunks = {"needed-0": old, "unused-0": old, "uploading-0": new}
+    chunks = {
+        "needed-0": old,
+        "unused-0": old,
+        "uploading-0": new,
+        "clock-was-fast-0": rfc3339(datetime.now(UTC) + timedelta(days=1)),
+    }
     objects = {
         wire.CHUNKS: [{"metadata": {"name": name, "creationTimestamp": time}} for name, time in chunks.items()],
         NODES: [{"metadata": {"name": "present"}}],

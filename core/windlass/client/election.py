@@ -58,6 +58,11 @@ class ElectionTiming:
             raise ValueError("expected retry_seconds < renew_deadline_seconds < lease_seconds")
 
 
+def offer_to(identity: str) -> str:
+    """Return the holder that hands a Lease over. Only this candidate may acquire it before it expires."""
+    return f"next_{identity}"
+
+
 class LeaderElector:
     """One candidate. `identity` must be unique to this process."""
 
@@ -187,9 +192,9 @@ class LeaderElector:
             return None
 
     def _is_abandoned(self, spec: Mapping[str, Any]) -> bool:
-        """Return whether the Lease was released, or its holder has exited."""
+        """Return whether the Lease was released or offered to this candidate, or its holder has exited."""
         holder = spec.get("holderIdentity")
-        return not holder or holder == self._predecessor
+        return not holder or holder in (self._predecessor, offer_to(self.identity))
 
     def _is_free(self, spec: Mapping[str, Any]) -> bool:
         """Return whether the Lease is abandoned, or has expired while we observed it."""

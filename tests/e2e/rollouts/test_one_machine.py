@@ -41,6 +41,30 @@ async def on_startup(process):
             await asyncio.sleep(0.1)
         os._exit(3)
 """
+MISSPELT_SCORE = """
+from windlass import SchedulerPluginRegistration, hookimpl
+
+
+class Score:
+    def score(self, pod, nodes):
+        return nodes.tyop
+
+
+@hookimpl
+def register_scheduler_plugins():
+    return [SchedulerPluginRegistration("misspelt", lambda options: Score())]
+"""
+BREAKS_SANDBOXES = """
+from windlass import hookimpl
+
+
+@hookimpl
+async def on_startup(process):
+    if process == "hostagent":
+        from windlass_hostagent.pods.steps import sandbox
+
+        sandbox.run_sandbox = None
+"""
 ROLLOUT = "/apis/cluster.windlass.dev/v1/machinerollouts/cluster"
 
 
@@ -103,6 +127,21 @@ def test_a_process_that_exits_some_time_after_its_start_is_rolled_back(machine, 
     machine.wait(lambda: machine.process("hostagent") != agent and (machine.data_dir / "run/hostagent.kept").exists())
     now.touch()
     assert f"{process} exited with code" in wait_rolled_back(machine)
+
+
+@pytest.mark.parametrize(
+    ("source", "reason"),
+    [
+        (MISSPELT_SCORE, "manager cannot schedule a pod: scheduler plugin 'misspelt' failed in score"),
+        (BREAKS_SANDBOXES, "hostagent cannot sync a pod: TypeError"),
+    ],
+    ids=["score", "sync"],
+)
+def test_a_process_that_runs_but_does_not_work_is_rolled_back(machine, tmp_path, source, reason):
+    command = [sys.executable, "-m", "windlass.cli", *installation(write_wheel(tmp_path, "broken", "1", plugin=source))]
+    assert subprocess.run(command, env=machine.environment, check=False).returncode
+    assert reason in wait_rolled_back(machine)
+    assert not machine.request("GET", "/api/v1/namespaces/kube-system/pods")["items"]
 
 
 def test_a_step_whose_helper_is_killed_is_undone(machine, tmp_path):

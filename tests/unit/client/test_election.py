@@ -4,7 +4,7 @@ import copy
 import pytest
 
 from windlass.client.client import Client
-from windlass.client.election import ElectionTiming, LeaderElector
+from windlass.client.election import ElectionTiming, LeaderElector, offer_to
 
 LEASE = "/apis/coordination.k8s.io/v1/namespaces/kube-system/leases/manager"
 
@@ -51,6 +51,18 @@ async def test_the_lease_of_a_dead_candidate_is_acquired_at_once(api, candidate,
     background(successor.run(second))
     await clock.settle()
     assert second.fences == [1]
+
+
+async def test_an_offered_lease_goes_to_that_candidate_in_a_new_term(api, candidate, clock, background):
+    works = {name: Work() for name in "abc"}
+    for name, work in works.items():
+        background(candidate(name).run(work))
+        await clock.settle()
+    lease = copy.deepcopy(api.objects[LEASE])
+    lease["spec"]["holderIdentity"] = offer_to("c")
+    await Client(api).raw("PUT", LEASE, body=lease)
+    await clock.advance(3)
+    assert {name: work.fences for name, work in works.items() if work.running} == {"c": [1]}
 
 
 async def test_a_leader_that_cannot_renew_stops_before_its_lease_expires(api, candidate, clock, background):

@@ -66,7 +66,7 @@ def _switch(host: Host, connection: Connection | None, *, must_catch_up: bool) -
     with hosts.locked(directory, waits=False):
         journal = Journal.load(directory)
         if journal.kind == PLUGINS and journal.state in UNWATCHED:  # the plugins may be why it went down
-            journal = _undo(host, journal, journal.message or "it was stopped or lost power during the rollout")
+            journal = _undo(host, journal, journal.failure or "it was stopped or lost power during the rollout")
         rollout = _read(connection, must_catch_up=must_catch_up) if connection else None
         if rollout is None:
             if connection and must_catch_up:

@@ -105,10 +105,10 @@ class Connection:
             chunk = self.request(path_of(wire.CHUNKS, name=name), retry_seconds=OUTAGE_SECONDS)
             yield base64.b64decode(chunk["data"])
 
-    def delete(self, resource: Resource, name: str) -> None:
+    def delete(self, resource: Resource, name: str, namespace: str = "") -> None:
         """Delete an object if that is possible now."""
         with suppress(RequestError):
-            self.request(path_of(resource, name=name), "DELETE")
+            self.request(path_of(resource, namespace, name), "DELETE")
 
     def close(self) -> None:
         """Close the connections until the next request. An API server that stops waits for those that are idle."""

@@ -11,6 +11,7 @@ from windlass.client.client import path_of
 from windlass.clock import parse_rfc3339
 from windlass_cluster.rollouts import wire
 from windlass_cluster.rollouts.machine.connection import Connection, RequestError
+from windlass_cluster.rollouts.machine.control_plane import delete_probes
 from windlass_cluster.rollouts.model import Report, Rollout
 from windlass_cluster.rollouts.plan import advance, awaited
 
@@ -48,6 +49,7 @@ def coordinate(connection: Connection, stored: Obj, silences: Silences) -> Rollo
     if not advanced.is_active:
         with suppress(RequestError):  # the end of the next rollout collects them
             collect(connection, advanced, reports)
+        delete_probes(connection)
     return advanced
 
 
@@ -56,6 +58,7 @@ def collect(connection: Connection, rollout: Rollout, reports: Mapping[str, Repo
     needed = {name for file in rollout.files for name in wire.chunk_names(file)}
     for chunk in connection.items(wire.CHUNKS, METADATA):
         name, created = chunk["metadata"]["name"], parse_rfc3339(chunk["metadata"]["creationTimestamp"])
+        # The age of a chunk from the future is unknown. It is kept, since it may be part of an upload.
         if name not in needed and datetime.now(UTC) - created > UPLOAD_AGE:
             connection.delete(wire.CHUNKS, name)
     nodes = {node["metadata"]["name"] for node in connection.items(NODES, METADATA)}

@@ -1,6 +1,5 @@
 """Restart a machine's processes, and find out whether they stay healthy."""
 
-import socket
 import time
 from collections.abc import Collection, Mapping, Sequence
 from contextlib import suppress
@@ -15,6 +14,7 @@ from windlass_cluster.processes import ProcessTable
 from windlass_cluster.processes.records import ZOOKEEPER
 from windlass_cluster.rollouts.machine.children import run_child
 from windlass_cluster.rollouts.machine.connection import Connection, RequestError
+from windlass_cluster.rollouts.machine.control_plane import own_reports
 from windlass_cluster.rollouts.machine.step import Host
 from windlass_cluster.rollouts.model import RolloutError
 
@@ -69,9 +69,10 @@ def read_exits(processes: ProcessTable, names: Collection[str], *, only_stable: 
 
     `only_stable` leaves out those that have exited recently, and may do so again before they are restarted.
     """
-    exits = {}
+    exits, now = {}, datetime.now(UTC)
     for record in processes.all():
-        is_stable = not record.last_exit_time or datetime.now(UTC) - parse_rfc3339(record.last_exit_time) > RECENTLY
+        # An exit that is far in the future was recorded by a wrong clock, and is not recent.
+        is_stable = not record.last_exit_time or abs(now - parse_rfc3339(record.last_exit_time)) > RECENTLY
         if record.name in names and (not only_stable or (is_stable and record.running)):
             exits[record.name] = f"{record.restarts} {record.last_exit_time}"
     return exits
@@ -104,11 +105,7 @@ def check_plugins(host: Host, connection: Connection, plugins: Collection[str]) 
             reports = [connection.request(path_of(PLUGINREPORTS, name=node)) for node in nodes]
         elif plugins:
             reports = connection.items(PLUGINREPORTS)
-    hosts = (host.cluster.own_address, socket.gethostname())
-    for spec in (report["spec"] for report in reports):
-        address, has_port, _ = spec["instance"].partition(":")
-        if address not in (hosts if has_port else nodes):
-            continue
+    for spec in own_reports(host, reports):
         for plugin in spec.get("plugins") or ():
             if plugin["name"] in plugins and plugin["state"] == "failed":
                 raise RolloutError(f"plugin {plugin['name']} failed in {spec['process']}: {plugin.get('reason', '')}")

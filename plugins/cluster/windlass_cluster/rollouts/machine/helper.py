@@ -18,9 +18,11 @@ from windlass_cluster.rollouts import wire
 from windlass_cluster.rollouts.directory import OPTED_OUT, RolloutDir
 from windlass_cluster.rollouts.machine import health, hosts
 from windlass_cluster.rollouts.machine.connection import Connection, RequestError
+from windlass_cluster.rollouts.machine.control_plane import delete_probes
 from windlass_cluster.rollouts.machine.coordinator import Silences, coordinate
 from windlass_cluster.rollouts.machine.journal import Journal, catch_up_name
 from windlass_cluster.rollouts.machine.plugin_sets import own_environment
+from windlass_cluster.rollouts.machine.probes import Probes
 from windlass_cluster.rollouts.machine.reporting import Reporter
 from windlass_cluster.rollouts.machine.step import Plan
 from windlass_cluster.rollouts.machine.steps import STEPS
@@ -53,7 +55,7 @@ class Helper:
         self._describe(Rollout())
         with self._reporter.beating():
             if self._journal.state in UNWATCHED:
-                self._undo(self._journal.message or INTERRUPTED)
+                self._undo(self._journal.failure or INTERRUPTED)
             reached = time.monotonic()
             while True:
                 self._directory.wake.unlink(missing_ok=True)
@@ -127,15 +129,20 @@ class Helper:
         plan, processes = self._journal.plan, self._host.processes
         self._record(replace(self._journal, state=State.APPLYING, pids=health.running_pids(processes, plan.processes)))
         try:
+            probes = Probes(self._host, plan.processes, has_turn=not self._journal.is_catch_up)
+            baseline = probes.baseline()
             stable = health.read_exits(processes, plan.processes, only_stable=True)
             STEPS[self._journal.kind].apply(self._host, plan)
             health.restart(self._host, plan.processes)
             exits = health.read_exits(processes, plan.processes) | stable
+            probes.begin(baseline)
             health.settle(processes, exits, rollout.change.settle_seconds)
+            unchecked = probes.verify(baseline)
             if "apiserver" in plan.processes:
                 self._reporter.write_through_own_server()
+            health.check_exits(processes, exits)
             health.check_plugins(self._host, self._connection, plan.plugins)
-            self._record(replace(self._journal, state=State.APPLIED, exits=exits))
+            self._record(replace(self._journal, state=State.APPLIED, exits=exits, message=unchecked))
         except Exception as error:  # noqa: BLE001 - whatever a step raises, it must be undone
             self._undo(_explain(error))
 
@@ -160,6 +167,8 @@ class Helper:
             errors = health.restart_each(self._host, started)
         except Exception as error:  # noqa: BLE001 - the rollout must end, and name this machine
             errors = [_explain(error)]
+        if not self._host.cluster.joined:  # a crash or the change may have kept a probe from deleting its objects
+            delete_probes(self._connection)
         message = "\n".join(filter(None, [failure, *(f"while returning: {error}" for error in errors)]))
         self._finish(State.FAILED if message else State.RETURNED, message)
 
@@ -172,7 +181,7 @@ class Helper:
         self._record(replace(self._journal, state=state, message=message))
 
     def _keep(self) -> None:
-        self._finish(State.DONE)
+        self._finish(State.DONE, self._journal.message)
         if self._journal.kind == UPGRADE:  # this process has the previous version, whose files are deleted
             os.execv(sys.executable, sys.orig_argv)  # noqa: S606 - our own command
 

@@ -40,6 +40,11 @@ class Journal:
         """Whether no other machine takes part."""
         return self.rollout.startswith(CATCH_UP)
 
+    @property
+    def failure(self) -> str:
+        """Why the step is being undone. In other states, `message` may have what could not be checked."""
+        return self.message if self.state is State.RETURNING else ""
+
     @classmethod
     def load(cls, directory: RolloutDir) -> "Journal":
         """Read the journal, or return an empty one."""

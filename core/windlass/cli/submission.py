@@ -41,6 +41,7 @@ _OPTIONS = (
         "--applyset", default="", metavar="NAME", help="Identifies the files for pruning.  [default: their paths]"
     ),
     click.option("--delete-data", is_flag=True, help="Also delete the claims, namespaces and CRDs that would be kept."),
+    click.option("--take-over", is_flag=True, help="Confirm that these files replace others at their path or name."),
 )
 
 
@@ -54,10 +55,10 @@ class Submission:
 
 
 def submission_options(command: Callable[..., None]) -> Callable[..., None]:
-    """Add `--option`, `--applyset` and `--delete-data`. `read_submission` reads them, so the command does not get them."""
+    """Add `--option`, `--applyset`, `--delete-data` and `--take-over`. Only `read_submission` gets their values."""
 
     @wraps(command)
-    def run(*, options: Sequence[str], applyset: str, delete_data: bool, **arguments: Any) -> None:  # noqa: ARG001
+    def run(*, options: Sequence[str], applyset: str, delete_data: bool, take_over: bool, **arguments: Any) -> None:  # noqa: ARG001
         command(**arguments)
 
     for option in reversed(_OPTIONS):
@@ -84,6 +85,7 @@ def read_submission(  # noqa: PLR0913 - each by keyword
     given = click.get_current_context().params
     if given["delete_data"] and not (prune or is_deletion):
         raise click.UsageError("--delete-data needs --prune")
+    requested = ApplySet(given["applyset"], prune, prune and given["delete_data"], take_over=given["take_over"])
     request = FormatRequest(
         read_files(paths, recursive=recursive),
         namespace,
@@ -92,16 +94,19 @@ def read_submission(  # noqa: PLR0913 - each by keyword
         is_deletion=is_deletion,
         may_write=may_write,
         report=partial(report, err=True),
+        apply_set=requested,
     )
     with seldom_collecting():  # most of its work is importing
         files, conversion = _convert(paths, request, connection)
     name = given["applyset"] or conversion.apply_set or _name_of_paths(paths, recursive=recursive)
+    apply_set = replace(requested, name=name, origin=conversion.origin)
     if is_deletion and conversion.apply_set:
-        return Submission({}, ApplySet(name, prune=True, delete_data=given["delete_data"]), conversion.namespace)
-    if prune and not name:
-        raise click.UsageError("--prune cannot recognize a pipe the next time; name its objects with --applyset NAME")
-    apply_set = ApplySet(name, prune, prune and given["delete_data"], conversion.prune_selector) if name else None
-    return Submission(files, apply_set, conversion.namespace)
+        return Submission({}, replace(apply_set, prune=True, delete_data=given["delete_data"]), conversion.namespace)
+    if (prune or apply_set.take_over) and not name:
+        raise click.UsageError("a pipe cannot be recognized the next time; name its objects with --applyset NAME")
+    return Submission(
+        files, replace(apply_set, selector=conversion.prune_selector) if name else None, conversion.namespace
+    )
 
 
 def _convert(

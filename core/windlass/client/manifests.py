@@ -9,7 +9,7 @@ The server parses the files, so that curl and this client accept the same input 
 
 import secrets
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from urllib.parse import quote
 
 import orjson
@@ -41,6 +41,10 @@ class ApplySet:
     """Also prune claims, volumes, snapshots, namespaces, CRDs and their owners."""
     selector: str = ""
     """Prune only the objects that match this label selector."""
+    take_over: bool = False
+    """Confirm that the files replace the others that have this name, or that created one of their objects."""
+    origin: Mapping[str, str] = field(default_factory=dict, hash=False)
+    """The `origin` of a `Conversion`."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -123,6 +127,8 @@ def _params(namespace: str, default_namespace: str, apply_set: ApplySet | None, 
         params |= {"applySet": apply_set.name, "pruneSelector": apply_set.selector}
         params["prune"] = "true" if apply_set.prune else ""
         params["deleteData"] = "true" if apply_set.delete_data else ""
+        params["takeOver"] = "true" if apply_set.take_over else ""
+        params["origin"] = orjson.dumps(dict(apply_set.origin)).decode() if apply_set.origin else ""
     return params
 
 

@@ -13,6 +13,7 @@ from windlass.apimachinery.types import Obj
 
 if TYPE_CHECKING:
     from windlass.client.client import Client
+    from windlass.client.manifests import ApplySet
 
 
 @dataclass(frozen=True, slots=True)
@@ -35,6 +36,8 @@ class FormatRequest:
     """True if a command is about to apply the objects. Only then may the format upload what they need."""
     report: Callable[[str], None] = lambda _line: None
     """Shows a line of progress to the user of the command."""
+    apply_set: "ApplySet | None" = None
+    """The command's options for the ApplySet, for a dry run before an upload. Its name is '' unless the user gave one."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -49,6 +52,12 @@ class Conversion:
     """The name of the ApplySet, if the files name their application. Deleting the files then deletes its members."""
     prune_selector: str = ""
     """A label selector. Members of the ApplySet that do not match it are not pruned."""
+    origin: Mapping[str, str] = field(default_factory=dict)
+    """Identifies a project, which is then rejected if it would overwrite another one's objects. All keys are optional.
+
+    Two projects are the same if their `content` is equal. Otherwise the first of `name`, `repository` and `directory`
+    that both have decides. `label` is the `KEY=VALUE` of all its objects, and `selector` matches some of its workloads.
+    """
 
 
 class ManifestFormat(Protocol):

@@ -2,6 +2,8 @@
 
 import json
 import re
+from dataclasses import replace
+from functools import partial
 from pathlib import Path
 
 from windlass.client.manifests import ApplySet, apply_manifests
@@ -9,6 +11,7 @@ from windlass.plugin.formats import Conversion, FormatRequest
 from windlass_compose.loading import ComposeError, Project, Source, find_files, load_project, local_source
 from windlass_compose.local_files import LocalFiles
 from windlass_compose.markers import VOLUME_LABEL
+from windlass_compose.origin import origin_of
 from windlass_compose.translation import (
     SERVICE_LABEL,
     Translation,
@@ -34,18 +37,21 @@ async def convert(request: FormatRequest) -> Conversion:
     namespace = request.namespace or namespace_of(project.model)
     apply_set = f"compose-{namespace_of(project.model)}"
     if request.is_deletion:
-        return Conversion((), namespace=namespace, apply_set=apply_set)
+        return Conversion((), namespace=namespace, apply_set=apply_set, origin=origin_of(project, request))
     # A key that is rejected should not cost a build, or leave an image in the cluster.
     built = [name for name, service in project.model["services"].items() if service.get("build")]
     translation = _translate(project, request, dict.fromkeys(built, UNBUILT_IMAGE))
+    # Projects with equal files may still build different code.
+    origin = origin_of(project, request, () if built else translation.manifests)
     if built:
         from windlass_compose.builds import build_images  # noqa: PLC0415 - the API server never builds
 
-        await _create_namespace(request, namespace, apply_set)
+        selector = _enabled_services(project)
+        await _prepare_push(request, Conversion(translation.manifests, (), namespace, apply_set, selector, origin))
         images = await build_images(project, request.client, namespace, push=request.may_write, report=request.report)
         translation = _translate(project, request, images)
     warnings = [*project.warnings, *(_located(project, warning) for warning in translation.warnings)]
-    return Conversion(translation.manifests, warnings, namespace, apply_set, _enabled_services(project))
+    return Conversion(translation.manifests, warnings, namespace, apply_set, _enabled_services(project), origin)
 
 
 def _load(request: FormatRequest) -> Project:
@@ -75,14 +81,21 @@ def _located(project: Project, message: str) -> str:
     return f"{project.locate(*keys)}: {message}"
 
 
-async def _create_namespace(request: FormatRequest, namespace: str, apply_set: str) -> None:
-    """Create the namespace for the images as a member of the project, so that `delete --delete-data` deletes it.
+async def _prepare_push(request: FormatRequest, unbuilt: Conversion) -> None:
+    """Raise ApiError if the project would be rejected as a whole. Otherwise create the namespace for its images.
 
-    A failure is not raised here: the Namespace is also among the manifests.
+    The namespace becomes a member of the project, so that `delete --delete-data` deletes it. The failure of an object
+    is not raised here, since the apply reports it.
     """
-    if request.may_write and request.client is not None:
-        manifest = json.dumps({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": namespace}})
-        (result,) = await apply_manifests(request.client, manifest, namespace=namespace, apply_set=ApplySet(apply_set))
+    if not request.may_write or request.client is None:
+        return
+    requested = request.apply_set or ApplySet("")
+    name = requested.name or unbuilt.apply_set
+    apply_set = replace(requested, name=name, selector=unbuilt.prune_selector, origin=unbuilt.origin)
+    apply = partial(apply_manifests, request.client, namespace=unbuilt.namespace)
+    namespace, *_ = await apply(json.dumps(unbuilt.objects), dry_run=True, apply_set=apply_set)
+    if namespace.action == "created":
+        (result,) = await apply(json.dumps(unbuilt.objects[0]), apply_set=ApplySet(name, origin=unbuilt.origin))
         if result.action == "created":
             request.report(f"{result.label} created")
 

@@ -55,6 +55,93 @@ def test_a_removed_service_disappears_and_its_volume_stays(cluster):  # noqa: F8
     assert deleted[-2:] == ["persistentvolumeclaim/data deleted", "namespace/shop deleted"]
 
 
+def database(service, image="db"):
+    return f"services:\n  {service}: {{image: {image}, volumes: ['data:/data']}}\nvolumes: {{data: {{}}}}\n"
+
+
+def check_out(directory, remote, text):
+    write(f"{directory}/compose.yaml", text)
+    Path(directory, ".git/config").unlink(missing_ok=True)
+    for command in (["init", "-q"], ["remote", "add", "origin", remote]):
+        subprocess.run(["git", "-C", directory, *command], check=True)
+
+
+def test_projects_in_one_namespace_do_not_share_a_claim(cluster):  # noqa: F811
+    write("blog/compose.yaml", database("blog-db"))
+    write("wiki/compose.yaml", database("wiki-db"))
+    run("apply", "-n", "team", "-f", "blog")
+    assert 'team/data of the project "blog"' in error_of("apply", "-n", "team", "-f", "wiki", "--force-conflicts")
+    assert names(cluster, "deployments", "team") == {"blog-db"}
+    write("wiki/compose.yaml", database("wiki-db").replace("data: {}", "data: {external: true}"))
+    run("apply", "-n", "team", "-f", "wiki")
+    run("apply", "-n", "team", "-f", "blog")
+    assert (
+        "other files have objects in it" in run("delete", "-n", "team", "-f", "blog", "--delete-data", "--no-wait")[-1]
+    )
+    assert names(cluster, "deployments", "team") == {"wiki-db"}
+
+
+def test_a_rejected_project_is_not_built(cluster, monkeypatch):  # noqa: F811
+    async def build_images(project, *_arguments, **_options):
+        built.append(project.model["name"])
+        return {built[-1]: "built"}
+
+    built = []
+    monkeypatch.setattr("windlass_compose.builds.build_images", build_images)
+    for name in ("first", "second"):
+        write(f"{name}/compose.yaml", database(name).replace("image: db", "build: ."))
+    assert "namespace/builds created" in run("apply", "-n", "builds", "-f", "first")
+    assert 'of the project "first"' in error_of("apply", "-n", "builds", "-f", "second")
+    assert built == ["first"]
+    run("apply", "-n", "builds", "-f", "second", "--take-over")
+    assert built == ["first", "second"]
+
+
+@pytest.mark.parametrize(("first", "second"), [("one/twin", "two/twin"), ("my_app", "my-app")])
+def test_a_folders_name_does_not_identify_a_project(cluster, first, second):  # noqa: F811
+    write(f"{first}/compose.yaml", database("db"))
+    write(f"{second}/compose.yaml", database("db", "other"))
+    run("apply", "-f", first)
+    assert "nothing was changed" in error_of("apply", "-f", second)
+    assert "nothing was changed" in invoke("delete", "-f", second, "--delete-data").stderr
+    assert invoke("diff", "-f", first).exit_code == 0
+
+
+def test_a_project_is_recognized_in_another_place(cluster):  # noqa: F811
+    write("old/moved/compose.yaml", database("db"))
+    run("apply", "-f", "old/moved")
+    Path("old").rename("new")
+    run("apply", "-f", "new/moved")
+    write("new/moved/compose.yaml", "name: moved\n" + database("db", "v2"))
+    run("apply", "-f", "new/moved")
+    write("anywhere/compose.yaml", database("db", "v3"))
+    run("apply", "-f", "anywhere", "-O", "project-name=moved")
+    run("delete", "-f", "new/moved", "--no-wait")
+    assert names(cluster, "deployments", "moved") == set()
+
+
+def test_a_repository_identifies_a_project(cluster):  # noqa: F811
+    check_out("ci/work", "https://token@example.org:8443/team/shop.git", database("db"))
+    run("apply", "-f", "ci/work")
+    check_out("laptop/work", "git@example.org:team/shop", database("db", "v2"))
+    run("apply", "-f", "laptop/work")
+    check_out("ci/work", "https://example.org/team/blog.git", database("db", "v3"))
+    assert "another directory or repository" in error_of("apply", "-f", "ci/work")
+
+
+def test_projects_at_one_path_stay_apart(cluster):  # noqa: F811
+    write("runner/compose.yaml", database("blog-db"))
+    run("apply", "-f", "runner")
+    write("runner/compose.yaml", database("wiki-db"))
+    assert "runner/data of a project with the same name and other services" in error_of("apply", "-f", "runner")
+    write("runner/compose.yaml", WEB)
+    assert "nothing was changed" in invoke("delete", "-f", "runner").stderr
+    run("apply", "-f", "runner")
+    run("apply", "-f", "runner", "--prune")
+    run("delete", "-f", "runner", "--delete-data", "--no-wait")
+    assert names(cluster, "deployments", "runner") == {"blog-db"}
+
+
 @pytest.mark.usefixtures("no_cluster")
 def test_files_options_and_variables_work_as_in_compose(monkeypatch):
     write("shop/compose.yaml", WEB + DEBUG)

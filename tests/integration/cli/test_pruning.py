@@ -66,10 +66,24 @@ def test_other_paths_are_other_files():
         assert ("other files created it" in warning, result) == (True, "configmap/one unchanged")
 
 
+def test_diff_shows_the_fields_that_are_released(cluster):  # noqa: F811
+    found = {"metadata": {"name": "found"}, "data": {"theirs": "a"}}
+    cluster.run(lambda client: client.create(CONFIGMAPS, found, "default"))
+    write("release.yaml", config_map("remains"), config_map("found") + "data: {ours: b}\n")
+    run("apply", "-f", "release.yaml")
+    write("release.yaml", config_map("remains"))
+    shown = invoke("diff", "-f", "release.yaml", "--prune")
+    assert (shown.exit_code, [line for line in shown.stdout.splitlines()[2:] if line[0] in "+-"]) == (1, ["-  ours: b"])
+    assert run("apply", "-f", "release.yaml", "--prune", "--wait")[-1].startswith("configmap/found kept: released")
+    assert cluster.get("configmaps", "found")["data"] == {"theirs": "a"}
+
+
 def test_a_pipe_needs_a_name():
     assert "--applyset NAME" in invoke("apply", "-f", "-", "--prune", stdin=config_map("first")).output
     run("apply", "-f", "-", "--applyset", "piped", stdin=config_map("first"))
-    lines = run("apply", "-f", "-", "--applyset", "piped", "--prune", stdin=config_map("second"))
+    command = ("apply", "-f", "-", "--applyset", "piped", "--prune")
+    assert "--take-over" in str(invoke(*command, stdin=config_map("second")).exception)
+    lines = run(*command, "--take-over", stdin=config_map("second"))
     assert lines == ["configmap/second created", "configmap/first pruned"]
 
 

@@ -84,17 +84,16 @@ async def test_an_object_that_moved_to_other_files_is_kept(api, others):
     assert await submit(api, ANCHOR) == {"moved": "pruned"}
 
 
-async def test_existing_objects_are_adopted_only_on_request(api):
-    await submit(api, config_map("nobodys"), NAMESPACE, query="")
+async def test_only_a_confirmation_moves_an_object_between_files(api):
+    await submit(api, config_map("nobodys"), query="")
     await submit(api, config_map("theirs"), query="applySet=other")
-    everything = (ANCHOR, NAMESPACE, config_map("nobodys"), config_map("theirs"))
-    await submit(api, *everything, query=APP)
+    everything = (ANCHOR, config_map("nobodys"), config_map("theirs"))
+    answer = await send(api, *everything, query=f"{PRUNE}&force=true")
+    assert [result["name"] for result in answer.json["results"] if "warnings" in result] == ["nobodys", "theirs"]
     assert await submit(api, ANCHOR) == {}
-    answer = await send(api, *everything, query=PRUNE)
-    assert [result["name"] for result in answer.json["results"] if "warnings" in result] == ["theirs"]
-    assert await submit(api, ANCHOR) == {"nobodys": "pruned"}
-    await submit(api, *everything, query=f"{PRUNE}&force=true")
-    assert await submit(api, ANCHOR, query=f"{PRUNE}&deleteData=true") == {"nobodys": "pruned", "theirs": "pruned"}
+    await submit(api, *everything, query=f"{APP}&takeOver=true")
+    assert await submit(api, ANCHOR) == {"theirs": "pruned"}
+    assert (await api.get(f"{MAPS}/nobodys"))["data"] == {"key": "a"}
 
 
 async def test_copies_of_a_members_labels_are_not_pruned(api):
@@ -102,7 +101,8 @@ async def test_copies_of_a_members_labels_are_not_pruned(api):
     labels = {"labels": (await api.get(f"{MAPS}/anchor"))["metadata"]["labels"]}
     await api.ok("POST", "/api/v1/namespaces/default/endpoints", {"metadata": {"name": "anchor", **labels}})
     await submit(api, manifest("v1", "ConfigMap", "exported", labels), query="")
-    assert await submit(api, ANCHOR) == {"exported": "kept"}
+    assert MARK not in (await api.get(f"{MAPS}/exported"))["metadata"]["labels"]
+    assert await submit(api, ANCHOR) == {}
 
 
 async def test_data_is_deleted_only_on_request(api):
@@ -216,6 +216,8 @@ async def test_pruning_has_only_the_callers_rights(api):
         ("applySet=a/b", "lowercase letters"),
         (f"{APP}&deleteData=true", "without prune"),
         (f"{PRUNE}&pruneSelector=!!", "pruneSelector"),
+        (f"{APP}&origin=[1]", "origin: expected a JSON object"),
+        (f"{APP}&origin=x", "origin: expected a JSON object"),
         ("option=profile=debug", "no options"),
         ("option=profile", "NAME=VALUE"),
     ],

@@ -1,17 +1,20 @@
 """ApplySets (KEP-3659): which objects belong to the same files.
 
-An object belongs to the files that created it, whether or not they were applied with `prune`. It is pruned only if
-they were also the last to apply it. The specification's label cannot show that, and controllers and exports copy it to
-other objects. A second label, the mark, therefore depends on the object's name, and any other apply removes it.
+An object belongs to the files that created it, whether or not they were applied with `prune`. The specification's label
+cannot show that, and controllers and exports copy it to other objects. So an object has these records as well:
 
-Pruning writes the set's parent, the ConfigMap `windlass-applyset-NAME`, and needs permission to list the objects. With
-`force`, it also adopts the objects of other files.
+- `CREATED`: an apply created this very object. See `creation`.
+- `MARK`: the set was the last to apply it, as its creator or only to configure it. Any other apply removes the mark.
+- `APPLICATION` and `ORIGIN`: which of the files that use the set's name it belongs to. See `application` and `origin`.
+
+They are labels, so that applying needs no permission beyond the objects themselves. Pruning also writes the set's
+parent, the ConfigMap `windlass-applyset-NAME`, and needs permission to list the objects.
 """
 
 import base64
 import hashlib
 import re
-from collections.abc import Iterable
+from collections.abc import Collection, Iterable
 from dataclasses import dataclass
 from typing import NamedTuple
 
@@ -23,12 +26,18 @@ from windlass.objects import annotations_of, labels_of
 
 PART_OF = "applyset.kubernetes.io/part-of"
 MARK = "windlass.dev/applyset-member"
+CREATED = "windlass.dev/applyset-created"
+APPLICATION = "windlass.dev/applyset-application"
+ORIGIN = "windlass.dev/applyset-origin"
+RECORDS = (PART_OF, MARK, CREATED, APPLICATION, ORIGIN)
+RECORD_MANAGER = "windlass-applyset"
 ID = "applyset.kubernetes.io/id"
 TOOLING = "applyset.kubernetes.io/tooling"
 KINDS = "applyset.kubernetes.io/contains-group-kinds"
 NAMESPACES = "applyset.kubernetes.io/additional-namespaces"
 PARENT_PREFIX = "windlass-applyset-"
 """Without a prefix, a set could get the ID of one of kubectl's, which would then prune its members."""
+MAX_LISTED = 5
 _NAME = re.compile(r"[a-z0-9]([-a-z0-9]{0,198}[a-z0-9])?")
 
 
@@ -55,6 +64,7 @@ class ApplySet:
     prune: bool = False
     delete_data: bool = False
     selector: str = ""
+    take_over: bool = False
 
     def __post_init__(self) -> None:
         if not _NAME.fullmatch(self.name):
@@ -74,10 +84,6 @@ class ApplySet:
         """The ID that the specification derives from the parent's name, namespace, kind and (empty) group."""
         digest = hashlib.sha256(f"{self.parent_name}.{self.namespace}.ConfigMap.".encode()).digest()
         return f"applyset-{base64.urlsafe_b64encode(digest).decode().rstrip('=')}-v1"
-
-    def mark(self, identity: Identity) -> str:
-        """Return the value of a member's mark."""
-        return hashlib.sha256("/".join((self.id, *identity)).encode()).hexdigest()[:12]
 
     def parent(self, members: Iterable[Identity]) -> Obj:
         """Return the parent of a set with these members."""
@@ -111,25 +117,25 @@ def listed_in(parent: Obj, annotation: str) -> set[str]:
     return set(filter(None, annotations_of(parent).get(annotation, "").split(","))) if parent else set()
 
 
-def membership(
-    apply_set: ApplySet | None, identity: Identity, stored: Obj | None, *, field_manager: str, force: bool
-) -> dict[str, str]:
-    """Return the labels to apply with an object. `stored` is {} for a new object, and None if it cannot be read."""
-    if stored is None:
-        return {}
-    current = labels_of(stored).get(PART_OF) if stored else None
-    if apply_set is not None:
-        # A namespace has more in it than these files know of, so only its creator may delete it.
-        adopts = apply_set.prune and identity.kind != "Namespace" and (current is None or force)
-        if not stored or current == apply_set.id or adopts:
-            return {PART_OF: apply_set.id, MARK: apply_set.mark(identity)}
-    # Leaving the label out would remove it. Sending another manager's would make that manager's next change a conflict.
-    return {PART_OF: current} if current and _owns_label(stored, field_manager) else {}
+def mark_of(set_id: str, identity: Identity, *, configured: bool) -> str:
+    """Return the value of a member's mark. 0.3.0 takes that of a configured object for a copy, and never prunes it."""
+    digest = hashlib.sha256("/".join((set_id, *identity)).encode()).hexdigest()[:12]
+    return f"configured-{digest}" if configured else digest
 
 
-def _owns_label(stored: Obj, field_manager: str) -> bool:
-    return any(
-        f"f:{PART_OF}" in entry.get("fieldsV1", {}).get("f:metadata", {}).get("f:labels", ())
-        for entry in stored["metadata"].get("managedFields") or ()
-        if entry.get("manager") == field_manager
-    )
+def is_configured(identity: Identity, obj: Obj) -> bool:
+    """Return whether an object's set has only configured it."""
+    labels = labels_of(obj)
+    return labels.get(MARK) == mark_of(labels.get(PART_OF, ""), identity, configured=True)
+
+
+def short_hash(*parts: str, length: int) -> str:
+    """Return a hash for a label's value, with 5 bits in each character."""
+    return base64.b32encode(hashlib.sha256("\0".join(parts).encode()).digest()).decode().lower()[:length]
+
+
+def listed(identities: Collection[Identity]) -> str:
+    """Return the first few objects for a message: `Secret shop/password, Node one and 2 more`."""
+    names = [f"{kind} {f'{namespace}/{name}'.removeprefix('/')}" for _, kind, namespace, name in identities]
+    more = f" and {len(names) - MAX_LISTED} more" if len(names) > MAX_LISTED else ""
+    return ", ".join(names[:MAX_LISTED]) + more

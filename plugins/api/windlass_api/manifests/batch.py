@@ -3,6 +3,7 @@
 import asyncio
 import re
 from collections.abc import Awaitable, Callable, Sequence
+from contextlib import suppress
 from dataclasses import dataclass
 
 import orjson
@@ -26,8 +27,12 @@ from windlass.errors import (
 from windlass.objects import labels_of
 from windlass.registry.kind_sources import KindSources
 from windlass_api.manifests import dry_run
-from windlass_api.manifests.applyset import MARK, PART_OF, ApplySet, membership
+from windlass_api.manifests.applyset import CREATED, PART_OF, RECORDS, Identity, is_configured
 from windlass_api.manifests.conflicts import takeover_warnings
+from windlass_api.manifests.creation import creation_record
+from windlass_api.manifests.members import Member
+from windlass_api.manifests.ownership import OF_OTHER_FILES, Membership, Ownership, labels_to_keep
+from windlass_api.manifests.releasing import release, set_labels
 from windlass_api.manifests.results import Result, UnknownKindError
 from windlass_api.manifests.subrequests import Subrequests
 
@@ -36,6 +41,8 @@ CRD = ("apiextensions.k8s.io/v1", "CustomResourceDefinition")
 ACCESS_REVIEWS = "/apis/authorization.k8s.io/v1/selfsubjectaccessreviews"
 ESTABLISH_SECONDS = 20.0
 POLL_SECONDS = 0.05
+_OWN_RECORDS = frozenset(RECORDS) - {PART_OF}
+"""An exported object has them, and only the server may set them."""
 _WARNING = re.compile(r'299 - "((?:[^"\\]|\\.)*)"')
 
 
@@ -52,7 +59,7 @@ class Options:
     include_object: bool = False
     overrides_edits: bool = False
     """Whether conflicts with manual changes are resolved in favour of the file."""
-    apply_set: ApplySet | None = None
+    take_over: bool = False
 
 
 class Batch:
@@ -71,9 +78,22 @@ class Batch:
         self._discovered: dict[str, dict[str, Resource]] = {}
         self._definitions: dict[tuple[str, str], tuple[Manifest, Obj]] = {}
         """The CRDs of this request, by the apiVersion and kind of what they serve."""
+        self._ownership: Ownership | None = None
 
-    async def apply(self, manifests: Sequence[Manifest]) -> list[Result]:
+    async def read(self, manifests: Sequence[Manifest], *, is_strict: bool) -> dict[Identity, Obj]:
+        """Return the stored objects, with {} for one that cannot be read. With `is_strict`, a server error is raised."""
+        tolerated = (BadRequestError, ForbiddenError, NotFoundError) if is_strict else (ApiError,)
+        stored: dict[Identity, Obj] = {}
+        for manifest in manifests:
+            result, obj = Result(manifest, namespace=manifest.namespace), None
+            with suppress(*tolerated):
+                obj = await self._subrequests.get(self._place(result, await self._resolve(manifest)))
+            stored[result.identity] = obj or {}
+        return stored
+
+    async def apply(self, manifests: Sequence[Manifest], ownership: Ownership | None) -> list[Result]:
         """Apply Namespaces, then CRDs, then the other objects in the order given."""
+        self._ownership = ownership
         return await self._each(sorted(manifests, key=_rank), self._apply)
 
     async def delete(self, manifests: Sequence[Manifest]) -> list[Result]:
@@ -112,7 +132,8 @@ class Batch:
         path = self._place(result, resource)
         before = await self._read(path)
         try:
-            response = await self._write_member(path, result, before)
+            membership = self._membership(result, before)
+            response = await self._write_member(path, result, before, membership)
         except ApiError as error:
             if isinstance(error, ForbiddenError) and before and _only_names_a_namespace(manifest):
                 result.action = "unchanged"  # a namespace's own administrator may read it, but not write it
@@ -123,7 +144,7 @@ class Batch:
             result.action = "configured" if before else "created"
             result.applied = _placed_object(result, is_new=True) if self._options.include_object else None
             return
-        applied = orjson.loads(response.body)
+        applied = await self._record_creation(path, result, response, before, membership)
         self._note_definition(manifest, applied)
         result.warnings += _warnings(response)
         result.applied = applied if self._options.include_object else None
@@ -133,19 +154,47 @@ class Batch:
         else:
             same = before and _desired_state(before) == _desired_state(applied)
             result.action = "unchanged" if same else "configured"
+        if membership.warning and self._is_worth_a_warning(result, membership):
+            result.warnings.append(membership.warning)
         if applied["metadata"].get("deletionTimestamp"):
             result.warnings.append("the object is being deleted; apply it again once the deletion has finished")
 
-    async def _write_member(self, path: str, result: Result, before: Obj | None) -> HttpResponse:
+    def _membership(self, result: Result, before: Obj | None) -> Membership:
+        if before is None:
+            return Membership({})
+        if self._ownership is not None:
+            return self._ownership.membership(result.identity, before, self._options.field_manager)
+        return Membership(labels_to_keep(result.identity, before, self._options.field_manager) if before else {})
+
+    def _is_worth_a_warning(self, result: Result, membership: Membership) -> bool:
+        # A user who prunes expects to own the objects. Others need to know only when they change another owner's.
+        assert self._ownership is not None
+        is_overwriting = membership.warning == OF_OTHER_FILES or self._ownership.is_project
+        matters = self._ownership.apply_set.prune or (is_overwriting and result.action == "configured")
+        return matters and result.manifest.kind != "Namespace"
+
+    async def _record_creation(
+        self, path: str, result: Result, response: HttpResponse, before: Obj | None, membership: Membership
+    ) -> Obj:
+        """Record that the files created an object, if they did. Return the object."""
+        applied: Obj = orjson.loads(response.body)
+        if self._options.dry_run or not membership.is_owned:
+            return applied
+        if not before and response.status != 201:  # somebody else created it between the read and the write
+            assert self._ownership is not None
+            result.membership = self._ownership.labels(result.identity, configured=True)
+            return dict(orjson.loads((await self._write(path, result, is_new=False)).body))
+        if labels_of(applied).get(CREATED) != creation_record(applied):
+            with suppress(ApiError):  # the next apply adds the record
+                return await set_labels(self._subrequests, path, applied, {CREATED: creation_record(applied)})
+        return applied
+
+    async def _write_member(
+        self, path: str, result: Result, before: Obj | None, membership: Membership
+    ) -> HttpResponse:
         """Write an object with the labels of its ApplySet."""
-        options = self._options
-        labels = membership(
-            options.apply_set, result.identity, before, field_manager=options.field_manager, force=options.force
-        )
-        prunes = options.apply_set is not None and options.apply_set.prune
-        if prunes and before and MARK not in labels and result.manifest.kind != "Namespace":
-            result.warnings.append("other files created it, so these do not prune it; --force-conflicts takes it over")
-        if labels and before == {} and _inherits_labels(result.manifest) and not options.dry_run:
+        labels = membership.labels
+        if labels and before == {} and _inherits_labels(result.manifest) and not self._options.dry_run:
             created = await self._write(path, result, is_new=True)
             result.membership = labels
             await self._write(path, result, is_new=True)
@@ -158,7 +207,8 @@ class Batch:
         try:
             return await self._subrequests.send(self._apply_request(path, body, force=self._options.force))
         except ConflictError as error:
-            if not (self._options.overrides_edits and (warnings := takeover_warnings(error))):
+            warnings = takeover_warnings(error, overrides_edits=self._options.overrides_edits)
+            if warnings is None:
                 raise
         response = await self._subrequests.send(self._apply_request(path, body, force=True))
         result.warnings += warnings
@@ -195,7 +245,10 @@ class Batch:
     async def _delete(self, result: Result) -> None:
         manifest = result.manifest
         try:
-            path = self._place(result, await self._resolve(manifest))
+            resource = await self._resolve(manifest)
+            path = self._place(result, resource)
+            if await self._release_if_configured(result, resource, path):
+                return
             params = [*self._params, ("propagationPolicy", "Background")]
             response = await self._subrequests.send(HttpRequest("DELETE", path, params))
         except UnknownKindError:
@@ -209,6 +262,20 @@ class Batch:
             result.uid = (deleted.get("metadata") or {}).get("uid") or (deleted.get("details") or {}).get("uid", "")
             result.action = "deleted"
             result.warnings += _warnings(response)
+
+    async def _release_if_configured(self, result: Result, resource: Resource, path: str) -> bool:
+        """Release an object that files are known to have only configured, and return whether it is one."""
+        try:
+            stored = {} if self._options.take_over else await self._subrequests.get(path)
+        except ForbiddenError:
+            return False
+        if not is_configured(result.identity, stored):
+            return False
+        # It stays marked, so that repeating the command does not delete it.
+        member = Member(result.identity, resource, stored)
+        _, outcome = await release(self._subrequests, member, self._params, stays_member=True)
+        result.action, result.hint = "kept", f"{outcome}; --take-over deletes it"
+        return True
 
     def _check_duplicates(self, result: Result) -> None:
         """Apply `fieldValidation` to repeated keys here: the JSON of the subrequest no longer has them."""
@@ -329,15 +396,17 @@ def _placed_object(result: Result, *, is_new: bool) -> Obj:
     dropped = {"namespace", "managedFields", *(("uid", "resourceVersion") if is_new else ())}
     metadata = {key: value for key, value in obj["metadata"].items() if key not in dropped}
     labels = metadata.get("labels") or {}
-    if isinstance(labels, dict) and (result.membership or MARK in labels):
-        metadata["labels"] = {key: value for key, value in labels.items() if key != MARK} | result.membership
+    if isinstance(labels, dict) and (result.membership or labels.keys() & _OWN_RECORDS):
+        metadata["labels"] = {
+            key: value for key, value in labels.items() if key not in _OWN_RECORDS
+        } | result.membership
     return {**obj, "metadata": metadata | ({"namespace": result.namespace} if result.namespace else {})}
 
 
 def _desired_state(obj: Obj) -> Obj:
     """Return an object without the parts that controllers and the server change on their own."""
     metadata = {key: value for key, value in obj["metadata"].items() if key not in ("resourceVersion", "managedFields")}
-    metadata["labels"] = {key: value for key, value in labels_of(obj).items() if key not in (PART_OF, MARK)}
+    metadata["labels"] = {key: value for key, value in labels_of(obj).items() if key not in RECORDS}
     return {**obj, "metadata": metadata, "status": None}
 
 

@@ -1,7 +1,7 @@
 """Parse the body of a manifests request: one file, or several as `multipart/form-data`."""
 
 import asyncio
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from io import BytesIO
 
@@ -12,7 +12,7 @@ from windlass.apimachinery.parsing.manifests import Manifest, parse_manifests
 from windlass.apimachinery.parsing.yamlparse import Budget
 from windlass.apimachinery.parsing.yamlwrite import to_yaml_stream
 from windlass.errors import ApiError, BadRequestError, TooLargeError, WindlassError
-from windlass.plugin.converting import choose_format, converted_name
+from windlass.plugin.converting import choose_format, converted_name, is_manifest
 from windlass.plugin.formats import Conversion, FormatRequest, ManifestFormat
 
 MAX_OBJECTS = 2000
@@ -26,9 +26,13 @@ class Converter:
 
     formats: Mapping[str, ManifestFormat]
     request: FormatRequest
+    authorize: Callable[[], None]
+    """Raises ApiError if the user could change no object. It is called before any format sees the files."""
 
     def convert(self, files: Mapping[str, bytes]) -> Conversion | None:
         """Return the conversion of the files, or None if they are manifests. Blocks. Raises ApiError."""
+        if not all(map(is_manifest, files.values())):
+            self.authorize()
         try:
             chosen = choose_format(self.formats, files, self.request.options)
             if chosen is None:

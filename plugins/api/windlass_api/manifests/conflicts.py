@@ -9,6 +9,7 @@ import re
 from collections.abc import Iterator
 
 from windlass.errors import ApiError, FieldError
+from windlass_api.manifests.applyset import RECORDS
 
 CAUSE = "FieldManagerConflict"
 EDITORS = {
@@ -23,11 +24,14 @@ MAX_LISTED = 5
 _OWNER = re.compile(r'conflict with "(?P<name>.*?)"(?P<scale> with subresource "scale")?.*?(?P<update> using \S+)?')
 
 
-def takeover_warnings(error: ApiError) -> list[str]:
-    """Return a warning per editor if an error is a conflict with manual changes only; otherwise nothing."""
+def takeover_warnings(error: ApiError, *, overrides_edits: bool) -> list[str] | None:
+    """Return a warning per editor if the file wins a conflict, otherwise None. The labels of its ApplySet always win."""
     by_owner = _by_owner(error)
-    if not all(owner["update"] and owner["name"] in EDITORS for owner, _ in by_owner):
-        return []
+    is_conflict = any(cause.reason == CAUSE for cause in error.details.causes)
+    if not is_conflict or not all(
+        overrides_edits and owner["update"] and owner["name"] in EDITORS for owner, _ in by_owner
+    ):
+        return None
     return [f"the file replaces what {EDITORS[owner['name']]} had set: {fields}" for owner, fields in by_owner]
 
 
@@ -47,7 +51,7 @@ def conflict_hints(error: ApiError) -> Iterator[str]:
 def _by_owner(error: ApiError) -> list[tuple[re.Match[str], str]]:
     causes: dict[str, list[FieldError]] = {}
     for cause in error.details.causes:
-        if cause.reason == CAUSE:
+        if cause.reason == CAUSE and cause.field.removeprefix(".metadata.labels.") not in RECORDS:
             causes.setdefault(cause.message, []).append(cause)
     return [(owner, _listed(found)) for message, found in causes.items() if (owner := _OWNER.fullmatch(message))]
 

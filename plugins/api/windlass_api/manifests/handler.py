@@ -2,11 +2,11 @@
 
 import asyncio
 from collections.abc import Mapping
+from functools import partial
 
 import orjson
 
-from windlass.aio.fairness import offload
-from windlass.api.config import ApiConfig
+from windlass.aio.fairness import offload, on_loop
 from windlass.api.http.body import read_bytes
 from windlass.api.http.request import ApiRequest
 from windlass.api.http.response import ApiResponse
@@ -16,9 +16,9 @@ from windlass.errors import BadRequestError, ConfigError
 from windlass.plugin import hookspecs
 from windlass.plugin.converting import parse_options
 from windlass.plugin.formats import FormatRequest, ManifestFormat
-from windlass.registry.kind_sources import KindSources
 from windlass_api.flowcontrol.levels import Pool
 from windlass_api.flowcontrol.ticket import Ticket
+from windlass_api.manifests.access import check_may_write
 from windlass_api.manifests.body import Converter, read_body
 from windlass_api.manifests.results import MANIFESTS
 
@@ -31,16 +31,17 @@ TIME_SHARE = 0.9
 class ManifestsHandler:
     """Serves `manifests` with one subrequest per object."""
 
-    def __init__(self, config: ApiConfig, sources: KindSources, formats: Mapping[str, ManifestFormat]) -> None:
+    def __init__(self, server: Server, formats: Mapping[str, ManifestFormat]) -> None:
+        config = server.settings
         self._formats = formats
-        self._sources = sources
+        self._server = server
         self._max_bytes = config.max_body_bytes * BODY_LIMIT_FACTOR
         self._seconds = config.request_timeout_seconds * TIME_SHARE
         # Each one keeps its parsed objects in memory until it ends.
         self._batches = Pool("manifests requests", max(1, config.max_write_requests // 8))
 
     async def handle(self, request: ApiRequest) -> ApiResponse:
-        """Respond with a result per object. Raises 400, 409, 413 and 429 before any object is written."""
+        """Respond with a result per object. Raises 400, 403, 409, 413 and 429 before any object is written."""
         from windlass_api.manifests.submission import Submission  # noqa: PLC0415 - not needed before the first apply
 
         deadline = asyncio.get_running_loop().time() + self._seconds
@@ -51,10 +52,12 @@ class ManifestsHandler:
         if not body and request.method == "DELETE" and request.flag("prune"):
             submission = Submission(request, [], None)
         else:
-            converter = Converter(self._formats, _format_request(request))
+            verb = "delete" if request.method == "DELETE" else "patch"
+            check = partial(check_may_write, self._server, request.context.user, verb, request.value("namespace"))
+            converter = Converter(self._formats, _format_request(request), partial(on_loop, check))
             parsed = await offload(read_body, body, request.header(b"content-type"), self._max_bytes, converter)
             submission = Submission(request, *parsed)
-        status, summary = await submission.run(self._sources, deadline)
+        status, summary = await submission.run(self._server.registries.sources, deadline)
         return ApiResponse(orjson.dumps(summary, option=orjson.OPT_INDENT_2 | orjson.OPT_APPEND_NEWLINE), status)
 
 
@@ -69,5 +72,5 @@ def _format_request(request: ApiRequest) -> FormatRequest:
 def endpoints(server: Server) -> list[RawResource]:
     """Return `manifests`."""
     formats = server.plugins.build_all(hookspecs.register_manifest_formats, {})
-    handler = ManifestsHandler(server.settings, server.registries.sources, formats)
+    handler = ManifestsHandler(server, formats)
     return [RawResource(MANIFESTS, {"create": handler.handle, "deletecollection": handler.handle})]

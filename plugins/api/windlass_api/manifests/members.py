@@ -50,7 +50,8 @@ class MemberSearch:
 
     async def find(self, selector: str) -> list[Member]:
         """Return the objects that match a label selector. Raises ApiError."""
-        await self._discover()
+        if not self._resources:
+            await self._discover()
         members = []
         for group_kind, (kind, resource) in self._resources.items():
             try:
@@ -64,22 +65,30 @@ class MemberSearch:
                 members.append(Member(identity, resource, obj))
         return members
 
-    async def owners_of_data(self) -> set[str]:
-        """Return the UIDs of the objects whose deletion the garbage collector would extend to data. Call `find` first."""
+    async def owners_of_data(self, members: Collection[Member]) -> set[str]:
+        """Return the UIDs of the members whose deletion the garbage collector would extend to data. Call `find` first."""
+        uids = {member.obj["metadata"]["uid"]: member.identity.namespace for member in members}
+        namespaces = set(uids.values())
         pending: list[Obj] = []
         for group_kind in DATA_KINDS.keys() & self._resources.keys():
-            try:
+            with suppress(ForbiddenError):
                 pending += await self._list(self._resources[group_kind][1], "")
-            except ForbiddenError:
-                continue
+        seen: set[tuple[str, ...]] = set()
         owners: set[str] = set()
         while pending:
             metadata = pending.pop()["metadata"]
+            namespace = metadata.get("namespace", "")
+            if namespace and not namespaces & {"", namespace}:
+                continue
             for reference in metadata.get("ownerReferences") or ():
+                key = (namespace, *(reference[name] for name in ("apiVersion", "kind", "name", "uid")))
                 # The claim of a pod is an ephemeral volume, which no rollout keeps.
-                if reference["uid"] not in owners and reference["kind"] != "Pod":
-                    owners.add(reference["uid"])
-                    pending += await self._read_owner(reference, metadata.get("namespace", ""))
+                if key not in seen and reference["kind"] != "Pod":
+                    seen.add(key)
+                    # An object in a namespace is owned only from there, or by a cluster-scoped object.
+                    if not namespace or uids.get(reference["uid"]) in ("", namespace):
+                        owners.add(reference["uid"])
+                    pending += await self._read_owner(reference, namespace, is_needed=namespace in namespaces)
         return owners
 
     async def users_of(self, member: Member, *, except_of: Collection[str]) -> set[str]:
@@ -110,7 +119,8 @@ class MemberSearch:
                 workloads += [(kind, obj) for obj in page["items"]]
         return workloads
 
-    async def _read_owner(self, reference: Obj, namespace: str) -> list[Obj]:
+    async def _read_owner(self, reference: Obj, namespace: str, *, is_needed: bool) -> list[Obj]:
+        """Return the owner if there is one. A reference may have any name, and one elsewhere must not stop pruning."""
         group = reference["apiVersion"].rpartition("/")[0]
         found = self._resources.get(Identity(group, reference["kind"], "", "").group_kind)
         if found is None:
@@ -118,7 +128,9 @@ class MemberSearch:
         _, resource = found
         try:
             return [await self._subrequests.get(path_of(resource, namespace, reference["name"]))]
-        except (NotFoundError, ForbiddenError):
+        except ApiError as error:
+            if is_needed and error.code >= 429:
+                raise
             return []
 
     async def _list(self, resource: Resource, selector: str) -> list[Obj]:

@@ -1,7 +1,8 @@
-"""Delete the members of an ApplySet that its files no longer contain."""
+"""Delete the objects that files created and no longer contain, and release those that they only configured."""
 
 import asyncio
 from collections.abc import Collection, Sequence
+from contextlib import suppress
 
 import orjson
 
@@ -12,45 +13,70 @@ from windlass.apimachinery.types import Obj
 from windlass.apis.resources import CONFIGMAPS
 from windlass.client.client import APPLY_PATCH, JSON, path_of
 from windlass.client.messages import HttpRequest
-from windlass.errors import ApiError, ForbiddenError, NotFoundError, RequestTimeoutError
+from windlass.errors import ApiError, ConflictError, ForbiddenError, NotFoundError, RequestTimeoutError
 from windlass.objects import labels_of
-from windlass_api.manifests.applyset import KINDS, MARK, NAMESPACES, PART_OF, ApplySet, Identity, listed_in
+from windlass_api.manifests.applyset import (
+    KINDS,
+    MARK,
+    NAMESPACES,
+    PART_OF,
+    RECORD_MANAGER,
+    Identity,
+    is_configured,
+    listed,
+    listed_in,
+    mark_of,
+)
+from windlass_api.manifests.creation import was_created
 from windlass_api.manifests.members import DATA_KINDS, Member, MemberSearch
+from windlass_api.manifests.ownership import CONFIRMATION, Ownership
+from windlass_api.manifests.releasing import release
 from windlass_api.manifests.results import Result
 from windlass_api.manifests.subrequests import Subrequests
-
-PARENT_MANAGER = "windlass-applyset"
 
 
 class Pruner:
     """Prunes one set for one request. A failure of the set as a whole is returned as the result of its parent."""
 
-    def __init__(self, subrequests: Subrequests, apply_set: ApplySet, deadline: float, *, dry_run: bool) -> None:
+    def __init__(self, subrequests: Subrequests, ownership: Ownership, *, dry_run: bool, include_object: bool) -> None:
         self._subrequests = subrequests
-        self._set = apply_set
-        self._deadline = deadline
+        self._ownership = ownership
+        self._set = ownership.apply_set
         self._dry_run = dry_run
-        self._parent_path = path_of(CONFIGMAPS, apply_set.namespace, apply_set.parent_name)
+        self._include_object = include_object
+        self._parent_path = path_of(CONFIGMAPS, self._set.namespace, self._set.parent_name)
         self._parent: Obj = {}
 
     async def check(self) -> None:
-        """Read the parent, before any object is written. Raises ApiError if the set cannot be used."""
-        try:
+        """Raise ApiError if the set cannot be used, or if it is another application's. Call it before any write."""
+        with suppress(NotFoundError):
             self._parent = await self._subrequests.get(self._parent_path)
-        except NotFoundError:
-            return
         self._set.check_parent(self._parent)
+        if self._ownership.is_recognized:
+            return
+        ours, others = await self._removed(self._search(self._ownership.wanted), self._ownership.wanted)
+        if not ours and (at_risk := self._at_risk(others)):
+            raise ConflictError(
+                "nothing was changed, because these files have too little in common with what was applied before from the "
+                f"same path or under the same name: {listed(at_risk)}. If that is another application, give this one its "
+                f"own name, with --applyset NAME or a Compose file's `name`. To delete those objects, {CONFIRMATION}"
+            )
 
-    async def prune(self, applied: Sequence[Result]) -> list[Result]:
-        """Delete the members that are not among the applied objects. Without any, delete the whole set."""
+    async def prune(self, applied: Sequence[Result], deadline: float) -> list[Result]:
+        """Delete the members that are not among the applied objects. Without any, delete the whole application."""
         results: list[Result] = []
         try:
-            async with asyncio.timeout_at(self._deadline):
-                await self._prune({result.identity for result in applied}, results)
+            async with asyncio.timeout_at(deadline):
+                others = await self._prune({result.identity for result in applied}, results)
         except TimeoutError:
             results.append(self._failure(RequestTimeoutError("the request ran out of time; send it again")))
         except ApiError as error:
             results.append(self._failure(error))
+        else:
+            if others and (applied or results):
+                [*applied, *results][0].warnings.append(
+                    f"not pruned, because they may be another application's: {listed(others)}; --take-over prunes them"
+                )
         return results
 
     async def remove_parent(self) -> None:
@@ -61,20 +87,22 @@ class Pruner:
         except (NotFoundError, ForbiddenError):
             return
 
-    async def _prune(self, wanted: Collection[Identity], results: list[Result]) -> None:
-        kinds = listed_in(self._parent, KINDS) | {identity.group_kind for identity in wanted}
-        namespaces = listed_in(self._parent, NAMESPACES) | {identity.namespace for identity in wanted}
-        kinds.discard("Namespace")  # only cluster administrators may list them
-        search = MemberSearch(self._subrequests, kinds, (namespaces | {self._set.namespace}) - {""})
-        found = await search.find(",".join(filter(None, (f"{PART_OF}={self._set.id}", self._set.selector))))
-        removed = [member for member in found if member.identity not in wanted and self._is_prunable(member)]
+    async def _prune(self, wanted: Collection[Identity], results: list[Result]) -> list[Identity]:
+        """Add a result for each removed member, and return the members of other applications."""
+        search = self._search(wanted)
+        removed, others = await self._removed(search, wanted)
         if wanted and not self._dry_run:
             await self._write_parent([*wanted, *(member.identity for member in removed)])
-        owners_of_data = await search.owners_of_data() if removed and not self._set.delete_data else set()
+        owners_of_data = await search.owners_of_data(removed) if removed and not self._set.delete_data else set()
         for member in sorted(removed, key=_rank):
             result = _result_of(member.resource, member.identity)
             result.uid = member.obj["metadata"]["uid"]
+            if MARK in labels_of(member.obj) and not _was_created(member):
+                results.append(await self._release(result, member))
+                continue
             result.hint = self._why_kept(member, owners_of_data, wanted)
+            if member.identity.group_kind == "Namespace" and not result.hint:
+                result.hint = await self._why_shared(search, member.identity.name, others)
             if wanted and _is_versioned(member) and not result.hint:
                 pruned = {earlier.uid for earlier in results if earlier.action == "pruned"}
                 users = await search.users_of(member, except_of=pruned)
@@ -86,11 +114,47 @@ class Pruner:
             else:
                 await self._delete(result, member, "pruned" if wanted else "deleted")
             results.append(result)
+        return self._at_risk(others)
 
-    def _is_prunable(self, member: Member) -> bool:
-        """Leave out what is being deleted already, and what has only copied a member's labels."""
-        is_copy = labels_of(member.obj).get(MARK) not in (None, self._set.mark(member.identity))
-        return not is_copy and not member.obj["metadata"].get("deletionTimestamp")
+    def _at_risk(self, others: Sequence[Member]) -> list[Identity]:
+        """Return which members of other applications a confirmation would prune."""
+        return [member.identity for member in others if not self._why_kept(member, (), ())]
+
+    def _namespaces(self, wanted: Collection[Identity]) -> set[str]:
+        """Return the namespaces that the files use or declare, and those that they had when they were last pruned."""
+        used = {identity.name if identity.group_kind == "Namespace" else identity.namespace for identity in wanted}
+        return (used | listed_in(self._parent, NAMESPACES)) - {""}
+
+    def _search(self, wanted: Collection[Identity]) -> MemberSearch:
+        kinds = listed_in(self._parent, KINDS) | {identity.group_kind for identity in wanted}
+        kinds.discard("Namespace")  # only cluster administrators may list them
+        namespaces = listed_in(self._parent, NAMESPACES) | {identity.namespace for identity in wanted}
+        return MemberSearch(self._subrequests, kinds, (namespaces | {self._set.namespace}) - {""})
+
+    async def _removed(self, search: MemberSearch, wanted: Collection[Identity]) -> tuple[list[Member], list[Member]]:
+        """Return the members that the files do not contain: their own, and those of other applications."""
+        found = await search.find(",".join(filter(None, (f"{PART_OF}={self._set.id}", self._set.selector))))
+        removed = {member.identity: member for member in found if member.identity not in wanted and _is_member(member)}
+        objects = {identity: member.obj for identity, member in removed.items()}
+        selected = self._ownership.select(objects, self._namespaces(wanted))
+        ours = [removed.pop(identity) for identity in objects if identity in selected]
+        return ours, list(removed.values())
+
+    async def _why_shared(self, search: MemberSearch, namespace: str, others: Sequence[Member]) -> str:
+        of_other_sets = filter(_is_member, await search.find(f"{PART_OF},{PART_OF}!={self._set.id}"))
+        inside = [member.identity for member in (*others, *of_other_sets) if member.identity.namespace == namespace]
+        return f"other files have objects in it: {listed(inside)}" if inside else ""
+
+    async def _release(self, result: Result, member: Member) -> Result:
+        params = [("dryRun", "All")] if self._dry_run else []
+        try:
+            released, result.hint = await release(self._subrequests, member, params, stays_member=False)
+        except ApiError as error:
+            result.error = error
+        else:
+            result.action = "kept"
+            result.applied = released if self._include_object else None
+        return result
 
     def _why_kept(self, member: Member, owners_of_data: Collection[str], wanted: Collection[Identity]) -> str:
         identity, metadata = member.identity, member.obj["metadata"]
@@ -125,7 +189,7 @@ class Pruner:
             result.action = action
 
     async def _write_parent(self, members: Sequence[Identity]) -> None:
-        params = [("fieldManager", PARENT_MANAGER), ("force", "true")]
+        params = [("fieldManager", RECORD_MANAGER), ("force", "true")]
         body = orjson.dumps(self._set.parent(members))
         await self._subrequests.send(
             HttpRequest("PATCH", self._parent_path, params, {"Content-Type": APPLY_PATCH}, body)
@@ -137,6 +201,17 @@ class Pruner:
         if isinstance(error, ForbiddenError):
             result.hint = "pruning needs permission to list the kinds of the files, and to write this ConfigMap"
         return result
+
+
+def _is_member(member: Member) -> bool:
+    """Leave out what is being deleted already, and what has only copied a member's labels."""
+    labels = labels_of(member.obj)
+    marks = [mark_of(labels[PART_OF], member.identity, configured=configured) for configured in (False, True)]
+    return labels.get(MARK) in (None, *marks) and not member.obj["metadata"].get("deletionTimestamp")
+
+
+def _was_created(member: Member) -> bool:
+    return not is_configured(member.identity, member.obj) and was_created(member.identity, member.obj)
 
 
 def _rank(member: Member) -> int:

@@ -39,7 +39,9 @@ class ManifestResult(ObjectSchema):
     warnings = ListOf("Warnings about the object.", Str("A warning."))
     error = AnyValue("The Status of a failed object.")
     hint = Str("How to correct a failed object, one item per line, or why an object was kept.")
-    object = AnyValue("The object as it was or would be stored. Only with includeObject=true.")
+    object = AnyValue(
+        "The object as it was or would be stored. Only with includeObject=true, also for a released object."
+    )
 
 
 class Manifests(ObjectSchema):

@@ -1,16 +1,21 @@
 """Carry out one request: apply or delete its objects, then prune its ApplySet."""
 
+import asyncio
 from collections.abc import Sequence
+
+import orjson
 
 from windlass.api.http.request import ApiRequest
 from windlass.api.resources.handler import context_of
 from windlass.apimachinery.parsing.manifests import Manifest
 from windlass.apimachinery.types import Obj
-from windlass.errors import BadRequestError
+from windlass.errors import BadRequestError, RequestTimeoutError
 from windlass.plugin.formats import Conversion
 from windlass.registry.kind_sources import KindSources
 from windlass_api.manifests.applyset import ApplySet
 from windlass_api.manifests.batch import Batch, Options
+from windlass_api.manifests.origin import Origin
+from windlass_api.manifests.ownership import Ownership
 from windlass_api.manifests.pruning import Pruner
 from windlass_api.manifests.results import Result, summarize
 from windlass_api.manifests.subrequests import Subrequests
@@ -39,10 +44,12 @@ class Submission:
             dry_run=context.dry_run,
             include_object=bool(request.flag("includeObject")),
             overrides_edits=request.value("fieldManager") in ("", FIELD_MANAGER),
-            apply_set=self._apply_set(request, namespace),
+            take_over=bool(request.flag("takeOver")),
         )
+        self._apply_set = self._requested_set(request, namespace)
+        self._origin = Origin.parse(request.value("origin") or orjson.dumps(dict(self._conversion.origin)).decode())
 
-    def _apply_set(self, request: ApiRequest, namespace: str) -> ApplySet | None:
+    def _requested_set(self, request: ApiRequest, namespace: str) -> ApplySet | None:
         name = request.value("applySet") or self._conversion.apply_set
         prune = bool(request.flag("prune")) or not self._manifests
         delete_data = bool(request.flag("deleteData"))
@@ -53,11 +60,11 @@ class Submission:
         if delete_data and not prune:
             raise BadRequestError("deleteData has no effect without prune")
         selector = request.value("pruneSelector") or self._conversion.prune_selector
-        return ApplySet(name, namespace, prune, delete_data, selector) if name else None
+        return ApplySet(name, namespace, prune, delete_data, selector, self._options.take_over) if name else None
 
     async def run(self, sources: KindSources, deadline: float) -> tuple[int, Obj]:
         """Return the HTTP status and the body of the response."""
-        apply_set = self._options.apply_set
+        apply_set = self._apply_set
         results = await self._process(Batch(self._subrequests, self._options, deadline, sources), deadline)
         if failed := [result for result in results if result.error and result.manifest.document]:
             from windlass_api.manifests.hints.advisor import Advisor  # noqa: PLC0415 - only a failure needs it
@@ -71,19 +78,32 @@ class Submission:
         return status, summary | ({"applySet": apply_set.id} if apply_set else {})
 
     async def _process(self, batch: Batch, deadline: float) -> list[Result]:
-        process = batch.delete if self._is_deletion else batch.apply
-        apply_set = self._options.apply_set
-        if apply_set is None:
-            return await process(self._manifests)
-        pruner = Pruner(self._subrequests, apply_set, deadline, dry_run=self._options.dry_run)
-        if apply_set.prune:
-            await pruner.check()
-        results = await process(self._manifests)
-        if apply_set.prune and _succeeded(results):
-            results += await pruner.prune(results)
-        if self._is_deletion and _succeeded(results):
+        apply_set, ownership, pruner = self._apply_set, None, None
+        if apply_set is not None:
+            try:
+                async with asyncio.timeout_at(deadline):
+                    ownership, pruner = await self._check(batch, apply_set)
+            except TimeoutError:
+                raise RequestTimeoutError("nothing was changed, because the request ran out of time") from None
+        results = await (
+            batch.delete(self._manifests) if self._is_deletion else batch.apply(self._manifests, ownership)
+        )
+        if apply_set and pruner and apply_set.prune and _succeeded(results):
+            results += await pruner.prune(results, deadline)
+        if pruner and self._is_deletion and _succeeded(results):
             await pruner.remove_parent()
         return results
+
+    async def _check(self, batch: Batch, apply_set: ApplySet) -> tuple[Ownership, Pruner]:
+        """Raise ApiError, before anything is written, if the request would harm another application."""
+        options = self._options
+        wanted = () if self._is_deletion else self._manifests
+        ownership = Ownership(apply_set, self._origin, await batch.read(wanted, is_strict=bool(self._origin.record)))
+        ownership.check()
+        pruner = Pruner(self._subrequests, ownership, dry_run=options.dry_run, include_object=options.include_object)
+        if apply_set.prune:
+            await pruner.check()
+        return ownership, pruner
 
 
 def _succeeded(results: Sequence[Result]) -> bool:

@@ -17,7 +17,7 @@ from windlass_apps.cli.scope import Scope
 
 STYLES = (("---", "bold"), ("+++", "bold"), ("@@", "cyan"), ("-", "red"), ("+", "green"))
 GENERATED = ("uid", "creationTimestamp", "resourceVersion", "generation")
-APPLYSET_LABELS = ("applyset.kubernetes.io/part-of", "windlass.dev/applyset-member")
+APPLYSET_LABELS = ("applyset.kubernetes.io/part-of", "windlass.dev/applyset-")
 """They depend on where the files are, so two checkouts of the same files would always differ."""
 MASK = "***"
 
@@ -57,7 +57,9 @@ def diff(
         )
     )
     # Reading an unchanged object again would only show what controllers have done since the dry run.
-    changes = [result for result in results if result.action not in ("failed", "kept", "unchanged")]
+    changes = [
+        result for result in results if result.action != "unchanged" and (result.object or result.action == "pruned")
+    ]
     differences = [line for result in changes for line in _compare(scope, result)]
     for line in differences:
         echo_styled(next(((line, style) for start, style in STYLES if line.startswith(start)), line))
@@ -86,7 +88,7 @@ def _comparable(obj: Obj) -> Obj:
     """Leave out what applying does not set. Controllers can change it between the dry run and the read."""
     metadata = without_managed_fields(obj)["metadata"]
     kept = {key: value for key, value in obj.items() if key != "status"}
-    labels = {key: value for key, value in labels_of(obj).items() if key not in APPLYSET_LABELS}
+    labels = {key: value for key, value in labels_of(obj).items() if not key.startswith(APPLYSET_LABELS)}
     metadata = {key: value for key, value in metadata.items() if key not in (*GENERATED, "labels")}
     return {**kept, "metadata": metadata | ({"labels": labels} if labels else {})}
 

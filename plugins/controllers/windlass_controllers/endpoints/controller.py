@@ -1,7 +1,10 @@
 """Maintains the Endpoints of every Service with a selector."""
 
+from contextlib import suppress
+
 from windlass.apis.resources import ENDPOINTS, NODES, PODS, SERVICES
 from windlass.client import own_key, split_key
+from windlass.errors import AlreadyExistsError
 from windlass.objects import is_being_deleted, labels_of
 from windlass.plugin.interfaces.controller import ControllerContext
 from windlass_controllers.batches import compute
@@ -41,7 +44,8 @@ class EndpointsController(KeyedController):
         if is_same(wanted, existing):
             return None
         if existing is None:
-            await self._client.create(ENDPOINTS, wanted, namespace)
+            with suppress(AlreadyExistsError):  # the cache lags, and their event requeues the key
+                await self._client.create(ENDPOINTS, wanted, namespace)
         else:
             await self._client.update(ENDPOINTS, wanted)
         return None

@@ -1,0 +1,63 @@
+"""Identify a project. Its name cannot: folders have the same names, and CI checks out every repository at one path."""
+
+import os
+import re
+import subprocess
+from collections.abc import Sequence
+from pathlib import Path
+
+from windlass import Obj
+from windlass.plugin.formats import FormatRequest
+from windlass_compose.loading import Project
+from windlass_compose.markers import PROJECT_LABEL, SERVICE_LABEL
+from windlass_compose.translation import service_label_value
+from windlass_compose.translation.names import digest_of, object_name
+
+GIT_SECONDS = 5
+MAX_SELECTED_SERVICES = 40
+"""The selector is sent in a URL."""
+_NAME_KEY = re.compile(rb"""^["']?name["']? *:""", re.MULTILINE)
+_REMOTE = re.compile(r"(?:\w+://)?(?:[^/]*@)?(?P<host>[^:/]*)(?::\d+(?=/))?[:/]*(?P<path>.*?)(?:\.git)?/*")
+
+
+def origin_of(project: Project, request: FormatRequest, manifests: Sequence[Obj] = ()) -> dict[str, str]:
+    """Return the `origin` of a project's conversion. `manifests` are given only if they are all of its content."""
+    name = project.model["name"]
+    services = sorted([*project.model["services"], *project.disabled_services])
+    origin = {
+        "label": f"{PROJECT_LABEL}={object_name(name)}",
+        "content": digest_of(manifests) if manifests else "",
+        "name": name if _has_chosen_name(project, request) else "",
+    }
+    if request.is_deletion and 0 < len(services) <= MAX_SELECTED_SERVICES:
+        origin["selector"] = f"{SERVICE_LABEL} in ({','.join(map(service_label_value, services))})"
+    if request.is_local:
+        origin |= {"repository": _repository(project.directory), "directory": digest_of(project.directory)}
+    return origin
+
+
+def _has_chosen_name(project: Project, request: FormatRequest) -> bool:
+    """Return whether the user has named a project, which otherwise has the name of its directory."""
+    is_given = "project-name" in request.options or any(map(_NAME_KEY.search, request.files.values()))
+    name, directory = (
+        re.sub("[^a-z0-9]", "", text.lower()) for text in (project.model["name"], Path(project.directory).name)
+    )
+    return is_given or name != directory
+
+
+def _repository(directory: str) -> str:
+    """Return a hash of a directory's Git remote and of its path in the repository, or '' if it has no remote."""
+    remote = _REMOTE.fullmatch(_git(directory, "config", "--get", "remote.origin.url"))
+    if remote is None or not remote["path"]:
+        return ""
+    # Clones differ in their protocols and credentials.
+    return digest_of([remote["host"].lower(), remote["path"].lower(), _git(directory, "rev-parse", "--show-prefix")])
+
+
+def _git(directory: str, *arguments: str) -> str:
+    command = ["git", "-C", directory, *arguments]
+    try:
+        done = subprocess.run(command, capture_output=True, timeout=GIT_SECONDS, check=False)  # noqa: S603
+    except (OSError, subprocess.TimeoutExpired):
+        return ""
+    return os.fsdecode(done.stdout).strip()

@@ -1,6 +1,7 @@
-"""Public rules of pods: resource requests, node selection and the downward API."""
+"""Public rules of pods: resource requests, users, node selection and the downward API."""
 
 from windlass.apimachinery.meta import is_sidecar
+from windlass.apis.core.v1.containers.security_validation import validate_user
 from windlass.apis.pod_references import TOKEN_MOUNT_PATH
 from windlass.rules.downward_values import field_value, resource_value
 from windlass.rules.node_selection import matches_node

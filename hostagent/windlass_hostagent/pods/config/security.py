@@ -8,6 +8,7 @@ from typing import Any
 
 from windlass import ObjView
 from windlass.apimachinery.meta import annotations_of
+from windlass.objects.pods import validate_user
 from windlass_hostagent.pod_fields import log_name
 
 USERS = "windlass.dev/users"
@@ -135,10 +136,14 @@ def container_security(
     """Merge both contexts. Raises SecurityError."""
     context = effective(pod, container)
     named = named_user(pod, container, image_user) if context.keys().isdisjoint(("runAsUser", "runAsGroup")) else ""
+    user = named or user_of(context, image_user)
+    if problems := validate_user(user):
+        origin = "the image's USER" if named in ("", image_user) else f"the annotation {USERS}"
+        raise SecurityError(f"{origin} is invalid: {problems[0]} {_named(pod, container)}")
     check_non_root(pod, container, context, named or image_user)
     capabilities = context.get("capabilities") or {}
     return ContainerSecurity(
-        user=named or user_of(context, image_user),
+        user=user,
         supplemental_groups=groups_of(pod),
         privileged=bool(context.get("privileged")),
         readonly_rootfs=bool(context.get("readOnlyRootFilesystem")),

@@ -3,6 +3,7 @@
 import re
 
 from windlass import Obj
+from windlass.objects.pods import validate_user
 from windlass_compose.markers import USERS
 from windlass_compose.translation.drafts import Draft
 
@@ -39,6 +40,8 @@ def set_user(draft: Draft, container: Obj, user: str) -> None:
     ids = ["0" if part == "root" else part for part in user.split(":")]
     if user and not _USER.fullmatch(user):
         draft.reject("user", "use USER or USER:GROUP, by name or number")
+    elif problems := validate_user(user):
+        draft.reject("user", problems[0])
     elif all(map(str.isdecimal, ids)):
         container["securityContext"].update(zip(("runAsUser", "runAsGroup"), map(int, ids), strict=False))
     else:
@@ -67,7 +70,9 @@ def _add_option(draft: Draft, context: Obj, option: str) -> None:
 
 def _add_groups(draft: Draft) -> None:
     for group in map(str, draft.source.get("group_add") or ()):
-        if group.isdecimal():
+        if problems := validate_user(group):
+            draft.reject("group_add", problems[0])
+        elif group.isdecimal():
             draft.pod.setdefault("securityContext", {}).setdefault("supplementalGroups", []).append(int(group))
         else:
             draft.warn("group_add", f"{group} is not added; use the group's number")

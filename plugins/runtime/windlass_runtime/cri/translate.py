@@ -17,7 +17,7 @@ from windlass.plugin.interfaces.runtime import (
 from windlass.plugin.interfaces.runtime_features import IDS_PER_POD, RuntimeFeatures
 from windlass_runtime import pod_cgroups
 from windlass_runtime.cri import cni, messages
-from windlass_runtime.linux import cgroups, rootfs
+from windlass_runtime.linux import cgroups, identity, rootfs
 
 NODE = "windlass.dev/node"
 """The label that selects a node's own sandboxes and containers."""
@@ -138,18 +138,27 @@ def sandbox_config(listed: Any) -> SandboxConfig:
     )
 
 
+def _id(text: str | int, subject: str) -> int:
+    try:
+        return identity.parse_id(text, subject)
+    except OSError as error:
+        raise RuntimeDriverError(str(error)) from None
+
+
 def _user(user: str) -> Fields:
     name, _, group = user.partition(":")
-    if group and not group.isdecimal():
+    if group and not identity.is_number(group):
         raise RuntimeDriverError(f'a CRI runtime cannot look up the group "{group}"; use its number')
-    fields: Fields = {"run_as_user": {"value": int(name)}} if name.isdecimal() else {"run_as_username": name}
-    return fields | ({"run_as_group": {"value": int(group)}} if group else {})
+    fields: Fields = {"run_as_group": {"value": _id(group, "the group")}} if group else {}
+    if identity.is_number(name):
+        return fields | {"run_as_user": {"value": _id(name, "the user")}}
+    return fields | {"run_as_username": name}
 
 
 def _security_context(config: ContainerConfig, sandbox: SandboxConfig) -> Fields:
     return {
         **_user(config.user),
-        "supplemental_groups": config.supplemental_groups,
+        "supplemental_groups": [_id(group, "a supplemental group") for group in config.supplemental_groups],
         "supplemental_groups_policy": messages.GROUPS_STRICT if config.strict_groups else messages.GROUPS_MERGE,
         "capabilities": {"add_capabilities": config.add_capabilities, "drop_capabilities": config.drop_capabilities},
         "privileged": config.privileged,

@@ -46,12 +46,13 @@ class Users:
         try:
             image = await self._engine.request("GET", f"/images/{quote(config.image)}/json")
             found = await self._resolve(image["Id"], config.user or (image.get("Config") or {}).get("User") or "")
+            given = [identity.parse_id(group, "a supplemental group") for group in config.supplemental_groups]
         except NotFound:
             return config  # the creation reports the missing image
         except (OSError, RuntimeDriverError, tarfile.TarError) as error:
             message = f'cannot resolve the user in image "{config.image}": {str(error) or "no response"}'
             raise RuntimeDriverError(message, reason="CreateContainerError") from error
-        groups = sorted({found.gid, *config.supplemental_groups, *(() if config.strict_groups else found.groups)})
+        groups = sorted({found.gid, *given, *(() if config.strict_groups else found.groups)})
         user = f"{found.uid}:{found.gid}"
         labels = {**config.labels, translate.USER: user, translate.GROUPS: " ".join(map(str, groups))}
         # Always set, because a container inherits its image's labels.

@@ -14,6 +14,13 @@ SYSCTL = re.compile(rf"({_SYSCTL_WORD}[\./])*{_SYSCTL_WORD}")
 MAX_SYSCTL_LENGTH = 253
 
 
+def validate_user(user: str) -> list[str]:
+    """Return the problems of the numbers in `USER[:GROUP]`. A name has none, because only its image knows the ID."""
+    numbers = (part for part in user.split(":") if part.lstrip("+-").isdigit())
+    wrong = (text for text in numbers if not re.fullmatch("[0-9]{1,32}", text) or int(text) > MAX_ID)
+    return [f"the ID {text[:32]} {ID_RANGE}" for text in wrong]
+
+
 def validate_security_context(context: Mapping[str, Any] | None, path: str) -> list[FieldError]:
     """Check a container's security context."""
     context = context or {}

@@ -7,6 +7,7 @@ import subprocess
 import pytest
 
 from tests.support.python_images import write_files
+from tests.support.sizes import examples
 from windlass_images.building import sources
 from windlass_images.building.errors import BuildError
 from windlass_images.building.layers import Directory, Link
@@ -38,52 +39,48 @@ def test_symlinks_are_never_followed(tmp_path):
     assert len(warnings) == 2
 
 
-PATTERNS = [
-    r"*.log",
-    r"!*.log",
-    r"a",
-    r"!a",
-    r"a/",
-    r"!a/",
-    r"/a",
-    r"/a/b",
-    r"a/b",
-    r"!a/b",
-    r"b/",
-    r"*",
-    r"!*/",
-    r"**/b",
-    r"a/**",
-    r"!a/**",
-    r"a/**/x.log",
-    r"**/a/*.py",
-    r"?.py",
-    r"[^x].py",
-    r"!x.*",
-    r"\#c",
-    r"#c",
-    r"[[:alpha:]].log",
-    r"/*.py",
-    r"a/*/",
-    r"**",
-    r"b/x.lo[a-g]",
+FOLDERS = ["", "a/", "b/", "a/b/", "a/a/", "b/a/", "a/b/c/", "d.log/"]
+NAMES = ["x.log", "y.py", "#c", "!d", "e f", "g ", "[h]", "é.py", "X.LOG", "i*", "j\\k", "l\tm", "n\fo"]
+USUAL_GLOBS = ["a", "b", "c", "*", "**", "*.log", "x.*", "?.py"]
+ODD_GLOBS = [
+    *("??.py", "[a-c]", "[!a]", "[^x].py", "[z-a]", "[h", "[[]h]", "[é].py", "*.LOG", "d.log", "**.py", "***", "*b*"),
+    *("[[:upper:]].*", "[[:punct:]]*", "[[:alpha:]].log", "l[[:blank:]]m", "[[:nothing:]]", "é.py", "n\fo", "."),
+    *(r"\#c", "#c", r"\!d", "e f", r"e\ f", "g\\ ", "g ", "g\\  ", " a", "a\t", r"\[h]", r"i\*", r"j\\k", r"\a", "a\\"),
 ]
+
+
+def random_gitignore(choices):
+    def pattern():
+        globs = [choices.choice(choices.choice([USUAL_GLOBS, ODD_GLOBS])) for _ in range(choices.choice([1, 1, 2, 3]))]
+        start = choices.choice(["", "", "!"]) + choices.choice(["", "", "/"])
+        return start + "/".join(globs) + choices.choice(["", "", "", "/", " ", "/ "])
+
+    lines = [pattern() for _ in range(choices.randrange(6))]
+    return choices.choice(["", "", "\ufeff"]) + choices.choice(["\n", "\r\n"]).join([*lines, ""])
 
 
 @pytest.mark.git
 def test_nested_and_enclosing_gitignore_files_select_what_git_does(tmp_path):
-    folders = ["", "a/", "b/", "a/b/", "a/a/", "b/a/"]
-    root = write_files(tmp_path / "p", {folder + name: "" for folder in folders for name in ("x.log", "y.py", "#c")})
-    git = ["git", "-c", "core.excludesFile=/dev/null"]
+    root = write_files(tmp_path / "p", {folder + name: "" for folder in FOLDERS for name in NAMES})
+    git = ["git", "-c", "core.excludesFile=/dev/null", "-c", "core.ignoreCase=false"]
     subprocess.run([*git, "init", "-q", tmp_path], check=True)
     choices = random.Random(1)
-    for _ in range(100):
-        places = (".gitignore", ".git/info/exclude", "p/.gitignore", "p/a/.gitignore")
-        rules = {place: "\n".join(choices.sample(PATTERNS, choices.randrange(4))) for place in places}
+    for _ in range(examples(120)):
+        places = (".gitignore", ".git/info/exclude", "p/.gitignore", "p/a/.gitignore", "p/a/b/.gitignore")
+        rules = {place: random_gitignore(choices) for place in places}
         rules[".gitignore"] += "\n!/p"
         write_files(tmp_path, rules)
-        listed = subprocess.check_output([*git, "ls-files", "--others", "--exclude-standard"], cwd=root, text=True)
-        assert selected(root) == {name for name in listed.splitlines() if not name.endswith("ignore")}, rules
+        listed = subprocess.check_output([*git, "ls-files", "-z", "--others", "--exclude-standard"], cwd=root).decode()
+        assert selected(root) == {name for name in listed.split("\0") if name and not name.endswith("ignore")}, rules
+
+
+def test_a_gitignore_that_git_would_not_read_is_reported(tmp_path):
+    write_files(tmp_path, {"rules": "*.log", "x.log": "", "a/x.log": ""})
+    (tmp_path / ".gitignore").symlink_to("rules")
+    (tmp_path / "a/.gitignore").write_text("*.log", encoding="utf-16")
+    warnings = []
+    assert selected(tmp_path, warnings) == {"rules", "x.log", "a/x.log"}
+    assert ["has no effect, as in git" in warning for warning in warnings] == [True, True]
 
 
 def test_a_project_that_its_repository_ignores_is_not_empty(tmp_path):

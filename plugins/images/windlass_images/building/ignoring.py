@@ -1,27 +1,56 @@
 """The patterns of `.gitignore` and `.dockerignore`. A path is the tuple of its names. Pure.
 
-A rule is matched against one path, and not against its parents too, as pathspec would. Otherwise `!config/` in a nested
-file would also bring back the `*.pem` in that directory.
+dulwich reads git's patterns. It matches one against a single path, as git does. pathspec also matches the parents, so that
+`!config/` in a nested file would bring back the `*.pem` in that directory.
 """
 
+import codecs
 import fnmatch
+import io
+import os
 import posixpath
 import re
 from collections.abc import Iterator, Sequence
+from contextlib import suppress
 from dataclasses import dataclass
+
+from dulwich.ignore import Pattern, read_ignore_patterns
+from dulwich.wildmatch import MalformedPattern
 
 Parts = tuple[str, ...]
 ANY_DEPTH = "**"
 CLASSES = {"alpha": "a-zA-Z", "digit": "0-9", "alnum": "a-zA-Z0-9", "lower": "a-z", "upper": "A-Z", "space": " \t"}
 
 
+class GitRules:
+    """A `.gitignore` in a directory that is `depth` levels below the root of the repository."""
+
+    def __init__(self, content: bytes, depth: int) -> None:
+        self._depth = depth
+        self._patterns: list[Pattern] = []
+        for line in read_ignore_patterns(io.BytesIO(content.removeprefix(codecs.BOM_UTF8))):
+            with suppress(MalformedPattern):  # in git, it matches nothing
+                # Git reads `***` as `**`, and `\/` as `/`. dulwich would leave out too little.
+                self._patterns.append(Pattern(re.sub(rb"(\\[^/])|(\*\*)\*+|\\(/)(?!$)", rb"\1\2\3", line)))
+
+    def decide(self, path: Parts, *, is_directory: bool) -> bool | None:
+        """Return whether a path is ignored, or None if no rule matches it."""
+        name = os.fsencode("/".join(path[self._depth :]))
+        return next((found.is_exclude for found in reversed(self._patterns) if found.matches(name, is_directory)), None)
+
+
+def is_ignored_by_git(files: Sequence[GitRules], path: Parts, *, is_directory: bool) -> bool:
+    """Return whether a path is ignored by the files of its parents, of which the last takes precedence."""
+    decisions = (rules.decide(path, is_directory=is_directory) for rules in reversed(files))
+    return next((decision for decision in decisions if decision is not None), False)
+
+
 @dataclass(frozen=True, slots=True)
 class Rule:
-    """One line: an fnmatch pattern or `**` for each name of a path."""
+    """One line of a `.dockerignore`: an fnmatch pattern or `**` for each name of a path."""
 
     globs: Parts
     is_exception: bool
-    is_for_directories: bool = False
 
     def matches(self, path: Parts) -> bool:
         """Return whether the rule matches the whole path."""
@@ -50,42 +79,6 @@ class Rule:
             if glob == ANY_DEPTH and position in positions:
                 positions.add(position + 1)
         return positions
-
-
-class GitRules:
-    """A `.gitignore` in a directory that is `depth` levels below the root of the repository."""
-
-    def __init__(self, text: str, depth: int) -> None:
-        self._rules = list(_git_rules(text))
-        self._depth = depth
-        # Most names match no rule, which one expression finds out far faster than a loop.
-        self._names = re.compile("|".join(fnmatch.translate(rule.globs[-1]) for rule in self._rules))
-
-    def decide(self, path: Parts, *, is_directory: bool) -> bool | None:
-        """Return whether a path is ignored, or None if no rule matches it."""
-        if not self._names.match(path[-1]):
-            return None
-        for rule in reversed(self._rules):
-            applies = is_directory or not rule.is_for_directories
-            if applies and fnmatch.fnmatchcase(path[-1], rule.globs[-1]) and rule.matches(path[self._depth :]):
-                return not rule.is_exception
-        return None
-
-
-def is_ignored_by_git(files: Sequence[GitRules], path: Parts, *, is_directory: bool) -> bool:
-    """Return whether a path is ignored by the files of its parents, of which the last takes precedence."""
-    decisions = (rules.decide(path, is_directory=is_directory) for rules in reversed(files))
-    return next((decision for decision in decisions if decision is not None), False)
-
-
-def _git_rules(text: str) -> Iterator[Rule]:
-    for line in text.splitlines():
-        trimmed = re.sub(r"(?<!\\) +$", "", line)
-        pattern = trimmed.removeprefix("!").removesuffix("/")
-        if line.startswith("#") or not pattern.strip("/"):
-            continue
-        globs = _globs(pattern.removeprefix("/")) if "/" in pattern else (ANY_DEPTH, *_globs(pattern))
-        yield Rule(globs, is_exception=line.startswith("!"), is_for_directories=trimmed.endswith("/"))
 
 
 class DockerRules:

@@ -1,8 +1,10 @@
 """Selects the files of a project that belong in its image. The calls block."""
 
+import codecs
 import os
 import re
 from collections.abc import Collection, Iterator, Sequence
+from contextlib import suppress
 from pathlib import Path
 
 from windlass_images.building.errors import BuildError, Report
@@ -17,34 +19,60 @@ MAX_TEXT_BYTES = 32 << 20
 """The limit of an ignore file, a pyproject.toml or a lock file."""
 NEVER = re.compile(r"\.env(rc|[._~-].*)?|.*\.env|\.git|\.hg|\.svn|\.venv|__pycache__", re.IGNORECASE | re.DOTALL)
 ENVIRONMENT_MARKERS = ("pyvenv.cfg", "conda-meta")
+UTF16_MARKS = (codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)
+
+
+def _read_bytes(path: Path) -> bytes:
+    if not path.is_file():
+        return b""
+    if path.stat().st_size > MAX_TEXT_BYTES:
+        raise BuildError(f"{path} exceeds the limit of {MAX_TEXT_BYTES} bytes")
+    return path.read_bytes()
 
 
 def read_text(path: Path) -> str:
     """Return a text file, or '' if there is none. PowerShell redirects output, such as `pip freeze`, as UTF-16."""
-    if not path.is_file():
-        return ""
-    if path.stat().st_size > MAX_TEXT_BYTES:
-        raise BuildError(f"{path} exceeds the limit of {MAX_TEXT_BYTES} bytes")
-    data = path.read_bytes()
-    if data.startswith((b"\xff\xfe", b"\xfe\xff")):
+    data = _read_bytes(path)
+    if data.startswith(UTF16_MARKS):
         return data.decode("utf-16", errors="replace")
     return data.decode("utf-8-sig", errors="surrogateescape")
 
 
 def select_files(root: Path, excluded: Collection[Path], report: Report) -> dict[str, Member]:
-    """Return the members of the code layer by their paths in `root`. `root` and `excluded` are resolved paths."""
+    """Return the members of the code layer by their paths in `root`, which is resolved.
+
+    The files and directories in `excluded` are left out under every name that they have.
+    """
     prefix, outer_rules = _enclosing_rules(root, report)
     walk = _Walk(root, prefix, excluded, report)
     return dict(walk.members_of((), outer_rules))
+
+
+def _read_gitignore(directory: Path, report: Report) -> bytes:
+    """Return the content of a directory's `.gitignore`, unless git would not use it."""
+    path = directory / ".gitignore"
+    content = _read_bytes(path)
+    if path.is_symlink() or content.startswith(UTF16_MARKS):
+        report(f"warning: {path} has no effect, as in git; make it a regular file in UTF-8")
+        return b""
+    return content
+
+
+def _identities(paths: Collection[Path]) -> Iterator[tuple[int, int]]:
+    """Yield what identifies the existing files, also through a link or in another case of letters."""
+    for path in paths:
+        with suppress(OSError, ValueError):
+            status = path.stat()
+            yield status.st_dev, status.st_ino
 
 
 def _enclosing_rules(root: Path, report: Report) -> tuple[Parts, list[GitRules]]:
     """Return the project's path in its repository, and the rules of the directories above it."""
     repository = next((directory for directory in (root, *root.parents) if (directory / ".git").exists()), root)
     prefix = root.relative_to(repository).parts
-    rules = [GitRules(read_text(repository / ".git/info/exclude"), 0)]
+    rules = [GitRules(_read_bytes(repository / ".git/info/exclude"), 0)]
     for depth in range(len(prefix)):
-        rules.append(GitRules(read_text(repository.joinpath(*prefix[:depth], ".gitignore")), depth))
+        rules.append(GitRules(_read_gitignore(repository.joinpath(*prefix[:depth]), report), depth))
         if is_ignored_by_git(rules, prefix[: depth + 1], is_directory=True):
             report(f"warning: the repository {repository} ignores {root}, so only the project's own ignore files apply")
             return (), []
@@ -57,7 +85,7 @@ class _Walk:
     def __init__(self, root: Path, prefix: Parts, excluded: Collection[Path], report: Report) -> None:
         self._root = root
         self._prefix = prefix
-        self._excluded = set(map(str, excluded))
+        self._excluded = set(_identities(excluded))
         self._report = report
         self._docker = DockerRules(read_text(root / ".dockerignore"))
         self._file_count = 0
@@ -67,8 +95,8 @@ class _Walk:
         directory = self._root.joinpath(*parent)
         if len(parent) > MAX_DEPTH:
             raise BuildError(f"{directory} is more than {MAX_DEPTH} levels deep; add it to .dockerignore")
-        own_text = read_text(directory / ".gitignore")
-        rules = [*outer_rules, GitRules(own_text, len(self._prefix) + len(parent))] if own_text else outer_rules
+        own = _read_gitignore(directory, self._report)
+        rules = [*outer_rules, GitRules(own, len(self._prefix) + len(parent))] if own else outer_rules
         with os.scandir(directory) as listing:
             entries = list(listing)
         for entry in entries:
@@ -84,7 +112,8 @@ class _Walk:
     def _is_left_out(self, entry: os.DirEntry[str], path: Parts, rules: Sequence[GitRules]) -> bool:
         """Return whether an entry is excluded together with everything in it."""
         is_directory = entry.is_dir(follow_symlinks=False)
-        if NEVER.fullmatch(entry.name) or entry.path in self._excluded:
+        status = os.lstat(entry)
+        if NEVER.fullmatch(entry.name) or (status.st_dev, status.st_ino) in self._excluded:
             return True
         if is_ignored_by_git(rules, self._prefix + path, is_directory=is_directory):
             return True

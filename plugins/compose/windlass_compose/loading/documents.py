@@ -33,6 +33,7 @@ def parse_file(path: str, name: str, content: bytes, session: Session) -> File:
         documents = list(parse_untyped_documents(session.decode(name, content), session.budget))
     except (BadRequestError, TooLargeError) as error:
         raise ComposeError(f"{name}: {error}") from None
+    session.charge_documents(name, len(documents))
     for document in documents:
         if not isinstance(document.value, dict):
             raise ComposeError(

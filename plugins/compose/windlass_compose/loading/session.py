@@ -1,9 +1,10 @@
 """What all steps of one load share: the source, the limits, the warnings and the lines of the keys."""
 
 import posixpath
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
 from dataclasses import dataclass, field
+from typing import NamedTuple
 
 from windlass.apimachinery.parsing.yamlparse import MAX_BYTES, Budget, Position
 from windlass.config.text import EncodingError, decode_text
@@ -13,6 +14,7 @@ Keys = tuple[str | int, ...]
 """The way to a value, such as `("services", "web", "ports", 0)`."""
 NEEDS_LOCAL_FILES = "needs files of your machine, which the server cannot read; use `windlass apply -f FILE`"
 _MAX_READS = 2000
+_MAX_DOCUMENTS = 2000
 _MAX_COPIED_BYTES = 2 * MAX_BYTES
 _MAX_WARNINGS = 100
 _MAX_KEY_LENGTH = 80
@@ -36,6 +38,14 @@ def shown(text: str) -> str:
     return text if text.isprintable() and len(text) <= _MAX_KEY_LENGTH else repr(text[:_MAX_KEY_LENGTH])
 
 
+class Reading(NamedTuple):
+    """A Compose file, with the directory and the variables that its paths depend on."""
+
+    path: str
+    directory: str
+    variables: Mapping[str, str]
+
+
 @dataclass(slots=True)
 class Session:
     """The state of one load. All its files share one budget."""
@@ -50,6 +60,7 @@ class Session:
     paths: set[str] = field(default_factory=set)
     """The absolute path of every file of the project."""
     reads: int = 0
+    parsed_documents: int = 0
     copied_bytes: int = 0
 
     def warn(self, message: str) -> None:
@@ -69,6 +80,12 @@ class Session:
         self.copied_bytes += size_bytes
         if self.copied_bytes > _MAX_COPIED_BYTES:
             raise ValueError("the project is too large with its overrides and `extends` expanded; split it")
+
+    def charge_documents(self, name: str, count: int) -> None:
+        """Count a file's documents, each of which is searched for every message. Raises ComposeError above the limit."""
+        self.parsed_documents += count
+        if self.parsed_documents > _MAX_DOCUMENTS:
+            raise ComposeError(f"{name}: the project has more than {_MAX_DOCUMENTS} YAML documents; join them")
 
     def name_of(self, path: str) -> str:
         """Return an absolute path as messages show it."""

@@ -18,6 +18,8 @@ from windlass_compose.loading.scalars import Timestamp
 from windlass_compose.loading.session import InvalidKeyError, Keys, Session, blaming, dotted, shown
 from windlass_compose.loading.values import expected
 
+MAX_NAME_LENGTH = 255
+
 
 @dataclass(frozen=True, slots=True)
 class Context:
@@ -181,6 +183,8 @@ class MapOf(Shape):
         for key in value:
             if self.has_names and not re.fullmatch("[a-zA-Z0-9._-]+", key):
                 raise InvalidKeyError((*keys, key), "a name may have only letters, digits, `.`, `_` and `-`")
+            if self.has_names and len(key) > MAX_NAME_LENGTH:
+                raise InvalidKeyError((*keys, key), f"a name may have at most {MAX_NAME_LENGTH} characters; shorten it")
         return {key: self.value.read(member, (*keys, key), context) for key, member in value.items()}
 
     def member(self, key: str | int) -> Shape:  # noqa: ARG002

@@ -8,6 +8,8 @@ from windlass_compose.loading.session import Keys, blaming, shown
 from windlass_compose.loading.shapes import Context, Expander, Listed, clean_path
 
 _PORT_SYNTAX = "[[IP:]HOST_PORT:]CONTAINER_PORT[/tcp|udp|sctp], with ports up to 65535"
+_NODES_PER_PORT = 10
+"""What a port costs when it is written in long syntax."""
 _MAX_PORT = 65535
 _MAX_HOST_LENGTH = 255
 _PROPAGATIONS = ("rprivate", "private", "rshared", "shared", "rslave", "slave")
@@ -164,7 +166,7 @@ def port(value: Any, _keys: Keys, context: Context) -> Any:
     hosts = _port_range(published)
     if not targets or (published and not hosts) or common["protocol"] not in ("tcp", "udp", "sctp"):
         raise values.expected(_PORT_SYNTAX, written)
-    context.session.charge(nodes=len(targets))
+    context.session.charge(nodes=len(targets) * _NODES_PER_PORT)
     if not hosts:
         return [common | {"target": number} for number in targets]
     if len(hosts) == len(targets):

@@ -14,7 +14,7 @@ from windlass.objects.access import service_name_for
 from windlass_compose.markers import ADDRESS_FROM, ALIAS_PREFIX, ALL_PORTS, OWN_NAMES, UNREADY_FALLBACK
 from windlass_compose.translation.drafts import Draft, Project
 from windlass_compose.translation.names import LABEL, SUBDOMAIN
-from windlass_compose.translation.ports import declared_ports, service_port
+from windlass_compose.translation.ports import Port, declared_ports, service_port
 
 PLACEHOLDER_PORT = {"name": "all", "port": 9, "protocol": "TCP", "targetPort": 9}
 """A Service with a cluster IP must have a port. This one is for `discard`."""
@@ -26,13 +26,15 @@ def add_names(project: Project) -> list[Obj]:
     """Give the services their names. Return the Services of those names that several services share."""
     owners: dict[str, dict[str, Draft]] = defaultdict(dict)
     spellings: dict[str, set[str]] = defaultdict(set)
+    links = _link_aliases(project)
     for draft in project.drafts.values():
-        for key, host in _hosts_of(draft):
+        for key, host in _hosts_of(draft, links[draft.name]):
             if _HOST.fullmatch(host):
                 owners[host.lower()][draft.name] = draft
                 spellings[host.lower()] |= {host, host.lower()}
             else:
                 draft.warn(key, f"{host!r} is not a host name, so it does not resolve")
+    ports = {name: declared_ports(draft) for name, draft in project.drafts.items()}
     shared = []
     own_names: dict[str, set[str]] = defaultdict(set)
     for host, by_name in owners.items():
@@ -40,7 +42,7 @@ def add_names(project: Project) -> list[Obj]:
         if others:
             shared.append(_shared_name(project, host, [first, *others]))
         else:
-            first.objects.append(_name(first, service_name_for(host)))
+            first.objects.append(_name(first, service_name_for(host), ports[first.name]))
             own_names[first.name] |= spellings[host]
     dots = max((host.count(".") for host in owners), default=0)
     for draft in project.drafts.values():
@@ -49,17 +51,24 @@ def add_names(project: Project) -> list[Obj]:
     return shared
 
 
-def _hosts_of(draft: Draft) -> list[tuple[str, str]]:
+def _link_aliases(project: Project) -> dict[str, list[str]]:
+    """Return the names that `links` give to each service."""
+    aliases: dict[str, list[str]] = defaultdict(list)
+    for draft in project.drafts.values():
+        for link in draft.source.get("links") or ():
+            target, _, alias = link.partition(":")
+            aliases[target].append(alias)
+    return aliases
+
+
+def _hosts_of(draft: Draft, link_aliases: list[str]) -> list[tuple[str, str]]:
     """Return a service's names, each with the key that gives it."""
     source = draft.source
     hosts = [("networks", draft.name)]
     hosts += [(key, source[key]) for key in ("container_name", "hostname") if source.get(key)]
     for network in draft.section("networks"):
         hosts += [("networks", alias) for alias in draft.section("networks", network).get("aliases") or ()]
-    for other in draft.project.drafts.values():
-        links = (link.partition(":") for link in other.source.get("links") or ())
-        hosts += [("links", alias) for target, _, alias in links if target == draft.name and alias]
-    return hosts
+    return hosts + [("links", alias) for alias in link_aliases if alias]
 
 
 def _has_address(draft: Draft) -> bool:
@@ -67,9 +76,9 @@ def _has_address(draft: Draft) -> bool:
     return not (is_round_robin or draft.is_one_off or draft.source.get("network_mode") in ("host", "none"))
 
 
-def _name(draft: Draft, name: str) -> Obj:
+def _name(draft: Draft, name: str, ports: list[Port]) -> Obj:
     spec: Obj = {"clusterIP": "None", "selector": draft.selector}
-    if ports := declared_ports(draft):
+    if ports:
         spec["ports"] = [service_port(port) for port in ports]
     service = draft.manifest("v1", "Service", name, spec=spec)
     address = {ADDRESS_FROM: f"{draft.object_name}--address"} if _has_address(draft) else {}

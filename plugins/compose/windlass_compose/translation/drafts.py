@@ -2,11 +2,42 @@
 
 from collections.abc import Iterator
 from dataclasses import dataclass, field
+from functools import cached_property
 
 from windlass import Obj
 from windlass_compose.markers import PROJECT_LABEL, SERVICE_LABEL
-from windlass_compose.translation.inputs import LocalReader
+from windlass_compose.translation.inputs import LocalReader, TranslationError
 from windlass_compose.translation.names import object_name
+
+MAX_VALUES = 200_000
+"""A usual service needs about 300, and each port about 15 more."""
+CHARACTERS_PER_VALUE = 32
+
+
+@dataclass(slots=True)
+class Budget:
+    """Counts the values that a translation generates or uses again. A small file can multiply aliases by ports."""
+
+    spent: int = 0
+
+    def charge(self, key: str, value: object) -> None:
+        """Count JSON data, and stop as soon as it is too much. Raises TranslationError that names the key."""
+        pending = [value]
+        while pending:
+            item = pending.pop()
+            self.spent += 1
+            if isinstance(item, str):
+                self.spent += len(item) // CHARACTERS_PER_VALUE
+            elif isinstance(item, dict):
+                self.spent += sum(map(len, item)) // CHARACTERS_PER_VALUE
+                pending += item.values()
+            elif isinstance(item, list):
+                pending += item
+            if self.spent > MAX_VALUES:
+                raise TranslationError(
+                    f"{key}: the project expands to more than {MAX_VALUES:,} values; "
+                    "use fewer aliases, ports, mounts, hooks or dependencies, or split the project"
+                )
 
 
 @dataclass
@@ -14,6 +45,7 @@ class Project:
     """A model, and what its services share. Errors are collected, so that one attempt reports all of them.
 
     `claimed_by` has the volume's key for the name of each claim, and `secret_bytes` is the size of all Secrets.
+    Everything else that is generated or used again is charged to `budget`.
     """
 
     model: Obj
@@ -23,30 +55,37 @@ class Project:
     claims: dict[str, Obj] = field(default_factory=dict)
     claimed_by: dict[str, str] = field(default_factory=dict)
     secret_bytes: int = 0
+    budget: Budget = field(default_factory=Budget)
     warnings: list[str] = field(default_factory=list)
     errors: list[str] = field(default_factory=list)
 
     def warn(self, key: str, text: str) -> None:
         """Record that a key has less effect than in Compose."""
+        self.budget.charge(key, [key, text])
         self.warnings.append(f"{key}: {text}")
 
     def reject(self, key: str, text: str) -> None:
         """Record that a key keeps the project from running."""
+        self.budget.charge(key, [key, text])
         self.errors.append(f"{key}: {text}")
 
     def definition(self, section: str, name: str) -> Obj:
         """Return a top-level volume, network, secret or config."""
-        return (self.model.get(section) or {}).get(name) or {}
+        found: Obj = (self.model.get(section) or {}).get(name) or {}
+        self.budget.charge(f"{section}.{name}", found | {"content": None})  # that becomes a Secret
+        return found
 
     @property
     def labels(self) -> dict[str, str]:
         """The labels of all objects."""
         return {PROJECT_LABEL: object_name(self.model["name"])}
 
-    def manifest(self, api_version: str, kind: str, name: str, **fields: object) -> Obj:
-        """Return an object in the project's namespace."""
+    def manifest(self, api_version: str, kind: str, name: str, *, key: str = "services", **fields: object) -> Obj:
+        """Return an object in the project's namespace. `key` is blamed if the budget does not cover it."""
         metadata = {"name": name, "namespace": self.namespace, "labels": self.labels}
-        return {"apiVersion": api_version, "kind": kind, "metadata": metadata, **fields}
+        manifest = {"apiVersion": api_version, "kind": kind, "metadata": metadata, **fields}
+        self.budget.charge(key, metadata if kind == "Secret" else manifest)
+        return manifest
 
 
 @dataclass
@@ -70,7 +109,7 @@ class Draft:
     stops_first: bool = False
     writes: bool = False
 
-    @property
+    @cached_property
     def object_name(self) -> str:
         """The name of its Deployment and container, and the start of its other objects' names."""
         return object_name(self.name)
@@ -112,14 +151,19 @@ class Draft:
         """Reject a key of the service."""
         self.project.reject(f"services.{self.name}.{key}", text)
 
+    def charge(self, value: object) -> None:
+        """Charge JSON data to the project's budget. Raises TranslationError."""
+        self.project.budget.charge(f"services.{self.name}", value)
+
     def manifest(self, api_version: str, kind: str, name: str, **fields: object) -> Obj:
         """Return an object that exists only for this service."""
-        manifest = self.project.manifest(api_version, kind, name, **fields)
+        manifest = self.project.manifest(api_version, kind, name, key=f"services.{self.name}", **fields)
         manifest["metadata"]["labels"] = self.selector
         return manifest
 
     def add_volume(self, source: Obj) -> str:
         """Add a volume to the pod unless it has it, and return its name."""
+        self.charge(source)
         volumes = self.pod.setdefault("volumes", [])
         for volume in volumes:
             if volume == {"name": volume["name"], **source} and "emptyDir" not in source:

@@ -41,11 +41,13 @@ def _uses(draft: Draft, visited: set[str]) -> Iterator[tuple[Obj, Draft]]:
     """Yield the entries of `volumes` with the service that lists each, those of `volumes_from` first."""
     visited.add(draft.name)
     for entry in draft.source.get("volumes_from") or ():
+        draft.charge(entry)
         name, _, mode = entry.partition(":")
         if name not in draft.project.drafts:
             draft.reject("volumes_from", f"{entry} is not a service of the project; share a named volume instead")
         elif name not in visited:
             for use, owner in _uses(draft.project.drafts[name], visited):
+                draft.charge(use)
                 yield {**use, "read_only": use.get("read_only") or mode == "ro"}, owner
     for use in draft.source.get("volumes") or ():
         yield use, draft

@@ -118,6 +118,7 @@ def _init_container(draft: Draft, name: str, step: Obj) -> Obj:
     container = {field: draft.container[field] for field in inherited if field in draft.container}
     container["name"] = name
     container["securityContext"] = {"privileged": True} if step.get("privileged") else {}
+    draft.charge([container, list(draft.section("environment"))])
     container.update(_environment(draft, {**draft.section("environment"), **(step.get("environment") or {})}))
     if step.get("image"):
         container["image"] = step["image"]

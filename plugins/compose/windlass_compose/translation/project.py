@@ -19,6 +19,7 @@ from windlass_compose.translation.security import add_security
 from windlass_compose.translation.workloads import add_metadata, build_workload, choose_kind
 
 MAX_SERVICES = 250
+MAX_MESSAGES = 1000
 
 
 def translate(
@@ -52,7 +53,7 @@ def translate(
         *(manifest for draft in project.drafts.values() for manifest in draft.objects),
         *workloads,
     ]
-    return Translation(manifests, list(dict.fromkeys(project.warnings)))
+    return Translation(manifests, _summarized(project.warnings, "warnings"))
 
 
 def _assemble(draft: Draft, built_image: str) -> None:
@@ -85,4 +86,11 @@ def _in_start_order(project: Project) -> list[Draft]:
 
 def _raise_errors(project: Project) -> None:
     if project.errors:
-        raise TranslationError("\n".join(dict.fromkeys(project.errors)))
+        raise TranslationError("\n".join(_summarized(project.errors, "errors")))
+
+
+def _summarized(messages: list[str], noun: str) -> list[str]:
+    distinct = list(dict.fromkeys(messages))
+    if (excess := len(distinct) - MAX_MESSAGES) > 0:
+        return [*distinct[:MAX_MESSAGES], f"services: {excess} more {noun} are not shown"]
+    return distinct

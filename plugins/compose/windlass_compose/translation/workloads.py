@@ -77,6 +77,7 @@ def build_workload(draft: Draft, revisions: dict[str, str]) -> Obj:
     dependencies = {name: use or {} for name, use in draft.section("depends_on").items() if name in revisions}
     metadata = {"labels": draft.labels | draft.selector, "annotations": dict(draft.annotations)}
     template = {"metadata": metadata, "spec": {"containers": [draft.container], **draft.pod}}
+    draft.charge(template)
     restarts_with = [revisions[name] for name, use in dependencies.items() if use.get("restart")]
     # A Job's spec is immutable, so all of it is in the revision that names the Job.
     job_spec = _job_spec(draft) if draft.is_one_off else {}
@@ -92,6 +93,7 @@ def build_workload(draft: Draft, revisions: dict[str, str]) -> Obj:
     workload["spec"]["template"] = template
     workload["metadata"]["labels"] |= _valid_labels(draft, "deploy.labels", draft.section("deploy", "labels"))
     waits = [_dependency(draft.project.drafts[name], use, revisions[name]) for name, use in dependencies.items()]
+    draft.charge(waits)
     if draft.is_global:
         if waits:
             draft.warn("depends_on", "a service with `deploy.mode: global` does not wait")

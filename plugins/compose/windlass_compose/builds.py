@@ -133,17 +133,12 @@ class _Builds:
             if key not in PYTHON_KEYS and not key.startswith("x-"):
                 self.report(f"warning: services.{name}.build.{key} has no effect without a Dockerfile")
         base = _base_of(build)
-        # A changed Compose file should restart only the services that it changes, and it may have passwords.
-        excluded = [path for pattern in COMPOSE_FILES for path in directory.glob(pattern)]
-        excluded += [Path(path).resolve() for path in self.project.paths]
-        secrets = self.project.model.get("secrets", {}).values()
-        excluded += [Path(secret["file"]).resolve() for secret in secrets if secret.get("file")]
         return PythonBuild(
             directory,
             archive_path(base, directory) or base,
             pull=build.get("pull", False),
             no_cache=build.get("no_cache", False),
-            excluded=excluded,
+            excluded=private_files(self.project),
         )
 
     def _name_options(self, name: str) -> Iterator[str]:
@@ -175,6 +170,18 @@ class _Builds:
             fields = (f"id={use.get('target') or use['source']}", source)
             options.append("--secret=" + ",".join(map(_csv_field, fields)))
         return options, variables
+
+
+def private_files(project: Project) -> list[Path]:
+    """Return the files that no image may have. Compose files beside the project's, as for another stage, count too.
+
+    A changed Compose file should restart only the services that it changes, and it may have passwords.
+    """
+    services = project.model["services"].values()
+    directories = {Path(service["build"]["context"]) for service in services if service.get("build")}
+    directories |= {Path(path).parent for path in project.paths}
+    others = {str(path) for directory in directories for pattern in COMPOSE_FILES for path in directory.glob(pattern)}
+    return [Path(path) for path in project.private_paths(others)]
 
 
 def _csv_field(text: str) -> str:

@@ -2,7 +2,7 @@
 
 import posixpath
 import re
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any
 
@@ -10,12 +10,13 @@ from windlass_compose.loading import consistency, normalization
 from windlass_compose.loading.assembly import Assembler
 from windlass_compose.loading.discovery import absolute_path, project_variables
 from windlass_compose.loading.documents import Evaluation, File, parse_file
-from windlass_compose.loading.session import Session, shown
+from windlass_compose.loading.private_files import find_private_files
+from windlass_compose.loading.session import Reading, Session, shown
+from windlass_compose.loading.shapes import MAX_NAME_LENGTH
 from windlass_compose.loading.source import ComposeError, Source
 from windlass_compose.loading.specification import PROJECT
 
 _NAME_VARIABLE = "COMPOSE_PROJECT_NAME"
-_MAX_NAME_LENGTH = 255
 
 
 @dataclass(frozen=True, slots=True)
@@ -32,11 +33,18 @@ class Project:
     disabled_services: Sequence[str]
     """The services that are not in the model, because none of their profiles is active."""
     _session: Session = field(repr=False)
+    _files: Sequence[str] = field(repr=False)
 
     @property
     def paths(self) -> Collection[str]:
         """The absolute paths of the Compose files, and of the files of variables and labels."""
         return self._session.paths
+
+    def private_paths(self, other_files: Iterable[str] = ()) -> set[str]:
+        """Return `paths`, and every secret and variable file that the project or other Compose files name, used or not."""
+        readings = [Reading(path, self.directory, self.variables) for path in self._files]
+        readings += [Reading(path, posixpath.dirname(path), self.variables) for path in other_files]
+        return {*self.paths, *find_private_files(readings, self._session.source)}
 
     def locate(self, *keys: str | int) -> str:
         """Return where a key of the model was written, such as `compose.yaml: line 7`, or its closest parent."""
@@ -70,9 +78,9 @@ def load_project(
         name = _normalized((default_name or posixpath.basename(directory)) if written is None else written)
     if not name:
         raise ComposeError(f"{parsed[0].name}: the project has no name; add `name: NAME` at the top of the file")
-    if len(name) > _MAX_NAME_LENGTH:
+    if len(name) > MAX_NAME_LENGTH:
         raise ComposeError(
-            f"{parsed[0].name}: the project's name is longer than {_MAX_NAME_LENGTH} characters; shorten it"
+            f"{parsed[0].name}: the project's name is longer than {MAX_NAME_LENGTH} characters; shorten it"
         )
     variables[_NAME_VARIABLE] = name
     merged = Assembler(session, directory, variables).assemble(parsed)
@@ -80,7 +88,8 @@ def load_project(
     with session.locating():
         model = _completed(merged | {"name": name}, variables, profiles, session)
     disabled = [service for service in merged["services"] if service not in model["services"]]
-    return Project(model, directory, session.included_variables | variables, session.warnings, disabled, session)
+    variables = session.included_variables | variables
+    return Project(model, directory, variables, session.warnings, disabled, session, [file.path for file in parsed])
 
 
 def _completed(

@@ -11,7 +11,7 @@ from windlass_storage import atomic_writer
 from windlass_storage.atomic_writer import FileContent
 from windlass_storage.binding import driver_errors
 from windlass_storage.ephemeral import EphemeralDriver, make_directory
-from windlass_storage.payload import common_user, default_mode_of, keyed_files, pod_files
+from windlass_storage.payload import Budget, common_user, default_mode_of, keyed_files, pod_files
 
 PRIVATE_TOKEN_MODE = 0o600
 KINDS = {"configMap": "ConfigMap", "secret": "Secret"}
@@ -62,7 +62,7 @@ class ConfigMapDriver(ApiDataDriver):
         self, source: ObjView, request: PublishRequest, access: VolumeAccess
     ) -> tuple[dict[str, FileContent], float | None]:
         """Fetch the ConfigMap."""
-        return await fetch_files(self.source, source, default_mode_of(source), request, access), None
+        return await fetch_files(self.source, source, default_mode_of(source), request, access, Budget()), None
 
 
 class SecretDriver(ConfigMapDriver):
@@ -84,7 +84,7 @@ class DownwardApiDriver(ApiDataDriver):
         access: VolumeAccess,  # noqa: ARG002
     ) -> tuple[dict[str, FileContent], float | None]:
         """Read the pod."""
-        return pod_files(source.get("items"), request, default_mode_of(source)), None
+        return pod_files(source.get("items"), request, default_mode_of(source), Budget()), None
 
 
 class ProjectedDriver(ApiDataDriver):
@@ -99,11 +99,13 @@ class ProjectedDriver(ApiDataDriver):
         files: dict[str, FileContent] = {}
         waits: list[float] = []
         problems: list[str] = []
-        mode = default_mode_of(source)
+        mode, budget = default_mode_of(source), Budget()
         for entry in source.get("sources") or ():
             try:
-                found, wait = await projection(entry, mode, request, access)
+                found, wait = await projection(entry, mode, request, access, budget)
             except VolumeDriverError as error:
+                if budget.size_bytes < 0:
+                    raise
                 problems.append(str(error))
                 continue
             files.update(found)
@@ -115,14 +117,14 @@ class ProjectedDriver(ApiDataDriver):
 
 
 async def projection(
-    entry: ObjView, mode: int, request: PublishRequest, access: VolumeAccess
+    entry: ObjView, mode: int, request: PublishRequest, access: VolumeAccess, budget: Budget
 ) -> tuple[dict[str, FileContent], float | None]:
     """Return one projected source's files, and the seconds until they must be refreshed, or None."""
     for key in KINDS:
         if entry.get(key) is not None:
-            return await fetch_files(key, entry[key], mode, request, access), None
+            return await fetch_files(key, entry[key], mode, request, access, budget), None
     if entry.get("downwardAPI") is not None:
-        return pod_files(entry["downwardAPI"].get("items"), request, mode), None
+        return pod_files(entry["downwardAPI"].get("items"), request, mode, budget), None
     if entry.get("serviceAccountToken") is not None:
         return await token_file(entry["serviceAccountToken"], mode, request, access)
     given = next((key for key, value in entry.items() if value is not None), "")
@@ -132,7 +134,7 @@ async def projection(
 
 
 async def fetch_files(
-    key: str, source: ObjView, mode: int, request: PublishRequest, access: VolumeAccess
+    key: str, source: ObjView, mode: int, request: PublishRequest, access: VolumeAccess, budget: Budget
 ) -> dict[str, FileContent]:
     """Return the files of a ConfigMap or Secret source."""
     kind = KINDS[key]
@@ -141,7 +143,7 @@ async def fetch_files(
         obj = await access.fetch(kind, request.pod["metadata"]["namespace"], name)
     except ApiError as error:
         raise VolumeDriverError(str(error)) from error
-    return keyed_files(kind, obj, source, mode)
+    return keyed_files(kind, obj, source, mode, budget)
 
 
 async def token_file(

@@ -6,7 +6,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from windlass_hostagent.pods.config.env import EnvContext, EnvError, build_env, expand, sources
+from windlass_hostagent.pods.config.env import EnvContext, EnvError, build_env, expand, expand_all, sources
 
 POD = {
     "metadata": {"name": "web", "namespace": "default", "uid": "u1", "labels": {"app": "x"}, "annotations": {}},
@@ -117,3 +117,27 @@ def test_sources_are_listed_once():
         "env": [{"name": "A", "valueFrom": {"configMapKeyRef": {"name": "cm", "key": "a"}}}],
     }
     assert sources(container) == [("ConfigMap", "cm")]
+
+
+def test_variables_that_double_each_other_are_rejected():
+    doubling = [{"name": "A", "value": "x"}] + [{"name": "A", "value": "$(A)$(A)"}] * 25
+    assert len(build_env({"env": doubling[:21]}, context())["A"]) == 1 << 20
+    with pytest.raises(EnvError, match="expand to more than 16 MiB"):
+        build_env({"env": doubling}, context())
+
+
+@pytest.mark.parametrize(
+    "container",
+    [
+        {"envFrom": [{"prefix": f"P{number}", "configMapRef": {"name": "large"}} for number in range(17)]},
+        {"env": [{"name": "A", "valueFrom": {"configMapKeyRef": {"name": "large", "key": "a"}}}] * 17},
+    ],
+)
+def test_every_use_of_an_object_is_charged(container):
+    with pytest.raises(EnvError, match="expand to more than 16 MiB"):
+        build_env(container, EnvContext(POD, {("ConfigMap", "large"): {"data": {"a": "x" * (1 << 20)}}}))
+
+
+def test_the_words_of_a_command_share_one_limit():
+    with pytest.raises(EnvError, match="expand to more than 16 MiB"):
+        expand_all(["$(A)"] * 17, {"A": "x" * (1 << 20)})

@@ -14,7 +14,7 @@ from windlass.rules.downward_values import field_value, format_map, quote, resou
 from windlass_storage import hostpath
 from windlass_storage.api_data import ProjectedDriver, SecretDriver
 from windlass_storage.emptydir import EmptyDirDriver, memory_size, pod_memory_limit
-from windlass_storage.payload import keyed_files, pod_files
+from windlass_storage.payload import Budget, keyed_files, pod_files
 
 POD = {
     "metadata": {
@@ -48,7 +48,7 @@ def access(objects=()):
 
 def test_keys_modes_and_optional():
     obj = {"data": {"a": "1", "b": "2"}, "binaryData": {"c": base64.b64encode(b"\xff").decode()}}
-    files = keyed_files("ConfigMap", obj, {"name": "x"}, 0o640)
+    files = keyed_files("ConfigMap", obj, {"name": "x"}, 0o640, Budget())
     assert {k: (f.data, f.mode) for k, f in files.items()} == {
         "a": (b"1", 0o640),
         "b": (b"2", 0o640),
@@ -56,11 +56,11 @@ def test_keys_modes_and_optional():
     }
     items = [{"key": "a", "path": "p/q", "mode": 0}, {"key": "zz", "path": "z"}]
     with pytest.raises(VolumeDriverError, match="references non-existent config key: zz"):
-        keyed_files("ConfigMap", obj, {"name": "x", "items": items}, 0o640)
-    found = keyed_files("ConfigMap", obj, {"name": "x", "items": items, "optional": True}, 0o640)
+        keyed_files("ConfigMap", obj, {"name": "x", "items": items}, 0o640, Budget())
+    found = keyed_files("ConfigMap", obj, {"name": "x", "items": items, "optional": True}, 0o640, Budget())
     assert {k: f.mode for k, f in found.items()} == {"p/q": 0}
     with pytest.raises(VolumeDriverError, match="references non-existent secret key: zz"):
-        keyed_files("Secret", {}, {"secretName": "x", "items": items[1:]}, 0o640)
+        keyed_files("Secret", {}, {"secretName": "x", "items": items[1:]}, 0o640, Budget())
 
 
 @pytest.mark.parametrize(
@@ -68,8 +68,8 @@ def test_keys_modes_and_optional():
 )
 def test_what_is_missing_is_named(kind, message):
     with pytest.raises(VolumeDriverError, match=message):
-        keyed_files(kind, None, {"name": "x"}, 0o644)
-    assert keyed_files(kind, None, {"name": "x", "optional": True}, 0o644) == {}
+        keyed_files(kind, None, {"name": "x"}, 0o644, Budget())
+    assert keyed_files(kind, None, {"name": "x", "optional": True}, 0o644, Budget()) == {}
 
 
 def test_labels_and_annotations_are_written_as_go_writes_them():
@@ -124,7 +124,7 @@ def test_an_unknown_reference_is_rejected():
         {"resourceFieldRef": {"containerName": "no", "resource": "limits.cpu"}},
     ):
         with pytest.raises(VolumeDriverError, match="unsupported"):
-            pod_files([{"path": "x", **item}], request({}), 0o644)
+            pod_files([{"path": "x", **item}], request({}), 0o644, Budget())
 
 
 async def test_projected_names_every_failing_source(tmp_path):
@@ -234,3 +234,19 @@ def test_hostpath_creates_what_its_type_requires(tmp_path):
     assert ((tmp_path / "f").stat().st_mode & 0o777, (tmp_path / "plain").stat().st_mode & 0o777) == (0o644, 0o755)
     with pytest.raises(OSError):
         hostpath.check(str(tmp_path / "no/parent"), "FileOrCreate")
+
+
+@pytest.mark.parametrize(
+    "sources",
+    [
+        [{"configMap": {"name": "large", "items": [{"key": "a", "path": f"f{number}"} for number in range(65)]}}],
+        [{"configMap": {"name": "large"}}] * 100,
+    ],
+    ids=["items", "sources"],
+)
+async def test_a_volume_cannot_repeat_a_key_without_limit(tmp_path, sources):
+    objects = {("ConfigMap", "large"): {"data": {"a": "x" * (1 << 20)}}}
+    volume = request({"projected": {"sources": sources}}, str(tmp_path / "v"))
+    with pytest.raises(VolumeDriverError, match=r"^the volume's files exceed 64 MiB; list fewer items or sources$"):
+        await ProjectedDriver().node_publish_volume(volume, access(objects))
+    assert not (tmp_path / "v").exists()

@@ -2,18 +2,36 @@
 
 import base64
 import re
-from collections import ChainMap
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 
 from windlass import Obj
 from windlass.rules import downward_values
 
 REFERENCE = re.compile(r"\$\$|\$\(([^)]*)\)")
+MAX_CHARACTERS = 16 << 20
+"""Linux starts no program with more than 6 MiB of variables and arguments. Each `$(A)$(A)` doubles a value."""
+ENTRY_CHARACTERS = 32
+"""What a variable costs besides its text."""
 
 
 class EnvError(Exception):
     """The environment cannot be built. Users see the message with CreateContainerConfigError."""
+
+
+@dataclass(slots=True)
+class _Budget:
+    """How much more text references may produce."""
+
+    characters: int = MAX_CHARACTERS
+
+    def charged(self, text: str) -> str:
+        self.characters -= len(text) + ENTRY_CHARACTERS
+        if self.characters < 0:
+            raise EnvError(
+                f"the variables or arguments expand to more than {MAX_CHARACTERS >> 20} MiB; pass the data in a volume"
+            )
+        return text
 
 
 @dataclass(frozen=True, slots=True)
@@ -44,18 +62,18 @@ def sources(container: Obj) -> list[tuple[str, str]]:
 def build_env(container: Obj, context: EnvContext) -> dict[str, str]:
     """Build the environment: `envFrom` in order, then `env`, whose entries may refer to earlier ones.
 
-    The Services' variables are included. The container's own variables override them.
+    The Services' variables are included. The container's own variables override them. Raises EnvError.
     """
-    env: dict[str, str] = {}
+    budget = _Budget()
+    env = dict(context.services)
     for entry in container.get("envFrom") or ():
-        env.update(_from_whole(entry, context))
+        env.update((budget.charged(name), budget.charged(value)) for name, value in _from_whole(entry, context))
     for entry in container.get("env") or ():
-        value = _value_from(entry["valueFrom"], container, context) if entry.get("valueFrom") else None
-        if value is None and not entry.get("valueFrom"):
-            value = expand(entry.get("value") or "", ChainMap(env, dict(context.services)))
-        if value is not None:
-            env[entry["name"]] = value
-    return {**context.services, **env}
+        if not entry.get("valueFrom"):
+            env[entry["name"]] = _expand(entry.get("value") or "", env, budget)
+        elif (value := _value_from(entry["valueFrom"], container, context)) is not None:
+            env[entry["name"]] = budget.charged(value)
+    return env
 
 
 def _data(kind: str, ref: Obj, context: EnvContext) -> dict[str, str]:
@@ -63,16 +81,18 @@ def _data(kind: str, ref: Obj, context: EnvContext) -> dict[str, str]:
     obj = context.objects.get((kind, ref["name"]))
     if obj is None and not ref.get("optional"):
         raise EnvError(f'{kind.lower()} "{ref["name"]}" not found')
-    data: dict[str, str] = (obj or {}).get("data") or {}
-    if kind == "ConfigMap":
-        return data
-    return {key: base64.b64decode(value).decode("utf-8", "surrogateescape") for key, value in data.items()}
+    return (obj or {}).get("data") or {}
 
 
-def _from_whole(entry: Obj, context: EnvContext) -> dict[str, str]:
+def _decoded(kind: str, value: str) -> str:
+    return value if kind == "ConfigMap" else base64.b64decode(value).decode("utf-8", "surrogateescape")
+
+
+def _from_whole(entry: Obj, context: EnvContext) -> Iterator[tuple[str, str]]:
     kind, ref = _reference(entry, "Ref")
     prefix = entry.get("prefix") or ""
-    return {prefix + key: value for key, value in _data(kind, ref, context).items()} if ref else {}
+    for key, value in _data(kind, ref, context).items() if ref else ():
+        yield prefix + key, _decoded(kind, value)
 
 
 def _value_from(origin: Obj, container: Obj, context: EnvContext) -> str | None:
@@ -85,7 +105,7 @@ def _value_from(origin: Obj, container: Obj, context: EnvContext) -> str | None:
     if value is None and not ref.get("optional"):
         namespace = context.pod["metadata"]["namespace"]
         raise EnvError(f"couldn't find key {ref['key']} in {kind} {namespace}/{ref['name']}")
-    return value
+    return None if value is None else _decoded(kind, value)
 
 
 def _field(path: str, context: EnvContext) -> str:
@@ -103,7 +123,19 @@ def _resource(ref: Obj, container: Obj, context: EnvContext) -> str:
 
 
 def expand(text: str, env: Mapping[str, str]) -> str:
-    """Replace `$(NAME)` by its value; unknown names stay as they are and `$$` gives `$`."""
+    """Replace `$(NAME)` by its value; unknown names stay as they are and `$$` gives `$`. Raises EnvError."""
+    return _expand(text, env, _Budget())
+
+
+def expand_all(words: Iterable[str], env: Mapping[str, str]) -> list[str]:
+    """Expand the words of a command line, which share one limit. Raises EnvError."""
+    budget = _Budget()
+    return [_expand(word, env, budget) for word in words]
+
+
+def _expand(text: str, env: Mapping[str, str], budget: _Budget) -> str:
+    def replacement(found: re.Match[str]) -> str:
+        return "$" if found[1] is None else budget.charged(env.get(found[1], found[0]))
+
     end = text.rfind(")") + 1  # beyond it, each "$(" would make the pattern scan the rest of the text
-    expanded = REFERENCE.sub(lambda found: "$" if found[1] is None else env.get(found[1], found[0]), text[:end])
-    return expanded + text[end:].replace("$$", "$")
+    return REFERENCE.sub(replacement, text[:end]) + text[end:].replace("$$", "$")

@@ -7,7 +7,7 @@ from typing import Any
 
 from windlass import RuntimeDriverError
 from windlass.plugin.interfaces.runtime import ConnectionSimulating, ExecTimeoutError, RuntimeDriver
-from windlass_hostagent.pods.config.env import expand
+from windlass_hostagent.pods.config.env import EnvError, expand_all
 from windlass_hostagent.pods.probes.dial import probe_tcp
 from windlass_hostagent.pods.probes.http import http_target, probe_http
 from windlass_hostagent.pods.probes.results import Outcome, Result
@@ -47,7 +47,7 @@ async def probe_once(
         if handler.get("exec"):
             # As in the kubelet, only literal values count, and they are not expanded themselves.
             env = {entry["name"]: entry.get("value") or "" for entry in container.get("env") or ()}
-            command = [expand(word, env) for word in handler["exec"].get("command") or ()]
+            command = expand_all(handler["exec"].get("command") or (), env)
             return await probe_exec(runtime, container_id, command, spec.timeout_seconds)
         if isinstance(runtime, ConnectionSimulating):
             action = handler.get("httpGet") or handler.get("tcpSocket") or handler.get("grpc") or {}
@@ -69,6 +69,6 @@ async def probe_once(
             action = handler["grpc"]
             port = resolve_port(container, action.get("port"))
             return await probe_grpc(ip, port, action.get("service") or "", spec.timeout_seconds)
-    except ProbeError as error:
+    except (ProbeError, EnvError) as error:
         return Outcome(Result.UNKNOWN, str(error))
     return Outcome(Result.UNKNOWN, "missing probe handler")

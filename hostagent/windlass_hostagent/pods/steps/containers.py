@@ -10,7 +10,7 @@ from windlass.apimachinery.meta import annotations_of, is_sidecar
 from windlass.plugin.interfaces.runtime import ContainerConfig, Mount
 from windlass.rules.job_pods import is_job_pod
 from windlass_hostagent.failpoints import fail_point
-from windlass_hostagent.pods.config.env import EnvContext, EnvError, build_env, expand, sources
+from windlass_hostagent.pods.config.env import EnvContext, EnvError, build_env, expand_all, sources
 from windlass_hostagent.pods.config.resources import container_resources
 from windlass_hostagent.pods.config.security import SecurityError, container_security
 from windlass_hostagent.pods.config.service_env import service_env
@@ -73,15 +73,15 @@ def container_config(
     spec = start.spec
     try:
         security = container_security(pod, spec, user, context.options.security)
-    except SecurityError as error:
+        command, args = (expand_all(spec.get(key) or (), env) or None for key in ("command", "args"))
+    except (SecurityError, EnvError) as error:
         raise RuntimeDriverError(str(error), reason=CONFIG_ERROR) from error
-    command, args = spec.get("command"), spec.get("args")
     return ContainerConfig(
         name=spec["name"],
         attempt=start.attempt,
         image=spec["image"],
-        command=[expand(word, env) for word in command] if command else None,
-        args=[expand(word, env) for word in args] if args else None,
+        command=command,
+        args=args,
         working_dir=spec.get("workingDir") or "",
         env=env,
         labels={

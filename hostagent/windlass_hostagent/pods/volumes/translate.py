@@ -9,10 +9,11 @@ from windlass import Obj, RuntimeDriverError
 from windlass.apimachinery.meta import annotations_of
 from windlass.plugin.interfaces.runtime import Device, Mount
 from windlass.plugin.interfaces.volume import Published
-from windlass_hostagent.pods.config.env import expand
+from windlass_hostagent.pods.config.env import EnvError, expand
 
 CONFIG_ERROR = "CreateContainerConfigError"
 FILL_VOLUMES = "windlass.dev/fill-volumes"
+MAX_PATH = 4096
 PROPAGATIONS = {"HostToContainer": "rslave", "Bidirectional": "rshared"}
 PROJECTED = frozenset({"configMap", "secret", "downwardAPI", "projected"})
 _REFERENCE = re.compile(r"(?<!\$)(?:\$\$)*\$\(([^)]*)\)")
@@ -86,7 +87,12 @@ def subpath_of(mount: Obj, env: Mapping[str, str]) -> str:
     for name in _REFERENCE.findall(expression):
         if not env.get(name):  # an empty value would mount the parent directory
             raise _config_error(f'missing value for "{name}"')
-    subpath = expand(expression, env)
+    try:
+        subpath = expand(expression, env)
+    except EnvError as error:
+        raise _config_error(f"subPathExpr: {error}") from error
+    if len(subpath) > MAX_PATH:
+        raise _config_error(f"subPathExpr expands to more than {MAX_PATH} characters, which no path can have")
     if "`" in subpath:
         raise _config_error(f"unable to provision SubPath {subpath!r}: must not contain backticks")
     return _checked(subpath)

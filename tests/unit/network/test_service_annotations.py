@@ -9,6 +9,7 @@ from windlass.plugin.hostnet.traffic import SERVICE_CONNECTION_MARK
 from windlass.plugin.interfaces.proxy import NodeProxyConfig
 from windlass.testing.conformance.proxy import NODE, ONE, POD_CIDR, SERVICE_CIDR, TWO, endpoint, state
 from windlass_network.nftables.flows import Flow, UdpFrontends
+from windlass_network.services import frontends as planning
 from windlass_network.services.frontends import Endpoint, plan_frontends
 from windlass_network.userspace.claims import places_of
 
@@ -52,3 +53,14 @@ def test_a_client_keeps_its_address_if_the_pods_are_local(node, masquerade):
 )
 def test_no_host_port_for_an_invalid_address_or_past_source_ranges(address, spec):
     assert not any(found.on_node for found in frontends("host-address", address, endpoint(ONE), **spec))
+
+
+def test_ports_beyond_the_budget_are_reported_and_not_planned(monkeypatch):
+    monkeypatch.setattr(planning, "MAX_TARGETS", 1000)
+    ports = [{"name": f"p{number}", "port": number} for number in range(1, 101)]
+    served = state(endpoint(ONE), endpoint(TWO))
+    served.service["spec"].update(ports=ports, externalIPs=[f"198.51.100.{number}" for number in range(1, 10)])
+    found, (problem,) = plan_frontends(served, CONFIG)
+    assert (len(found), {frontend.port for frontend in found}) == (40, {1, 2, 3, 4})
+    assert problem.reason == "TooManyTargets"
+    assert problem.message.startswith("only the first 4 of 100 ports are served")

@@ -1,6 +1,6 @@
 """Computes a Service's desired endpoints from its pods, grouped by address family and ports. Pure."""
 
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Hashable, Iterable, Mapping, Sequence
 from typing import Any, NamedTuple
 
 from windlass import Obj
@@ -35,6 +35,8 @@ class PortSet(NamedTuple):
 
 Desired = Mapping[tuple[str, PortSet], Sequence[Obj]]
 """Endpoints by address family and ports."""
+NamedPorts = dict[tuple[str, str], int]
+"""Port numbers by name and protocol."""
 
 
 def families_of(service: Mapping[str, Any]) -> Sequence[str]:
@@ -49,28 +51,25 @@ def addresses_of(pod: Mapping[str, Any], family: str) -> list[str]:
     return [ip for ip in found if (":" in ip) == (family == "IPv6")]
 
 
-def find_port(pod: Mapping[str, Any], port: Mapping[str, Any]) -> int | None:
-    """Resolve a Service's target port for a pod. Return None if the pod has no port of that name."""
-    target = port.get("targetPort") or port["port"]
-    if isinstance(target, int):
-        return target
+def named_ports_of(pod: Mapping[str, Any]) -> NamedPorts:
+    """Return the numbers of a pod's named ports. Of two with the same name and protocol, the first counts."""
     spec = pod["spec"]
     sidecars = [c for c in spec.get("initContainers") or () if is_sidecar(c)]
+    found: NamedPorts = {}
     for container in (*(spec.get("containers") or ()), *sidecars):
-        for declared in container.get("ports") or ():
-            same = declared.get("name") == target
-            if same and (declared.get("protocol") or "TCP") == (port.get("protocol") or "TCP"):
-                return int(declared["containerPort"])
-    return None
+        for port in container.get("ports") or ():
+            if port.get("name"):
+                found.setdefault((port["name"], port.get("protocol") or "TCP"), int(port["containerPort"]))
+    return found
 
 
-def ports_of(service: Mapping[str, Any], pod: Mapping[str, Any]) -> PortSet:
+def ports_of(service: Mapping[str, Any], named: NamedPorts) -> PortSet:
     """Return a pod's ports for a Service. The set is empty for a headless Service without ports."""
     found = []
     for port in (service.get("spec") or {}).get("ports") or ():
-        number = find_port(pod, port)
+        target, protocol = port.get("targetPort") or port["port"], port.get("protocol") or "TCP"
+        number = target if isinstance(target, int) else named.get((target, protocol))
         if number is not None:
-            protocol = port.get("protocol") or "TCP"
             application = port.get("appProtocol") or ""
             if application and validate_qualified_name(application):  # stored before it was validated
                 application = ""
@@ -112,15 +111,19 @@ def desired_endpoints(
 ) -> dict[tuple[str, PortSet], list[Obj]]:
     """Return the endpoints by (family, ports). `zones` is by node name."""
     found: dict[tuple[str, PortSet], list[Obj]] = {}
+    # A Service may have thousands of ports, so they are resolved once for all pods that declare the same ones.
+    groups: dict[tuple[str, Hashable], list[Obj]] = {}
     for pod in pods:
         if phase_of(pod) in {"Succeeded", "Failed"}:
             continue
         zone = zones.get(str(pod["spec"].get("nodeName") or ""), "")
+        named = named_ports_of(pod)
         for family in families_of(service):
-            addresses = addresses_of(pod, family)
-            if addresses:
-                key = family, ports_of(service, pod)
-                found.setdefault(key, []).append(endpoint_of(service, pod, addresses, zone))
+            if addresses := addresses_of(pod, family):
+                key = family, tuple(named.items())
+                if key not in groups:
+                    groups[key] = found.setdefault((family, ports_of(service, named)), [])
+                groups[key].append(endpoint_of(service, pod, addresses, zone))
     return found
 
 

@@ -6,7 +6,7 @@ from typing import Any
 from windlass import Obj
 from windlass.objects import from_label_selector
 from windlass.objects.access import PEER_LABEL, POLICY_LABEL, PodPeer, all_pod_peers
-from windlass_controllers.endpointslice.desired import FAMILIES, PortSet, addresses_of, find_port
+from windlass_controllers.endpointslice.desired import FAMILIES, PortSet, addresses_of, named_ports_of
 from windlass_controllers.endpointslice.plan import MANAGED_BY, SliceOwner, SlicePlan, plan_slices
 from windlass_controllers.pods import phase_of
 
@@ -36,12 +36,8 @@ class PeerSelection:
 
 
 def _ports_of(peer: PodPeer, pod: Mapping[str, Any]) -> PortSet:
-    found = []
-    for name, protocol in peer.ports:
-        number = find_port(pod, {"targetPort": name, "protocol": protocol})
-        if number is not None:
-            found.append((name, protocol, number, ""))
-    return PortSet(tuple(found))
+    named = named_ports_of(pod) if peer.ports else {}
+    return PortSet(tuple((*port, named[port], "") for port in peer.ports if port in named))
 
 
 def _endpoint(pod: Mapping[str, Any], addresses: Sequence[str]) -> Obj:

@@ -28,8 +28,15 @@ HOST_ADDRESS = "windlass.dev/host-address"
 UNREADY_FALLBACK = "windlass.dev/unready-fallback"
 ANY_PROTOCOL = "any"
 """That of a frontend for everything else that is sent to a cluster IP. Its port, and that of its endpoints, is 0."""
+MAX_TARGETS = 500_000
+"""The limit of a Service's ports times its addresses times its endpoints. Every node plans and programs each one."""
+FRONTEND_COST = 20
+"""What a frontend costs besides its endpoints, in targets."""
 DEFAULT_AFFINITY_SECONDS = 10_800  # Kubernetes' default
 WILDCARDS = ("", "0.0.0.0", "::")  # noqa: S104 - the hostIP values for every address of the node
+
+_PortNumbers = dict[tuple[str, str], list[int]]
+"""The ports of an EndpointSlice by name and protocol."""
 
 
 class Endpoint(NamedTuple):
@@ -125,9 +132,11 @@ def plan_service(state: ServiceState, node: NodeProxyConfig) -> tuple[list[Front
     balanced = [ip for ip in balanced if ip not in of_nodes and checker.may_be_external(ip)]
     host_address = _host_address(state.service, checker, is_restricted=bool(sources))
     found: list[Frontend] = []
-    for port in spec.get("ports") or ():
+    addresses = len([*inside, *outside, *balanced, *own]) + (host_address is not None)
+    slices = [(endpoint_slice, _port_numbers(endpoint_slice)) for endpoint_slice in state.slices]
+    for port in _affordable_ports(state, addresses, len(sources), checker):
         for family in sorted({family_of(ip) for ip in inside}):
-            candidates = _candidates(state, port, family, node, checker)
+            candidates = _candidates(state.service, slices, port, family, checker)
             builder = _FrontendBuilder(
                 spec, port, family, candidates, _preferred(candidates, node.node_name, state.zone)
             )
@@ -140,6 +149,20 @@ def plan_service(state: ServiceState, node: NodeProxyConfig) -> tuple[list[Front
     if annotations_of(state.service).get(ALL_PORTS) == "true":
         found += _all_ports(found, inside)
     return found, list(checker.problems)
+
+
+def _affordable_ports(state: ServiceState, addresses: int, source_ranges: int, checker: "_Checker") -> list[ObjView]:
+    """Return the leading ports of a Service that fit into `MAX_TARGETS`, and report the others."""
+    ports = list(state.service["spec"].get("ports") or ())
+    endpoints = sum(len(endpoint_slice.get("endpoints") or ()) or 1 for endpoint_slice in state.slices)
+    frontends = max(1, addresses + any(port.get("nodePort") for port in ports))
+    count = MAX_TARGETS // (frontends * (FRONTEND_COST + endpoints + source_ranges))
+    if len(ports) > count:
+        checker.report(
+            "TooManyTargets",
+            f"only the first {count} of {len(ports)} ports are served; use fewer ports, external IPs or endpoints",
+        )
+    return ports[:count]
 
 
 def _host_address(service: ObjView, checker: "_Checker", *, is_restricted: bool) -> str | None:
@@ -261,30 +284,33 @@ def _preferred(candidates: Sequence[_Candidate], node_name: str, zone: str) -> S
     return candidates
 
 
+def _port_key(port: ObjView) -> tuple[str, str]:
+    return port.get("name") or "", port.get("protocol") or "TCP"
+
+
+def _port_numbers(endpoint_slice: ObjView) -> _PortNumbers:
+    numbers: _PortNumbers = {}
+    for port in endpoint_slice.get("ports") or ():
+        if 0 < (port.get("port") or 0) < 65536:
+            numbers.setdefault(_port_key(port), []).append(port["port"])
+    return numbers
+
+
 def _candidates(
-    state: ServiceState, port: ObjView, family: int, node: NodeProxyConfig, checker: "_Checker"
+    service: ObjView, slices: Sequence[tuple[ObjView, _PortNumbers]], port: ObjView, family: int, checker: "_Checker"
 ) -> list[_Candidate]:
-    name, protocol = port.get("name") or "", port.get("protocol") or "TCP"
-    has_fallback = annotations_of(state.service).get(UNREADY_FALLBACK) == "true"
+    has_fallback = annotations_of(service).get(UNREADY_FALLBACK) == "true"
     found: list[_Candidate] = []
-    for endpoint_slice in state.slices:
+    for endpoint_slice, by_port in slices:
         if endpoint_slice.get("addressType") != f"IPv{family}":
             continue
-        numbers = [
-            slice_port["port"]
-            for slice_port in endpoint_slice.get("ports") or ()
-            if (slice_port.get("name") or "") == name
-            and (slice_port.get("protocol") or "TCP") == protocol
-            and 0 < (slice_port.get("port") or 0) < 65536
-        ]
+        numbers = by_port.get(_port_key(port), ())
         for entry in endpoint_slice.get("endpoints") or ():
-            found += _of_entry(entry, numbers, node.node_name, checker, has_fallback=has_fallback)
+            found += _of_entry(entry, numbers, checker, has_fallback=has_fallback)
     return found
 
 
-def _of_entry(
-    entry: ObjView, numbers: Sequence[int], node_name: str, checker: "_Checker", *, has_fallback: bool
-) -> list[_Candidate]:
+def _of_entry(entry: ObjView, numbers: Sequence[int], checker: "_Checker", *, has_fallback: bool) -> list[_Candidate]:
     conditions = entry.get("conditions") or {}
     ready = conditions.get("ready") is not False
     serving = bool(conditions.get("terminating")) and conditions.get("serving", ready) is not False
@@ -294,7 +320,7 @@ def _of_entry(
         return []
     node, hints = entry.get("nodeName") or "", entry.get("hints") or {}
     return [
-        _Candidate(Endpoint(address, number), node, node == node_name, ready, serving, hints, is_fallback)
+        _Candidate(Endpoint(address, number), node, node == checker.node_name, ready, serving, hints, is_fallback)
         for number in numbers
     ]
 
@@ -305,10 +331,17 @@ class _Checker:
     def __init__(self, node: NodeProxyConfig, service: ServiceKey) -> None:
         self._node = node
         self._service = service
+        self._endpoints: dict[str, bool] = {}
+        self.node_name = node.node_name
         self.problems: dict[ProxyProblem, None] = {}
 
+    def report(self, reason: str, message: str) -> None:
+        self.problems[ProxyProblem(self._service, reason, message)] = None
+
     def may_be_endpoint(self, text: str) -> bool:
-        return self._allow("endpoint", text, "InvalidEndpoint", self._invalid_target_reason(text))
+        if text not in self._endpoints:  # each port has the same endpoints
+            self._endpoints[text] = self._allow("endpoint", text, "InvalidEndpoint", self._invalid_target_reason(text))
+        return self._endpoints[text]
 
     def may_be_external(self, text: str) -> bool:
         problem = martian(text)
@@ -344,5 +377,5 @@ class _Checker:
     def _allow(self, what: str, text: str, reason: str, problem: str) -> bool:
         if not problem:
             return True
-        self.problems[ProxyProblem(self._service, reason, f"{what} {text} is not served: it is {problem}")] = None
+        self.report(reason, f"{what} {text} is not served: it is {problem}")
         return False

@@ -122,3 +122,17 @@ def test_policy_types_default_from_the_rules():
     plain = {"spec": {"podSelector": {}}}
     NetworkPolicyStrategy().default(plain)
     assert plain["spec"]["policyTypes"] == ["Ingress"]
+
+
+@pytest.mark.parametrize(
+    ("most", "rule_of", "message"),
+    [
+        (500, lambda count: {"to": [{"namespaceSelector": {}}] * count}, "at most 500 named ports and peers"),
+        (500, lambda count: {"ports": [{"port": "http"}] * count}, "at most 500 named ports and peers"),
+        (2000, lambda count: {"to": [{"ipBlock": {"cidr": "::/0", "except": ["::1/128"] * count}}]}, "in `except`"),
+    ],
+)
+def test_what_a_policy_multiplies_is_limited(most, rule_of, message):
+    assert problems(NetworkPolicyStrategy(), {"egress": [rule_of(most)]}) == []
+    (problem,) = problems(NetworkPolicyStrategy(), {"egress": [rule_of(most), rule_of(1)]})
+    assert message in problem

@@ -1,6 +1,7 @@
 """From pods to endpoints, and from the slices there are to those there should be."""
 
 import copy
+from unittest.mock import patch
 
 import pytest
 from hypothesis import given, settings
@@ -9,7 +10,7 @@ from hypothesis import strategies as st
 from tests.support.pods import build_pod, ready_condition
 from tests.support.sizes import examples
 from windlass_controllers.endpoints.plan import TRUNCATED, desired_object, is_same, plan_subsets
-from windlass_controllers.endpointslice.desired import ZONE, PortSet, desired_endpoints, trigger_time
+from windlass_controllers.endpointslice.desired import ZONE, PortSet, desired_endpoints, ports_of, trigger_time
 from windlass_controllers.endpointslice.hints import add_hints
 from windlass_controllers.endpointslice.plan import (
     HEADLESS,
@@ -248,3 +249,10 @@ def test_the_trigger_time_is_that_of_the_earliest_unpublished_change():
     assert trigger_time(web, pods, None) == "created"
     assert trigger_time(web, pods, {"a": True, "b": False}) == "2026-01-01T00:00:01Z"
     assert trigger_time(web, pods, dict.fromkeys("abcd", True)) == ""
+
+
+def test_the_ports_of_a_service_are_resolved_once_for_equal_pods():
+    pods = [pod(f"p{number}", f"10.0.0.{number}") for number in range(1, 50)]
+    with patch("windlass_controllers.endpointslice.desired.ports_of", wraps=ports_of) as resolving:
+        desired = desired_endpoints(service(), pods, {})
+    assert (resolving.call_count, len(desired["IPv4", HTTP])) == (1, 49)

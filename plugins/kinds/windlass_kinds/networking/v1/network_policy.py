@@ -21,6 +21,9 @@ from windlass.errors import FieldError
 
 INGRESS = "Ingress"
 EGRESS = "Egress"
+MAX_POD_REFERENCES = 500
+MAX_EXCEPTIONS = 2000
+"""Each one splits its block into up to 128 networks."""
 
 
 class NetworkPolicyPort(ObjectSchema):
@@ -126,12 +129,27 @@ class NetworkPolicyStrategy(Strategy):
         if len(spec.get("policyTypes") or ()) > 2:
             message = "may not specify more than two policyTypes"
             found.append(invalid("spec.policyTypes", spec["policyTypes"], message))
-        return found
+        return found + _validate_size(spec)
 
     def warnings(self, obj: Obj) -> list[str]:
         """Warn about ambiguous CIDRs."""
         blocks = ("spec.ingress.from.ipBlock", "spec.egress.to.ipBlock")
         return address_warnings(obj, *(f"{block}.{field}" for block in blocks for field in ("cidr", "except")))
+
+
+def _validate_size(spec: Mapping[str, Any]) -> list[FieldError]:
+    """Limit what the manager and the nodes multiply, mostly by the cluster's pods. Kubernetes has no such limit."""
+    rules = [*(spec.get("ingress") or ()), *(spec.get("egress") or ())]
+    peers = [peer for rule in rules for peer in rule.get("from") or rule.get("to") or ()]
+    ports = [port for rule in rules for port in rule.get("ports") or ()]
+    count = sum(peer.get("ipBlock") is None for peer in peers) + sum(isinstance(p.get("port"), str) for p in ports)
+    if count > MAX_POD_REFERENCES:
+        detail = f"may have at most {MAX_POD_REFERENCES} named ports and peers with selectors; split the policy"
+        return [forbidden("spec", detail)]
+    holes = sum(len((peer.get("ipBlock") or {}).get("except") or ()) for peer in peers)
+    if holes > MAX_EXCEPTIONS:
+        return [forbidden("spec", f"may have at most {MAX_EXCEPTIONS} entries in `except`; join adjacent ones")]
+    return []
 
 
 def _validate_port(port: Mapping[str, Any], path: str) -> list[FieldError]:

@@ -22,6 +22,8 @@ from windlass_queues.order import Turn, borrowers, in_order
 
 MAX_RESERVATIONS = 8
 """Each one costs a search in every plan. Gangs further back get theirs as they move up."""
+MAX_REPLACEMENTS = 2000
+"""For how many missing pods a running gang keeps capacity. Its `size` is the user's number, and may be 2**31 - 1."""
 MAX_LISTED_NODES = 4
 LATEST_SHOWN_SECONDS = 2**33
 """A deadline may end beyond the years that a timestamp can have."""
@@ -104,7 +106,7 @@ class _Planner:
                 return
         # The Job controller replaces a pod with a delay, in which no other gang may take the capacity.
         model = gang.placed[0].pod
-        missing = gang.size - len(self._slots[gang].placements)
+        missing = min(gang.size - len(self._slots[gang].placements), MAX_REPLACEMENTS)
         if missing > 0 and gang.obstacle is None:
             copies = [replace(model, uid=f"{gang.uid}/{number}", device=None) for number in range(missing)]
             result = try_place(self._simulation, copies, self._leaving)

@@ -20,7 +20,7 @@ def claim_of(pod: ObjView, volume: ObjView) -> str:
     """Return the name of the claim behind an entry of a pod's volumes, or '' if it has none."""
     if volume.get("persistentVolumeClaim"):
         return str(volume["persistentVolumeClaim"].get("claimName") or "")
-    if volume.get("ephemeral"):
+    if volume.get("ephemeral") and pod["metadata"].get("name") and volume.get("name"):  # admission precedes validation
         return f"{pod['metadata']['name']}-{volume['name']}"
     return ""
 

@@ -197,7 +197,7 @@ def _validate_pod_only(pod: Obj) -> Iterator[FieldError]:
         if (image := container.get("image") or "") != image.strip():
             yield invalid(f"{path}.image", image, "must not have leading or trailing whitespace")
     volumes = spec.get("volumes") or ()
-    generated = {f"{name}-{volume.get('name')}" for volume in volumes if "ephemeral" in volume}
+    generated = {f"{name}-{volume.get('name')}" for volume in volumes if name and "ephemeral" in volume}
     for claim_name in sorted(generated):
         yield from invalid_each("spec.volumes", claim_name, validate_dns1123_subdomain(claim_name))
     for index, volume in enumerate(volumes if generated else ()):

@@ -2,18 +2,24 @@
 
 import base64
 import hashlib
+import secrets
+from concurrent.futures import ThreadPoolExecutor, wait
 from dataclasses import dataclass, field
-from datetime import datetime
+from datetime import datetime, timedelta
 
 from tests.support.pods import pod_manifest
 from tests.support.volume_moves import CLAIM_SPEC, mounting
+from windlass_backups.commands.take_over import read_writer, take_over_repositories
 from windlass_backups.names import BACKUPS, GROUP, RESTORES, phase_of
 from windlass_backups.restic.errors import ResticError
-from windlass_backups.restic.repository import Snapshot
+from windlass_backups.restic.repository import Listing, Snapshot
 from windlass_backups.tags import tags_of
+from windlass_backups.writers.identity import STANDBY
+from windlass_backups.writers.line import line_of
 
 PASSWORD = "secret"
 MAX_WAIT_SECONDS = 400
+START = datetime.fromisoformat("2001-01-01T00:00:00Z")
 
 
 class Storage:
@@ -21,6 +27,9 @@ class Storage:
 
     def __init__(self):
         self.keys, self.snapshots, self.calls, self.failures = [], [], [], {}
+        self.unreadable = set()
+        self.files = {}
+        """By the ID of a snapshot that the manager has written, its content by file name."""
 
 
 @dataclass(frozen=True)
@@ -53,13 +62,29 @@ class FakeRepository:
 
     async def snapshots(self):
         self._open("snapshots")
-        return list(self.storage.snapshots)
+        return [snapshot for snapshot in self.storage.snapshots if snapshot.id not in self.storage.unreadable]
+
+    async def listing(self):
+        return Listing(await self.snapshots(), sorted(self.storage.unreadable))
+
+    async def backup(self, directory, *, series, tags):
+        self._open("backup")
+        snapshots = self.storage.snapshots
+        time = max((snapshot.time for snapshot in snapshots), default=START) + timedelta(milliseconds=1)
+        snapshots.append(Snapshot(secrets.token_hex(32), time, tags))
+        self.storage.files[snapshots[-1].id] = {path.name: path.read_bytes() for path in directory.iterdir()}
+        return snapshots[-1]
+
+    async def restore(self, snapshot, directory):
+        self._open("restore")
+        for name, content in self.storage.files[snapshot.id].items():
+            (directory / name).write_bytes(content)
 
     async def forget(self, snapshots):
         self._open("forget")
         self.storage.snapshots = [snapshot for snapshot in self.storage.snapshots if snapshot not in snapshots]
 
-    async def prune(self, _tags):
+    async def prune(self, _is_own):
         self._open("prune")
 
     async def check(self):
@@ -104,7 +129,7 @@ class BackupCluster:
         data = {"password": base64.b64encode(password.encode()).decode()}
         self.apply(manifest("Secret", "main", "kube-system", data=data))
 
-    def add_repository(self, name="main", **spec):
+    def add_repository(self, name="main", state="Ready", **spec):
         self.set_password(PASSWORD)
         spec = {
             "url": "/backups",
@@ -114,7 +139,7 @@ class BackupCluster:
             **spec,
         }
         self.apply(manifest("BackupRepository", name, "", BACKUPS.api_version, spec=spec))
-        return self.condition("Ready", "Ready", name)
+        return self.condition("Ready", state, name)
 
     def condition(self, condition_type, reason, name="main"):
         def has_condition(repository):
@@ -122,6 +147,32 @@ class BackupCluster:
             return any((found["type"], found["reason"]) == (condition_type, reason) for found in conditions)
 
         return self.until("backuprepositories", name, has_condition)
+
+    def writer(self):
+        return self.run(read_writer)
+
+    def put_on_standby(self, reason=STANDBY):
+        """Turn the cluster into a restored copy of itself."""
+        self.apply(self.writer().successor(reason).to_config_map())
+        self.condition("Writable", reason)
+
+    def take_over(self, **options):
+        """Run the command's work, while virtual time passes."""
+        with ThreadPoolExecutor(1) as pool:
+            result = pool.submit(self.run, lambda client: take_over_repositories(client, 60, **options))
+            while not wait([result], timeout=0.05).done:
+                self.advance(0.01)
+            result.result()
+
+    def record_takeover(self):
+        """Do what a restored copy does when it takes over."""
+        line = line_of(self.writer().successor(), self.storage.snapshots)
+        self.storage.snapshots.append(Snapshot(secrets.token_hex(32), START, line.record_tags()))
+
+    def synchronize(self):
+        """Have the manager list the repository."""
+        self.patch("secrets", "main", {"metadata": {"annotations": {"touched": secrets.token_hex(4)}}}, "kube-system")
+        self.advance(1)
 
     def add_claim(self, name, namespace="default", metadata=None, **spec):
         claim = manifest("PersistentVolumeClaim", name, namespace, spec=CLAIM_SPEC | spec, metadata=metadata or {})

@@ -5,6 +5,7 @@ from pathlib import Path
 from typing import Any
 
 from windlass import CommandRegistration, DriverRegistration, ObjView, hookimpl
+from windlass.plugin.apiserver import ServerRegistration
 from windlass.plugin.interfaces.controller import ControllerRegistration
 from windlass_backups.command_table import COMMANDS
 from windlass_backups.names import TASK
@@ -38,6 +39,18 @@ def register_controllers() -> Sequence[ControllerRegistration]:
         ControllerRegistration("volume-backups", _when_used("windlass_backups.controllers.running:BackupController")),
         ControllerRegistration("volume-move", _when_used("windlass_backups.moves.controller:MoveController")),
     ]
+
+
+def _build_home_recorder(server: Any) -> Any:
+    from windlass_backups.writers.home import HomeRecorder  # noqa: PLC0415
+
+    return server.data_dir and HomeRecorder(server.data_dir)
+
+
+@hookimpl
+def register_server_controllers() -> Sequence[ServerRegistration[Any]]:
+    """Register what lets a copy of the data directory be noticed."""
+    return [ServerRegistration("backup-home", _build_home_recorder, "records where the data directory is")]
 
 
 @hookimpl

@@ -1,17 +1,20 @@
 """A repository's keys, schedule, catalog and maintenance."""
 
+import asyncio
 import base64
+import threading
 from dataclasses import replace
 
 import pytest
 from prometheus_client import REGISTRY
 
-from tests.support.backup_cluster import PASSWORD, backup_manifest, manifest, restoring
+from tests.support.backup_cluster import PASSWORD, FakeRepository, backup_manifest, manifest, restoring
 from windlass.clock import parse_rfc3339
 from windlass.errors import InvalidError
+from windlass.objects import annotations_of
 from windlass_backups.controllers import running
 from windlass_backups.controllers.cluster import Cluster
-from windlass_backups.names import BACKUPS
+from windlass_backups.names import BACKUPS, OTHER_WRITER, RESTORE_NOW
 
 SYNC_SECONDS = 30
 
@@ -96,7 +99,71 @@ def test_retention_spares_what_a_restore_needs_and_other_clusters(backups):
     backups.add_claim("copy", **restoring("wanted"))
     backups.advance(SYNC_SECONDS)
     assert stored(backups) == ["foreign", "wanted", "new"]
-    assert backups.names("volumebackups") == ["new", "wanted"]
+    listed = {
+        found["metadata"]["name"]: annotations_of(found).get(OTHER_WRITER) for found in backups.list("volumebackups")
+    }
+    assert listed == {"foreign": "another", "new": None, "wanted": None}
+
+
+def test_nothing_is_deleted_while_a_snapshot_is_unreadable(backups):
+    backups.add_repository()
+    backups.add_application()
+    for name in ("old", "new", "unreadable"):
+        snapshot_id = backups.back_up(name)["status"]["snapshotID"]
+    backups.storage.unreadable = {snapshot_id}
+    spec = {"retention": {"manual": 1}, "checkSchedule": "@every 1s"}
+    backups.advance(2)
+    backups.patch("backuprepositories", "main", {"spec": spec})
+    backups.condition("Listed", "Unreadable")
+    backups.advance(1)
+    assert not {"forget", "prune"} & set(backups.storage.calls)
+    assert backups.names("volumebackups") == ["new", "old", "unreadable"]
+
+    backups.storage.unreadable = set()
+    backups.synchronize()
+    assert stored(backups) == ["unreadable"]
+
+
+@pytest.mark.parametrize("change", ["unreadable", "takeover"])
+def test_the_repository_is_listed_again_after_the_wait_for_its_lock(backups, change):
+    backups.add_repository()
+    backups.add_application()
+    for name in ("old", "new"):
+        backups.back_up(name)
+    backups.apply(backup_manifest("running"))
+    backups.status("volumebackups", "running", phase="Assigned")
+    backups.patch("backuprepositories", "main", {"spec": {"retention": {"manual": 1}}})
+    backups.until_gone("volumebackups", "old")
+    if change == "takeover":
+        backups.record_takeover()
+    else:
+        backups.storage.unreadable = {"a" * 64}
+    backups.complete("running")
+    backups.advance(3)
+    assert "forget" not in backups.storage.calls
+
+
+def test_a_restore_waits_while_the_repository_is_pruned(backups, monkeypatch):
+    is_pruned = threading.Event()
+
+    async def prune(_repository, _is_own):
+        backups.storage.calls.append("prune")
+        while not is_pruned.is_set():
+            await asyncio.sleep(0.01)
+
+    monkeypatch.setattr(FakeRepository, "prune", prune)
+    backups.add_repository()
+    backups.add_application()
+    backups.back_up("first")
+    backups.advance(2)
+    backups.patch("backuprepositories", "main", {"spec": {"checkSchedule": "@every 1s"}})
+    backups.condition("Checked", "Checked")
+    backups.patch("backuprepositories", "main", {"spec": {"checkSchedule": "@every 240h"}})
+    claim = backups.add_claim("copy", metadata={"annotations": {RESTORE_NOW: "true"}}, **restoring("first"))
+    restore = f"copy-{claim['metadata']['uid'][:8]}"
+    backups.status("volumerestores", restore, phase="Pending", reason="RepositoryBusy")
+    is_pruned.set()
+    backups.status("volumerestores", restore, phase="Assigned")
 
 
 def test_deleting_objects_keeps_the_backups(backups):

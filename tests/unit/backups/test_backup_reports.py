@@ -8,6 +8,7 @@ import pytest
 
 from windlass_backups.moves.model import OLD_COPY
 from windlass_backups.reports.diagnosis import examine_claim, examine_repository
+from windlass_backups.writers.identity import EXPLANATIONS
 from windlass_cluster.doctor.volume_backups import check_backups, describe_backups
 
 CREATED = {"creationTimestamp": "2026-01-01T00:00:00Z"}
@@ -90,6 +91,23 @@ def test_repository_reports_a_failed_or_overdue_check():
     assert failed.cause == "The repository's last check failed (Damaged): a pack is missing."
     assert list(examine_repository(repository(), reader(4))) == []
     assert [problem.reason for problem in examine_repository(repository(), reader(5))] == ["BackupCheckOverdue"]
+
+
+def test_a_check_in_the_future_is_reported():
+    (problem,) = examine_repository(repository({"lastCheckTime": "2026-01-02T00:00:00Z"}), reader(1))
+    assert problem.reason == "BackupFromFuture"
+
+
+@pytest.mark.parametrize("reason", ["Standby", "Replaced"])
+async def test_a_cluster_that_may_not_write_names_the_command_and_no_overdue_backup(reason):
+    condition = {"type": "Writable", "status": "False", "reason": reason, "message": EXPLANATIONS[reason]}
+    paused = repository({"conditions": [condition]}, schedule="@hourly")
+    (problem,) = examine_repository(paused, reader(9))
+    assert (problem.reason, problem.severity) == (f"Backup{reason}", "warning")
+    assert all("`windlass volumes take-over`" in text for text in (problem.cause, problem.fix))
+    assert [found.reason async for found in examine_claim(CLAIM, reader(9, [paused])) if not found.extends] == [
+        "BackupMissing"
+    ]
 
 
 def entry(reason, name="data"):

@@ -1,19 +1,33 @@
 """When the cluster is backed up, and how its backup is edited for a new machine."""
 
 import io
+import json
+import tomllib
 from datetime import UTC, datetime, timedelta
 
 import pytest
 
 from tests.support.pods import build_pod
-from windlass.apis.resources import NAMESPACES, NODES, PERSISTENTVOLUMECLAIMS, PERSISTENTVOLUMES, PODS
-from windlass.errors import BackupError
+from windlass.apis.resources import (
+    CRONJOBS,
+    ENDPOINTS,
+    JOBS,
+    LEASES,
+    NAMESPACES,
+    NODES,
+    PERSISTENTVOLUMECLAIMS,
+    PERSISTENTVOLUMES,
+    PODS,
+    SERVICES,
+)
+from windlass.clock import parse_rfc3339
 from windlass.objects.volumes import SELECTED_NODE, fits_node
 from windlass.store.backup.format import DELETE, OBJECT, BackupWriter, Record
+from windlass_backups.cluster import drill
 from windlass_backups.cluster.claims import replace_volumes
+from windlass_backups.cluster.drill import isolate
 from windlass_backups.cluster.machines import forget_machines
 from windlass_backups.cluster.objects import Objects
-from windlass_backups.cluster.preparing import choose
 from windlass_backups.cluster.snapshots import REPOSITORY
 from windlass_backups.cluster.timing import is_due
 from windlass_backups.controllers.cluster_backups import expired_ids
@@ -23,6 +37,7 @@ from windlass_backups.restic.repository import Snapshot
 from windlass_backups.tags import CLUSTER, NAME, STATUS, backup_of, tags_of
 
 EARLIEST, EARLIER, MADE, LATER = (f"2026-01-01T0{hour}:00:00Z" for hour in range(4))
+TOMORROW = "2026-01-02T05:00:00Z"
 NODE = {"metadata": {"name": "old", "labels": {"kubernetes.io/hostname": "old"}}}
 NOW = datetime(2026, 1, 1, tzinfo=UTC)
 
@@ -66,7 +81,7 @@ def backup(claim, taken=EARLIER, **status):
 
 def edit(objects, *stored):
     """Return the claims by name, the objects after a round trip, and the warnings."""
-    warnings = replace_volumes(objects, stored)
+    warnings = replace_volumes(objects, stored, parse_rfc3339(LATER))
     forget_machines(objects)
     edited = Objects(io.BytesIO(objects.to_backup()))
     return {claim["metadata"]["name"]: claim for claim in edited.of(PERSISTENTVOLUMECLAIMS)}, edited, warnings
@@ -138,32 +153,86 @@ def test_only_the_pods_without_a_controller_stay_and_are_scheduled_again(objects
         ({"lastClusterBackupTime": MADE}, [("a", EARLIER), ("a", MADE)], False),
         ({"lastClusterBackupTime": MADE}, [("a", EARLIER), ("a", LATER)], True),
         ({"lastClusterBackupTime": MADE}, [("a", EARLIER), ("b", MADE)], True),
+        ({"lastClusterBackupTime": TOMORROW}, [], True),
+        ({"lastScheduleTime": TOMORROW, "lastClusterBackupTime": MADE}, [("a", TOMORROW)], False),
     ],
 )
 def test_the_cluster_is_backed_up_on_schedule_and_with_its_volumes(status, started, expected):
     backups = [backup(claim, startTime=moment) for claim, moment in started]
-    assert is_due({"metadata": {"name": "main"}, "status": status}, backups) is expected
+    assert is_due({"metadata": {"name": "main"}, "status": status}, backups, parse_rfc3339(LATER)) is expected
 
 
-def test_retention_and_the_choice_keep_clusters_apart():
-    def saved(name, hours_ago):
-        return Snapshot(name, NOW - timedelta(hours=hours_ago), {CLUSTER: name[0], REPOSITORY: "main"})
-
-    snapshots = [
-        saved("b1", 9),
-        Snapshot("volume", NOW, {CLUSTER: "a"}),
-        saved("a1", 3),
-        saved("a2", 2),
-        saved("a3", 1),
+def test_the_clusters_backups_are_kept_like_scheduled_ones():
+    saved = [
+        Snapshot(f"a{age}", NOW - timedelta(hours=age), {CLUSTER: "a", REPOSITORY: "main"}) for age in (3, 2, 1, -24)
     ]
-    assert expired_ids(snapshots, "a", {"last": 2, "manual": 1}, NOW) == {"a1"}
-    assert [choose(snapshots[1:], "").id, choose(snapshots, "b").id] == ["a3", "b1"]
-    for listed, message in (
-        (snapshots, "several clusters.* b1 of .* a3 of"),
-        (snapshots[1:2], "no backup of a cluster"),
-    ):
-        with pytest.raises(BackupError, match=message):
-            choose(listed, "")
+    assert expired_ids([Snapshot("volume", NOW, {CLUSTER: "a"}), *saved], {"last": 2, "manual": 1}, NOW) == {"a3"}
+
+
+def test_a_doubtful_backup_is_not_chosen_silently(objects):
+    add_claim(objects, "data")
+    add_claim(objects, "emptied")
+    of_deleted_claim = backup("deleted", TOMORROW)
+    objects.put(BACKUPS, of_deleted_claim)
+    stored = [backup("data"), backup("data", TOMORROW), backup("emptied", EARLIEST, sizeBytes=1), backup("emptied")]
+    claims, _, warnings = edit(objects, *stored, of_deleted_claim)
+    assert claims.keys() == {"data", "emptied"}
+    assert claims["data"]["spec"]["dataSourceRef"]["name"] == "data-01"
+    assert any(line.startswith("claim shop/data:") and "a wrong clock" in line for line in warnings)
+    assert any(line.startswith("claim shop/emptied:") and "is empty" in line for line in warnings)
+
+
+def test_the_addresses_of_the_old_machines_are_forgotten(objects):
+    objects.put(ENDPOINTS, {"metadata": {"name": "kubernetes", "namespace": "default"}})
+    for namespace in ("kube-public", "shop"):
+        objects.put(LEASES, {"metadata": named("ingress", namespace=namespace)})
+    _, edited, _ = edit(objects)
+    assert edited.of(ENDPOINTS) == []
+    assert [lease["metadata"]["namespace"] for lease in edited.of(LEASES)] == ["shop"]
+
+
+@pytest.fixture
+def routes(tmp_path, monkeypatch):
+    monkeypatch.setattr(drill, "ROUTES", tmp_path / "route")
+    return tmp_path / "route"
+
+
+def test_a_drill_shares_nothing_with_the_original(objects, routes):
+    add_claim(objects, "remote", "nfs")
+    add_claim(objects, "unprotected")
+    announced = named("web", annotations={"windlass.dev/announced-by": "old", "note": "kept"})
+    status = {"loadBalancer": {"ingress": [{"ip": "192.0.2.1"}]}}
+    objects.put(SERVICES, {"metadata": announced, "spec": {"type": "LoadBalancer"}, "status": status})
+    objects.put(CRONJOBS, {"metadata": named("mail"), "spec": {}})
+    for name, conditions in (("done", [{"type": "Complete", "status": "True"}]), ("running", [])):
+        objects.put(JOBS, {"metadata": named(name), "spec": {}, "status": {"conditions": conditions}})
+    config = """[plugins.config]
+        windlass-network-acme.directory = "https://ca.test"
+        windlass-stores.backup.directory = "/mnt/backups"
+        windlass-images.copies = 1"""
+    inherited = {"windlass-network-loadbalancer": {"pools": ["192.0.2.0/28"]}}
+    files = {"config.toml": config.encode(), "inherited.json": json.dumps(inherited).encode()}
+    options = {"config": "/etc/windlass/config.toml"}
+    _, edited, _ = edit(objects)
+    (warning,) = isolate(edited, files, options)
+
+    assert warning.startswith("claim shop/remote is not mounted")
+    for volume in edited.of(PERSISTENTVOLUMES):
+        assert (fits_node(volume, NODE), volume["spec"]["persistentVolumeReclaimPolicy"]) == (False, "Retain")
+    (service,) = edited.of(SERVICES)
+    assert (service["metadata"]["annotations"], service["status"]) == ({"note": "kept"}, {"loadBalancer": {}})
+    assert [job["spec"].get("suspend") for job in (*edited.of(CRONJOBS), *edited.of(JOBS))] == [True, None, True]
+    sections = tomllib.loads(files["config.toml"].decode())["plugins"]["config"]
+    assert sections == {"windlass-stores": {}, "windlass-images": {"copies": 1}}
+    assert (files["inherited.json"], options) == (b"{}", {"config": ""})
+
+
+@pytest.mark.parametrize(("destination", "nodes"), [("0000F40A", 1), ("000200C0", 0)])
+def test_a_drill_on_the_originals_machine_gets_a_network_namespace(objects, routes, destination, nodes):
+    routes.write_text(f"Iface Destination\nbridge {destination}\n")
+    options = {"nodes": 0, "port": 6443}
+    isolate(objects, {}, options)
+    assert (options["nodes"], options["port"] != 6443) == (nodes, bool(nodes))
 
 
 @pytest.mark.parametrize("damage", [{STATUS: "["}, {STATUS: '{"claim": 1, "pointInTime": "now"}'}, {NAME: "a/b"}])

@@ -8,6 +8,7 @@ import sys
 from dataclasses import replace
 from datetime import timedelta
 from pathlib import Path
+from unittest.mock import AsyncMock
 
 import pytest
 
@@ -19,7 +20,7 @@ from windlass_backups.restic import process
 from windlass_backups.restic import repository as module
 from windlass_backups.restic.errors import ResticError
 from windlass_backups.restic.locations import Location, parse_url
-from windlass_backups.restic.repository import Repository
+from windlass_backups.restic.repository import Listing, Repository
 
 pytestmark = pytest.mark.restic
 
@@ -128,10 +129,30 @@ async def test_an_incomplete_snapshot_is_never_listed_and_only_its_owner_prunes_
 
     monkeypatch.setattr(module, "ABANDONED_AFTER", timedelta())
     for cluster, left in (("b", 3), ("a", 2)):
-        await repository.prune({"cluster": cluster})
+        await repository.prune(lambda snapshot, own=cluster: snapshot.tags["cluster"] == own)
         assert len(files_in(repository, "snapshots")) == left
     await repository.forget([good])
     assert files_in(repository, "snapshots") == []
+
+
+async def test_an_unreadable_snapshot_is_reported_and_prevents_pruning(repository, source, monkeypatch):
+    snapshot = await repository.backup(source, series="db", tags={})
+    assert await repository.listing() == Listing([snapshot], [])
+    receipt = Path(repository.url, "snapshots", snapshot.receipt_id)
+    receipt.unlink()
+    receipt.write_text("damaged")
+    assert await repository.listing() == Listing([], [snapshot.receipt_id])
+    monkeypatch.setattr(module, "ABANDONED_AFTER", timedelta())
+    assert await reason_of(repository.prune(lambda _snapshot: True)) == "Unreadable"
+    assert len(files_in(repository, "snapshots")) == 2
+
+
+async def test_other_programs_snapshots_and_deleted_ones_are_not_unreadable(repository, source, monkeypatch):
+    await repository._run(process.Command(["backup", str(source)]))
+    files = [await repository._snapshot_files()] * 2
+    files[0] = {*files[0], "a" * 64}
+    monkeypatch.setattr(Repository, "_snapshot_files", AsyncMock(side_effect=files))
+    assert await repository.listing() == Listing([], [])
 
 
 async def test_lost_data_fails_the_check_and_the_restore(repository, source, target):

@@ -1,10 +1,13 @@
 import random
 from datetime import UTC, datetime, timedelta
+from types import SimpleNamespace
+from unittest.mock import Mock
 
 import pytest
 
 from windlass.clock import rfc3339
-from windlass_backups.controllers.retention import kept_ids
+from windlass_backups.controllers.cluster import Cluster
+from windlass_backups.controllers.retention import has_expired, kept_ids
 from windlass_backups.controllers.schedules import backup_name
 from windlass_backups.names import SCHEDULED
 
@@ -18,8 +21,8 @@ def backup(minutes_ago, *, is_scheduled=True, claim_uid="a"):
     return {"metadata": {"labels": {SCHEDULED: "main"} if is_scheduled else {}}, "status": status}
 
 
-def kept(backups, *, claim_exists=True, **retention):
-    return sorted(moment[5:16] for moment in kept_ids(backups, MINIMUM | retention, NOW, claim_exists=claim_exists))
+def kept(backups, **retention):
+    return sorted(moment[5:16] for moment in kept_ids(backups, MINIMUM | retention, NOW))
 
 
 @pytest.mark.parametrize(
@@ -47,10 +50,27 @@ def test_a_backup_from_the_future_does_not_replace_the_latest():
 
 def test_backups_of_a_deleted_claim_expire_only_on_request():
     backups = [backup(2 * 24 * 60)]
-    assert kept(backups, claim_exists=False)
-    assert kept(backups, deletedClaimDays=1)
-    assert kept(backups, claim_exists=False, deletedClaimDays=3)
-    assert not kept(backups, claim_exists=False, deletedClaimDays=1)
+    assert not has_expired(backups, {}, NOW)
+    assert not has_expired(backups, {"deletedClaimDays": 3}, NOW)
+    assert not has_expired(backups, {"deletedClaimDays": 1}, None)
+    assert not has_expired([backup(0), *backups], {"deletedClaimDays": 1}, NOW)
+    assert has_expired(backups, {"deletedClaimDays": 1}, NOW)
+
+
+def test_the_last_backup_stays_although_a_slow_clock_has_dated_it():
+    earlier, last = backup(10), backup(24 * 60)
+    last["status"]["sequence"] = int(NOW.timestamp())
+    assert kept([earlier, last]) == ["03-03T12:30"]
+
+
+def test_a_jump_of_the_clock_does_not_age_a_deleted_claim():
+    clock = SimpleNamespace(now=lambda: NOW, monotonic=lambda: 0)
+    cluster = Cluster(Mock(clock=clock))
+    assert cluster.steady_now() is None
+    clock.monotonic = lambda: 7200
+    for jump, expected in ((timedelta(days=400), timedelta(hours=2)), (timedelta(days=-1), timedelta(days=-1))):
+        clock.now = lambda jump=jump: NOW + jump
+        assert cluster.steady_now() == NOW + expected
 
 
 @pytest.mark.parametrize("seed", range(5))
@@ -59,10 +79,10 @@ def test_retention_keeps_the_latest_and_is_stable(seed):
     ages = sorted(rng.sample(range(100_000), 60))
     backups = [backup(age, is_scheduled=rng.random() < 0.8, claim_uid=rng.choice("abcde")) for age in ages]
     retention = MINIMUM | {rule: rng.randrange(4) for rule in ("hourly", "daily", "weekly", "monthly")}
-    ids = kept_ids(backups, retention, NOW, claim_exists=True)
+    ids = kept_ids(backups, retention, NOW)
     left = [found for found in backups if found["status"]["snapshotID"] in ids]
     assert left[0] is backups[0]
-    assert kept_ids(left, retention, NOW, claim_exists=True) == ids
+    assert kept_ids(left, retention, NOW) == ids
 
 
 def test_long_claim_names_give_distinct_backup_names():

@@ -1,7 +1,8 @@
 """Points the claims in a cluster's backup at their last good backups. Pure."""
 
-import uuid
+from collections import defaultdict
 from collections.abc import Iterable
+from datetime import datetime
 
 from windlass import Obj, ObjView
 from windlass.apis.resources import NAMESPACES, NODES, PERSISTENTVOLUMECLAIMS, PERSISTENTVOLUMES, PODS
@@ -19,6 +20,7 @@ from windlass.objects.volumes import (
 )
 from windlass_backups.builtin_objects import is_short_lived
 from windlass_backups.cluster.objects import Objects
+from windlass_backups.last_good import LastGood, last_good
 from windlass_backups.moves.model import locked_claims
 from windlass_backups.names import (
     BACKUPS,
@@ -30,22 +32,24 @@ from windlass_backups.names import (
     exclude_free_volumes,
     phase_of,
 )
-from windlass_backups.ordering import time_of
 
 LOST = f"{GROUP}/lost-with"
 """Annotation of a volume whose data is in no backup: its node. No node has it as a label, so no pod can use the volume."""
+SHARED = "(in use by the original)"
+"""The value of `LOST` for a volume that a drill must not touch."""
 RESTORED = f"{GROUP}/restored-from"
 """Annotation of a claim that the restore of the cluster fills: the backup's point in time."""
 BINDING_ANNOTATIONS = (BIND_COMPLETED, BOUND_BY_CONTROLLER, SELECTED_NODE)
 Key = tuple[str, str]
 
 
-def replace_volumes(objects: Objects, stored: Iterable[Obj]) -> list[str]:
+def replace_volumes(objects: Objects, stored: Iterable[Obj], now: datetime) -> list[str]:
     """Replace the volumes that were on a node, and return warnings. `stored` are the backups in the repository.
 
     Call it while the backup still has its Nodes and pods.
     """
-    latest, warnings = _latest_backups(objects, stored)
+    chosen, warnings = _last_good_backups(objects, stored, now)
+    latest = {key: choice.backup for key, choice in chosen.items()}
     nodes = objects.of(NODES)
     used = {(pod["metadata"]["namespace"], name) for pod in objects.of(PODS) for name, _ in claims_of(pod)}
     _add_missing_claims(objects, latest)
@@ -64,6 +68,8 @@ def replace_volumes(objects: Objects, stored: Iterable[Obj]) -> list[str]:
             continue
         elif backup is not None and (claim["spec"].get("volumeName") or _is_newer(backup, objects)):
             _restore_from(objects, claim, backup, is_used=key in used)
+            doubts = filter(None, [chosen[key].objection, *chosen[key].warnings])
+            warnings += [f"claim {'/'.join(key)}: {doubt}" for doubt in doubts]
         elif volume is not None:
             continue  # its volume is marked as lost
         replaced.add(claim["metadata"]["uid"])
@@ -73,11 +79,11 @@ def replace_volumes(objects: Objects, stored: Iterable[Obj]) -> list[str]:
         if claim_ref(volume).get("uid") in replaced:
             objects.remove(PERSISTENTVOLUMES, volume)
         else:
-            _mark_lost(volume, nodes)
+            mark_lost(volume, nodes)
     return warnings
 
 
-def _latest_backups(objects: Objects, stored: Iterable[Obj]) -> tuple[dict[Key, Obj], list[str]]:
+def _last_good_backups(objects: Objects, stored: Iterable[Obj], now: datetime) -> tuple[dict[Key, LastGood], list[str]]:
     """Return the last good backup of each claim, in any repository. A backup belongs to the UID of its namespace."""
     namespaces = {found["metadata"]["uid"]: found["metadata"]["name"] for found in objects.of(NAMESPACES)}
     candidates = list(stored)
@@ -85,21 +91,27 @@ def _latest_backups(objects: Objects, stored: Iterable[Obj]) -> tuple[dict[Key, 
     others = {repository["metadata"]["name"] for repository in objects.of(REPOSITORIES)} - listed
     good = [backup for backup in objects.of(BACKUPS) if phase_of(backup) == Phase.SUCCEEDED]
     candidates += [backup for backup in good if backup["status"]["repository"] in others]
-    latest: dict[Key, Obj] = {}
+    by_claim: defaultdict[Key, list[Obj]] = defaultdict(list)
     warnings = set()
-    for backup in sorted(candidates, key=time_of):
+    for backup in reversed(candidates):  # of two in the same second, the first is chosen
         metadata, claim_name = backup["metadata"], backup["spec"]["claimName"]
         if namespaces.get(backup["status"]["namespaceUID"]) == metadata["namespace"]:
-            latest[metadata["namespace"], claim_name] = backup
+            by_claim[metadata["namespace"], claim_name].append(backup)
         elif _is_newer(backup, objects):
             warnings.add(
                 f"claim {metadata['namespace']}/{claim_name} is not restored: its namespace is newer than the backup"
             )
-    return latest, sorted(warnings)
+    choices = {
+        (namespace, name): last_good(backups, objects.get(PERSISTENTVOLUMECLAIMS, name, namespace), now)
+        for (namespace, name), backups in by_claim.items()
+    }
+    return {key: choice for key, choice in choices.items() if choice}, sorted(warnings)
 
 
 def _is_newer(backup: ObjView, objects: Objects) -> bool:
-    return bool(backup["status"]["pointInTime"] >= objects.made)
+    """Return whether a backup was taken after the cluster's. One that had succeeded by then was not, whatever its date."""
+    known = objects.get(BACKUPS, backup["metadata"]["name"], backup["metadata"]["namespace"]) or {}
+    return phase_of(known) != Phase.SUCCEEDED and backup["status"]["pointInTime"] >= objects.made
 
 
 def _is_disposable(claim: ObjView) -> bool:
@@ -126,7 +138,12 @@ def _add_missing_claims(objects: Objects, latest: dict[Key, Obj]) -> None:
         is_missing = claim is None or is_being_deleted(claim)
         if is_missing and ((namespace, name) in moving or _is_newer(backup, objects)):
             former = backup["status"]["claim"]
-            metadata = {"name": name, "namespace": namespace, "labels": former.get("labels", {}), **_identity(objects)}
+            metadata = {
+                "name": name,
+                "namespace": namespace,
+                "labels": former.get("labels", {}),
+                **objects.new_identity(),
+            }
             spec = {
                 "accessModes": former.get("accessModes", ["ReadWriteOnce"]),
                 "resources": {"requests": {"storage": former.get("storage", "1Gi")}},
@@ -138,12 +155,8 @@ def _add_missing_claims(objects: Objects, latest: dict[Key, Obj]) -> None:
             objects.put(PERSISTENTVOLUMECLAIMS, claim)
 
 
-def _identity(objects: Objects) -> Obj:
-    return {"uid": str(uuid.uuid4()), "creationTimestamp": objects.made}
-
-
 def _restore_from(objects: Objects, claim: Obj, backup: Obj, *, is_used: bool) -> None:
-    objects.put(BACKUPS, {**backup, "metadata": {**_identity(objects), **backup["metadata"]}})
+    objects.put(BACKUPS, {**backup, "metadata": {**objects.new_identity(), **backup["metadata"]}})
     annotations = {key: value for key, value in annotations_of(claim).items() if key not in BINDING_ANNOTATIONS}
     annotations[RESTORED] = backup["status"]["pointInTime"]
     annotations.pop(RESTORE_NOW, None)
@@ -164,7 +177,7 @@ def _restore_from(objects: Objects, claim: Obj, backup: Obj, *, is_used: bool) -
     claim["status"] = {"phase": "Pending"}
 
 
-def _mark_lost(volume: Obj, nodes: list[Obj]) -> None:
+def mark_lost(volume: Obj, nodes: list[Obj]) -> None:
     """Keep a volume from all nodes. One with the name of the old one may have an empty directory at its path."""
     annotations = volume["metadata"].setdefault("annotations", {})
     fitting = (node["metadata"]["name"] for node in nodes if fits_node(volume, node))

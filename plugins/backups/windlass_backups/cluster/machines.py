@@ -15,7 +15,7 @@ OF_MACHINES = (
     resources.RESOURCESLICES,
     Resource("windlass.dev", "v1", "pluginreports", namespaced=False),
 )
-LEASE_NAMESPACES = ("kube-node-lease", "kube-system")
+LEASE_NAMESPACES = ("kube-node-lease", "kube-system", "kube-public")
 
 
 def forget_machines(objects: Objects) -> None:
@@ -28,6 +28,9 @@ def forget_machines(objects: Objects) -> None:
             objects.remove(resources.LEASES, lease)
     if shared_address := objects.get(resources.SERVICES, "windlass-api", "kube-system"):
         objects.remove(resources.SERVICES, shared_address)  # it belongs to the old network
+    for resource in (resources.ENDPOINTS, resources.ENDPOINTSLICES):
+        if old_servers := objects.get(resource, "kubernetes", "default"):
+            objects.remove(resource, old_servers)  # they may still run, and would accept this cluster's credentials
     for backup in objects.of(BACKUPS):
         if phase_of(backup) not in FINISHED:
             objects.remove(BACKUPS, backup)

@@ -1,6 +1,7 @@
 """The objects of a cluster's backup, for editing. They are parsed only when they are asked for."""
 
 import io
+import uuid
 from typing import IO
 
 import orjson
@@ -40,6 +41,10 @@ class Objects:
         key = _key(resource, obj["metadata"])
         self._values[key] = b""
         self._parsed[key] = obj
+
+    def new_identity(self) -> Obj:
+        """Return the metadata that the API server would give a new object."""
+        return {"uid": str(uuid.uuid4()), "creationTimestamp": self.made}
 
     def remove(self, resource: Resource, obj: ObjView) -> None:
         """Remove an object, whatever its finalizers."""

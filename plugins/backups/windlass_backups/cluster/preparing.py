@@ -9,21 +9,26 @@ import socket
 import tempfile
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
+from datetime import datetime
 from pathlib import Path
 
 from windlass import Obj
-from windlass.apis.resources import SECRETS
+from windlass.apis.resources import CONFIGMAPS, SECRETS
 from windlass.errors import BackupError
 from windlass.store.backup.encryption import decrypt, encrypt
 from windlass.store.backup.files import OPTIONS_FILE
+from windlass_backups.cluster.choosing import Choice
 from windlass_backups.cluster.claims import replace_volumes
+from windlass_backups.cluster.drill import isolate
 from windlass_backups.cluster.machines import forget_machines
 from windlass_backups.cluster.objects import Objects
-from windlass_backups.cluster.snapshots import FILE_NAME, REPOSITORY, cluster_backups
+from windlass_backups.cluster.snapshots import FILE_NAME, REPOSITORY
 from windlass_backups.names import REPOSITORIES, SECRET_NAMESPACE
 from windlass_backups.restic.locations import PASSWORD
 from windlass_backups.restic.repository import Repository, Snapshot
-from windlass_backups.tags import CLUSTER, backup_of
+from windlass_backups.tags import backup_of
+from windlass_backups.writers.home import HOME_FILE
+from windlass_backups.writers.identity import DRILL, Writer
 
 LOCAL_STORES = ("sqlite", "zookeeper")
 
@@ -35,20 +40,6 @@ class Prepared:
     content: bytes
     store: str
     warnings: Sequence[str]
-
-
-def choose(snapshots: Sequence[Snapshot], wanted_id: str) -> Snapshot:
-    """Return the cluster's backup whose ID starts with `wanted_id`, or else the latest. Raises BackupError."""
-    matching = [snapshot for snapshot in cluster_backups(snapshots) if snapshot.id.startswith(wanted_id)]
-    latest = {snapshot.tags[CLUSTER]: snapshot for snapshot in matching}
-    if not latest:
-        raise BackupError(f"the repository has no backup of a cluster {wanted_id}".strip())
-    if len(latest) > 1:
-        choices = ", ".join(f"{snapshot.id[:8]} of {snapshot.time:%Y-%m-%d %H:%M} UTC" for snapshot in latest.values())
-        raise BackupError(
-            f"the repository has several clusters. Give the latest backup of one as --snapshot: {choices}"
-        )
-    return matching[-1]
 
 
 def download(repository: Repository, snapshot: Snapshot) -> bytes:
@@ -63,24 +54,30 @@ def download(repository: Repository, snapshot: Snapshot) -> bytes:
         return file.read_bytes()
 
 
-def prepare(
-    content: bytes, repository: Repository, chosen: Snapshot, snapshots: Sequence[Snapshot], store: str
-) -> Prepared:
+def prepare(content: bytes, repository: Repository, choice: Choice, store: str, now: datetime) -> Prepared:
     """Adapt a downloaded backup to this machine. Raises BackupError, also for one that the password did not encrypt."""
     passphrase = repository.secret[PASSWORD].strip()
     plain, files = decrypt(content, passphrase)
     objects = Objects(io.BytesIO(plain))
-    name = chosen.tags[REPOSITORY]
-    described = (
-        backup_of(snapshot, name) for snapshot in snapshots if snapshot.tags.get(CLUSTER) == chosen.tags[CLUSTER]
-    )
-    warnings = replace_volumes(objects, filter(None, described))
+    name = choice.snapshot.tags[REPOSITORY]
+    described = (backup_of(snapshot, name) for snapshot in choice.inherited)
+    warnings = replace_volumes(objects, filter(None, described), now)
     forget_machines(objects)
     _point_at(objects, name, repository)
+    _put_on_standby(objects, choice.writer)
+    files.pop(HOME_FILE, None)
     options = _options_for_this_machine(json.loads(files.get(OPTIONS_FILE, b"{}")), store)
+    if choice.writer.standby == DRILL:
+        warnings += isolate(objects, files, options)
     if OPTIONS_FILE in files:
         files[OPTIONS_FILE] = json.dumps(options).encode()
     return Prepared(encrypt(objects.to_backup(), files, passphrase), options["store"], warnings)
+
+
+def _put_on_standby(objects: Objects, writer: Writer) -> None:
+    config_map = writer.to_config_map()
+    config_map["metadata"] |= objects.new_identity()
+    objects.put(CONFIGMAPS, config_map)
 
 
 def _point_at(objects: Objects, name: str, repository: Repository) -> None:

@@ -7,12 +7,14 @@ import click
 from windlass import ForbiddenError, NotFoundError, Obj, WindlassError
 from windlass.apis.resources import PERSISTENTVOLUMECLAIMS
 from windlass.client import Client
+from windlass.clock import parse_rfc3339
 from windlass.commands import Connection
 from windlass_backups.cluster.timing import CONDITION, is_due
 from windlass_backups.commands import session
 from windlass_backups.lookups import items
 from windlass_backups.names import BACKUPS, REPOSITORIES, Phase, phase_of
 from windlass_backups.wording import mebibytes
+from windlass_backups.writers.identity import CONDITION as WRITABLE
 
 
 @click.command()
@@ -60,10 +62,12 @@ async def _wait_for_cluster_backup(client: Client, finished: Obj, timeout_second
     follower = session.Follower(client, REPOSITORIES, repository, timeout_seconds)
 
     async def is_settled(current: Obj) -> bool:
-        if not current["spec"].get("includeCluster", True) or not is_due(current, backups):
+        # The manager has written both times, and its clock may differ from this machine's.
+        now = parse_rfc3339(max(finished["status"]["startTime"], current["status"].get("lastClusterBackupTime", "")))
+        if not current["spec"].get("includeCluster", True) or not is_due(current, backups, now):
             return True
         for condition in current["status"].get("conditions") or ():
-            if condition["type"] in ("Ready", CONDITION) and condition["status"] == "False":
+            if condition["type"] in ("Ready", WRITABLE, CONDITION) and condition["status"] == "False":
                 click.echo(f"warning: the cluster itself is not backed up: {condition['message']}", err=True)
                 return True
         follower.show("backing up the cluster's objects and keys")

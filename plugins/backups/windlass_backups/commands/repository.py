@@ -14,6 +14,7 @@ from windlass_backups.commands import session
 from windlass_backups.commands.credentials import credential_options
 from windlass_backups.lookups import find
 from windlass_backups.names import REPOSITORIES, SECRET_NAMESPACE
+from windlass_backups.writers.identity import CONDITION as WRITABLE
 
 RETENTION_RULES = ("last", "hourly", "daily", "weekly", "monthly", "manual")
 
@@ -121,7 +122,10 @@ async def _wait_until_ready(client: Client, created: Obj, timeout_seconds: float
     async def is_decided(current: Obj) -> bool:
         return _readiness(current).get("status") in ("True", "False")
 
-    ready = _readiness(await follower.until(is_decided))
+    decided = await follower.until(is_decided)
+    ready, writable = _readiness(decided), find_condition(decided["status"]["conditions"], WRITABLE) or {}
+    if writable.get("status") == "False":
+        click.echo(f"warning: {writable['message']}", err=True)
     if ready["status"] != "True":
         name = created["metadata"]["name"]
         await client.delete(REPOSITORIES, name, uid=created["metadata"]["uid"])

@@ -5,20 +5,24 @@ import os
 import subprocess
 import tempfile
 from collections.abc import Mapping, Sequence
+from datetime import UTC, datetime
 from pathlib import Path
 
 import click
 
+from windlass.client import Client, load_kubeconfig
 from windlass.commands import DataDir, Seconds, data_dir_option
 from windlass.errors import BackupError
-from windlass.plugin.hostfs.files import write_atomically
+from windlass.plugin.hostfs.files import read_or_empty, write_atomically
 from windlass_backups.cluster.snapshots import PASSPHRASE_VARIABLE, WINDLASS
 from windlass_backups.commands.credentials import credential_options
+from windlass_backups.commands.take_over import read_writer, take_over_repositories
 from windlass_backups.restic.locations import PASSWORD
-from windlass_backups.restic.repository import Repository
+from windlass_backups.restic.repository import Repository, Snapshot
+from windlass_backups.writers.identity import DRILL, EXPLANATIONS, STANDBY
 
 STEP_SECONDS = 3600
-# Empty files in the data directory. The first allows --force, and the second prevents another restore of the store.
+# Files in the data directory. The first allows --force. The second prevents another restore of the store, and has its kind.
 BEGUN = "restore-cluster.begun"
 STORE_RESTORED = "restore-cluster.stored"
 
@@ -27,6 +31,9 @@ STORE_RESTORED = "restore-cluster.stored"
 @click.argument("url")
 @click.argument("up_options", nargs=-1, metavar="[-- OPTIONS_OF_UP]")
 @credential_options
+@click.option("--drill", is_flag=True, help="Rehearse beside the original. Fail unless everything comes back.")
+@click.option("--take-over", is_flag=True, help="Then write backups in place of the original, which is gone for good.")
+@click.option("--ignore-unreadable", is_flag=True, help="Continue if the repository has snapshots that cannot be read.")
 @click.option("--snapshot", default="", metavar="ID", help="The cluster's backup.  [default: the latest]")
 @click.option("--store", type=click.Choice(["sqlite", "zookeeper"]), help="The store.  [default: the former one]")
 @click.option(
@@ -38,6 +45,9 @@ def restore_cluster(  # noqa: PLR0913 - one per option
     url: str,
     up_options: Sequence[str],
     credentials: Mapping[str, str],
+    drill: bool,
+    take_over: bool,
+    ignore_unreadable: bool,
     snapshot: str,
     store: str | None,
     timeout_seconds: float,
@@ -45,29 +55,76 @@ def restore_cluster(  # noqa: PLR0913 - one per option
 ) -> None:
     """After the loss of all machines, restore the cluster and its volumes on this one, and start it.
 
-    No machine of the old cluster may use the repository, so rehearse with a copy of it. Repeat the command if it is interrupted.
+    The cluster writes and deletes no backups until it takes over. Repeat the command if it is interrupted.
     """
-    from windlass_backups.commands.restored_claims import follow_claims  # noqa: PLC0415 - the other commands start faster
-
+    if drill and take_over:
+        raise click.UsageError("--drill cannot be combined with --take-over")
+    repository, standby = Repository(url, credentials), DRILL if drill else STANDBY
     has_cluster = any(path.exists() for path in (data_dir.cluster_file, data_dir.database, data_dir.pki / "ca.key"))
     if (data_dir.root / STORE_RESTORED).exists():
+        if drill != (read_or_empty(data_dir.root / STORE_RESTORED) == DRILL):
+            kind = "a cluster that is no drill" if drill else "a drill"
+            raise BackupError(f"{data_dir.root} has {kind}, which was not changed. Use a new machine or --data-dir")
         click.echo("the cluster's objects are restored already; to start over, run `windlass down --purge`", err=True)
     elif has_cluster and not (data_dir.root / BEGUN).exists():
         raise BackupError(f"{data_dir.root} has a cluster, which was not changed. Use a new machine or --data-dir")
     else:
-        _restore_store(Repository(url, credentials), snapshot, store or "", data_dir)
+        snapshots = _list(repository, ignore_unreadable=ignore_unreadable)
+        _restore_store(repository, snapshots, snapshot, standby, store or "", data_dir)
     _windlass(data_dir, "up", *(["--store", store] if store else []), *up_options)
-    asyncio.run(follow_claims(data_dir, timeout_seconds))
+    asyncio.run(_complete(repository, data_dir, timeout_seconds, is_drill=drill, takes_over=take_over))
 
 
-def _restore_store(repository: Repository, snapshot_id: str, store: str, data_dir: DataDir) -> None:
-    from windlass_backups.cluster.preparing import choose, download, prepare  # noqa: PLC0415 - as above
+def _list(repository: Repository, *, ignore_unreadable: bool) -> Sequence[Snapshot]:
+    listing = asyncio.run(repository.listing())
+    if listing.failure and not ignore_unreadable:
+        raise BackupError(f"{listing.failure}. To restore the latest of the others, pass --ignore-unreadable")
+    if listing.failure:
+        click.echo(f"warning: {listing.failure}", err=True)
+    return listing.snapshots
 
-    snapshots = asyncio.run(repository.snapshots())
-    chosen = choose(snapshots, snapshot_id)
+
+async def _complete(
+    repository: Repository, data_dir: DataDir, idle_seconds: float, *, is_drill: bool, takes_over: bool
+) -> None:
+    """Restore the images of the running cluster, and report what has come back."""
+    from windlass_backups.commands.restored_claims import follow_claims  # noqa: PLC0415 - the other commands start faster
+    from windlass_backups.commands.restored_workloads import follow_workloads, restore_images  # noqa: PLC0415
+
+    client = Client(load_kubeconfig(data_dir.kubeconfig("admin")))
+    try:
+        has_images = await restore_images(client, repository, data_dir.root)
+        waiting, lost = await follow_claims(client, idle_seconds)
+        all_run = await follow_workloads(client, 0 if waiting else idle_seconds)
+        if takes_over:
+            await take_over_repositories(client, STEP_SECONDS)
+        elif is_drill:
+            click.echo(f"the drill keeps running. To remove it: windlass down --purge --data-dir {data_dir.root}")
+        elif (await read_writer(client)).standby:
+            click.echo(f"warning: {EXPLANATIONS[STANDBY]}", err=True)
+    finally:
+        await client.close()
+    if waiting:
+        raise BackupError(
+            f"the cluster runs, and goes on restoring these claims when it can: {', '.join(waiting)}. "
+            "Their pods may need more nodes; see `windlass why`"
+        )
+    if is_drill and (lost or not has_images or not all_run):
+        raise BackupError("the drill has failed: not everything came back")
+
+
+def _restore_store(
+    repository: Repository, snapshots: Sequence[Snapshot], wanted_id: str, standby: str, store: str, data_dir: DataDir
+) -> None:
+    from windlass_backups.cluster.choosing import choose  # noqa: PLC0415 - as above
+    from windlass_backups.cluster.preparing import download, prepare  # noqa: PLC0415
+
+    now = datetime.now(UTC)
+    choice = choose(snapshots, wanted_id, standby, now)
+    chosen = choice.snapshot
     click.echo(f"restoring the cluster's backup {chosen.id[:8]} of {chosen.time:%Y-%m-%d %H:%M:%S} UTC", err=True)
-    prepared = prepare(download(repository, chosen), repository, chosen, snapshots, store)
-    for warning in prepared.warnings:
+    prepared = prepare(download(repository, chosen), repository, choice, store, now)
+    for warning in (*choice.warnings, *prepared.warnings):
         click.echo(f"warning: {warning}", err=True)
     data_dir.prepare()
     write_atomically(data_dir.root / BEGUN, "", sync=True)
@@ -75,7 +132,7 @@ def _restore_store(repository: Repository, snapshot_id: str, store: str, data_di
         Path(file.name).write_bytes(prepared.content)
         passphrase = {PASSPHRASE_VARIABLE: repository.secret[PASSWORD].strip()}
         _windlass(data_dir, "restore", file.name, "--force", "--store", prepared.store, variables=passphrase)
-    write_atomically(data_dir.root / STORE_RESTORED, "", sync=True)
+    write_atomically(data_dir.root / STORE_RESTORED, standby, sync=True)
 
 
 def _windlass(data_dir: DataDir, command: str, *arguments: str, variables: Mapping[str, str] | None = None) -> None:

@@ -7,12 +7,10 @@ import click
 
 from windlass import Obj
 from windlass.apis.resources import PERSISTENTVOLUMECLAIMS, PERSISTENTVOLUMES
-from windlass.client import Client, load_kubeconfig
-from windlass.commands import DataDir
-from windlass.errors import BackupError
+from windlass.client import Client
 from windlass.objects import annotations_of
 from windlass.objects.volumes import is_bound
-from windlass_backups.cluster.claims import LOST, RESTORED
+from windlass_backups.cluster.claims import LOST, RESTORED, SHARED
 from windlass_backups.lookups import items
 from windlass_backups.names import ON_NODE, RESTORES, phase_of
 from windlass_backups.wording import describe_task
@@ -20,21 +18,16 @@ from windlass_backups.wording import describe_task
 POLL_SECONDS = 1.0
 
 
-async def follow_claims(data_dir: DataDir, idle_seconds: float) -> None:
-    """Wait until all claims are restored, or nothing has happened for `idle_seconds`. Raises BackupError."""
-    client = Client(load_kubeconfig(data_dir.kubeconfig("admin")))
-    try:
-        waiting = await _wait(client, idle_seconds)
-        lost = await _lost_claims(client)
-    finally:
-        await client.close()
+async def follow_claims(client: Client, idle_seconds: float) -> tuple[list[str], list[str]]:
+    """Wait until all claims are restored, or nothing has happened for `idle_seconds`.
+
+    Return the claims that still wait, and those that get no data.
+    """
+    waiting = await _wait(client, idle_seconds)
+    lost = await _lost_claims(client)
     for name in lost:
         click.echo(f"claim {name} has no backup, so its pods do not start. To start empty, delete it and its pods")
-    if waiting:
-        raise BackupError(
-            f"the cluster runs, and goes on restoring these claims when it can: {', '.join(waiting)}. "
-            "Their pods may need more nodes; see `windlass why`"
-        )
+    return waiting, lost
 
 
 async def _wait(client: Client, idle_seconds: float) -> list[str]:
@@ -64,7 +57,7 @@ async def _lost_claims(client: Client) -> list[str]:
     lost = {
         volume["metadata"]["name"]
         for volume in await items(client, PERSISTENTVOLUMES)
-        if LOST in annotations_of(volume)
+        if annotations_of(volume).get(LOST) not in (None, SHARED)
     }
     claims = await items(client, PERSISTENTVOLUMECLAIMS)
     return [_name(claim, claim["metadata"]["name"]) for claim in claims if claim["spec"].get("volumeName") in lost]

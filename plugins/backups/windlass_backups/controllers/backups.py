@@ -103,6 +103,8 @@ class Backups(TaskLoop):
         status = status_of(backup)
         if "startTime" not in status:
             await self._start(backup)
+        elif status["clusterID"] != self.cluster.id():
+            raise FailedError("Interrupted", "the backup was started by the cluster from which this one was restored")
         elif phase_of(backup) in ON_NODE:
             await self.supervise(backup)
             if status["method"] == Method.COPY:
@@ -122,6 +124,7 @@ class Backups(TaskLoop):
         if repository is None:
             raise FailedError("NoRepository", "there is no such BackupRepository that the namespace may use")
         check_ready(repository, FailedError)
+        cluster.check_writable(repository)
         name = repository["metadata"]["name"]
         if name in cluster.locks.closed:
             raise NotYetError("RepositoryBusy", f"BackupRepository {name} is being checked or pruned")

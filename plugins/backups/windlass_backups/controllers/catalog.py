@@ -10,8 +10,8 @@ from datetime import datetime
 
 from windlass import Obj, ObjView
 from windlass.objects import annotations_of
-from windlass_backups.controllers.retention import kept_ids, snapshot_id
-from windlass_backups.names import FINISHED, IMPORTED, Phase, phase_of
+from windlass_backups.controllers.retention import has_expired, kept_ids, snapshot_id
+from windlass_backups.names import FINISHED, IMPORTED, OTHER_WRITER, Phase, phase_of
 
 MAX_NAME_PREFIX = 240
 
@@ -25,7 +25,6 @@ class Observed:
     """
 
     repository: Obj
-    cluster_id: str
     stored: Sequence[Obj]
     objects: Sequence[Obj]
     settled: Collection[str]
@@ -34,14 +33,19 @@ class Observed:
     pinned: Collection[str]
     has_claim: Callable[[str, str], bool]
     now: datetime
+    steady_now: datetime | None
 
 
 @dataclass(slots=True)
 class CatalogPlan:
-    """`complete` pairs an existing object with the status that it lacks. `forget` has IDs of snapshots."""
+    """`complete` pairs an existing object with the status that it lacks, and `annotate` with its other writer or None.
+
+    `forget` has IDs of snapshots.
+    """
 
     create: list[Obj] = field(default_factory=list)
     complete: list[tuple[Obj, Obj]] = field(default_factory=list)
+    annotate: list[tuple[Obj, str | None]] = field(default_factory=list)
     delete: list[Obj] = field(default_factory=list)
     forget: set[str] = field(default_factory=set)
 
@@ -65,7 +69,7 @@ def plan_catalog(observed: Observed) -> CatalogPlan:
     by_name = {_key(backup): backup for backup in observed.objects}
     kept, dropped = _apply_retention(observed, owners, by_name)
     plan = CatalogPlan()
-    plan.forget = {snapshot_id(backup) for backup in dropped if backup["status"]["clusterID"] == observed.cluster_id}
+    plan.forget = {snapshot_id(backup) for backup in dropped if not _other_writer(backup)}
     existing = set(observed.namespaces.values())
     missing = {}
     for backup in kept:
@@ -78,6 +82,8 @@ def plan_catalog(observed: Observed) -> CatalogPlan:
         repository = (obj.get("status") or {}).get("repository") or obj["spec"].get("repository")
         key = (obj["metadata"]["namespace"], represented_id(obj))
         stored = missing.pop(key, None)
+        if stored and _other_writer(stored) != _other_writer(obj):
+            plan.annotate.append((obj, _other_writer(stored)))
         # The repository may have been added again under another name.
         if stored and (phase_of(obj) not in FINISHED or repository not in observed.repository_names):
             plan.complete.append((obj, stored["status"]))
@@ -95,7 +101,7 @@ def _apply_retention(
 ) -> tuple[list[Obj], list[Obj]]:
     """Return the stored backups that stay, and those that do not. One whose node has not reported yet is in neither."""
     represented = {represented_id(obj) for obj in observed.objects}
-    series: defaultdict[tuple[str, str], list[Obj]] = defaultdict(list)
+    series: defaultdict[tuple[str, str, str | None], list[Obj]] = defaultdict(list)
     kept: list[Obj] = []
     dropped: list[Obj] = []
     for backup in observed.stored:
@@ -103,14 +109,20 @@ def _apply_retention(
         if task is not None and is_spoiled(task) and backup["status"]["pointInTime"] >= task["status"]["startTime"]:
             dropped.append(backup)
         elif task is None or phase_of(task) in FINISHED:
-            series[backup["status"]["namespaceUID"], backup["spec"]["claimName"]].append(backup)
-    for (namespace_uid, claim_name), backups in series.items():
-        claim_exists = observed.has_claim(owners.get(namespace_uid, ""), claim_name)
-        ids = kept_ids(backups, observed.repository["spec"]["retention"], observed.now, claim_exists=claim_exists)
+            series[backup["status"]["namespaceUID"], backup["spec"]["claimName"], _other_writer(backup)].append(backup)
+    retention = observed.repository["spec"]["retention"]
+    for (namespace_uid, claim_name, _), backups in series.items():
+        is_deleted = not observed.has_claim(owners.get(namespace_uid, ""), claim_name)
+        is_expired = is_deleted and has_expired(backups, retention, observed.steady_now)
+        ids = set() if is_expired else kept_ids(backups, retention, observed.now)
         for backup in backups:
             is_kept = snapshot_id(backup) in ids or snapshot_id(backup) in observed.pinned
             (kept if is_kept else dropped).append(backup)
     return kept, dropped
+
+
+def _other_writer(backup: ObjView) -> str | None:
+    return annotations_of(backup).get(OTHER_WRITER)
 
 
 def _key(backup: ObjView) -> tuple[str, str]:

@@ -1,6 +1,7 @@
 """What the loops share: the caches, the API and the repositories' locks."""
 
 from contextlib import suppress
+from datetime import datetime, timedelta
 from typing import Any
 
 from windlass import ConflictError, NotFoundError, Obj, ObjView, Resource
@@ -11,12 +12,17 @@ from windlass.objects import annotations_of, labels_of
 from windlass.objects.volumes import claims_of
 from windlass.plugin.interfaces.controller import ControllerContext
 from windlass_backups.controllers.locks import Locks
+from windlass_backups.controllers.obstacles import FailedError, NotYetError
 from windlass_backups.names import BACKUPS, FOR_CLAIM, REPOSITORIES, RESTORES, SECRET_NAMESPACE, TEMPORARY
+from windlass_backups.writers.identity import CONFIG_MAP, EXPLANATIONS, REPLACED, Writer
+from windlass_backups.writers.line import Line
 
 BY_CLAIM = "backups-claim"
 """Index of tasks and pods, by `namespace/name` of their claims."""
 BY_SERVED_CLAIM = "backups-served-claim"
 """Index of temporary objects, by `namespace/name` of their task's claim."""
+CLOCK_SETTLES_SECONDS = 3600
+"""A machine can boot with a wrong clock, which is corrected within this time."""
 
 
 def claim_key(task: ObjView) -> list[str]:
@@ -57,9 +63,13 @@ class Cluster:
         self.nodes = self._require(resources.NODES)
         self.namespaces = self._require(resources.NAMESPACES)
         self.secrets = self._require(resources.SECRETS, SECRET_NAMESPACE)
+        self.config_maps = self._require(resources.CONFIGMAPS, SECRET_NAMESPACE)
         self.snapshots = self.informers.informer(resources.VOLUMESNAPSHOTS)
         self.snapshot_classes = self.informers.informer(resources.VOLUMESNAPSHOTCLASSES)
         self.locks = Locks(self.clock, (self.backups, self.restores))
+        self.lines: dict[str, Line] = {}
+        """By the UID of a repository, what this manager found there. A restored status describes another cluster."""
+        self._started = (self.clock.now(), self.clock.monotonic())
         self.backups.add_index(BY_CLAIM, claim_key)
         self.restores.add_index(BY_CLAIM, claim_key)
         self.pods.add_index(BY_CLAIM, used_claim_keys)
@@ -78,11 +88,44 @@ class Cluster:
         await self.snapshots.wait_settled()
         await self.snapshot_classes.wait_settled()
 
-    def id(self) -> str:
-        """Return what identifies the cluster in a repository. It survives a restore of the cluster."""
+    def writer(self) -> Writer:
+        """Return the cluster's identity in its repositories."""
         namespace = self.namespaces.get("", SECRET_NAMESPACE)
         assert namespace is not None, "kube-system cannot be deleted"
-        return str(namespace["metadata"]["uid"])
+        return Writer.of(self.config_maps.get(SECRET_NAMESPACE, CONFIG_MAP), namespace)
+
+    def id(self) -> str:
+        """Return the ID with which the cluster tags its snapshots."""
+        return self.writer().id
+
+    def line_in(self, repository: ObjView) -> Line | None:
+        """Return the cluster's line in a repository, or None until this manager has listed it as the present writer."""
+        line = self.lines.get(repository["metadata"]["uid"])
+        return line if line and line.writer_id == self.id() else None
+
+    def write_ban(self, repository: ObjView) -> FailedError | None:
+        """Return why the cluster must not change a repository, as far as that is known."""
+        line = self.line_in(repository)
+        reason = self.writer().standby or (REPLACED if line and line.is_replaced else "")
+        return FailedError(reason, EXPLANATIONS[reason]) if reason else None
+
+    def check_writable(self, repository: ObjView) -> Line:
+        """Return the cluster's line in a repository that it may change. Raises ObstacleError."""
+        if ban := self.write_ban(repository):
+            raise ban
+        line = self.line_in(repository)
+        if line is None:
+            name = repository["metadata"]["name"]
+            raise NotYetError("WaitingForRepository", f"BackupRepository {name} is being opened")
+        return line
+
+    def steady_now(self) -> datetime | None:
+        """Return a time that no jump of the clock has advanced, or None if the manager has just started."""
+        started_at, started_seconds = self._started
+        uptime_seconds = self.clock.monotonic() - started_seconds
+        if uptime_seconds < CLOCK_SETTLES_SECONDS:
+            return None
+        return min(self.clock.now(), started_at + timedelta(seconds=uptime_seconds))
 
     def now(self) -> str:
         """Return the time as the API writes it."""

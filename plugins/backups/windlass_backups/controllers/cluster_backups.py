@@ -1,4 +1,4 @@
-"""Stores the cluster's backup in each repository, from the manager."""
+"""Stores the cluster's backup and its images in each repository, from the manager."""
 
 import asyncio
 import os
@@ -9,38 +9,46 @@ from dataclasses import replace
 from datetime import datetime
 from pathlib import Path
 
-from windlass import Obj, ObjView
+from windlass import ApiError, Obj, ObjView
 from windlass.client import KeyedLoop, own_key
-from windlass.clock import rfc3339
 from windlass.objects import is_condition_true, remove_condition
-from windlass.plugin.hostfs.files import read_or_empty
-from windlass_backups.cluster.snapshots import FILE_NAME, PASSPHRASE_VARIABLE, REPOSITORY, WINDLASS, cluster_backups
+from windlass_backups.cluster.images import IMAGES, Image, ImageError, Images, by_label, listing_tag
+from windlass_backups.cluster.snapshots import (
+    FILE_NAME,
+    PASSPHRASE_VARIABLE,
+    REPOSITORY,
+    SEQUENCE,
+    WINDLASS,
+    as_scheduled_backup,
+    cluster_backups,
+)
 from windlass_backups.cluster.timing import CONDITION, is_due
 from windlass_backups.controllers.cluster import Cluster, status_of
 from windlass_backups.controllers.conditions import report
 from windlass_backups.controllers.credentials import open_repository
+from windlass_backups.controllers.obstacles import FailedError
 from windlass_backups.controllers.retention import kept_ids
-from windlass_backups.names import REPOSITORIES, SCHEDULED, Phase
+from windlass_backups.controllers.writer import own_data_dir
+from windlass_backups.names import REPOSITORIES
+from windlass_backups.ordering import next_sequence
 from windlass_backups.restic.errors import ResticError
 from windlass_backups.restic.locations import PASSWORD
 from windlass_backups.restic.process import LAUNCHER
 from windlass_backups.restic.repository import LOCK_WAIT_SECONDS, Snapshot
 from windlass_backups.tags import CLUSTER
+from windlass_backups.writers.identity import CONDITION as WRITABLE
+from windlass_backups.writers.line import line_of
 
+IMAGES_CONDITION = "ImagesBackedUp"
 RETRY_SECONDS = 60.0
+WAIT_SECONDS = 1.0
 SAVE_SECONDS = 1800.0
 
 
-def expired_ids(snapshots: Iterable[Snapshot], cluster_id: str, retention: ObjView, now: datetime) -> set[str]:
-    """Return this cluster's backups that are not kept. The rules are those of a claim's scheduled backups."""
-    own = [snapshot for snapshot in cluster_backups(snapshots) if snapshot.tags[CLUSTER] == cluster_id]
-    kept = kept_ids([_as_scheduled_backup(snapshot) for snapshot in own], retention, now, claim_exists=True)
-    return {snapshot.id for snapshot in own} - kept
-
-
-def _as_scheduled_backup(snapshot: Snapshot) -> Obj:
-    status = {"phase": Phase.SUCCEEDED, "snapshotID": snapshot.id, "pointInTime": rfc3339(snapshot.time), "claim": {}}
-    return {"metadata": {"labels": {SCHEDULED: ""}}, "status": status}
+def expired_ids(own: Iterable[Snapshot], retention: ObjView, now: datetime) -> set[str]:
+    """Return the backups of the cluster that are not kept. The rules are those of a claim's scheduled backups."""
+    backups = cluster_backups(own)
+    return {backup.id for backup in backups} - kept_ids(list(map(as_scheduled_backup, backups)), retention, now)
 
 
 class ClusterBackups:
@@ -65,38 +73,77 @@ class ClusterBackups:
             return None
         if not repository["spec"].get("includeCluster", True):
             conditions = remove_condition(status_of(repository)["conditions"], CONDITION)
+            conditions = remove_condition(conditions, IMAGES_CONDITION)
             await cluster.write_status(REPOSITORIES, repository, {"conditions": conditions})
             return None
         if (remaining := self._retry_at.get(name, 0) - cluster.clock.monotonic()) > 0:
             return remaining
-        if not is_due(repository, cluster.backups.list()):
+        if cluster.write_ban(repository) or not is_due(repository, cluster.backups.list(), cluster.clock.now()):
             return None
         await cluster.clock.sleep(1)  # times are whole seconds, and this one must be after those that made it due
         if cluster.repositories.get("", name) is not repository:
             return 0  # the cache may not have shown the last backup
+        if name in cluster.locks.closed or cluster.line_in(repository) is None:
+            return WAIT_SECONDS
+        return await self._attempt(repository)
+
+    async def _attempt(self, repository: Obj) -> float | None:
+        cluster, name = self._cluster, repository["metadata"]["name"]
         began = cluster.now()
         try:
             with cluster.locks.starting(repository, name):
-                await self._back_up(repository)
+                image_failure = await self._back_up(repository)
+        except FailedError as ban:
+            await report(cluster, repository, WRITABLE, ban)
+            return None
         except ResticError as error:
             self._retry_at[name] = cluster.clock.monotonic() + RETRY_SECONDS
             await report(cluster, repository, CONDITION, error)
             return RETRY_SECONDS
         cluster.locks.forget(repository)
+        await report(cluster, repository, IMAGES_CONDITION, image_failure)
         await cluster.patch(REPOSITORIES, repository, {"status": {"lastClusterBackupTime": began}}, "status")
         await report(cluster, repository, CONDITION, None)
         return None
 
-    async def _back_up(self, repository: Obj) -> None:
-        data_dir = await asyncio.to_thread(_own_data_dir, self._root_ca)
-        restic = replace(await open_repository(self._cluster, repository), lock_wait_seconds=LOCK_WAIT_SECONDS)
-        tags = {CLUSTER: self._cluster.id(), REPOSITORY: repository["metadata"]["name"]}
+    async def _back_up(self, repository: Obj) -> ResticError | None:
+        """Store the objects, and then the images that are new. Return why some images are missing."""
+        cluster = self._cluster
+        data_dir = await asyncio.to_thread(own_data_dir, self._root_ca)
+        if data_dir is None:
+            advice = "Start the manager with the API server's WINDLASS_DATA_DIR, or set spec.includeCluster to false"
+            raise ResticError("NoDataDirectory", f"the cluster's store and keys cannot be backed up. {advice}")
+        restic = replace(await open_repository(cluster, repository), lock_wait_seconds=LOCK_WAIT_SECONDS)
+        snapshots = await restic.snapshots()
+        line = cluster.lines[repository["metadata"]["uid"]] = line_of(cluster.writer(), snapshots)
+        if ban := cluster.write_ban(repository):
+            raise ban
+        own = list(filter(line.has, snapshots))
+        sequence = next_sequence(map(as_scheduled_backup, cluster_backups(own)), cluster.clock.now())
+        tags = {CLUSTER: line.writer_id, REPOSITORY: repository["metadata"]["name"], SEQUENCE: str(sequence)}
         try:
             with tempfile.TemporaryDirectory(prefix="windlass-backup-") as directory:
                 await _save(data_dir, Path(directory, FILE_NAME), restic.secret[PASSWORD].strip())
-                await restic.backup(Path(directory), series=tags[CLUSTER], tags=tags)
-        except (OSError, ValueError) as error:
+                images = await Images.of(cluster.client, restic, data_dir)
+                wanted = images.all if repository["spec"].get("includeImages", True) else []
+                await restic.backup(Path(directory), series=line.writer_id, tags={**tags, IMAGES: listing_tag(wanted)})
+        except (ApiError, OSError, ValueError) as error:
             raise ResticError("SaveFailed", f"cannot write the cluster's backup: {error!r}") from error
+        stored = by_label(own)
+        return await _back_up_images(images, [image for image in wanted if image.label not in stored], line.writer_id)
+
+
+async def _back_up_images(images: Images, new: Iterable[Image], writer_id: str) -> ResticError | None:
+    """One tenant's damaged image must not keep the others from being stored. The next round tries it again."""
+    failures = []
+    for image in new:
+        try:
+            await images.back_up(image, writer_id)
+        except ImageError as error:
+            failures.append(error)
+        except ResticError as error:
+            return error
+    return ResticError("ImageFailed", f"{len(failures)} failed, such as {failures[0]}") if failures else None
 
 
 def _repository_of_started(backup: Obj) -> list[str]:
@@ -104,21 +151,12 @@ def _repository_of_started(backup: Obj) -> list[str]:
     return [status["repository"]] if "startTime" in status and "repository" in status else []
 
 
-def _own_data_dir(root_ca: str) -> str:
-    """Return the data directory that has this cluster's keys. Raises ResticError."""
-    data_dir = os.environ.get("WINDLASS_DATA_DIR", "")
-    if not data_dir or not root_ca.strip() or root_ca.strip() not in read_or_empty(f"{data_dir}/pki/ca.crt"):
-        advice = "Start the manager with the API server's WINDLASS_DATA_DIR, or set spec.includeCluster to false"
-        raise ResticError("NoDataDirectory", f"the cluster's store and keys cannot be backed up. {advice}")
-    return data_dir
-
-
-async def _save(data_dir: str, path: Path, passphrase: str) -> None:
+async def _save(data_dir: Path, path: Path, passphrase: str) -> None:
     """Run `windlass backup`. The manager has no access to the store, and must not hold all of it in memory."""
     process = await asyncio.create_subprocess_exec(
         *LAUNCHER,
         *WINDLASS,
-        *("backup", str(path), "--include-keys", "--data-dir", data_dir),
+        *("backup", str(path), "--include-keys", "--data-dir", str(data_dir)),
         env={**os.environ, PASSPHRASE_VARIABLE: passphrase},
         stdin=asyncio.subprocess.DEVNULL,
         stdout=asyncio.subprocess.DEVNULL,

@@ -5,11 +5,14 @@ from contextlib import suppress
 from windlass import ConflictError, Obj
 from windlass.objects import set_condition
 from windlass_backups.controllers.cluster import Cluster, status_of
+from windlass_backups.controllers.obstacles import ObstacleError
 from windlass_backups.names import REPOSITORIES
 from windlass_backups.restic.errors import ResticError
 
 
-async def report(cluster: Cluster, repository: Obj, condition_type: str, failure: ResticError | None) -> Obj:
+async def report(
+    cluster: Cluster, repository: Obj, condition_type: str, failure: ResticError | ObstacleError | None
+) -> Obj:
     """Set a condition, and return the repository. Others write its status too, and restic must not run again."""
     condition = {"type": condition_type, "status": "True", "reason": condition_type, "message": ""}
     if failure is not None:

@@ -17,6 +17,7 @@ from windlass_backups.names import SECRET_NAMESPACE, node_secret_name
 from windlass_backups.restic.errors import ResticError
 from windlass_backups.restic.locations import PASSWORD, SECRET_KEYS
 from windlass_backups.restic.repository import Repository
+from windlass_backups.writers.identity import origin_of
 
 SCRYPT_COST = 2**15
 
@@ -36,13 +37,13 @@ async def admit_nodes(cluster: Cluster, repository: Obj, restic: Repository) -> 
     name = node_secret_name(repository["metadata"]["name"])
     secret = await find(cluster.client, SECRETS, name, SECRET_NAMESPACE)
     password = secret_data(secret).get(PASSWORD) or await asyncio.to_thread(
-        _derive, restic.secret[PASSWORD], cluster.id()
+        _derive, restic.secret[PASSWORD], origin_of(cluster.id())
     )
     credentials = {**restic.secret, PASSWORD: password}
     try:
         await replace(restic, secret=credentials).exists()
     except ResticError as error:
-        if error.reason != "WrongPassword":
+        if error.reason != "WrongPassword" or cluster.write_ban(repository):
             raise
         await restic.add_key(password)
     data = {**credentials, "url": restic.url}

@@ -11,16 +11,28 @@ from windlass.clock import parse_rfc3339
 from windlass.errors import ForbiddenError, InvalidError
 from windlass.logs import get_logger
 from windlass.objects import find_condition
+from windlass_backups.cluster.images import unneeded_images
 from windlass_backups.controllers.catalog import CatalogPlan, Observed, plan_catalog, represented_id
 from windlass_backups.controllers.cluster import Cluster, status_of
 from windlass_backups.controllers.cluster_backups import expired_ids
 from windlass_backups.controllers.conditions import report
 from windlass_backups.controllers.credentials import admit_nodes, open_repository
 from windlass_backups.controllers.schedules import due_time
-from windlass_backups.names import BACKUPS, FINISHED, REPOSITORIES, awaits_backup, node_secret_name, phase_of
+from windlass_backups.controllers.writer import enter
+from windlass_backups.names import (
+    BACKUPS,
+    FINISHED,
+    OTHER_WRITER,
+    REPOSITORIES,
+    awaits_backup,
+    node_secret_name,
+    phase_of,
+)
 from windlass_backups.restic.errors import ResticError
-from windlass_backups.restic.repository import Repository, Snapshot
-from windlass_backups.tags import CLUSTER, backup_of
+from windlass_backups.restic.repository import Listing, Repository, Snapshot
+from windlass_backups.tags import backup_of
+from windlass_backups.writers.identity import CONDITION, CONFIG_MAP
+from windlass_backups.writers.line import Line, line_of
 
 SYNC_SECONDS = 300.0
 """How long changes of backups are gathered, and how long maintenance is postponed if the repository is busy."""
@@ -46,6 +58,7 @@ class Repositories:
             self._cluster.repositories.on_event(self._note_repository, replay=True),
             self._cluster.secrets.on_event(self._note_secret),
             self._cluster.backups.on_event(self._note_backup),
+            self._cluster.config_maps.on_event(self._note_config_map),
         ]
         try:
             await reconcile_loop(self._queue, self._reconcile, controller="backup-repositories")
@@ -65,52 +78,70 @@ class Repositories:
             if is_lost or secret_name == repository["spec"]["secretName"]:
                 self._queue.add(name)
 
+    def _note_config_map(self, _type: str, old: Obj | None, new: Obj | None) -> None:
+        if (new or old or {})["metadata"]["name"] == CONFIG_MAP:
+            for _, name in self._cluster.repositories.keys:
+                self._queue.add(name)
+
     def _note_backup(self, _type: str, old: Obj | None, new: Obj | None) -> None:
         if name := status_of(new or old or {}).get("repository"):
             self._queue.add_after(name, SYNC_SECONDS)
 
     async def _reconcile(self, name: str) -> float | None:
-        repository = self._cluster.repositories.get("", name)
+        cluster = self._cluster
+        repository = cluster.repositories.get("", name)
         if repository is None:
             self._postponed_since.pop(name, None)
             return None
-        settled = {backup["metadata"]["uid"] for backup in self._cluster.backups.list() if represented_id(backup)}
+        settled = {backup["metadata"]["uid"] for backup in cluster.backups.list() if represented_id(backup)}
         try:
-            restic, snapshots = await self._open(repository)
+            restic, listing, line = await self._open(repository)
         except ResticError as error:
-            await report(self._cluster, repository, "Ready", error)
+            await report(cluster, repository, CONDITION, cluster.write_ban(repository))
+            await report(cluster, repository, "Ready", error)
             return REOPEN_SECONDS
-        plan = await self._plan(repository, snapshots, settled)
+        plan = await self._plan(repository, listing.snapshots, line, settled)
         await self._apply(plan)
-        repository = await report(self._cluster, repository, "Ready", None)
-        retention, now = repository["spec"]["retention"], self._cluster.clock.now()
-        unwanted = plan.forget | expired_ids(snapshots, self._cluster.id(), retention, now)
-        expired = [snapshot for snapshot in snapshots if snapshot.id in unwanted]
+        if not listing.failure:
+            await self._delete_objects(plan)
+        await report(cluster, repository, "Listed", listing.failure)
+        await report(cluster, repository, CONDITION, cluster.write_ban(repository))
+        repository = await report(cluster, repository, "Ready", None)
+        if listing.failure:
+            return SYNC_SECONDS
+        if cluster.write_ban(repository):
+            return IDLE_SYNC_SECONDS
+        own = list(filter(line.has, listing.snapshots))
+        expired = plan.forget | expired_ids(own, repository["spec"]["retention"], cluster.clock.now())
         try:
-            repository = await self._maintain(repository, restic, expired)
+            repository = await self._maintain(repository, restic, line, expired)
         except ResticError as error:
             return await self._postpone(repository, error)
         self._postponed_since.pop(name, None)
         return min(IDLE_SYNC_SECONDS, self._seconds_until_check(repository))
 
-    async def _open(self, repository: Obj) -> tuple[Repository, list[Snapshot]]:
-        restic = await open_repository(self._cluster, repository)
-        if not status_of(repository).get("initialized"):
+    async def _open(self, repository: Obj) -> tuple[Repository, Listing, Line]:
+        cluster = self._cluster
+        restic = await open_repository(cluster, repository)
+        if not status_of(repository).get("initialized") and not cluster.write_ban(repository):
             await restic.initialize()
-            await self._cluster.patch(REPOSITORIES, repository, {"status": {"initialized": True}}, "status")
-        snapshots = await restic.snapshots()
-        await admit_nodes(self._cluster, repository, restic)
-        return restic, snapshots
+            await cluster.patch(REPOSITORIES, repository, {"status": {"initialized": True}}, "status")
+        listing = await restic.listing()
+        line = await enter(cluster, repository, restic, listing.snapshots)
+        await admit_nodes(cluster, repository, restic)
+        return restic, listing, line
 
     # -- the VolumeBackups
 
-    async def _plan(self, repository: Obj, snapshots: Sequence[Snapshot], settled: Collection[str]) -> CatalogPlan:
+    async def _plan(
+        self, repository: Obj, snapshots: Sequence[Snapshot], line: Line, settled: Collection[str]
+    ) -> CatalogPlan:
         cluster = self._cluster
-        described = [backup_of(found, repository["metadata"]["name"]) async for found in each(snapshots, DESCRIBE_COST)]
+        name = repository["metadata"]["name"]
+        described = [_describe(found, name, line) async for found in each(snapshots, DESCRIBE_COST)]
         claims = set(cluster.claims.keys)
         observed = Observed(
             repository=repository,
-            cluster_id=cluster.id(),
             stored=[backup for backup in described if backup is not None],
             objects=cluster.backups.list(),
             settled=settled,
@@ -119,6 +150,7 @@ class Repositories:
             pinned=self._pinned(),
             has_claim=lambda namespace, name: (namespace, name) in claims,
             now=cluster.clock.now(),
+            steady_now=cluster.steady_now(),
         )
         return await offload(plan_catalog, observed)
 
@@ -143,6 +175,12 @@ class Repositories:
         for backup, status in plan.complete:
             with suppress(NotFoundError, InvalidError):
                 await cluster.patch(BACKUPS, backup, {"status": status}, "status")
+        for backup, other_writer in plan.annotate:
+            with suppress(NotFoundError, InvalidError):
+                await cluster.annotate(BACKUPS, backup, OTHER_WRITER, other_writer)
+
+    async def _delete_objects(self, plan: CatalogPlan) -> None:
+        cluster = self._cluster
         newly_pinned = plan.forget & self._pinned()
         for backup in plan.delete:
             if represented_id(backup) not in newly_pinned:
@@ -150,15 +188,14 @@ class Repositories:
 
     # -- maintenance
 
-    async def _maintain(self, repository: Obj, restic: Repository, expired: Sequence[Snapshot]) -> Obj:
+    async def _maintain(self, repository: Obj, restic: Repository, line: Line, expired: Collection[str]) -> Obj:
         """Forget, and check and prune if that is due. Raises ResticError only if the repository is busy."""
         locks, name = self._cluster.locks, repository["metadata"]["name"]
         insists = self._is_overdue(name)
         # In a damaged repository, an old backup may be the only one that can be restored.
         if expired and not _is_damaged(repository):
             async with locks.exclusive(name, insists=insists):
-                pinned = self._pinned()
-                failure = await _failure_of(restic.forget([found for found in expired if found.id not in pinned]))
+                failure = await _failure_of(self._forget(restic, expired))
             if failure is not None:
                 repository = await report(self._cluster, repository, "Pruned", failure)
         if self._seconds_until_check(repository) > 0:
@@ -167,10 +204,23 @@ class Repositories:
             repository = await report(self._cluster, repository, "Checked", await _failure_of(restic.check()))
         if not _is_damaged(repository):
             async with locks.exclusive(name, prunes=True, insists=insists):
-                failure = await _failure_of(restic.prune({CLUSTER: self._cluster.id()}))
+                failure = await _failure_of(restic.prune(line.has))
             repository = await report(self._cluster, repository, "Pruned", failure)
         checked = {"status": {"lastCheckTime": self._cluster.now()}}
         return await self._cluster.patch(REPOSITORIES, repository, checked, "status")
+
+    async def _forget(self, restic: Repository, expired: Collection[str]) -> None:
+        """Delete backups, and the images that only they name. The wait for the lock can be long, so list again."""
+        listing = await restic.listing()
+        line = line_of(self._cluster.writer(), listing.snapshots)
+        if listing.failure:
+            raise listing.failure
+        if line.is_replaced:
+            return
+        unwanted = set(expired) - self._pinned()
+        remaining = [found for found in listing.snapshots if found.id not in unwanted]
+        unwanted |= {image.id for image in unneeded_images(remaining)}
+        await restic.forget([found for found in listing.snapshots if found.id in unwanted and line.has(found)])
 
     def _seconds_until_check(self, repository: Obj) -> float:
         status = status_of(repository)
@@ -191,6 +241,13 @@ class Repositories:
         if self._is_overdue(name):
             await report(self._cluster, repository, "Pruned", error)
         return SYNC_SECONDS
+
+
+def _describe(snapshot: Snapshot, repository_name: str, line: Line) -> Obj | None:
+    backup = backup_of(snapshot, repository_name)
+    if backup is not None and not line.has(snapshot):
+        backup["metadata"]["annotations"][OTHER_WRITER] = backup["status"]["clusterID"]
+    return backup
 
 
 async def _failure_of(operation: Awaitable[None]) -> ResticError | None:

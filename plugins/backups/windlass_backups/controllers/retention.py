@@ -6,11 +6,10 @@ from datetime import UTC, datetime, timedelta
 from windlass import Obj, ObjView
 from windlass.objects import labels_of
 from windlass_backups.names import SCHEDULED
-from windlass_backups.ordering import time_of
+from windlass_backups.ordering import is_future, order_of, time_of
 
 PERIODS = {"hourly": "%Y%j%H", "daily": "%Y%j", "weekly": "%G%V", "monthly": "%Y%m"}
 KEPT_INCARNATIONS = 3
-MAX_CLOCK_SKEW = timedelta(minutes=5)
 
 
 def snapshot_id(backup: ObjView) -> str:
@@ -18,17 +17,20 @@ def snapshot_id(backup: ObjView) -> str:
     return str(backup["status"]["snapshotID"])
 
 
-def kept_ids(backups: Sequence[Obj], retention: ObjView, now: datetime, *, claim_exists: bool) -> set[str]:
-    """Return the snapshots to keep. `backups` are the good backups of one claim, oldest upload first."""
-    newest_first = sorted(backups, key=time_of)[::-1]
+def has_expired(backups: Sequence[Obj], retention: ObjView, steady_now: datetime | None) -> bool:
+    """Return whether the backups of a claim that no longer exists are all removed."""
     days = retention.get("deletedClaimDays")
-    if days and not claim_exists and time_of(newest_first[0]) < now - timedelta(days=days):
-        return set()
+    return bool(days and steady_now and max(map(time_of, backups)) < steady_now - timedelta(days=days))
+
+
+def kept_ids(backups: Sequence[Obj], retention: ObjView, now: datetime) -> set[str]:
+    """Return the snapshots to keep, which include the last good one. `backups` are one claim's, oldest upload first."""
+    newest_first = sorted(backups, key=order_of)[::-1]
     # What a node with a wrong clock has dated in the future must not take the place of the latest backups.
-    past = [backup for backup in newest_first if time_of(backup) <= now + MAX_CLOCK_SKEW]
+    past = [backup for backup in newest_first if not is_future(time_of(backup), now)]
     scheduled = [backup for backup in past if SCHEDULED in labels_of(backup)]
     manual = [backup for backup in past if SCHEDULED not in labels_of(backup)]
-    kept = newest_first[: len(newest_first) - len(past)]
+    kept = [backup for backup in backups if is_future(time_of(backup), now)]
     kept += scheduled[: retention["last"]] + manual[: retention["manual"]]
     for rule, period in PERIODS.items():
         periods = (time_of(backup).astimezone(UTC).strftime(period) for backup in scheduled)

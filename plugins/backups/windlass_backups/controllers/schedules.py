@@ -53,6 +53,8 @@ class Schedules:
         repository = cluster.repositories.get("", name)
         if repository is None or not repository["spec"].get("schedule") or repository["spec"].get("suspend"):
             return None
+        if cluster.write_ban(repository):
+            return None  # a takeover changes the repository's status
         now = cluster.clock.now()
         due = due_time(repository, "schedule", "lastScheduleTime", now)
         if now < due:

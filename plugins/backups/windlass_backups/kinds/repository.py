@@ -71,6 +71,7 @@ class BackupRepositorySpec(ObjectSchema):
     namespace_selector = Nested("The namespaces that may use the repository. By default, all.", LabelSelector)
     claim_selector = Nested("The claims that are backed up on schedule. By default, all.", LabelSelector)
     include_cluster = Bool("Whether the cluster's objects and keys are backed up too.", default=True)
+    include_images = Bool("Whether that includes the images in the cluster's registry. By default, it does.")
     retention = Nested("Which backups of each claim are kept.", BackupRetention, default={})
     max_claims_per_namespace = Int(
         "How many claims of a namespace may have backups, including deleted claims.", default=100, minimum=1
@@ -89,7 +90,8 @@ class BackupRepositoryStatus(ObjectSchema):
 
     initialized = Bool("Whether the repository has existed. If it is missing later, that is a failure.")
     conditions = ListOf(
-        "Ready: the repository can be opened. Checked: its last check passed. Pruned: old backups were removed.",
+        "Ready: the repository can be opened. Writable: this cluster may change it. Listed: all snapshots can be read. "
+        "Checked: its last check passed. Pruned: old backups were removed.",
         Condition,
         list_type="map",
         list_map_keys=("type",),

@@ -37,7 +37,7 @@ class TaskStatus(ObjectSchema):
     reason = Str("What it waits for, or why it failed, in CamelCase.", max_length=128)
     message = Str("What it waits for, or why it failed.", max_length=MAX_MESSAGE_CHARACTERS)
     repository = Str("Name of the BackupRepository.")
-    cluster_id = Str("Identifies the cluster in the repository: the UID of kube-system.", data_key="clusterID")
+    cluster_id = Str("Identifies the cluster in the repository. A restored one has its own.", data_key="clusterID")
     namespace_uid = Str("UID of the namespace to which the snapshot belongs.", data_key="namespaceUID")
     snapshot_id = Str("ID of the restic snapshot.", data_key="snapshotID", pattern="[0-9a-f]{64}")
     node = Str("The node that runs restic.")

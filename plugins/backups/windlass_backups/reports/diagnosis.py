@@ -8,7 +8,7 @@ from typing import Any
 from windlass import Obj
 from windlass.apis.resources import NAMESPACES, PERSISTENTVOLUMECLAIMS, PERSISTENTVOLUMES
 from windlass.clock import parse_rfc3339
-from windlass.objects import annotations_of
+from windlass.objects import annotations_of, find_condition
 from windlass.objects.schedules import Schedule
 from windlass.objects.volumes import claim_ref, is_bound
 from windlass_apps.diagnosis import Check, Problem
@@ -18,6 +18,7 @@ from windlass_backups.names import BACKUPS, REPOSITORIES, Phase, phase_of
 from windlass_backups.ordering import is_future, time_of
 from windlass_backups.state import ClaimBackups, claim_state, is_scheduled
 from windlass_backups.wording import FREE_SPACE_ADVICE, age_text, describe_backup, describe_task
+from windlass_backups.writers.identity import CONDITION as WRITABLE
 
 MAX_DELAY = timedelta(hours=1)
 SLACK = timedelta(minutes=1)
@@ -26,6 +27,8 @@ CONDITIONS = {
     "Checked": "The repository's last check failed",
     "Pruned": "Old backups could not be removed",
     "ClusterBackedUp": "The cluster could not be backed up",
+    "ImagesBackedUp": "Images could not be backed up",
+    "Listed": "No old backup is removed",
 }
 MANAGER = "Check with `windlass status` that a manager runs, and read its log."
 
@@ -109,7 +112,7 @@ def _overdue(claim: Obj, state: ClaimBackups, repositories: Sequence[Obj], now: 
             start for start in (state.taken or _created(claim), _created(repository)) if not is_future(start, now)
         ]
         since = max(starts, default=now)
-        if repository["spec"].get("suspend") or not (due := _missed(repository, "schedule", since, now)):
+        if _is_paused(repository) or not (due := _missed(repository, "schedule", since, now)):
             continue
         cause = f"Its backup to repository {repository['metadata']['name']} was due {age_text(due, now)} ago."
         if state.running:
@@ -117,6 +120,11 @@ def _overdue(claim: Obj, state: ClaimBackups, repositories: Sequence[Obj], now: 
             yield Problem("BackupOverdue", cause, "Fix what the backup waits for.", evidence, severity="warning")
         else:
             yield Problem("BackupOverdue", cause, MANAGER, severity="warning")
+
+
+def _is_paused(repository: Obj) -> bool:
+    writable = find_condition((repository.get("status") or {}).get("conditions"), WRITABLE) or {}
+    return bool(repository["spec"].get("suspend")) or writable.get("status") == "False"
 
 
 def _created(obj: Obj) -> datetime:
@@ -137,14 +145,24 @@ def examine_repository(repository: Obj, cluster: Any) -> Iterator[Problem]:
     status = repository.get("status") or {}
     failed = [condition for condition in status.get("conditions") or () if condition["status"] == "False"]
     for condition in failed:
+        if condition["type"] == WRITABLE:
+            state, _, advice = condition.get("message", "").partition(". ")
+            cause = f"{state[:1].upper()}{state[1:]}. {advice}."  # `windlass status` shows only the cause
+            yield Problem(f"Backup{condition.get('reason')}", cause, f"{advice}.", severity="warning")
+            continue
         what = CONDITIONS.get(condition["type"], f"{condition['type']} is False")
         cause = f"{what} ({condition.get('reason')}): {condition.get('message', '').removesuffix('.')}."
         fix = (
             f"Fix the storage at {repository['spec']['url']}, or Secret kube-system/{repository['spec']['secretName']}."
         )
+        if condition.get("reason") == "ImageFailed":
+            fix = "Fix that, or delete the image. The cluster's next backup tries again."
         yield Problem("BackupRepositoryFailed", cause, fix, grace_seconds=None)
     checked = parse_rfc3339(status["lastCheckTime"]) if status.get("lastCheckTime") else _created(repository)
-    if not failed and (due := _missed(repository, "checkSchedule", checked, cluster.now)):
+    if is_future(checked, cluster.now):
+        cause = f"The repository was last checked {age_text(cluster.now, checked)} in the future."
+        yield Problem("BackupFromFuture", cause, "Correct the clocks of the control planes.", severity="warning")
+    elif not failed and (due := _missed(repository, "checkSchedule", checked, cluster.now)):
         cause = f"The repository's check was due {age_text(due, cluster.now)} ago."
         yield Problem("BackupCheckOverdue", cause, MANAGER, severity="warning")
 

@@ -20,6 +20,8 @@ ADVICE = {
     "NotARepository": "there is no repository at this URL. A directory must be mounted on every machine",
     "Damaged": "the repository is damaged. Run `restic check` on it",
     "Incomplete": "some files could not be read, so the backup is not used. Check the volume's disk",
+    "Unreadable": "some snapshots cannot be read, so the latest backups are unknown. "
+    "Repair these files, or move them out of the repository",
     "Failed": "restic failed",
 }
 

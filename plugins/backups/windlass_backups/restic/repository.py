@@ -8,9 +8,10 @@ never listed. An empty directory has only a receipt, because restic rejects a sn
 
 import asyncio
 import json
+import re
 import secrets
 import time
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from contextlib import ExitStack, suppress
 from dataclasses import dataclass, field, replace
 from datetime import UTC, datetime, timedelta
@@ -45,6 +46,21 @@ class Snapshot:
     size_bytes: int = 0
     receipt_id: str = ""
     root: str = ""
+
+
+@dataclass(frozen=True)
+class Listing:
+    """The complete backups, oldest first, and the IDs of the snapshots that restic has skipped."""
+
+    snapshots: Sequence[Snapshot]
+    unreadable: Sequence[str] = ()
+
+    @property
+    def failure(self) -> ResticError | None:
+        """Why nothing may be deleted or taken for the latest, if the list is incomplete."""
+        return (
+            failure("Unreadable", " ".join(f"snapshots/{id_}" for id_ in self.unreadable)) if self.unreadable else None
+        )
 
 
 @dataclass(frozen=True)
@@ -128,19 +144,27 @@ class Repository:
             raise failure("Failed", f"cannot read the size of snapshot {snapshot.id[:8]}: {error}") from error
 
     async def snapshots(self, tags: Mapping[str, str] | None = None) -> list[Snapshot]:
-        """Return the complete backups that have all these tags, oldest first."""
+        """Return the complete backups that have all these tags, oldest first. Unreadable ones are left out."""
         return _complete(await self._list(tags or {}))
+
+    async def listing(self) -> Listing:
+        """Return all backups. A decision that depends on the absence of one needs this instead of `snapshots`."""
+        parts, unreadable = await self._list_all()
+        return Listing(_complete(parts), unreadable)
 
     async def forget(self, snapshots: Iterable[Snapshot]) -> None:
         """Delete backups. Their space is freed by `prune`."""
         await self._forget({part for snapshot in snapshots for part in (snapshot.id, snapshot.receipt_id)})
 
-    async def prune(self, tags: Mapping[str, str]) -> None:
-        """Delete what failed backups with these tags left, and free the space that no snapshot uses."""
-        listed = await self._list(tags)
-        used = {part for snapshot in _complete(listed) for part in (snapshot.id, snapshot.receipt_id)}
+    async def prune(self, is_own: Callable[[Snapshot], bool]) -> None:
+        """Delete what the caller's failed backups left, and free the space that no snapshot uses."""
+        parts, unreadable = await self._list_all()
+        listing = Listing(_complete(parts), unreadable)
+        if listing.failure:  # data whose receipt is unreadable would look abandoned
+            raise listing.failure
+        used = {part for snapshot in listing.snapshots for part in (snapshot.id, snapshot.receipt_id)}
         abandoned = datetime.now(UTC) - ABANDONED_AFTER
-        await self._forget({part.id for part in listed if part.time < abandoned} - used)
+        await self._forget({part.id for part in parts if is_own(part) and part.time < abandoned} - used)
         await self._run(Command(["prune"]))
 
     async def check(self) -> None:
@@ -169,7 +193,21 @@ class Repository:
             listed = [_parse(entry) for entry in json.loads(lines[-1]) or ()]
         except (ValueError, LookupError) as error:
             raise failure("Failed", f"cannot read its list of snapshots: {error}") from error
-        return [snapshot for snapshot in listed if RUN_TAG in snapshot.tags]
+        return listed
+
+    async def _list_all(self) -> tuple[list[Snapshot], list[str]]:
+        """Return all snapshots, and the files for which `restic snapshots` has none, although it exits with 0."""
+        files = await self._snapshot_files()
+        parts = await self._list({})
+        if skipped := files - {part.id for part in parts}:
+            skipped &= await self._snapshot_files()  # another cluster may have deleted them meanwhile
+        return parts, sorted(skipped)
+
+    async def _snapshot_files(self) -> set[str]:
+        lines: list[bytes] = []
+        arguments = ["list", "snapshots", "--no-lock"]
+        await self._run(Command(arguments, on_line=lines.append, stall_seconds=QUERY_STALL_SECONDS))
+        return set(re.findall(r"^[0-9a-f]{64}$", b"".join(lines).decode(errors="replace"), re.MULTILINE))
 
     async def _forget(self, ids: set[str]) -> None:
         ordered = sorted(ids)
@@ -209,7 +247,8 @@ def _parse(entry: Mapping[str, Any]) -> Snapshot:
 
 
 def _complete(listed: list[Snapshot]) -> list[Snapshot]:
-    """Pair each receipt with its data."""
+    """Pair each receipt with its data. Other programs may use the repository too."""
+    listed = [part for part in listed if RUN_TAG in part.tags]
     uploads = {part.tags[RUN_TAG]: part for part in listed if RECEIPT_TAG not in part.tags}
     complete = []
     for receipt in listed:

@@ -1,0 +1,93 @@
+"""Edits a cluster's backup so that a drill takes nothing from the original, which still runs."""
+
+import ipaddress
+import json
+import socket
+import sys
+import tomllib
+from collections.abc import Iterator
+
+import tomli_w
+
+from windlass import Obj
+from windlass.apis.resources import CRONJOBS, JOBS, PERSISTENTVOLUMES, SERVICES, VOLUMESNAPSHOTCONTENTS
+from windlass.errors import BackupError
+from windlass.objects import annotations_of, is_condition_true
+from windlass.objects.volumes import claim_ref
+from windlass.plugin.hostfs.files import read_or_empty
+from windlass.plugin.interfaces.proxy import BALANCER_RECORDS
+from windlass.store.backup.files import CONFIG_FILE
+from windlass_backups.cluster.claims import LOST, SHARED, mark_lost
+from windlass_backups.cluster.objects import Objects
+
+INHERITED_FILE = "inherited.json"
+OUTWARD_SECTIONS = ("windlass-network-acme", "windlass-network-loadbalancer")
+"""They order certificates with the original's account, and announce its addresses."""
+DEFAULT_POD_RANGE = "10.244.0.0/16"
+ROUTES = "/proc/net/route"
+
+
+def isolate(objects: Objects, files: dict[str, bytes], options: Obj) -> list[str]:
+    """Change the objects, the configuration files and the options of `up` in place. Return what the user must know."""
+    _edit_configuration(files, options)
+    for service in objects.of(SERVICES):
+        if service["spec"].get("type") == "LoadBalancer":
+            service["status"] = {"loadBalancer": {}}
+            annotations = annotations_of(service).items()
+            service["metadata"]["annotations"] = {key: text for key, text in annotations if key not in BALANCER_RECORDS}
+    for cron_job in objects.of(CRONJOBS):
+        cron_job["spec"]["suspend"] = True
+    for job in objects.of(JOBS):
+        if not any(is_condition_true(job.get("status", {}).get("conditions"), end) for end in ("Complete", "Failed")):
+            job["spec"]["suspend"] = True
+    return [*_detach_storage(objects), *_avoid_original(options)]
+
+
+def _edit_configuration(files: dict[str, bytes], options: Obj) -> None:
+    if CONFIG_FILE in files:
+        try:
+            config = tomllib.loads(files[CONFIG_FILE].decode("utf-8-sig"))
+        except ValueError as error:
+            raise BackupError(f"the backup's {CONFIG_FILE} is invalid: {error}. Give an earlier --snapshot") from error
+        _drop_outward_sections(config.get("plugins", {}).get("config", {}))
+        files[CONFIG_FILE] = tomli_w.dumps(config).encode()
+        options["config"] = ""  # otherwise a file at the original's path would be used
+    if INHERITED_FILE in files:
+        sections = json.loads(files[INHERITED_FILE])
+        _drop_outward_sections(sections)
+        files[INHERITED_FILE] = json.dumps(sections).encode()
+
+
+def _drop_outward_sections(sections: Obj) -> None:
+    for name in OUTWARD_SECTIONS:
+        sections.pop(name, None)
+    sections.get("windlass-stores", {}).pop("backup", None)  # its directory has the original's backups
+
+
+def _detach_storage(objects: Objects) -> Iterator[str]:
+    """Keep the drill from mounting or deleting the volumes and snapshots that the original still uses."""
+    for content in objects.of(VOLUMESNAPSHOTCONTENTS):
+        content["spec"]["deletionPolicy"] = "Retain"
+    for volume in objects.of(PERSISTENTVOLUMES):
+        if LOST not in annotations_of(volume) and claim_ref(volume):
+            claim = "{namespace}/{name}".format_map(claim_ref(volume))
+            yield f"claim {claim} is not mounted in a drill, because the original uses the same volume"
+        volume["metadata"].setdefault("annotations", {}).setdefault(LOST, SHARED)
+        mark_lost(volume, [])
+        volume["spec"]["persistentVolumeReclaimPolicy"] = "Retain"
+
+
+def _avoid_original(options: Obj) -> Iterator[str]:
+    """Both clusters have the same addresses for pods and Services, so they cannot share a network namespace."""
+    ranges = [ipaddress.ip_network(text) for text in options.get("cluster_cidrs") or [DEFAULT_POD_RANGE]]
+    if not options.get("nodes") and not any(route in pods for route in _routed_addresses() for pods in ranges):
+        return
+    with socket.create_server(("127.0.0.1", 0)) as probe:
+        port = probe.getsockname()[1]
+    options |= {"nodes": 1, "underlay": "", "port": port, "ingress": "", "store": "sqlite"}
+    yield "this machine may run the original, so the drill's node is a network namespace, which reaches no other machine"
+
+
+def _routed_addresses() -> Iterator[ipaddress.IPv4Address]:
+    for line in read_or_empty(ROUTES).splitlines()[1:]:
+        yield ipaddress.IPv4Address(int(line.split()[1], 16).to_bytes(4, sys.byteorder))

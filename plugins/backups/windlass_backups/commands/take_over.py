@@ -1,0 +1,71 @@
+"""`windlass volumes take-over`."""
+
+import asyncio
+
+import click
+
+from windlass import Obj, WindlassError
+from windlass.apis.resources import CONFIGMAPS, NAMESPACES
+from windlass.client import Client
+from windlass.commands import Seconds
+from windlass.objects import find_condition
+from windlass_backups.commands import session
+from windlass_backups.lookups import find, items
+from windlass_backups.names import REPOSITORIES, SECRET_NAMESPACE
+from windlass_backups.writers.identity import CONDITION, CONFIG_MAP, DRILL, REPLACED, Writer
+
+
+@click.command("take-over")
+@click.option("--force", is_flag=True, help="Let a drill take over. What was turned off for it stays off.")
+@click.option("--timeout", "timeout_seconds", type=Seconds(), default="5m", show_default=True, help="How long to wait.")
+@session.connected
+async def take_over(*, client: Client, force: bool, timeout_seconds: float) -> None:
+    """Let a restored cluster write and delete backups in place of the original.
+
+    If the original still runs or returns, it stops doing so.
+    """
+    await take_over_repositories(client, timeout_seconds, force=force)
+
+
+async def take_over_repositories(client: Client, timeout_seconds: float, *, force: bool = False) -> None:
+    """Make the cluster a new writer unless it writes already, and wait for its repositories. Raises WindlassError."""
+    writer = await read_writer(client)
+    if writer.standby == DRILL and not force:
+        raise WindlassError(
+            "this cluster is a drill, whose Jobs, certificates and load balancer are turned off. "
+            "Restore it again without --drill, or pass --force"
+        )
+    repositories = await items(client, REPOSITORIES)
+    if writer.standby or any(_condition(found, CONDITION).get("reason") == REPLACED for found in repositories):
+        await client.apply(CONFIGMAPS, writer.successor().to_config_map(), field_manager="windlass-backups")
+    else:
+        click.echo("this cluster is not on standby, and no other has replaced it", err=True)
+    failures = []
+    for repository in repositories:
+        name = repository["metadata"]["name"]
+        try:
+            async with asyncio.timeout(timeout_seconds):
+                current = await session.Follower(client, REPOSITORIES, repository, None).until(_is_writable)
+        except TimeoutError:
+            raise WindlassError(f"backuprepository/{name} is not taken over yet; see `windlass status`") from None
+        ready = _condition(current, "Ready")
+        if ready.get("status") == "False":
+            failures.append(f"backuprepository/{name} is taken over once it can be opened: {ready['message']}")
+        else:
+            click.echo(f"backuprepository/{name}: this cluster writes its backups")
+    if failures:
+        raise WindlassError("\n".join(failures))
+
+
+async def read_writer(client: Client) -> Writer:
+    """Return the cluster's identity in its repositories."""
+    config_map = await find(client, CONFIGMAPS, CONFIG_MAP, SECRET_NAMESPACE)
+    return Writer.of(config_map, await client.get(NAMESPACES, SECRET_NAMESPACE))
+
+
+def _condition(repository: Obj, condition_type: str) -> Obj:
+    return dict(find_condition((repository.get("status") or {}).get("conditions"), condition_type) or {})
+
+
+async def _is_writable(repository: Obj) -> bool:
+    return _condition(repository, CONDITION).get("status") == "True"

@@ -52,6 +52,7 @@ nav:  # the same groups as in the table of README.md
       - monitoring.md
       - backup.md
       - volume_backups.md
+      - disaster_recovery.md
       - upgrading.md
       - troubleshooting.md
   - Security:

@@ -32,7 +32,15 @@ from windlass_backups.cluster.snapshots import REPOSITORY
 from windlass_backups.cluster.timing import is_due
 from windlass_backups.controllers.cluster_backups import expired_ids
 from windlass_backups.moves.model import GATE
-from windlass_backups.names import BACKUPS, MOVES, RESTORE_NOW, TEMPORARY, awaits_backup, excludes_free_volumes
+from windlass_backups.names import (
+    BACKUPS,
+    MOVES,
+    REPOSITORIES,
+    RESTORE_NOW,
+    TEMPORARY,
+    awaits_backup,
+    excludes_free_volumes,
+)
 from windlass_backups.restic.repository import Snapshot
 from windlass_backups.tags import CLUSTER, NAME, STATUS, backup_of, tags_of
 
@@ -167,6 +175,26 @@ def test_the_clusters_backups_are_kept_like_scheduled_ones():
         Snapshot(f"a{age}", NOW - timedelta(hours=age), {CLUSTER: "a", REPOSITORY: "main"}) for age in (3, 2, 1, -24)
     ]
     assert expired_ids([Snapshot("volume", NOW, {CLUSTER: "a"}), *saved], {"last": 2, "manual": 1}, NOW) == {"a3"}
+
+
+def test_the_backups_in_other_repositories_count_and_stale_objects_do_not(objects):
+    for name in ("main", "second"):
+        objects.put(REPOSITORIES, {"metadata": {"name": name}})
+    for name in ("data", "elsewhere"):
+        add_claim(objects, name)
+    objects.put(BACKUPS, backup("data", MADE))
+    objects.put(BACKUPS, backup("elsewhere", repository="second"))
+    objects.put(BACKUPS, {**backup("data", LATER), "status": {"phase": "Pending"}})
+    objects.put(PERSISTENTVOLUMES, {"metadata": {"name": "free"}, "spec": {"local": {}}})
+    claims, edited, _ = edit(objects, backup("data"))
+    assert [claim["spec"]["dataSourceRef"]["name"] for claim in claims.values()] == ["data-01", "elsewhere-01"]
+    assert edited.of(PERSISTENTVOLUMES) == [{"metadata": {"name": "free"}, "spec": {"local": {}}}]
+
+
+def test_a_pod_that_has_ended_stays_for_its_job(objects):
+    owned = named("done", ownerReferences=[{"controller": True}])
+    objects.put(PODS, build_pod(metadata=owned, status={"phase": "Succeeded"}))
+    assert len(edit(objects)[1].of(PODS)) == 1
 
 
 def test_a_doubtful_backup_is_not_chosen_silently(objects):

@@ -100,6 +100,25 @@ def register_server_controllers():
 
     return [ServerRegistration("exit", lambda server: Exit())]
 """
+BLOCKS_ON_MACHINE_2 = """
+import asyncio
+import os
+import time
+
+from windlass import ControllerRegistration, hookimpl
+
+
+class Block:
+    async def run(self):
+        while "/2/windlass/" in os.environ["WINDLASS_CLUSTER_PLUGINS"]:
+            time.sleep(5)
+        await asyncio.Event().wait()
+
+
+@hookimpl
+def register_controllers():
+    return [ControllerRegistration("block", lambda context: Block())]
+"""
 
 
 def install(fleet, wheel, *options, check=True):
@@ -156,6 +175,12 @@ def test_all_machines_return_if_an_api_server_exits(fleet, tmp_path):
     assert {key for key, pid in fleet.pids().items() if before[key] != pid} == {(1, "apiserver"), (2, "apiserver")}
     assert installed(fleet) == {number: ["greeter"] for number in fleet.numbers}
     assert [fleet.machines.cluster(number).request("GET", "/greeting") for number in (1, 2, 3)] == ["ahoy"] * 3
+
+
+def test_all_machines_return_if_a_standby_manager_would_block_as_the_leader(fleet, tmp_path):
+    result = install(fleet, write_wheel(tmp_path, "blocks", "1.0", plugin=BLOCKS_ON_MACHINE_2), check=False)
+    assert "rolled back: machine2: manager " in result.stderr
+    assert installed(fleet) == {number: ["greeter"] for number in fleet.numbers}
 
 
 def test_a_machine_that_joins_later_starts_with_the_plugin(fleet, tmp_path, monkeypatch):

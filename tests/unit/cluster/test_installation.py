@@ -32,7 +32,7 @@ def staged(prefix):
     unpack(site, "plugin", "1", "plugin.py", "app/extension.py")
     (prefix / "bin/app").touch()
     with (site / "app-1.dist-info/RECORD").open("a") as record:
-        record.write("../../../bin/app,,\n")
+        record.write("\n../../../bin/app,,\n")
     installation = Installation(prefix, site)
     with installation.staging("new") as directory:
         unpack(directory, "app", "2", "app/__init__.py", "app/part.py")
@@ -99,6 +99,30 @@ def test_settling_leaves_a_regular_installation(installation):
     assert {path.name for path in (site / "app").iterdir()} == {"__init__.py", "part.py", "extension.py"}
     assert "../../../bin/app" in (site / "app-2.dist-info/RECORD").read_text()
     assert (installation.prefix / "bin/app").exists()
+
+
+def test_a_release_cannot_claim_files_outside_site_packages(installation):
+    with installation.staging("other") as directory:
+        unpack(directory, "app", "3", "app/__init__.py")
+        with (directory / "app-3.dist-info/RECORD").open("a") as record:
+            record.write("../../../bin/python,,\n")
+    record = (installation.releases / "other/app-3.dist-info/RECORD").read_text().split()
+    assert [row for row in record if "bin/" in row] == ["../../../bin/app,,"]
+    assert len(record) == len(set(record))
+    assert not [row for row in record if "removed" in row]
+
+
+def test_the_release_that_the_switch_names_is_not_collected(installation):
+    installation.confirm("new")
+    installation.collect()
+    assert (installation.releases / "new").is_dir()
+
+
+def test_settling_cleans_only_the_directories_of_what_it_replaces(installation):
+    (installation.site / "__pycache__").mkdir(exist_ok=True)
+    installation.confirm("new")
+    installation.settle()
+    assert (installation.site / "__pycache__").exists()
 
 
 def test_settling_survives_a_crash_at_every_change(tmp_path, monkeypatch):

@@ -52,7 +52,7 @@ def test_every_obstacle_is_named_at_once():
 
 
 def test_a_restart_needs_no_manageable_installation():
-    check_restart([machine("m1", problem="it is editable")])
+    check_restart([machine("m1", problem="it is editable"), replace(machine("off", accepts=False), is_live=False)])
     with pytest.raises(RolloutError, match="m1: it has opted out"):
         check_restart([machine("m1", accepts=False)])
 

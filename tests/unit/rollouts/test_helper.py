@@ -217,6 +217,14 @@ def test_a_crash_undoes_the_step_and_deletes_the_probes(machine):
     assert machine.calls == ["restart", "delete", "delete"]
 
 
+def test_a_step_that_fails_before_the_restart_restarts_nothing(machine):
+    def full_disk(*_):
+        raise OSError("no space left")
+
+    machine.apply = full_disk
+    assert (machine.run().message, "restart" in machine.calls) == ("node: no space left", False)
+
+
 def test_a_failed_catch_up_is_not_repeated_and_never_takes_the_lease(machine):
     machine.rollout = Rollout("id", Change(settle_seconds=0), survey="1")
     machine.errors[True]["trial"] = RolloutError("the reason")

@@ -140,6 +140,13 @@ def test_only_what_has_changed_is_fetched_and_watched(tmp_path, monkeypatch):
     assert step.prepare(host, Rollout(plugins=(first, plugin_of(name="second")))).plugins == ("second",)
 
 
+def test_the_clusters_plugins_are_not_part_of_the_machines_environment(tmp_path, monkeypatch):
+    directory = RolloutDir(DataDir(tmp_path))
+    unpack_wheel(write_wheel(tmp_path, "sample", "1"), directory.wheels / "1")
+    monkeypatch.setattr(sys, "path", [str(directory.wheels / "1")])
+    assert plugin_sets.own_environment(directory)["distributions"] == {}
+
+
 def test_a_node_that_the_selector_matches_installs_the_plugin(tmp_path):
     host = host_of(tmp_path, replace(CONTROL_PLANE, joined="https://127.0.0.1:1"))
     with pytest.raises(RolloutError, match="was not resolved for this machine"):

@@ -197,6 +197,53 @@ def test_a_silent_machine_is_skipped_unless_it_had_begun(state, phase):
     assert (advanced.phase, advanced.machines[0].state) == (phase, State.OFF)
 
 
+def test_a_machine_that_has_had_its_turn_is_not_awaited():
+    machines = (Progress("a", State.APPLIED), Progress("b", State.CHECKED), Progress("c", State.CHECKED))
+    assert awaited(Rollout(ID, phase=Phase.ROLLING, turn="b", machines=machines)) == {"b"}
+
+
+def test_no_machine_returns_while_the_one_that_has_the_turn_may_have_begun():
+    states = {"a": State.APPLIED, "b": State.CHECKED}
+    machines = tuple(Progress(name, state) for name, state in states.items())
+    reports = {name: Report(name, rollout=ID, state=state) for name, state in states.items()}
+    assert advance(Rollout(ID, phase=Phase.RETURNING, turn="b", machines=machines), reports, ()).turn == "b"
+
+
+@pytest.mark.parametrize(
+    ("machine", "report", "expected"),
+    [
+        (Progress("b"), Report("b", rollout="first", state=State.FAILED), State.WAITING),
+        (Progress("b", State.OFF, beat="1"), Report("b", rollout=ID, state=State.CHECKED, beat="1"), State.OFF),
+        (Progress("b", State.OFF, beat="1"), Report("b", rollout=ID, state=State.CHECKED, beat="2"), State.CHECKED),
+    ],
+)
+def test_only_a_new_report_about_this_rollout_counts(machine, report, expected):
+    rollout = Rollout(ID, phase=Phase.ROLLING, machines=(Progress("a"), machine))
+    advanced = advance(rollout, {"b": report, "outsider": Report("outsider", rollout="first")}, ())
+    assert (advanced.phase, [one.state for one in advanced.machines]) == (Phase.ROLLING, [State.WAITING, expected])
+
+
+def test_a_machine_keeps_its_turn_when_an_earlier_one_comes_back():
+    reports = {name: Report(name, rollout=ID, state=State.CHECKED) for name in "ab"}
+    rollout = Rollout(ID, phase=Phase.ROLLING, turn="b", machines=(Progress("a"), Progress("b")))
+    assert advance(rollout, reports, ()).turn == "b"
+
+
+@pytest.mark.parametrize(
+    ("phase", "own", "state", "action"),
+    [
+        (Phase.ROLLING, "first", State.CONFIRMED, Action.FINISH),
+        (Phase.SUCCEEDED, ID, State.CONFIRMED, Action.FINISH),
+        (Phase.ROLLED_BACK, ID, State.APPLIED, Action.UNDO),
+        (Phase.ROLLED_BACK, ID, State.FAILED, Action.CATCH_UP),
+        (Phase.RETURNING, ID, State.CHECKED, Action.PASS),
+        (Phase.ROLLING, "first", State.CHECKED, Action.PREPARE),
+    ],
+)
+def test_what_a_machine_does_in_its_turn(phase, own, state, action):
+    assert next_action(Rollout(ID, phase=phase, turn="a"), "a", own, state) is action
+
+
 def test_a_coordinators_own_outage_is_not_silence():
     now = [0.0]
     silences, rollout = Silences(lambda: now[0]), Rollout(ID, phase=Phase.CHECKING, machines=(Progress("a"),))

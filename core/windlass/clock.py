@@ -2,9 +2,15 @@
 
 import math
 import time
+from collections.abc import Callable
 from datetime import UTC, datetime
 from functools import lru_cache
 from typing import Protocol
+
+MAX_SKEW_SECONDS = 60
+"""Correct clocks differ by less than this."""
+Age = Callable[[str], float]
+"""Returns the seconds since a timestamp."""
 
 
 class Clock(Protocol):
@@ -72,3 +78,48 @@ def parse_rfc3339(text: str) -> datetime:
     if moment.tzinfo is None:
         raise ValueError(f"{text!r} has no UTC offset")
     return moment.astimezone(UTC)
+
+
+def is_future(moment: datetime, now: datetime) -> bool:
+    """Return whether a time that should have passed is so far ahead that a clock is wrong, or was."""
+    return (moment - now).total_seconds() > MAX_SKEW_SECONDS
+
+
+def chronological(timestamp: str, now: datetime) -> tuple[bool, str]:
+    """Return a sort key, oldest first. A timestamp in the future is older than the others: the clock was set back since."""
+    return bool(timestamp) and not is_future(parse_rfc3339(timestamp), now), timestamp
+
+
+def wall_age(now: datetime) -> Age:
+    """Return the `Age` that trusts the wall clock."""
+    return lambda timestamp: (now - parse_rfc3339(timestamp)).total_seconds()
+
+
+class Ages:
+    """Measures the ages of stored timestamps, so that a jump of the clock neither ends a wait nor prolongs it.
+
+    A timestamp is compared with the wall clock when it is first seen, and one from the future starts at 0. From then on
+    it ages with the monotonic clock. While both agree within `MAX_SKEW_SECONDS`, the result is the wall clock's.
+    """
+
+    def __init__(self, clock: Clock) -> None:
+        self._clock = clock
+        self._starts: dict[str, dict[str, float]] = {}
+
+    def of(self, key: str) -> Age:
+        """Return the `Age` for one sync of an object. Only the timestamps that it is given are remembered for the next."""
+        by_wall, monotonic = wall_age(self._clock.now()), self._clock.monotonic()
+        known = self._starts.pop(key, {})
+
+        def age(timestamp: str) -> float:
+            claimed = by_wall(timestamp)
+            start = known.get(timestamp, monotonic - max(claimed, 0.0))
+            self._starts.setdefault(key, {})[timestamp] = start
+            measured = monotonic - start
+            return claimed if abs(claimed - measured) <= MAX_SKEW_SECONDS else measured
+
+        return age
+
+    def forget(self, key: str) -> None:
+        """Drop the timestamps of a deleted object."""
+        self._starts.pop(key, None)

@@ -3,12 +3,13 @@
 from windlass.aio.fairness import each, offload, offload_if_costly, on_loop, slices, spend
 from windlass.aio.liveness import heartbeat
 from windlass.aio.tasks import Interrupt, every, first, shielded, stop_signal, yield_to_loop
-from windlass.aio.timeouts import Deadline, SharedTimeout, wait_event, within
+from windlass.aio.timeouts import Deadline, SharedTimeout, clock_jump, wait_event, within
 
 __all__ = [
     "Deadline",
     "Interrupt",
     "SharedTimeout",
+    "clock_jump",
     "each",
     "every",
     "first",

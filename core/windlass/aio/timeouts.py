@@ -6,7 +6,7 @@ from contextlib import suppress
 from typing import Any, TypeVar
 
 from windlass.aio.tasks import first
-from windlass.clock import Clock
+from windlass.clock import Clock, housekeeping
 
 T = TypeVar("T")
 JUMP_CHECK_SECONDS, JUMP_SECONDS = 5.0, 30.0
@@ -34,7 +34,7 @@ async def clock_jump(clock: Clock) -> None:
 
     before = offset()
     while abs(offset() - before) < JUMP_SECONDS:
-        await clock.sleep(JUMP_CHECK_SECONDS)
+        await housekeeping(clock).sleep(JUMP_CHECK_SECONDS)
 
 
 class Deadline:

@@ -50,6 +50,10 @@ class FakeClock:
         """Advance time without running any task, for code that only reads the clock."""
         self._elapsed += seconds
 
+    def jump(self, seconds: float) -> None:
+        """Set the wall clock forward, or back if `seconds` is negative. Monotonic time and sleepers are not affected."""
+        self._start += timedelta(seconds=seconds)
+
     async def advance(self, seconds: float) -> None:
         """Move time, waking sleepers one by one and letting each run until it waits again."""
         target = self._elapsed + seconds

@@ -1,7 +1,6 @@
 """An hour of crashes, and clocks that jump: a clock that a test moves."""
 
 import itertools
-from datetime import timedelta
 
 import pytest
 
@@ -61,7 +60,7 @@ async def test_a_backward_clock_jump_delays_no_restart(boxes, pod):
     node.api.put(PODS, pod(annotations={RUN: "1", CODE: "1"}))
     await node.advance(1)
     await node.advance(2)
-    node.clock._start -= timedelta(hours=1)
+    node.clock.jump(-3600)
     for _ in range(12):
         await node.advance(1)
     assert len(times) == 3

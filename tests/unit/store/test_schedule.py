@@ -1,9 +1,12 @@
 """Scheduled backups, their retention and their configuration."""
 
+from types import SimpleNamespace
+
 import pytest
 
 from tests.support.api_server import serving
 from tests.support.waiting import eventually
+from windlass.api.store_status import StoreStatus
 from windlass.errors import ConfigError
 from windlass.plugin.loading.config import validate_section
 from windlass.store.backup import encryption
@@ -79,3 +82,17 @@ async def test_the_api_server_takes_configured_backups(tmp_path, monkeypatch):
 def test_invalid_settings(section, error):
     with pytest.raises(ConfigError, match=error):
         validate_section("windlass-stores", register_config_schema(), {"windlass-stores": section})
+
+
+async def test_backups_from_a_fast_clock_neither_stop_the_schedule_nor_replace_real_ones(tmp_path):
+    clock = FakeClock()
+    backups = scheduled(tmp_path, clock)
+    clock.jump(86400)
+    await backups.sync()
+    clock.jump(-86400)
+    for _ in range(2):
+        await backups.sync()
+        clock.move(3600)
+    assert names(tmp_path) == [f"windlass-2026010{time}0000Z.backup" for time in ("1T00", "1T01", "2T00")]
+    (warning,) = StoreStatus(MemoryStore(), SimpleNamespace(bad_values=()), backups).warnings()
+    assert "windlass-20260102T000000Z.backup is dated in the future" in warning

@@ -14,7 +14,7 @@ from dataclasses import dataclass
 from datetime import UTC, datetime
 from pathlib import Path
 
-from windlass.clock import Clock
+from windlass.clock import Clock, is_future
 from windlass.errors import WindlassError
 from windlass.files import make_directories
 from windlass.logs import get_logger
@@ -53,6 +53,8 @@ class ScheduledBackups:
         self._config = config
         self.newest_timestamp = 0.0
         """When the newest backup was started, in Unix seconds. 0 if there is none."""
+        self.from_future: list[Path] = []
+        """The backups that are dated after now. They do not count for the schedule or the retention, and are kept."""
         self.error = ""
         """Why the latest attempt failed, or ''."""
 
@@ -80,7 +82,9 @@ class ScheduledBackups:
 
     async def _back_up_if_due(self) -> None:
         now = self._clock.now()
-        existing = await asyncio.to_thread(self._existing, now)
+        found = await asyncio.to_thread(self._existing)
+        existing = [(started, path) for started, path in found if started <= now]
+        self.from_future = [path for started, path in found if is_future(started, now)]
         self.newest_timestamp = existing[-1][0].timestamp() if existing else 0.0
         if existing and now.timestamp() < self.newest_timestamp + self._schedule.interval_seconds:
             return
@@ -104,13 +108,13 @@ class ScheduledBackups:
             raise
         return descriptor
 
-    def _existing(self, now: datetime) -> list[tuple[datetime, Path]]:
-        """Return the scheduled backups, oldest first. One from the future, after a clock error, is ignored."""
+    def _existing(self) -> list[tuple[datetime, Path]]:
+        """Return the scheduled backups, oldest first."""
         found = []
         for path in self._directory.iterdir():
             with suppress(ValueError):
                 started = datetime.strptime(path.name, NAME).replace(tzinfo=UTC)
-                if started <= now and started.strftime(NAME) == path.name:
+                if started.strftime(NAME) == path.name:
                     found.append((started, path))
         return sorted(found)
 

@@ -6,19 +6,26 @@ agent recognizes the error's message, and removes its pods.
 A commit changes one key, but an agent that could act between the deletion and the revocation would register its Node
 again. So the record is written first, and takes effect when the Node with its UID is gone. A deletion that fails after
 the record was written revokes nothing.
+
+The record also has the date of the node's newest certificate, so that a deletion covers it after the clock was set back.
 """
 
 import ssl
 from collections.abc import Callable, Mapping
+from contextlib import suppress
 from datetime import UTC, datetime
 from typing import Any
 
+import orjson
+
 from windlass.certificates import Validity
-from windlass.clock import parse_rfc3339
-from windlass.errors import UnauthorizedError
+from windlass.clock import parse_rfc3339, rfc3339
+from windlass.errors import KeyExistsError, RevisionMismatchError, UnauthorizedError
 from windlass.plugin.interfaces.authn import UserInfo
+from windlass.store.interface import Store
 
 PREFIX = "windlass.dev/revokednodes/_/"
+ISSUE_TIME = "issueTime"
 NODE_KEY_PREFIX = "core/nodes/_/"
 NODE_PREFIX = "system:node:"
 Lookup = Callable[[str], Any]
@@ -37,6 +44,22 @@ def time_in_effect(record: Mapping[str, Any], existing_uid: str | None) -> datet
     """Return the last deletion in a record that has happened, given the UID of the Node that has its name. Pure."""
     time = record.get("previousDeletionTime") if record["nodeUID"] == existing_uid else record["deletionTime"]
     return parse_rfc3339(time) if time else None
+
+
+async def record_issue(store: Store, node: str, issued: datetime) -> None:
+    """Record the date of a certificate before a node receives it. This revokes nothing."""
+    key, never = PREFIX + node, rfc3339(datetime.fromtimestamp(0, UTC))
+    while True:
+        stored = await store.get(key)
+        empty = {"metadata": {"name": node}, "nodeUID": "", "deletionTime": never}
+        record: dict[str, Any] = orjson.loads(stored.value) if stored else empty
+        record[ISSUE_TIME] = max(record.get(ISSUE_TIME, never), rfc3339(issued))
+        with suppress(KeyExistsError, RevisionMismatchError):  # another request has changed the record
+            if stored is None:
+                await store.create(key, orjson.dumps(record))
+            else:
+                await store.update(key, orjson.dumps(record), revision=stored.revision)
+            return
 
 
 def revocation_time(lookup: Lookup, node: str) -> datetime | None:

@@ -137,8 +137,7 @@ async def test_a_record_is_kept_until_its_certificates_have_expired(api):
     await after_turns(1, api.clock.advance(INTERVAL_SECONDS))
     await after_turns(TURNS, api.get("/api/v1/nodes"))
     assert api.cache.lookup(PREFIX + "n1")
-    await api.clock.advance(INTERVAL_SECONDS)
-    await eventually(lambda: not api.cache.lookup(PREFIX + "n1"))
+    await eventually(lambda: not api.cache.lookup(PREFIX + "n1"), step=lambda: api.clock.advance(INTERVAL_SECONDS))
     pruning.cancel()
 
 
@@ -234,3 +233,24 @@ async def test_a_node_cannot_take_another_nodes_pod_range(api):
     )
     assert (taken.status, RANGE_IN_USE + " n2" in taken.json["message"]) == (403, True)
     await api.ok("POST", "/api/v1/nodes", {"metadata": {"name": "n1"}, "spec": {"podCIDR": "10.244.2.0/24"}}, **NODE)
+
+
+async def test_a_deletion_revokes_a_certificate_that_a_fast_clock_has_renewed(api, renew, tmp_path):
+    api.clock.jump((datetime.now(UTC) - api.clock.now()).total_seconds() - 86400)  # the CA uses the machine's clock
+    await api.ok("POST", "/api/v1/nodes", {"metadata": {"name": "n1", "annotations": {JOIN_KEY: "key"}}})
+    renewed = base64.b64decode((await renew()).json["status"]["certificate"])
+    issued = CertificateAuthority(tmp_path / "pki").read_own(renewed)[1].issued
+    await api.get("/api/v1/nodes")
+    assert not is_revoked(api.cache.lookup, "n1", api.clock.now())
+    await api.ok("DELETE", "/api/v1/nodes/n1")
+    await api.get("/api/v1/nodes")
+    assert is_revoked(api.cache.lookup, "n1", issued)
+
+
+async def test_a_clock_that_is_a_year_fast_for_one_round_ends_no_revocation(api):
+    await delete_node(api)
+    pruning = NodeRevocation(backend_of(api))
+    for seconds in (2 * LIFETIME_SECONDS, -2 * LIFETIME_SECONDS):
+        api.clock.jump(seconds)
+        await pruning._prune()
+    assert await api.store.get(PREFIX + "n1")

@@ -2,11 +2,13 @@
 
 import base64
 import ssl
+from datetime import UTC, datetime
 
 import pytest
 
 from windlass.api.config import ApiConfig
 from windlass.auth.pki import CertificateAuthority, signing_request
+from windlass_auth.revocation import is_revoked
 
 JOINS = "/apis/windlass.dev/v1/nodejoins"
 BOOTSTRAPPER = {"user": "system:bootstrap:abcdef", "groups": ("system:bootstrappers", "system:authenticated")}
@@ -142,3 +144,14 @@ async def test_a_node_may_move_to_the_address_from_which_it_connects(api, join, 
 async def test_an_address_is_taken_however_it_was_spelt(join, first, second):
     assert (await join(addresses=(first,))).status == 201
     assert (await join("second", addresses=(second,), machine="two")).status == 422
+
+
+async def test_a_deletion_revokes_a_join_that_was_repeated_before_the_clock_was_set_back(api, join, pki):
+    api.clock.jump((datetime.now(UTC) - api.clock.now()).total_seconds() - 86400)  # the CA uses the machine's clock
+    await join()
+    issued = (
+        CertificateAuthority(pki).read_own(base64.b64decode((await join()).json["status"]["certificate"]))[1].issued
+    )
+    await api.ok("DELETE", "/api/v1/nodes/new")
+    await api.get("/api/v1/nodes")
+    assert is_revoked(api.cache.lookup, "new", issued)

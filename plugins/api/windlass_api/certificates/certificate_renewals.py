@@ -20,7 +20,7 @@ from windlass.registry.errors import invalid
 from windlass.registry.generic.decoding import decode_body
 from windlass_api.certificates.api_hosts import api_hosts, is_control_plane
 from windlass_api.certificates.authority import load_authority
-from windlass_auth.revocation import NODE_PREFIX, is_revoked, revoked_message
+from windlass_auth.revocation import NODE_PREFIX, is_revoked, record_issue, revoked_message
 
 RESOLUTION = timedelta(seconds=1)
 """The resolution of a certificate's times. A renewal in the second of its Node's deletion must not escape revocation."""
@@ -92,6 +92,7 @@ class CertificateRenewalHandler:
             raise ForbiddenError(f"the certificate of node {node} has expired; run `windlass join` with a new token")
         if not context.dry_run:
             renewed = authority.renew(pem, RESOLUTION, without=self._reserved_hosts(node))
+            await record_issue(self._backend.store, node, authority.read_own(renewed)[1].issued)
             renewal["status"] = {"certificate": base64.b64encode(renewed).decode()}
         return json_response(renewal, 201)
 

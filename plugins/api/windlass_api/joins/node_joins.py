@@ -42,7 +42,7 @@ from windlass_api.certificates.api_hosts import (
     server_addresses,
 )
 from windlass_api.certificates.authority import load_authority
-from windlass_auth.revocation import revocation_time
+from windlass_auth.revocation import record_issue, revocation_time
 
 
 class NodeJoinSpec(ObjectSchema):
@@ -115,6 +115,7 @@ class NodeJoinHandler:
         if not context.dry_run:  # a dry run reserves no name, so it gets no certificate
             revoked = revocation_time(self._nodes.backend.cache.lookup, name)
             certificate = authority.certify_node(name, join["spec"]["addresses"], key, revoked)
+            await record_issue(self._nodes.backend.store, name, authority.read_own(certificate)[1].issued)
             join["status"] = {"certificate": base64.b64encode(certificate).decode()}
         return json_response(join, 201)
 

@@ -17,7 +17,7 @@ from windlass.registry.backend import Backend
 from windlass.registry.commit import PendingWrite
 from windlass.store.interface import Guard
 from windlass_api.certificates.api_hosts import is_control_plane
-from windlass_auth.revocation import NODE_KEY_PREFIX, PREFIX, time_in_effect
+from windlass_auth.revocation import ISSUE_TIME, NODE_KEY_PREFIX, PREFIX, time_in_effect
 
 JOIN_DURATION = timedelta(minutes=1)
 """A joining machine's certificate is issued at most this long after its Node was created."""
@@ -43,12 +43,15 @@ async def _recorded(backend: Backend, node: ObjView) -> AsyncIterator[None]:
     yield
 
 
-def deletion_time(now: datetime, node: ObjView, previous: datetime | None) -> datetime:
-    """Return the time to record. The certificates that were issued before it are revoked. Pure."""
+def deletion_time(now: datetime, node: ObjView, latest: datetime | None) -> datetime:
+    """Return the time to record. The certificates that were issued before it are revoked. Pure.
+
+    `latest` is the date of the name's previous deletion or newest certificate, whichever is later.
+    """
     if JOIN_KEY not in annotations_of(node):
         return now
     created = parse_rfc3339(node["metadata"]["creationTimestamp"])
-    joined = max(created, previous or created)
+    joined = max(created, latest or created)
     if joined > now + JOIN_DURATION:  # the clock was set back
         return joined + JOIN_DURATION
     if is_control_plane(node):  # it may issue itself the next certificate within this second
@@ -61,14 +64,19 @@ async def record_deletion(backend: Backend, node: ObjView, revision: int) -> Non
     """Record that a Node is about to be deleted. Raises RevisionMismatchError unless it is at `revision`."""
     name, uid = node["metadata"]["name"], node["metadata"]["uid"]
     stored = await backend.store.get(PREFIX + name)
-    previous = time_in_effect(orjson.loads(stored.value), uid) if stored else None
+    before = orjson.loads(stored.value) if stored else {}
+    previous = time_in_effect(before, uid) if before else None
+    issued = parse_rfc3339(before[ISSUE_TIME]) if ISSUE_TIME in before else None
+    latest = max(filter(None, (previous, issued)), default=None)
     record = {
         "metadata": {"name": name},
         "nodeUID": uid,
-        "deletionTime": rfc3339(deletion_time(backend.clock.now(), node, previous)),
+        "deletionTime": rfc3339(deletion_time(backend.clock.now(), node, latest)),
     }
     if previous is not None:
         record["previousDeletionTime"] = rfc3339(previous)
+    if issued is not None:
+        record[ISSUE_TIME] = rfc3339(issued)
     # The Node may be from an outdated cache, and its record would revoke the certificate of the Node that replaced it.
     guard = Guard(NODE_KEY_PREFIX + name, revision)
     try:

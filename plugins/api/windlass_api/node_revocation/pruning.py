@@ -10,7 +10,7 @@ from windlass.certificates import LIFETIME_SECONDS
 from windlass.clock import parse_rfc3339
 from windlass.errors import RevisionMismatchError, StoreUnavailableError, UnknownOutcomeError
 from windlass.registry.backend import Backend
-from windlass_auth.revocation import PREFIX
+from windlass_auth.revocation import ISSUE_TIME, PREFIX
 
 INTERVAL_SECONDS = 86400.0
 
@@ -20,6 +20,7 @@ class NodeRevocation:
 
     def __init__(self, backend: Backend) -> None:
         self._backend = backend
+        self._previous_time = backend.clock.now()
 
     async def run(self) -> None:
         """Prune the records once a day, until cancelled."""
@@ -29,10 +30,13 @@ class NodeRevocation:
                 await self._prune()
 
     async def _prune(self) -> None:
-        store = self._backend.store
-        expired_before = self._backend.clock.now() - timedelta(seconds=LIFETIME_SECONDS)
+        """Delete the records that had expired at the previous round too, so that a brief clock error restores no access."""
+        store, now = self._backend.store, self._backend.clock.now()
+        expired_before = min(now, self._previous_time) - timedelta(seconds=LIFETIME_SECONDS)
+        self._previous_time = now
         for stored in (await store.list(PREFIX)).items:
-            if parse_rfc3339(orjson.loads(stored.value)["deletionTime"]) < expired_before:
+            record = orjson.loads(stored.value)
+            if parse_rfc3339(max(record["deletionTime"], record.get(ISSUE_TIME, ""))) < expired_before:
                 await store.delete(stored.key, revision=stored.revision)
 
 

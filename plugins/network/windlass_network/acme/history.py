@@ -9,7 +9,7 @@ from dataclasses import dataclass, replace
 from datetime import UTC, datetime, timedelta
 
 from windlass import Obj, ObjView
-from windlass.clock import parse_rfc3339, rfc3339
+from windlass.clock import is_future, parse_rfc3339, rfc3339
 
 NAMESPACE = "kube-system"
 LABEL = "windlass.dev/acme-history"
@@ -31,6 +31,7 @@ class History:
     """The orders for one Secret and one set of hosts.
 
     - `error`: why no order is placed before `next_attempt`.
+    - `last_attempt`: when the wait for `next_attempt` began.
     - `duplicates`: for each recent certificate, until when another order would duplicate it.
     - `holders`: `UID/HOST` for each Ingress and host of the last certificate.
     - `keep_until`: when the ConfigMap is deleted.
@@ -45,13 +46,25 @@ class History:
     holders: tuple[str, ...] = ()
     keep_until: datetime = NEVER
     fingerprint: str = ""
+    last_attempt: datetime = NEVER
+
+    def due(self, now: datetime) -> datetime:
+        """Return when the next order may be placed. A wait that began before the clock was set back has ended."""
+        return NEVER if is_future(self.last_attempt, now) else self.next_attempt
 
     def failed(self, now: datetime, error: str, retry_after: timedelta = timedelta()) -> "History":
         """Return the history after a failed attempt. `retry_after` is how long the CA wants the client to wait."""
         backoff = BACKOFF[min(self.failures, len(BACKOFF) - 1)]
         next_attempt = now + max(backoff, retry_after + timedelta(seconds=1))  # it is stored in whole seconds
         keep_until = max(self.keep_until, next_attempt + WEEK)
-        return replace(self, failures=self.failures + 1, error=error, next_attempt=next_attempt, keep_until=keep_until)
+        return replace(
+            self,
+            failures=self.failures + 1,
+            error=error,
+            last_attempt=now,
+            next_attempt=next_attempt,
+            keep_until=keep_until,
+        )
 
     def issued(self, now: datetime, renewal: datetime, holders: Iterable[str]) -> "History":
         """Return the history after a certificate was stored. Its timely renewal does not count as a duplicate."""
@@ -60,7 +73,7 @@ class History:
         if len(duplicates) < MAX_DUPLICATES:
             return history
         error = f"{len(duplicates)} certificates were issued for the same hosts within a week"
-        return replace(history, error=error, next_attempt=min(duplicates))
+        return replace(history, error=error, last_attempt=now, next_attempt=min(duplicates))
 
 
 def name_of(*parts: str) -> str:
@@ -78,6 +91,7 @@ def to_config_map(name: str, history: History) -> Obj:
             "secret": history.secret,
             "failures": str(history.failures),
             "error": history.error,
+            "lastAttempt": rfc3339(history.last_attempt),
             "nextAttempt": rfc3339(history.next_attempt),
             "duplicates": " ".join(map(rfc3339, history.duplicates)),
             "holders": " ".join(history.holders),
@@ -100,6 +114,7 @@ def from_config_map(config_map: ObjView) -> History:
             holders=tuple(data["holders"].split()),
             keep_until=parse_rfc3339(data["keepUntil"]),
             fingerprint=data.get("fingerprint", ""),
+            last_attempt=parse_rfc3339(data.get("lastAttempt", rfc3339(NEVER))),
         )
     except (KeyError, ValueError):
         return History(data.get("secret", ""))

@@ -55,9 +55,10 @@ class Issuer:
         renewal = secret and await self._renewal_time(request, secret, history)
         if renewal and renewal > self._clock.now():
             return renewal
-        if history.next_attempt > self._clock.now():
+        due = history.due(self._clock.now())
+        if due > self._clock.now():
             self._report_failure(request, history)
-        return history.next_attempt
+        return due
 
     async def _reclaim(self, request: Request, secret: Obj, history: History) -> Obj | None:
         """Restore the label of a Secret that still has the certificate that was issued. Report any other one."""

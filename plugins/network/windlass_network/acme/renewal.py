@@ -17,7 +17,7 @@ log = get_logger(__name__)
 class _Advice(NamedTuple):
     chain: bytes
     renew_at: datetime | None
-    next_query: datetime
+    next_query: float
 
 
 class RenewalAdvice:
@@ -32,15 +32,15 @@ class RenewalAdvice:
         """Return when the CA wants a certificate renewed; None if it has no opinion or cannot be reached."""
         advice = self._advice.get(secret)
         if advice is None or advice.chain != chain:
-            advice = _Advice(chain, None, self._clock.now())
-        if advice.next_query <= self._clock.now():
+            advice = _Advice(chain, None, self._clock.monotonic())
+        if advice.next_query <= self._clock.monotonic():
             advice = await self._query(secret, advice)
         self._advice[secret] = advice
         return advice.renew_at
 
     def note_issued(self, secret: str, chain: bytes) -> None:
         """Delay the first query, so that a CA that always suggests the past does not cause orders in a tight loop."""
-        self._advice[secret] = _Advice(chain, None, self._clock.now() + MIN_INTERVAL)
+        self._advice[secret] = _Advice(chain, None, self._clock.monotonic() + MIN_INTERVAL.total_seconds())
 
     def forget(self, secret: str) -> None:
         """Drop what is known of a Secret that no Ingress requests."""
@@ -54,4 +54,4 @@ class RenewalAdvice:
             renew_at = previous.renew_at
             retry_after = error.retry_after
         interval = min(max(retry_after or DEFAULT_INTERVAL, MIN_INTERVAL), MAX_INTERVAL)
-        return _Advice(previous.chain, renew_at, self._clock.now() + interval)
+        return _Advice(previous.chain, renew_at, self._clock.monotonic() + interval.total_seconds())

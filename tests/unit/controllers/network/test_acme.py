@@ -423,3 +423,23 @@ def test_five_duplicates_a_week_but_any_number_of_timely_renewals():
 )
 def test_retry_after(header, seconds):
     assert retry_delay(header, NOW) == timedelta(seconds=seconds)
+
+
+async def test_a_back_off_from_a_fast_clock_ends_with_its_correction(world):
+    world.error = OrderError("the CA's certificate has expired")
+    world.clock.jump(365 * DAY)
+    await world.client.create(INGRESSES, ingress("web", "a.example"))
+    await world.reported("CertificateFailed", "has expired")
+    world.error = None
+    world.clock.jump(-365 * DAY)
+    await world.reported("CertificateIssued", step=15)
+    assert world.orders[-1][0] < NOW + timedelta(days=1)
+
+
+async def test_renewal_information_is_queried_after_the_clock_was_set_back(world):
+    advice = renewal.RenewalAdvice(Authority(**CONFIG), world.clock)
+    for _ in range(2):
+        await advice.suggested_time("default/tls", b"chain")
+        world.clock.jump(-365 * DAY)
+        world.clock.move(DAY)
+    assert len(world.queries) == 2

@@ -3,12 +3,12 @@
 import os
 from dataclasses import replace
 from datetime import UTC, datetime, timedelta
-from types import SimpleNamespace
 
 import pytest
 
 from tests.support.pushed import image_of
 from windlass.apis.resources import CONTROLLERREVISIONS, NAMESPACES, REPLICASETS
+from windlass.testing.clock import FakeClock
 from windlass_images.pushing import push_image
 from windlass_images.references import PUSHED_IMAGES
 from windlass_images.server import maintenance
@@ -17,7 +17,7 @@ pytestmark = pytest.mark.asyncio(loop_scope="module")
 
 
 def after(plane, hours):
-    clock = SimpleNamespace(now=lambda: datetime.now(UTC) + timedelta(hours=hours))
+    clock = FakeClock(datetime.now(UTC) + timedelta(hours=hours))
     return maintenance.Maintenance(replace(plane.server, clock=clock), plane.root)
 
 
@@ -92,3 +92,29 @@ async def test_a_sweep_spares_a_blob_that_a_push_has_found(plane, admin, namespa
     await admin.raw("HEAD", f"/v2/{namespace}/web/blobs/{image.blobs[1].digest}")
     await after(plane, 0).sweep()
     assert {path.name for path in directory.iterdir()} == {image.blobs[1].path.name, "notes.txt"}
+
+
+@pytest.mark.parametrize("jump_hours", [48, -48])
+async def test_a_jump_of_the_clock_does_not_change_how_long_an_image_stays(
+    plane, admin, namespace, tmp_path, jump_hours
+):
+    await push_image(admin, namespace, "web", image_of(tmp_path, "jumped"))
+    clock = FakeClock(datetime.now(UTC))
+    server = maintenance.Maintenance(replace(plane.server, clock=clock), plane.root)
+    await server.collect()
+    clock.jump(jump_hours * 3600)
+    for expected in ({"web"}, set()):
+        await server.collect()
+        assert await remaining(admin, namespace) == expected
+        clock.move(24 * 3600)
+
+
+async def test_an_upload_from_the_future_does_not_stop_the_sweeps(plane, admin, namespace, tmp_path):
+    image = image_of(tmp_path, "swept")
+    await push_image(admin, namespace, "web", image)
+    await admin.delete_collection(PUSHED_IMAGES, namespace)
+    directory = plane.root / (await admin.get(NAMESPACES, namespace))["metadata"]["uid"]
+    next_year = (datetime.now(UTC) + timedelta(days=365)).timestamp()
+    os.utime(directory, (next_year, next_year))
+    await after(plane, 24).sweep()
+    assert not directory.exists()

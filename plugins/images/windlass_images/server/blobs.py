@@ -130,11 +130,11 @@ class Blobs:
             upload.replace(self.path(digest))
             sync_directory(self.directory)
 
-    def is_receiving(self, since: float) -> bool:
-        """Return whether an upload has started, grown or ended since a Unix time."""
+    def is_receiving(self, since: float, until: float) -> bool:
+        """Return whether an upload has started, grown or ended between two Unix times."""
         for path in (self.directory, *self.directory.glob(f"{UPLOAD}*")):
             with suppress(FileNotFoundError):
-                if path.stat().st_mtime >= since:
+                if since <= path.stat().st_mtime <= until:
                     return True
         return False
 

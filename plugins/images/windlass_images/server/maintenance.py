@@ -11,7 +11,7 @@ from pathlib import Path
 
 from windlass import ApiError, ConflictError, NotFoundError, Obj
 from windlass.apis.resources import NAMESPACES
-from windlass.clock import housekeeping, parse_rfc3339, rfc3339
+from windlass.clock import Age, Ages, housekeeping, rfc3339
 from windlass.logs import get_logger
 from windlass.plugin.apiserver import ServerContext
 from windlass_images.references import PUSHED_IMAGES
@@ -35,6 +35,7 @@ class Maintenance:
         self._server = server
         self._root = root
         self._missing_count = 0
+        self._ages = Ages(server.clock)
 
     async def run(self) -> None:
         """Run until cancelled."""
@@ -97,38 +98,36 @@ class Maintenance:
         needed = await self._needed_blobs()
         for directory in await on_disk(lambda: list(self._root.glob("*"))):
             blobs = Blobs(self._root, directory.name, self._server.config)
-            if await on_disk(blobs.is_receiving, now - STALL_SECONDS):
+            if await on_disk(blobs.is_receiving, now - STALL_SECONDS, now + PUSH_SECONDS):
                 continue  # on a slow link, the first layers of a push can be older than any limit
             if freed := await on_disk(blobs.sweep, needed.get(blobs.owner, ()), now - PUSH_SECONDS):
                 log.info("image_blobs_removed", namespace_uid=blobs.owner, bytes=freed)
 
     async def collect(self) -> None:
         """Mark the images that nothing refers to, and delete those that have been marked for long enough."""
+        age = self._ages.of("unusedSince")
         for namespace, records in (await self._records_by_namespace()).items():
             try:
-                await self._collect_in(namespace, records)
+                await self._collect_in(namespace, records, age)
             except ApiError as error:
                 log.warning("images_not_collected", namespace=namespace, error=str(error))
 
-    async def _collect_in(self, namespace: str, records: Sequence[Obj]) -> None:
+    async def _collect_in(self, namespace: str, records: Sequence[Obj], age: Age) -> None:
         references = await find_references(self._server.client, namespace)
         used = {record["metadata"]["name"] for record in used_records(records, references)}
         for record in records:
             with suppress(ConflictError, NotFoundError):  # it was pushed again, or another server was faster
-                await self._update(record, is_used=record["metadata"]["name"] in used)
+                await self._update(record, age, is_used=record["metadata"]["name"] in used)
 
-    async def _update(self, record: Obj, *, is_used: bool) -> None:
-        client, now = self._server.client, self._server.clock.now()
+    async def _update(self, record: Obj, age: Age, *, is_used: bool) -> None:
+        client = self._server.client
         name, namespace, version = (record["metadata"][key] for key in ("name", "namespace", "resourceVersion"))
         unused_since = record["spec"].get("unusedSince")
         if is_used == bool(unused_since):
-            patch = {
-                "metadata": {"resourceVersion": version},
-                "spec": {"unusedSince": None if is_used else rfc3339(now)},
-            }
+            unused_since = None if is_used else rfc3339(self._server.clock.now())
+            patch = {"metadata": {"resourceVersion": version}, "spec": {"unusedSince": unused_since}}
             await client.patch(PUSHED_IMAGES, name, patch, namespace)
-        elif unused_since:
-            unused_seconds = (now - parse_rfc3339(unused_since)).total_seconds()
-            if unused_seconds >= self._server.config["keep_unused_seconds"]:
-                await client.delete(PUSHED_IMAGES, name, namespace, resource_version=version)
-                log.info("image_collected", image=str(reference_of(record)))
+        # A new mark is measured too, because the clock may jump before the next round.
+        if unused_since and age(unused_since) >= self._server.config["keep_unused_seconds"]:
+            await client.delete(PUSHED_IMAGES, name, namespace, resource_version=version)
+            log.info("image_collected", image=str(reference_of(record)))

@@ -40,7 +40,7 @@ def choose_images(
 ) -> list[Image]:
     """Return the images to remove, least recently used first, until `wanted` bytes are free.
 
-    `in_use` has image ids and names. `last_used` has Unix seconds by image id. An image counts as used when it is first
+    `in_use` has image ids and names. `last_used` has monotonic times by image id. An image counts as used when it is first
     seen.
     """
     idle = [
@@ -89,7 +89,7 @@ class ImageGarbageCollector:
         images = await self._runtime.list_images()
         containers = await self._runtime.list_containers()
         in_use = {c.image for c in containers} | {c.image_id for c in containers}
-        now = self._clock.now().timestamp()
+        now = self._clock.monotonic()
         self._note(images, in_use, now)
         freed = 0
         for image in choose_images(images, in_use, self._last_used, now, wanted) if wanted > 0 else ():

@@ -283,10 +283,10 @@ def pending_init(pod: Obj, observed: PodObservation) -> Sequence[Obj]:
     return init
 
 
-def active_seconds_left(pod: Obj, now: float, started_at: float) -> float | None:
+def active_seconds_left(pod: Obj, active_seconds: float) -> float | None:
     """Return the time left of `activeDeadlineSeconds`: 0 after the deadline, and None without one."""
     limit = pod["spec"].get("activeDeadlineSeconds")
-    return None if limit is None else max(0.0, started_at + float(limit) - now)
+    return None if limit is None else max(0.0, float(limit) - active_seconds)
 
 
 def start_batches(starts: Sequence[ContainerStart]) -> list[list[ContainerStart]]:

@@ -11,7 +11,7 @@ from typing import Any
 
 from windlass import ApiError, NetworkDriverError, Obj, RuntimeDriverError, VolumeDriverError
 from windlass.aio import Deadline, Interrupt, every, first, wait_event, yield_to_loop
-from windlass.clock import parse_rfc3339, rfc3339
+from windlass.clock import Ages, rfc3339
 from windlass.logs import get_logger
 from windlass.plugin.interfaces.runtime import SandboxStatus
 from windlass_hostagent.failpoints import fail_point
@@ -80,7 +80,7 @@ class PodWorker:
         """Whether the worker was woken for a change outside the runtime."""
         self._interrupt = Interrupt()
         self._must_terminate = asyncio.Event()
-        self._began = rfc3339(context.clock.now())
+        self._began, self._ages = rfc3339(context.clock.now()), Ages(context.clock)
         self._retry = RETRY_SECONDS
 
     @property
@@ -207,7 +207,7 @@ class PodWorker:
         if self.pod["spec"].get("activeDeadlineSeconds") is None:
             return None
         started = (self.pod.get("status") or {}).get("startTime") or self._began
-        return active_seconds_left(self.pod, self._context.clock.now().timestamp(), parse_rfc3339(started).timestamp())
+        return active_seconds_left(self.pod, self._ages.of("startTime")(started))
 
     async def _sync(self) -> float | None:
         """Sync the pod once. Return the seconds until the next sync, or None to wait for an event."""

@@ -19,8 +19,13 @@ def is_of_pod(labels: Mapping[str, str], namespace: str, pod: str, uid: str) -> 
 
 
 def newest(found: Sequence[ContainerStatus]) -> ContainerStatus | None:
-    """Return the newest of a container's attempts. Pure."""
-    return max(found, key=lambda c: (c.created_at, c.attempt), default=None)
+    """Return the newest of a container's attempts. Pure.
+
+    The time only chooses between pods of one name, because the clock may have been set back between two attempts.
+    """
+    last = max(found, key=lambda c: c.created_at, default=None)
+    of_its_pod = (c for c in found if last and c.labels.get(LABEL_UID) == last.labels.get(LABEL_UID))
+    return max(of_its_pod, key=lambda c: (c.attempt, c.created_at), default=None)
 
 
 class Lookup:

@@ -158,9 +158,9 @@ def test_a_backward_clock_jump_does_not_extend_the_delay(now):
 def test_the_active_deadline_counts_from_the_start():
     """C262."""
     limited = {"spec": {"activeDeadlineSeconds": 5}}
-    assert active_seconds_left(limited, 103.0, 100.0) == 2.0
-    assert active_seconds_left(limited, 200.0, 100.0) == 0.0
-    assert active_seconds_left({"spec": {}}, 200.0, 100.0) is None
+    assert active_seconds_left(limited, 3.0) == 2.0
+    assert active_seconds_left(limited, 100.0) == 0.0
+    assert active_seconds_left({"spec": {}}, 100.0) is None
 
 
 def test_nothing_starts_before_the_hook_of_one_before_it():

@@ -61,6 +61,7 @@ async def test_only_a_runtime_that_does_not_respond_stops_the_collection(reason,
     clock = FakeClock()
     collector = ImageGarbageCollector(Runtime(), clock, lambda: None, ImageGcPolicy())
     await collector.collect(0)
+    clock.jump(-86400)  # it does not make the images young
     await clock.advance(MIN_AGE_SECONDS)
     assert await collector.collect(1000) == freed
     assert removed == expected

@@ -4,7 +4,7 @@ import math
 from collections.abc import Hashable, Sequence
 
 from windlass import ObjView
-from windlass.clock import parse_rfc3339
+from windlass.clock import MAX_SKEW_SECONDS, parse_rfc3339
 from windlass.objects import find_condition, is_being_deleted, is_condition_true
 from windlass.objects.workloads import ADMITTED
 from windlass.plugin.interfaces.cluster_view import Placement, PodInfo
@@ -18,6 +18,12 @@ STUCK_SECONDS = 60.0
 def seconds_of(timestamp: str) -> float:
     """Return an API timestamp as seconds since the epoch."""
     return parse_rfc3339(timestamp).timestamp()
+
+
+def past_seconds(timestamp: str, now: float) -> float:
+    """Like `seconds_of`, but a time in the future is long past: it was written before the clock was set back."""
+    seconds = seconds_of(timestamp)
+    return 0.0 if seconds > now + MAX_SKEW_SECONDS else seconds
 
 
 def admission_of(job: ObjView) -> ObjView:
@@ -59,7 +65,7 @@ def read_gang(job: ObjView, pods: Sequence[Placement], queue: ObjView | None, se
         uid=job["metadata"]["uid"],
         queue=queue_name(job) or "",
         size=size,
-        created=seconds_of(job["metadata"]["creationTimestamp"]),
+        created=past_seconds(job["metadata"]["creationTimestamp"], now),
         sequence=sequence,
         priority=min((placement.pod.priority for placement in pods), default=0),
         deadline_seconds=job["spec"].get("activeDeadlineSeconds") or math.inf,

@@ -13,7 +13,7 @@ from windlass.clock import rfc3339
 from windlass.objects import set_condition
 from windlass.objects.workloads import ADMITTED
 from windlass_queues.amounts import Amounts, format_amounts, parse_amounts
-from windlass_queues.gangs import admission_of, seconds_of
+from windlass_queues.gangs import admission_of, past_seconds, seconds_of
 from windlass_queues.model import Gang, Plan, Queue
 from windlass_queues.names import IN_LINE, PROMOTE_AFTER_SECONDS, Reason
 
@@ -38,7 +38,9 @@ def waiting_jobs(queue: ObjView) -> list[Obj]:
 def read_queue(queue: ObjView, now: float) -> Queue:
     """Return a Queue's rules and history."""
     spec, oldest = queue["spec"], (queue.get("status") or {}).get("oldest")
-    is_due = oldest and now - seconds_of(oldest["since"]) >= spec.get("promoteAfterSeconds", PROMOTE_AFTER_SECONDS)
+    is_due = oldest and now - past_seconds(oldest["since"], now) >= spec.get(
+        "promoteAfterSeconds", PROMOTE_AFTER_SECONDS
+    )
     return Queue(
         guaranteed=parse_amounts(spec.get("guaranteed")),
         limit=parse_amounts(spec.get("limit")),

@@ -6,6 +6,7 @@ from typing import Any
 
 from windlass import NotFoundError, Obj, Resource
 from windlass.client import Client, Informer, KeyedLoop
+from windlass.clock import Ages
 from windlass.plugin.interfaces.controller import ControllerContext
 
 
@@ -15,6 +16,8 @@ class KeyedController(ABC):
     def __init__(self, name: str, context: ControllerContext, **options: Any) -> None:
         self._client, self._clock, self._recorder = context.client, context.clock, context.recorder
         self.loop = KeyedLoop(name, context.clock, **options)
+        self._ages = Ages(context.clock)
+        """By key. A subclass that uses it calls `forget` for a deleted object."""
         self._lookups: list[Informer] = []
         """Informers that `reconcile` reads although they do not feed the loop."""
         self._optional_lookups: list[Informer] = []

@@ -6,7 +6,7 @@ from typing import Any
 
 from windlass import Obj
 from windlass.apimachinery.meta import is_ready
-from windlass.clock import parse_rfc3339
+from windlass.clock import Age, parse_rfc3339
 from windlass.objects import find_condition, is_being_deleted, labels_of, new_controller_ref, set_condition
 
 Pod = Mapping[str, Any]
@@ -24,21 +24,23 @@ def phase_of(pod: Pod) -> str:
 
 def ready_since(pod: Pod) -> datetime | None:
     """Return when the pod became ready, or None if it is not ready."""
-    condition = find_condition((pod.get("status") or {}).get("conditions"), "Ready")
-    if condition is None or condition.get("status") != "True":
-        return None
-    moment = condition.get("lastTransitionTime")
+    moment = _ready_timestamp(pod)
     return parse_rfc3339(moment) if moment else None
 
 
-def seconds_until_available(pod: Pod, min_ready_seconds: int, now: datetime) -> float | None:
+def _ready_timestamp(pod: Pod) -> str | None:
+    condition = find_condition((pod.get("status") or {}).get("conditions"), "Ready") or {}
+    return condition.get("lastTransitionTime") if condition.get("status") == "True" else None
+
+
+def seconds_until_available(pod: Pod, min_ready_seconds: int, age: Age) -> float | None:
     """Return how long until a pod counts as available: 0 when it does, None when it is not ready."""
     if not is_ready(pod):
         return None
     if min_ready_seconds <= 0:
         return 0.0
-    since = ready_since(pod)
-    return max(0.0, min_ready_seconds - (now - since).total_seconds()) if since is not None else None
+    since = _ready_timestamp(pod)
+    return max(0.0, min_ready_seconds - age(since)) if since else None
 
 
 def wanted_replicas(workload: Mapping[str, Any]) -> int:

@@ -1,11 +1,9 @@
 """Taints and tolerations as the node controllers need them. Pure."""
 
-from collections.abc import Mapping, Sequence
-from datetime import datetime, timedelta
+from collections.abc import Callable, Mapping, Sequence
 from typing import Any
 
 from windlass.apimachinery.meta import is_ready
-from windlass.clock import parse_rfc3339
 
 Taint = Mapping[str, Any]
 NOT_READY = "node.kubernetes.io/not-ready"
@@ -31,31 +29,23 @@ def no_execute(taints: Sequence[Taint]) -> list[Taint]:
     return [taint for taint in taints if taint.get("effect") == "NoExecute"]
 
 
-def eviction_time(
-    taints: Sequence[Taint], tolerations: Sequence[Mapping[str, Any]], first_seen: Mapping[tuple[str, str], datetime]
-) -> datetime | None:
-    """Return when a pod must be evicted for its node's NoExecute taints, or None for never.
+def eviction_seconds(
+    taints: Sequence[Taint], tolerations: Sequence[Mapping[str, Any]], age_of: Callable[[Taint], float]
+) -> float | None:
+    """Return the seconds until a pod must be evicted for its node's NoExecute taints, or None for never.
 
-    `first_seen` has the time at which each (key, value) appeared, for taints without `timeAdded`. A pod that does not
-    tolerate a taint is evicted at once. Otherwise the shortest toleration applies.
+    A pod that does not tolerate a taint is evicted at once. Otherwise the shortest toleration applies.
     """
-    ends: list[datetime] = []
+    ends: list[float] = []
     for taint in no_execute(taints):
-        since = taint_time(taint, first_seen)
+        age = age_of(taint)
         matching = [toleration for toleration in tolerations if is_tolerated(taint, toleration)]
         if not matching:
-            return since
+            return -age
         seconds = [t["tolerationSeconds"] for t in matching if t.get("tolerationSeconds") is not None]
         if seconds:
-            ends.append(since + timedelta(seconds=max(0, min(seconds))))
+            ends.append(max(0, min(seconds)) - age)
     return min(ends, default=None)
-
-
-def taint_time(taint: Taint, first_seen: Mapping[tuple[str, str], datetime]) -> datetime:
-    """Return when a taint was added."""
-    if taint.get("timeAdded"):
-        return parse_rfc3339(taint["timeAdded"])
-    return first_seen[(taint["key"], str(taint.get("value") or ""))]
 
 
 def is_out_of_service(node: Mapping[str, Any]) -> bool:

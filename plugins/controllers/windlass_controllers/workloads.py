@@ -53,6 +53,7 @@ class WorkloadController(KeyedController):
         if workload is None:
             for expectations in self._expectations:
                 expectations.forget(key)
+            self._ages.forget(key)
             return None
         if not all(expectations.are_met(key) for expectations in self._expectations):
             return 1.0  # the awaited events enqueue the key; this is in case one is lost

@@ -171,5 +171,7 @@ async def test_component_statuses_follow_the_managers_lease(api):
     assert await health("?fieldSelector=metadata.name=scheduler") == {"scheduler": "True"}
     await api.clock.advance(16)
     assert (await health())["scheduler"] == "False"
+    api.clock.jump(-86400)
+    assert (await health())["scheduler"] == "False"
     assert (await api.get("/api/v1/componentstatuses/store"))["kind"] == "ComponentStatus"
     assert (await api.call("GET", "/api/v1/componentstatuses/none")).status == 404

@@ -5,6 +5,7 @@ from datetime import UTC, datetime
 import pytest
 
 from tests.support.compose import translated
+from windlass.clock import wall_age
 from windlass_compose.markers import DEPENDS_ON, GATE_FAILED, GATE_OPENED, GATE_WAITING
 from windlass_compose.rollouts.dependencies import Observed
 from windlass_compose.rollouts.plan import plan_gates
@@ -29,7 +30,7 @@ def pod_of(workload, status):
 
 def plan_for(workloads, pod, pulling=None, rejected=()):
     by_name = {(workload["kind"], workload["metadata"]["name"]): workload for workload in workloads}
-    observed = Observed(by_name, {service_of(pod): [pod]}, datetime(2026, 1, 1, tzinfo=UTC))
+    observed = Observed(by_name, {service_of(pod): [pod]}, wall_age(datetime(2026, 1, 1, tzinfo=UTC)))
     return plan_gates(observed, pulling or {}, rejected)
 
 

@@ -5,7 +5,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from tests.support.pods import build_pod
-from windlass.clock import rfc3339
+from windlass.clock import rfc3339, wall_age
 from windlass_controllers.namespace.plan import DeletionPass, finalized, needs_emptying, plan_status
 from windlass_controllers.nodelifecycle.plan import (
     EvictionLimiter,
@@ -152,17 +152,17 @@ def tolerates(key, seconds=None, operator="Exists"):
 )
 def test_eviction_time(tolerations, taints, expected):
     """C256: without the taint there is no deadline at all."""
-    assert plan_eviction(pod(*tolerations), node(taints=taints), {}, NOW) == expected
+    assert plan_eviction(pod(*tolerations), node(taints=taints), {}, wall_age(NOW)) == expected
 
 
 def test_a_taint_without_a_time_counts_from_when_it_was_seen():
     bare = {"key": "a", "value": "x", "effect": "NoExecute"}
-    seen = {("a", "x"): NOW - timedelta(seconds=10)}
-    assert plan_eviction(pod(tolerates("a", 60)), node(taints=[bare]), seen, NOW) == 50
+    seen = {("a", "x"): rfc3339(NOW - timedelta(seconds=10))}
+    assert plan_eviction(pod(tolerates("a", 60)), node(taints=[bare]), seen, wall_age(NOW)) == 50
 
 
 def test_a_terminating_pod_is_not_evicted():
-    assert plan_eviction(pod(deletionTimestamp=STAMP), node(taints=[taint("a")]), {}, NOW) is None
+    assert plan_eviction(pod(deletionTimestamp=STAMP), node(taints=[taint("a")]), {}, wall_age(NOW)) is None
 
 
 @pytest.mark.parametrize(

@@ -13,7 +13,7 @@ from windlass.apimachinery.scheme import Column, KindDefinition, Strategy
 from windlass.apimachinery.types import Obj
 from windlass.apis.meta.v1 import ApiObject
 from windlass.apiserver.context import Server
-from windlass.clock import parse_rfc3339
+from windlass.clock import MAX_SKEW_SECONDS, parse_rfc3339
 from windlass.errors import WindlassError
 from windlass.plugin.apiserver import ResourceRequest, VirtualResource
 from windlass.registry.backend import Backend
@@ -82,7 +82,7 @@ class ComponentStatusHandler:
         if not spec.get("holderIdentity") or not spec.get("renewTime"):
             return "no manager holds the Lease kube-system/windlass-manager"
         age = (self._backend.clock.now() - parse_rfc3339(spec["renewTime"])).total_seconds()
-        expired = age > (spec.get("leaseDurationSeconds") or 0)
+        expired = not -MAX_SKEW_SECONDS <= age <= (spec.get("leaseDurationSeconds") or 0)
         return f"the manager has not renewed its Lease since {spec['renewTime']}" if expired else ""
 
     async def _store_error(self) -> str:

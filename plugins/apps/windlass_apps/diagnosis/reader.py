@@ -15,7 +15,7 @@ import orjson
 from windlass import ApiError, Clock, NotFoundError, Obj, ObjView, Resource, WindlassError
 from windlass.apis.resources import EVENTS
 from windlass.client import Client, list_pages
-from windlass.clock import parse_rfc3339
+from windlass.clock import is_future, parse_rfc3339
 from windlass.errors import BadRequestError
 
 T = TypeVar("T")
@@ -59,8 +59,13 @@ class ClusterReader:
         self._is_narrow = is_narrow
 
     def seconds_since(self, timestamp: str | None) -> float:
-        """Return the age of an API timestamp, or 0 for None."""
-        return (self.now - parse_rfc3339(timestamp)).total_seconds() if timestamp else 0.0
+        """Return the age of an API timestamp, or 0 for None.
+
+        One that a wrong clock has dated in the future counts as that long ago. As a recent one, it would hide a problem.
+        """
+        moment = parse_rfc3339(timestamp) if timestamp else self.now
+        seconds = (self.now - moment).total_seconds()
+        return -seconds if is_future(moment, self.now) else seconds
 
     def age(self, obj: ObjView) -> float:
         """Return the seconds since an object was created."""

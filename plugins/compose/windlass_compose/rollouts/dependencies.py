@@ -3,11 +3,10 @@
 import json
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
-from datetime import datetime
 from typing import NamedTuple
 
 from windlass import Obj
-from windlass.clock import parse_rfc3339
+from windlass.clock import Age
 from windlass.objects import annotations_of, find_condition
 from windlass.objects.workloads import is_gated
 from windlass_compose.markers import DEPENDS_ON, GATE_FAILED, REVISION
@@ -53,7 +52,7 @@ class Observed:
 
     workloads: Mapping[tuple[str, str], Obj]
     pods: Mapping[tuple[str, str], Sequence[Obj]]
-    now: datetime
+    age: Age
 
     def pods_of(self, workload: Obj) -> Sequence[Obj]:
         """Return the pods of all revisions of a workload's service."""
@@ -132,11 +131,11 @@ def _failure(dependency: Dependency, target: Obj, observed: Observed) -> str:
         return "has failed"
     if has_condition(target, "ReplicaFailure"):
         return "cannot create its pods"
-    failures = (_pod_failure(dependency, pod, observed.now) for pod in _current_pods(dependency, target, observed))
+    failures = (_pod_failure(dependency, pod, observed.age) for pod in _current_pods(dependency, target, observed))
     return next(filter(None, failures), "")
 
 
-def _pod_failure(dependency: Dependency, pod: Obj, now: datetime) -> str:
+def _pod_failure(dependency: Dependency, pod: Obj, age: Age) -> str:
     if has_condition(pod, "Ready"):
         return ""
     for status in (*statuses_of(pod, "initContainerStatuses"), *statuses_of(pod)):
@@ -146,8 +145,8 @@ def _pod_failure(dependency: Dependency, pod: Obj, now: datetime) -> str:
             return "cannot start its container"
         if status.get("restartCount", 0) >= CRASHES and not state_of(status, "running"):
             return "keeps exiting"
-    if running_seconds(pod, now) > dependency.unhealthy_after_seconds:
+    if running_seconds(pod, age) > dependency.unhealthy_after_seconds:
         return "is unhealthy"
     scheduled = find_condition((pod.get("status") or {}).get("conditions"), "PodScheduled") or {}
-    age_seconds = (now - parse_rfc3339(pod["metadata"]["creationTimestamp"])).total_seconds()
+    age_seconds = age(pod["metadata"]["creationTimestamp"])
     return "cannot be scheduled" if scheduled.get("status") == "False" and age_seconds > SCHEDULING_SECONDS else ""

@@ -6,6 +6,7 @@ from contextlib import suppress
 from windlass import AlreadyExistsError, ConflictError, ForbiddenError, InvalidError, NotFoundError, Obj
 from windlass.apis.resources import DAEMONSETS, DEPLOYMENTS, JOBS, PODS
 from windlass.client import KeyedLoop
+from windlass.clock import Ages
 from windlass.objects import labels_of
 from windlass.plugin.interfaces.controller import ControllerContext
 from windlass_compose.markers import PULLS_FOR, SERVICE_LABEL
@@ -30,6 +31,7 @@ class GateController:
     def __init__(self, context: ControllerContext) -> None:
         self._context = context
         self._informers = [context.informers.informer(resource) for resource in RESOURCES.values()]
+        self._ages = Ages(context.clock)
         self._loop = KeyedLoop("windlass-compose-gates", context.clock)
         for informer in self._informers:
             self._loop.feed(informer, namespace_if_ours, optional=True)
@@ -61,7 +63,7 @@ class GateController:
                     pulling[obj["metadata"]["name"]] = obj
                 else:
                     pods[service_of(obj)].append(obj)
-        return Observed(workloads, pods, self._context.clock.now()), pulling
+        return Observed(workloads, pods, self._ages.of(namespace)), pulling
 
     async def _create(self, pod: Obj) -> bool:
         """Create a pod that pulls images. Return False if a quota or policy rejects it, which must not stop a rollout."""

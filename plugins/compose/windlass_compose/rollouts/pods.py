@@ -1,9 +1,7 @@
 """Reads the state of a service's pods. Pure."""
 
-from datetime import datetime
-
 from windlass import Obj, ObjView
-from windlass.clock import parse_rfc3339
+from windlass.clock import Age
 from windlass.objects import is_being_deleted, is_condition_true, labels_of
 from windlass_compose.markers import PROJECT_LABEL, SERVICE_LABEL
 
@@ -41,7 +39,7 @@ def state_of(status: ObjView, state: str) -> Obj:
     return (status.get("state") or {}).get(state) or {}
 
 
-def running_seconds(pod: ObjView, now: datetime) -> float:
+def running_seconds(pod: ObjView, age: Age) -> float:
     """Return for how long a pod's first container has been running, or 0."""
     started = next((state_of(status, "running").get("startedAt") for status in statuses_of(pod)), None)
-    return (now - parse_rfc3339(started)).total_seconds() if started else 0.0
+    return age(started) if started else 0.0

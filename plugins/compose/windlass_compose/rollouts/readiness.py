@@ -14,7 +14,7 @@ import orjson
 from windlass import ApiError, ConflictError, NotFoundError, Obj
 from windlass.apis.resources import PODS
 from windlass.client import KeyedLoop, own_key, split_key
-from windlass.clock import rfc3339
+from windlass.clock import Ages, rfc3339
 from windlass.errors import BadRequestError
 from windlass.objects import annotations_of, set_condition
 from windlass.plugin.interfaces.controller import ControllerContext
@@ -51,6 +51,7 @@ class ReadinessController:
     def __init__(self, context: ControllerContext) -> None:
         self._client, self._clock = context.client, context.clock
         self._pods = context.informers.informer(PODS)
+        self._ages = Ages(context.clock)
         self._loop = KeyedLoop("windlass-compose-readiness", context.clock)
         self._loop.feed(self._pods, key_if_undecided)
 
@@ -62,8 +63,9 @@ class ReadinessController:
         """Set a pod's condition, or check again soon."""
         pod = self._pods.get(*split_key(key))
         if pod is None or not key_if_undecided(pod):
+            self._ages.forget(key)
             return None
-        seconds = running_seconds(pod, self._clock.now())
+        seconds = running_seconds(pod, self._ages.of(key))
         awaited = await self._awaited(pod, seconds)
         if not awaited:
             await self._set_condition(pod, {"status": "True", "reason": "Listening", "message": ""})

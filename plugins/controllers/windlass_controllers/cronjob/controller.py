@@ -1,8 +1,11 @@
 """Creates Jobs on the schedules of CronJobs."""
 
+import asyncio
 from collections.abc import Sequence
 
 from windlass import AlreadyExistsError, ApiError, Obj
+from windlass.aio import clock_jump
+from windlass.apimachinery.meta import key_of
 from windlass.apis.resources import CRONJOBS, JOBS
 from windlass.client import own_key, split_key
 from windlass.objects import get_controller_of
@@ -12,6 +15,9 @@ from windlass_controllers.cronjob.plan import CronPlan, plan_cron, reference
 from windlass_controllers.expectations import Expectations
 from windlass_controllers.keyed import KeyedController, delete_existing
 from windlass_controllers.ownership import CONTROLLER_INDEX, controller_index, keys_of_owner
+
+SETTLE_SECONDS = 300.0
+"""How long after a jump of the clock the timers follow it. A briefer error does not start a nightly Job."""
 
 
 class CronJobController(KeyedController):
@@ -26,6 +32,19 @@ class CronJobController(KeyedController):
         self._written = Expectations(self._cron_jobs, context.clock)
         self.loop.feed(self._cron_jobs, own_key)
         self.loop.feed(self._jobs, keys_of_owner("CronJob", lambda _job: ()))
+
+    async def run(self) -> None:
+        """Reconcile until cancelled."""
+        async with asyncio.TaskGroup() as group:
+            group.create_task(self._follow_clock())
+            await super().run()
+
+    async def _follow_clock(self) -> None:
+        """Replace the timers that were computed from a wrong time."""
+        while True:
+            await clock_jump(self._clock)
+            for cron_job in self._cron_jobs.list():
+                self.loop.queue.add_after(key_of(cron_job), SETTLE_SECONDS)
 
     async def reconcile(self, key: str) -> float | None:
         """Create the Job that is due, delete old Jobs, and update the status."""

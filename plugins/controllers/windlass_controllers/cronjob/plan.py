@@ -6,7 +6,7 @@ from datetime import datetime, timedelta
 from typing import Any
 
 from windlass import Obj
-from windlass.clock import parse_rfc3339, rfc3339
+from windlass.clock import MAX_SKEW_SECONDS, chronological, is_future, parse_rfc3339, rfc3339
 from windlass.objects import (
     annotations_of,
     get_controller_of,
@@ -91,13 +91,18 @@ def plan_cron(cron_job: Mapping[str, Any], jobs: Sequence[Obj], now: datetime) -
     owned = [j for j in jobs if (get_controller_of(j) or {}).get("uid") == cron_job["metadata"]["uid"]]
     listed = {a.get("uid"): a.get("name") for a in status.get("active") or ()}
     running = [j for j in owned if not finished_as(j) and (j["metadata"]["uid"] in listed or is_scheduled(cron_job, j))]
-    plan = CronPlan(status=_status(status, owned, running), events=_job_events(owned, running, listed))
-    plan.delete = _expired(spec, owned)
+    plan = CronPlan(status=_status(status, owned, running, now), events=_job_events(owned, running, listed))
+    plan.delete = _expired(spec, owned, now)
     if spec.get("suspend") or is_being_deleted(cron_job):
         return plan
     schedule = Schedule(spec["schedule"], spec.get("timeZone") or "")
     last = status.get("lastScheduleTime") or cron_job["metadata"].get("creationTimestamp")
     earliest = parse_rfc3339(last) if last else now
+    if is_future(earliest, now):
+        # The status keeps that time until the next run: if it is the clock that is wrong now, no run is repeated.
+        earliest = now - timedelta(seconds=MAX_SKEW_SECONDS)
+        message = f"The last run or the creation is dated {last}, in the future. The schedule continues from now"
+        plan.events.append(("Warning", "ClockSetBack", message))
     deadline = spec.get("startingDeadlineSeconds")
     if deadline is not None:
         earliest = max(earliest, now - timedelta(seconds=int(deadline)))
@@ -127,11 +132,11 @@ def _start_job(plan: CronPlan, cron_job: Mapping[str, Any], running: Sequence[Ob
     plan.status["lastScheduleTime"] = rfc3339(due)
 
 
-def _status(before: Mapping[str, Any], owned: Sequence[Obj], running: Sequence[Obj]) -> Obj:
+def _status(before: Mapping[str, Any], owned: Sequence[Obj], running: Sequence[Obj], now: datetime) -> Obj:
     status: Obj = {key: before[key] for key in ("lastScheduleTime", "lastSuccessfulTime") if before.get(key)}
     status["active"] = [reference(j) for j in sorted(running, key=lambda j: j["metadata"]["name"])]
     completion_times = [j["status"].get("completionTime") or "" for j in owned if finished_as(j) == "Complete"]
-    newest = max([*completion_times, status.get("lastSuccessfulTime", "")], default="")
+    newest = max([*completion_times, status.get("lastSuccessfulTime", "")], key=lambda time: chronological(time, now))
     if newest:
         status["lastSuccessfulTime"] = newest
     return status
@@ -169,13 +174,13 @@ def reference(job: Mapping[str, Any]) -> Obj:
     }
 
 
-def _expired(spec: Mapping[str, Any], owned: Sequence[Obj]) -> list[Obj]:
+def _expired(spec: Mapping[str, Any], owned: Sequence[Obj], now: datetime) -> list[Obj]:
     """Return the finished Jobs beyond the history limits, the oldest first."""
     found: list[Obj] = []
     for kind, key, default in (("Complete", "successfulJobsHistoryLimit", 3), ("Failed", "failedJobsHistoryLimit", 1)):
         limit = spec.get(key)
         finished = [j for j in owned if finished_as(j) == kind and not is_being_deleted(j)]
-        finished.sort(key=lambda j: str((j.get("status") or {}).get("startTime") or ""))
+        finished.sort(key=lambda j: chronological((j.get("status") or {}).get("startTime") or "", now))
         keep = default if limit is None else int(limit)
         found += finished[: max(0, len(finished) - keep)]
     return found

@@ -45,9 +45,10 @@ class DaemonSetController(WorkloadController):
         if revision is None:
             return 0.0  # name collision: the updated collision count enqueues the key
         views = await compute(view_nodes, daemon_set, self._nodes.list(), owned)
-        plan = await compute(plan_daemons, daemon_set, views, hash_of(revision), self._clock.now())
+        age = self._ages.of(key)
+        plan = await compute(plan_daemons, daemon_set, views, hash_of(revision), age)
         failure = await self._apply(key, daemon_set, plan, hash_of(revision))
-        status, again = await compute(plan_status, daemon_set, views, hash_of(revision), self._clock.now())
+        status, again = await compute(plan_status, daemon_set, views, hash_of(revision), age)
         await self._report(key, daemon_set, status)
         if failure is not None:
             raise failure

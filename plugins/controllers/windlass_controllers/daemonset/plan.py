@@ -3,11 +3,11 @@
 from collections import defaultdict
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
-from datetime import datetime
 from typing import Any
 
 from windlass import Obj
 from windlass.apimachinery.meta import is_ready
+from windlass.clock import Age
 from windlass.objects import is_being_deleted, labels_of
 from windlass_controllers.daemonset.nodes import node_eligibility, node_of
 from windlass_controllers.pods import phase_of, pod_count, seconds_until_available
@@ -68,15 +68,13 @@ def is_new(pod: Mapping[str, Any], revision_hash: str) -> bool:
     return bool(labels_of(pod).get(HASH_LABEL) == revision_hash)
 
 
-def plan_daemons(
-    daemon_set: Mapping[str, Any], views: Sequence[NodeView], revision_hash: str, now: datetime
-) -> DaemonPlan:
+def plan_daemons(daemon_set: Mapping[str, Any], views: Sequence[NodeView], revision_hash: str, age: Age) -> DaemonPlan:
     """Return the pods to create and delete. At most 250 are created per sync."""
     plan = DaemonPlan()
     wanting = [view for view in views if view.should_run]
     unavailable, surge = bounds(daemon_set, len(wanting))
     rolling = (daemon_set["spec"].get("updateStrategy") or {}).get("type", "RollingUpdate") == "RollingUpdate"
-    round_ = _Round(daemon_set, revision_hash, now)
+    round_ = _Round(daemon_set, revision_hash, age)
     for view in views:
         round_.place(view, plan, surging=bool(surge))
     if rolling and surge:
@@ -97,11 +95,11 @@ class _Round:
 
     daemon_set: Mapping[str, Any]
     revision_hash: str
-    now: datetime
+    age: Age
 
     def _available(self, pod: Mapping[str, Any]) -> bool:
         seconds = int(self.daemon_set["spec"].get("minReadySeconds") or 0)
-        return seconds_until_available(pod, seconds, self.now) == 0
+        return seconds_until_available(pod, seconds, self.age) == 0
 
     def place(self, view: NodeView, plan: DaemonPlan, *, surging: bool) -> None:
         """Keep one pod on an eligible node and none on others. A failed pod is deleted and created again.
@@ -167,7 +165,7 @@ class _Round:
 
 
 def plan_status(
-    daemon_set: Mapping[str, Any], views: Sequence[NodeView], revision_hash: str, now: datetime
+    daemon_set: Mapping[str, Any], views: Sequence[NodeView], revision_hash: str, age: Age
 ) -> tuple[Obj, float | None]:
     """Return the status, and the seconds until the next ready pod becomes available, or None."""
     seconds = int(daemon_set["spec"].get("minReadySeconds") or 0)
@@ -183,7 +181,7 @@ def plan_status(
         if not alive:
             continue
         counts["current"] += 1
-        until = [seconds_until_available(pod, seconds, now) for pod in alive]
+        until = [seconds_until_available(pod, seconds, age) for pod in alive]
         if any(is_ready(pod) for pod in alive):
             counts["ready"] += 1
         if 0 in until:

@@ -72,13 +72,15 @@ class DeploymentController(KeyedController):
         if deployment is None:
             self._expected_sets.forget(key)
             self._expected_own.forget(key)
+            self._ages.forget(key)
             self._first_status_due.pop(key, None)
             return None
         if not (self._expected_sets.are_met(key) and self._expected_own.are_met(key)):
             return 1.0  # the awaited events enqueue the key; this is in case one is lost
         candidates = candidates_for(deployment, self._sets)
         sets = await claim_dependents(self._client, DEPLOYMENTS, REPLICASETS, deployment, candidates)
-        observed = Observed(deployment, sets, self._old_pods_remain(deployment, sets), self._clock.now())
+        old_pods_remain = self._old_pods_remain(deployment, sets)
+        observed = Observed(deployment, sets, old_pods_remain, self._clock.now(), self._ages.of(key))
         plan = plan_deployment(observed)
         wait_seconds = self._delay_first_status(key, observed, plan)
         try:

@@ -8,6 +8,7 @@ from dataclasses import dataclass, field
 from datetime import datetime
 
 from windlass import Obj
+from windlass.clock import Age
 from windlass.objects import annotations_of, find_condition, is_being_deleted
 from windlass.objects.workloads import is_gated
 from windlass_controllers.deployment.annotations import (
@@ -39,6 +40,7 @@ class Observed:
     replica_sets: Sequence[Obj]
     old_pods_remain: bool
     now: datetime
+    age: Age | None = None
 
 
 @dataclass(slots=True)
@@ -72,7 +74,9 @@ def plan_deployment(observed: Observed) -> DeploymentPlan:
     changed = {rs["metadata"]["uid"]: rs for rs in plan.updates}
     all_sets = [changed.get(rs["metadata"]["uid"], rs) for rs in sets] + ([plan.create] if plan.create else [])
     shown = changed.get(new["metadata"]["uid"], new) if new is not None else None
-    plan.status, plan.again_seconds = plan_status(deployment, shown, all_sets, observed.now, progress=plan.progress)
+    plan.status, plan.again_seconds = plan_status(
+        deployment, shown, all_sets, observed.now, progress=plan.progress, age=observed.age
+    )
     return plan
 
 

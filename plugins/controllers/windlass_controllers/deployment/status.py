@@ -6,7 +6,7 @@ from typing import Any
 
 from windlass import Obj
 from windlass.apimachinery.meta import get_condition
-from windlass.clock import parse_rfc3339, rfc3339
+from windlass.clock import Age, rfc3339, wall_age
 from windlass.objects import find_condition, remove_condition, set_condition
 from windlass.objects.workloads import is_gated
 from windlass_controllers.deployment.replicasets import total
@@ -51,15 +51,16 @@ def plan_status(
     now: datetime,
     *,
     progress: Obj | None = None,
+    age: Age | None = None,
 ) -> tuple[Obj, float | None]:
     """Return the new status, and the seconds until the progress deadline must be checked.
 
     `progress` is the reason and message of a Progressing condition caused by this sync, such as a new ReplicaSet.
     """
     status = counts(deployment, new, all_sets)
-    moment = rfc3339(now)
+    moment, age = rfc3339(now), age or wall_age(now)
     conditions = _with(_conditions(deployment), _available(deployment, status), moment)
-    conditions = _with(conditions, _progressing(deployment, status, new, now, progress), moment)
+    conditions = _with(conditions, _progressing(deployment, status, new, age, progress), moment)
     failure = find_condition((new.get("status") or {}).get("conditions"), FAILURE) if new is not None else None
     failure = failure or next((f for rs in all_sets if (f := get_condition(rs, FAILURE)) is not None), None)
     if failure is None:
@@ -68,7 +69,7 @@ def plan_status(
         update = {key: failure[key] for key in ("type", "status", "reason", "message") if key in failure}
         conditions = _with(conditions, update, moment)
     status["conditions"] = conditions
-    return status, _seconds_to_deadline(deployment, conditions, status, now)
+    return status, _seconds_to_deadline(deployment, conditions, status, age)
 
 
 def _conditions(deployment: Mapping[str, Any]) -> list[Obj]:
@@ -103,7 +104,7 @@ def _with(conditions: Sequence[Mapping[str, Any]], update: Mapping[str, Any] | N
 
 
 def _progressing(
-    deployment: Mapping[str, Any], status: Obj, new: Obj | None, now: datetime, progress: Obj | None
+    deployment: Mapping[str, Any], status: Obj, new: Obj | None, age: Age, progress: Obj | None
 ) -> Obj | None:
     """Return the Progressing condition to set, None to leave it as it is."""
     before = find_condition(_conditions(deployment), PROGRESSING)
@@ -130,7 +131,7 @@ def _progressing(
     if has_progressed(deployment.get("status") or {}, status):
         message = f"{subject} is progressing."
         return _refreshed("True", "ReplicaSetUpdated", message)
-    if _is_late(deployment, before, now):
+    if _is_late(deployment, before, age):
         return {**_refreshed("False", TIMED_OUT, f"{subject} has timed out progressing."), "refresh": False}
     return None
 
@@ -168,19 +169,19 @@ def _has_deadline(deployment: Mapping[str, Any]) -> bool:
     return seconds is not None and seconds != 2**31 - 1  # in Kubernetes, the largest int32 means no deadline
 
 
-def _overdue_seconds(deployment: Mapping[str, Any], condition: Mapping[str, Any], now: datetime) -> float:
-    since = parse_rfc3339(condition.get("lastUpdateTime") or condition["lastTransitionTime"])
-    return (now - since).total_seconds() - float(deployment["spec"]["progressDeadlineSeconds"])
+def _overdue_seconds(deployment: Mapping[str, Any], condition: Mapping[str, Any], age: Age) -> float:
+    since = condition.get("lastUpdateTime") or condition["lastTransitionTime"]
+    return age(since) - float(deployment["spec"]["progressDeadlineSeconds"])
 
 
-def _is_late(deployment: Mapping[str, Any], condition: Mapping[str, Any] | None, now: datetime) -> bool:
+def _is_late(deployment: Mapping[str, Any], condition: Mapping[str, Any] | None, age: Age) -> bool:
     if condition is None or condition.get("reason") == NEW_AVAILABLE:
         return False
-    return condition.get("reason") == TIMED_OUT or _overdue_seconds(deployment, condition, now) > 0
+    return condition.get("reason") == TIMED_OUT or _overdue_seconds(deployment, condition, age) > 0
 
 
 def _seconds_to_deadline(
-    deployment: Mapping[str, Any], conditions: Sequence[Mapping[str, Any]], status: Obj, now: datetime
+    deployment: Mapping[str, Any], conditions: Sequence[Mapping[str, Any]], status: Obj, age: Age
 ) -> float | None:
     condition = find_condition(conditions, PROGRESSING)
     if condition is None or not _has_deadline(deployment) or deployment["spec"].get("paused"):
@@ -188,4 +189,4 @@ def _seconds_to_deadline(
     if condition.get("reason") in {NEW_AVAILABLE, TIMED_OUT, GATED} or is_complete(deployment, status):
         return None
     # One second more, so that the deadline has certainly passed at the next sync.
-    return max(0.0, -_overdue_seconds(deployment, condition, now)) + 1.0
+    return max(0.0, -_overdue_seconds(deployment, condition, age)) + 1.0

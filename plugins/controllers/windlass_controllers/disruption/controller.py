@@ -66,6 +66,7 @@ class DisruptionController(KeyedController):
         namespace, name = split_key(key)
         budget = self._budgets.get(namespace, name)
         if budget is None:
+            self._ages.forget(key)
             return None
         pods = await self._pods.select_in_slices(own_selection(budget))
         try:
@@ -75,7 +76,7 @@ class DisruptionController(KeyedController):
             if await self._report(budget, failed_status(budget, str(error), self._clock.now())):
                 self._recorder.event(budget, "Warning", "CalculateExpectedPodCountFailed", message)
             return RECHECK_SECONDS
-        plan = await compute(plan_budget, budget, pods, scale, self._clock.now())
+        plan = await compute(plan_budget, budget, pods, scale, self._clock.now(), self._ages.of(key))
         for pod in plan.not_deleted:
             message = f"Pod was expected by PDB {key} to be deleted but it wasn't"
             self._recorder.event(pod, "Warning", "NotDeleted", message)

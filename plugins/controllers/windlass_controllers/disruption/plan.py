@@ -2,12 +2,12 @@
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
-from datetime import datetime, timedelta
+from datetime import datetime
 from typing import Any
 
 from windlass import Obj
 from windlass.apimachinery.meta import is_ready
-from windlass.clock import parse_rfc3339, rfc3339
+from windlass.clock import Age, rfc3339, wall_age
 from windlass.objects import is_being_deleted, set_condition
 from windlass.objects.workloads import DISRUPTION_ALLOWED, SYNC_FAILED, disruption_condition
 from windlass_controllers.pods import pod_count
@@ -31,11 +31,13 @@ def needs_scale(budget: Mapping[str, Any]) -> bool:
     return spec.get("maxUnavailable") is not None or isinstance(spec.get("minAvailable"), str)
 
 
-def plan_budget(budget: Mapping[str, Any], pods: Sequence[Obj], scale: int, now: datetime) -> BudgetPlan:
+def plan_budget(
+    budget: Mapping[str, Any], pods: Sequence[Obj], scale: int, now: datetime, age: Age | None = None
+) -> BudgetPlan:
     """Count the pods of a budget. If it `needs_scale`, `scale` is their controllers' total desired replicas."""
     before = budget.get("status") or {}
     expected, desired = _expected_and_desired(budget["spec"], len(pods), scale)
-    disrupted, again, late = _disrupted(before.get("disruptedPods") or {}, pods, now)
+    disrupted, again, late = _disrupted(before.get("disruptedPods") or {}, pods, age or wall_age(now))
     healthy = sum(
         is_ready(pod) and not is_being_deleted(pod) and pod["metadata"]["name"] not in disrupted for pod in pods
     )
@@ -63,7 +65,7 @@ def _expected_and_desired(spec: Mapping[str, Any], count: int, scale: int) -> tu
 
 
 def _disrupted(
-    before: Mapping[str, str], pods: Sequence[Obj], now: datetime
+    before: Mapping[str, str], pods: Sequence[Obj], age: Age
 ) -> tuple[dict[str, str], float | None, list[Obj]]:
     """Return the unexpired evictions, the seconds until the first expires, and the pods whose eviction expired."""
     kept: dict[str, str] = {}
@@ -73,7 +75,7 @@ def _disrupted(
         moment = before.get(pod["metadata"]["name"])
         if moment is None or is_being_deleted(pod):
             continue
-        seconds = (parse_rfc3339(moment) + timedelta(seconds=DELETION_SECONDS) - now).total_seconds()
+        seconds = DELETION_SECONDS - age(moment)
         if seconds <= 0:
             late.append(pod)
         else:

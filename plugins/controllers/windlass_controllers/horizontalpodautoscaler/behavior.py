@@ -2,14 +2,13 @@
 
 import math
 from dataclasses import dataclass, field
-from datetime import datetime, timedelta
 from typing import NamedTuple
 
 from windlass import ObjView
 from windlass.objects.workloads import DEFAULT_SCALING_BEHAVIOR
 
 DOWN_WINDOW_SECONDS = 300
-MAX_HISTORY = timedelta(seconds=3600)
+MAX_HISTORY_SECONDS = 3600
 """The longest allowed window or period. Older history is dropped."""
 WITHIN = ("DesiredWithinRange", "the desired count is within the acceptable range")
 TOO_MANY = ("TooManyReplicas", "the desired replica count is more than the maximum replica count")
@@ -29,19 +28,19 @@ STABILIZED_DOWN = (
 
 @dataclass(slots=True)
 class History:
-    """Recent recommendations and scaling changes with their times. Kept only in memory, as in Kubernetes."""
+    """Recent recommendations and scaling changes with their monotonic times. Kept only in memory, as in Kubernetes."""
 
-    recommendations: list[tuple[datetime, int]] = field(default_factory=list)
-    changes: list[tuple[datetime, int]] = field(default_factory=list)
+    recommendations: list[tuple[float, int]] = field(default_factory=list)
+    changes: list[tuple[float, int]] = field(default_factory=list)
 
-    def forget(self, now: datetime) -> None:
+    def forget(self, now: float) -> None:
         """Drop the entries that are older than any window."""
-        self.recommendations = [entry for entry in self.recommendations if entry[0] > now - MAX_HISTORY]
-        self.changes = [entry for entry in self.changes if entry[0] > now - MAX_HISTORY]
+        self.recommendations = [entry for entry in self.recommendations if entry[0] > now - MAX_HISTORY_SECONDS]
+        self.changes = [entry for entry in self.changes if entry[0] > now - MAX_HISTORY_SECONDS]
 
-    def change_within(self, seconds: int, now: datetime) -> int:
+    def change_within(self, seconds: int, now: float) -> int:
         """Return the net change of replicas in the last `seconds`."""
-        since = now - timedelta(seconds=seconds)
+        since = now - seconds
         return sum(change for moment, change in self.changes if moment > since)
 
 
@@ -54,7 +53,7 @@ class LimitedReplicas(NamedTuple):
     limited: tuple[str, str]
 
 
-def apply_behavior(spec: ObjView, replicas: int, recommended: int, history: History, now: datetime) -> LimitedReplicas:
+def apply_behavior(spec: ObjView, replicas: int, recommended: int, history: History, now: float) -> LimitedReplicas:
     """Apply the stabilization windows, the scaling policies and the replica limits to a recommendation."""
     behavior = {
         direction: (spec.get("behavior") or {}).get(direction) or DEFAULT_SCALING_BEHAVIOR[direction]
@@ -66,12 +65,12 @@ def apply_behavior(spec: ObjView, replicas: int, recommended: int, history: Hist
     return LimitedReplicas(allowed, MATCHES if stabilized == recommended else held, allowed != stabilized, reason)
 
 
-def stabilize(behavior: ObjView, replicas: int, recommended: int, history: History, now: datetime) -> int:
+def stabilize(behavior: ObjView, replicas: int, recommended: int, history: History, now: float) -> int:
     """Scale up at most to the lowest recent recommendation, and down at most to the highest."""
 
     def recent(direction: str, default_seconds: int) -> list[int]:
         seconds = behavior[direction].get("stabilizationWindowSeconds")
-        since = now - timedelta(seconds=default_seconds if seconds is None else seconds)
+        since = now - (default_seconds if seconds is None else seconds)
         return [recommended, *(wanted for moment, wanted in history.recommendations if moment > since)]
 
     lowest, highest = min(recent("scaleUp", 0)), max(recent("scaleDown", DOWN_WINDOW_SECONDS))
@@ -79,7 +78,7 @@ def stabilize(behavior: ObjView, replicas: int, recommended: int, history: Histo
 
 
 def _allow(
-    spec: ObjView, behavior: ObjView, replicas: int, wanted: int, history: History, now: datetime
+    spec: ObjView, behavior: ObjView, replicas: int, wanted: int, history: History, now: float
 ) -> tuple[int, tuple[str, str]]:
     if wanted > replicas:
         limit, highest = max(replicas, up_limit(behavior["scaleUp"], replicas, history, now)), spec["maxReplicas"]
@@ -92,7 +91,7 @@ def _allow(
     return wanted, WITHIN
 
 
-def up_limit(rules: ObjView, replicas: int, history: History, now: datetime) -> int:
+def up_limit(rules: ObjView, replicas: int, history: History, now: float) -> int:
     """Return the highest replica count that the scale-up policies allow."""
     if rules["selectPolicy"] == "Disabled":
         return replicas
@@ -104,7 +103,7 @@ def up_limit(rules: ObjView, replicas: int, history: History, now: datetime) -> 
     return min(found) if rules["selectPolicy"] == "Min" else max(found)
 
 
-def down_limit(rules: ObjView, replicas: int, history: History, now: datetime) -> int:
+def down_limit(rules: ObjView, replicas: int, history: History, now: float) -> int:
     """Return the lowest replica count that the scale-down policies allow."""
     if rules["selectPolicy"] == "Disabled":
         return replicas

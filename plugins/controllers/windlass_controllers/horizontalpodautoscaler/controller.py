@@ -84,7 +84,7 @@ class HorizontalPodAutoscalerController(KeyedController):
             await self._report(autoscaler, (autoscaler.get("status") or {}).get("currentReplicas") or 0, decision)
             return
         replicas = scale["spec"].get("replicas") or 0
-        now = self._clock.now()
+        now = self._clock.monotonic()
         state.history.forget(now)
         if not state.history.recommendations:
             state.history.recommendations.append((now, replicas))
@@ -114,7 +114,7 @@ class HorizontalPodAutoscalerController(KeyedController):
         failures = [result for result in results if isinstance(result, Failure)]
         for failure in failures:
             self._recorder.event(autoscaler, "Warning", failure.reason, failure.message)
-        decision = decide(autoscaler["spec"], replicas, results, state.history, self._clock.now())
+        decision = decide(autoscaler["spec"], replicas, results, state.history, self._clock.monotonic())
         if decision.replicas is None:
             text = f"invalid metrics ({len(failures)} invalid out of {len(results)}), first error is: {failures[0].event_message}"
             self._recorder.event(autoscaler, "Warning", "FailedComputeMetricsReplicas", text)

@@ -62,7 +62,7 @@ def decide_by_limits(spec: Mapping[str, Any], replicas: int) -> Decision | None:
 
 
 def decide(
-    spec: Mapping[str, Any], replicas: int, results: Sequence[Proposal | Failure], history: History, now: datetime
+    spec: Mapping[str, Any], replicas: int, results: Sequence[Proposal | Failure], history: History, now: float
 ) -> Decision:
     """Use the largest proposal. If any metric failed, never scale down. If all failed, do nothing."""
     known = [result for result in results if isinstance(result, Proposal)]

@@ -13,7 +13,7 @@ from typing import Any, Protocol
 
 from windlass import Obj
 from windlass.apimachinery.meta import is_ready
-from windlass.clock import parse_rfc3339
+from windlass.clock import is_future, parse_rfc3339
 from windlass.objects import cpu_millis as thousandths
 from windlass.objects import find_condition, from_decimal, is_being_deleted
 from windlass.objects.pods import CPU, is_sidecar, pod_requests
@@ -155,7 +155,7 @@ def _is_starting(pod: Pod, sample: Sample, now: datetime) -> bool:
         return True
     started, changed = parse_rfc3339(status["startTime"]), parse_rfc3339(condition["lastTransitionTime"])
     is_unready = condition["status"] == "False"
-    if started + CPU_INITIALIZATION > now:
+    if started + CPU_INITIALIZATION > now and not is_future(started, now):
         return is_unready or (sample.taken_at is not None and sample.taken_at < changed + sample.window)
     return is_unready and started + INITIAL_READINESS > changed
 

@@ -79,6 +79,7 @@ class JobController(KeyedController):
             self._batch_sizes.pop(key, None)
             self._expected.forget(key)
             self._written.forget(key)
+            self._ages.forget(key)
             return None
         if job["spec"].get("managedBy") not in (None, "kubernetes.io/job-controller"):
             return None
@@ -86,7 +87,7 @@ class JobController(KeyedController):
         if is_being_deleted(job):
             await self._release(key, [pod for pod in owned if is_tracked(pod)])
             return None
-        plan = await compute(plan_job, job, owned, self._clock.now())
+        plan = await compute(plan_job, job, owned, self._clock.now(), self._ages.of(key))
         failure = await self._apply(key, job, plan)
         if failure is not None:
             raise failure

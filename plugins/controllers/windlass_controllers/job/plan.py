@@ -6,7 +6,7 @@ from datetime import datetime
 from typing import Any
 
 from windlass import Obj
-from windlass.clock import parse_rfc3339, rfc3339
+from windlass.clock import Age, rfc3339, wall_age
 from windlass.objects import is_condition_true, remove_condition, set_condition
 from windlass.objects.workloads import deadline_start, is_gated
 from windlass_controllers.job.indexes import index_of, parse_indexes
@@ -53,8 +53,9 @@ def finished_as(job: Mapping[str, Any]) -> str:
     return next((kind for kind in ("Complete", "Failed") if is_condition_true(conditions, kind)), "")
 
 
-def plan_job(job: Mapping[str, Any], pods: Sequence[Obj], now: datetime) -> JobPlan:
+def plan_job(job: Mapping[str, Any], pods: Sequence[Obj], now: datetime, age: Age | None = None) -> JobPlan:
     """Return the plan for a Job and the pods that it owns."""
+    age = age or wall_age(now)
     counted = tally(job, pods)
     written = limit_uncounted(job, counted, pods)
     spec, before = job["spec"], job.get("status") or {}
@@ -67,7 +68,7 @@ def plan_job(job: Mapping[str, Any], pods: Sequence[Obj], now: datetime) -> JobP
     started = before.get("startTime")
     if not spec.get("suspend") and (started is None or is_condition_true(conditions, "Suspended")):
         conditions, started = _resume(plan, conditions, now), rfc3339(now)  # resuming restarts the deadline
-    outcome = _outcome(spec, conditions, counted, deadline_start(job, started), now)
+    outcome = _outcome(spec, conditions, counted, deadline_start(job, started), age)
     if outcome is not None:
         started = started or rfc3339(now)  # a suspended Job can finish without having run
         conditions = _mark(conditions, outcome, now)
@@ -76,10 +77,10 @@ def plan_job(job: Mapping[str, Any], pods: Sequence[Obj], now: datetime) -> JobP
     elif spec.get("suspend"):
         conditions = _suspend(plan, conditions, counted, now)
     else:
-        _manage(plan, spec, counted, now)
+        _manage(plan, spec, counted, now, age)
         if is_gated(job):
             plan.create = []
-        _watch_deadline(plan, spec, deadline_start(job, started), now)
+        _watch_deadline(plan, spec, deadline_start(job, started), age)
     conditions = plan.status.pop("conditions", conditions)
     kept = {key: before[key] for key in ("completionTime",) if key in before}
     plan.status = {**kept, **plan.status, **_counts(spec, written), "conditions": conditions}
@@ -106,7 +107,7 @@ class _Outcome:
 
 
 def _outcome(
-    spec: Mapping[str, Any], conditions: Sequence[Mapping[str, Any]], counted: Tally, started: str | None, now: datetime
+    spec: Mapping[str, Any], conditions: Sequence[Mapping[str, Any]], counted: Tally, started: str | None, age: Age
 ) -> _Outcome | None:
     """Return the Job's outcome, or None if it is still running. A recorded outcome never changes."""
     for kind, failed in ((FAILURE_TARGET, True), (SUCCESS_TARGET, False)):
@@ -121,7 +122,7 @@ def _outcome(
             failed=True, reason="BackoffLimitExceeded", message="Job has reached the specified backoff limit"
         )
     deadline = None if spec.get("suspend") else spec.get("activeDeadlineSeconds")
-    if deadline is not None and started and (now - parse_rfc3339(started)).total_seconds() >= int(deadline):
+    if deadline is not None and started and age(started) >= int(deadline):
         message = "Job was active longer than specified deadline"
         return _Outcome(failed=True, reason="DeadlineExceeded", message=message)
     if spec.get("completionMode") == "Indexed":
@@ -206,29 +207,29 @@ def _resume(plan: JobPlan, conditions: list[Obj], now: datetime) -> list[Obj]:
     return [*kept, {**condition, "lastProbeTime": stamp, "lastTransitionTime": stamp}]
 
 
-def _watch_deadline(plan: JobPlan, spec: Mapping[str, Any], started: str | None, now: datetime) -> None:
+def _watch_deadline(plan: JobPlan, spec: Mapping[str, Any], started: str | None, age: Age) -> None:
     deadline = spec.get("activeDeadlineSeconds")
     if deadline is None or started is None:
         return
-    left = int(deadline) - (now - parse_rfc3339(started)).total_seconds()
+    left = int(deadline) - age(started)
     plan.again_seconds = left if plan.again_seconds is None else min(plan.again_seconds, left)
 
 
-def backoff_seconds(failures: int, last_failure: str, now: datetime) -> float:
+def backoff_seconds(failures: int, last_failure: str, age: Age) -> float:
     """Return how long to wait before a failed pod is replaced: 10 s after the first failure, doubling to 10 min."""
     if failures <= 0 or not last_failure:
         return 0.0
     delay: float = min(FIRST_DELAY_SECONDS * 2 ** min(failures - 1, 10), MAX_DELAY_SECONDS)
-    return max(0.0, delay - (now - parse_rfc3339(last_failure)).total_seconds())
+    return max(0.0, delay - age(last_failure))
 
 
-def _manage(plan: JobPlan, spec: Mapping[str, Any], counted: Tally, now: datetime) -> None:
+def _manage(plan: JobPlan, spec: Mapping[str, Any], counted: Tally, now: datetime, age: Age) -> None:
     """Plan the creation of missing pods and the deletion of excess ones."""
     parallelism = int(spec.get("parallelism") or 0)
     if spec.get("completionMode") == "Indexed":
-        wanted = _missing_indexes(plan, spec, counted, parallelism, now)
+        wanted = _missing_indexes(plan, spec, counted, parallelism, age)
     else:
-        wanted = _wanted_plain(plan, spec, counted, parallelism, now)
+        wanted = _wanted_plain(plan, spec, counted, now, age)
     free_slots = max(0, parallelism - len(counted.active) - len(_awaited(spec, counted)))
     plan.create = wanted[: min(free_slots, BURST)]
 
@@ -238,10 +239,8 @@ def _awaited(spec: Mapping[str, Any], counted: Tally) -> Sequence[Obj]:
     return counted.terminating if spec.get("podReplacementPolicy") == "Failed" else ()
 
 
-def _wanted_plain(
-    plan: JobPlan, spec: Mapping[str, Any], counted: Tally, parallelism: int, now: datetime
-) -> list[PodWanted]:
-    completions = spec.get("completions")
+def _wanted_plain(plan: JobPlan, spec: Mapping[str, Any], counted: Tally, now: datetime, age: Age) -> list[PodWanted]:
+    completions, parallelism = spec.get("completions"), int(spec.get("parallelism") or 0)
     if completions is None:
         target = len(counted.active) if counted.all_succeeded else parallelism
     else:
@@ -250,7 +249,7 @@ def _wanted_plain(
     if surplus > 0:
         plan.withdraw = rank_for_deletion(counted.active, now)[:surplus]
     missing = max(0, target - len(counted.active) - len(_awaited(spec, counted)))
-    wait = backoff_seconds(counted.all_failed, counted.last_failure, now) if missing else 0.0
+    wait = backoff_seconds(counted.all_failed, counted.last_failure, age) if missing else 0.0
     if wait > 0:
         plan.again_seconds = wait
         return []
@@ -258,7 +257,7 @@ def _wanted_plain(
 
 
 def _missing_indexes(
-    plan: JobPlan, spec: Mapping[str, Any], counted: Tally, parallelism: int, now: datetime
+    plan: JobPlan, spec: Mapping[str, Any], counted: Tally, parallelism: int, age: Age
 ) -> list[PodWanted]:
     completions = int(spec.get("completions") or 0)
     held: dict[int, Obj] = {}
@@ -275,7 +274,7 @@ def _missing_indexes(
     missing = [index for index in range(completions) if index not in closed]
     per_index = spec.get("backoffLimitPerIndex") is not None
     if not per_index:
-        wait = backoff_seconds(counted.all_failed, counted.last_failure, now) if missing else 0.0
+        wait = backoff_seconds(counted.all_failed, counted.last_failure, age) if missing else 0.0
         if wait > 0:
             plan.again_seconds = wait
             return []
@@ -283,7 +282,7 @@ def _missing_indexes(
     ready: list[PodWanted] = []
     for index in missing:
         failures, ignored = counted.index_failures.get(index, (0, 0))
-        wait = backoff_seconds(failures + ignored, counted.last_failure, now)
+        wait = backoff_seconds(failures + ignored, counted.last_failure, age)
         if wait > 0:
             plan.again_seconds = wait if plan.again_seconds is None else min(plan.again_seconds, wait)
         else:

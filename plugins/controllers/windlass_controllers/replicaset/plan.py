@@ -9,7 +9,7 @@ from typing import Any
 
 from windlass import Obj
 from windlass.apimachinery.meta import is_ready
-from windlass.clock import rfc3339
+from windlass.clock import Age, rfc3339, wall_age
 from windlass.objects import annotations_of, find_condition, labels_of, remove_condition, set_condition
 from windlass_controllers.pods import (
     Pod,
@@ -95,7 +95,11 @@ def new_pod(replica_set: Mapping[str, Any], suffix: str) -> Obj:
 
 
 def plan_status(
-    replica_set: Mapping[str, Any], owned: Iterable[Obj], now: datetime, failure: tuple[str, str] | None
+    replica_set: Mapping[str, Any],
+    owned: Iterable[Obj],
+    now: datetime,
+    failure: tuple[str, str] | None,
+    age: Age | None = None,
 ) -> tuple[Obj, float | None]:
     """Return the new status, and the seconds until the next ready pod becomes available, or None.
 
@@ -104,7 +108,8 @@ def plan_status(
     spec, before = replica_set["spec"], replica_set.get("status") or {}
     template_labels = labels_of(spec.get("template") or {})
     active = [pod for pod in owned if is_active(pod)]
-    waits = [seconds_until_available(pod, int(spec.get("minReadySeconds") or 0), now) for pod in active]
+    age = age or wall_age(now)
+    waits = [seconds_until_available(pod, int(spec.get("minReadySeconds") or 0), age) for pod in active]
     status: Obj = {
         "replicas": len(active),
         "fullyLabeledReplicas": sum(template_labels.items() <= labels_of(pod).items() for pod in active),

@@ -41,12 +41,13 @@ class StatefulSetController(WorkloadController):
         revisions = await self._sync_revisions(key, stateful_set, owned)
         if revisions is None:
             return 0.0  # name collision: the updated collision count enqueues the key
-        plan = await compute(plan_pods, stateful_set, owned, revisions, self._clock.now())
+        age = self._ages.of(key)
+        plan = await compute(plan_pods, stateful_set, owned, revisions, age)
         await self._claims.settle(stateful_set, owned)
         created: list[Obj] = []
         failure = await self._apply(key, stateful_set, plan, created)
         collisions = int((stateful_set.get("status") or {}).get("collisionCount") or 0)
-        status = await compute(plan_status, stateful_set, owned + created, revisions, collisions, self._clock.now())
+        status = await compute(plan_status, stateful_set, owned + created, revisions, collisions, age)
         await self._report(key, stateful_set, status)
         await free(created)
         if failure is not None:

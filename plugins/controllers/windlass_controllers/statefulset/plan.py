@@ -7,11 +7,11 @@ the partition.
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
-from datetime import datetime
 from typing import Any
 
 from windlass import Obj
 from windlass.apimachinery.meta import is_ready
+from windlass.clock import Age
 from windlass.objects import is_being_deleted
 from windlass_controllers.pods import phase_of, pod_count, seconds_until_available
 from windlass_controllers.statefulset.identity import has_revision, ordinal_of, ordinals
@@ -42,7 +42,7 @@ class _Set:
     wanted: range
     held: Mapping[int, Obj]
     revisions: Revisions
-    now: datetime
+    age: Age
 
     @property
     def ordered(self) -> bool:
@@ -58,7 +58,7 @@ class _Set:
         return bool((self.spec.get("updateStrategy") or {}).get("type", "RollingUpdate") == "RollingUpdate")
 
     def wait(self, pod: Mapping[str, Any]) -> float | None:
-        return seconds_until_available(pod, int(self.spec.get("minReadySeconds") or 0), self.now)
+        return seconds_until_available(pod, int(self.spec.get("minReadySeconds") or 0), self.age)
 
     def healthy(self, pod: Mapping[str, Any]) -> bool:
         return not is_being_deleted(pod) and phase_of(pod) == "Running" and self.wait(pod) == 0
@@ -67,12 +67,10 @@ class _Set:
         return has_revision(pod, self.revisions.update)
 
 
-def plan_pods(
-    stateful_set: Mapping[str, Any], pods: Sequence[Obj], revisions: Revisions, now: datetime
-) -> StatefulPlan:
+def plan_pods(stateful_set: Mapping[str, Any], pods: Sequence[Obj], revisions: Revisions, age: Age) -> StatefulPlan:
     """Return the next steps. `pods` are the owned pods; those whose names have no ordinal are ignored."""
     held = {n: pod for pod in pods if (n := ordinal_of(stateful_set, pod)) is not None}
-    state = _Set(stateful_set["spec"], ordinals(stateful_set), held, revisions, now)
+    state = _Set(stateful_set["spec"], ordinals(stateful_set), held, revisions, age)
     plan = StatefulPlan()
     waits = [wait for pod in held.values() if (wait := state.wait(pod))]
     plan.again_seconds = min(waits, default=None)
@@ -155,7 +153,7 @@ def _update(state: _Set, plan: StatefulPlan) -> None:
 
 
 def plan_status(
-    stateful_set: Mapping[str, Any], pods: Sequence[Obj], revisions: Revisions, collisions: int, now: datetime
+    stateful_set: Mapping[str, Any], pods: Sequence[Obj], revisions: Revisions, collisions: int, age: Age
 ) -> Obj:
     """Return the status. Once an update has reached every pod, its revision becomes the current one."""
     spec, before = stateful_set["spec"], stateful_set.get("status") or {}
@@ -166,7 +164,7 @@ def plan_status(
     status: Obj = {
         "replicas": len(alive),
         "readyReplicas": len(ready),
-        "availableReplicas": sum(seconds_until_available(pod, seconds, now) == 0 for pod in ready),
+        "availableReplicas": sum(seconds_until_available(pod, seconds, age) == 0 for pod in ready),
         "currentReplicas": sum(has_revision(pod, revisions.current) for pod in counted),
         "updatedReplicas": sum(has_revision(pod, revisions.update) for pod in counted),
         "currentRevision": revisions.current["metadata"]["name"],

@@ -5,15 +5,15 @@ whenever a pod or its node changes, and when a toleration expires.
 """
 
 from contextlib import suppress
-from datetime import datetime
 
 from windlass import ConflictError, Obj
 from windlass.apis.resources import NODES, PODS
 from windlass.client import own_key, split_key
+from windlass.clock import rfc3339_micro
 from windlass.plugin.interfaces.controller import ControllerContext
 from windlass_controllers.keyed import KeyedController, delete_existing
 from windlass_controllers.nodelifecycle.controller import NODE_INDEX, node_index
-from windlass_controllers.tainteviction.plan import disruption_status, plan_eviction
+from windlass_controllers.tainteviction.plan import disruption_status, plan_eviction, taint_id
 from windlass_controllers.taints import no_execute
 
 
@@ -25,7 +25,7 @@ class TaintEvictionController(KeyedController):
         self._nodes = context.informers.informer(NODES)
         self._pods = context.informers.informer(PODS)
         self._pods.add_index(NODE_INDEX, node_index)
-        self._seen: dict[str, dict[tuple[str, str], datetime]] = {}
+        self._seen: dict[str, dict[tuple[str, str], str]] = {}
         self._waiting: set[str] = set()
         self.loop.feed(self._nodes, self._on_node)
         self.loop.feed(self._pods, self._on_pod)
@@ -35,8 +35,8 @@ class TaintEvictionController(KeyedController):
         name = node["metadata"]["name"]
         current = self._nodes.get("", name)
         taints = no_execute(((current or {}).get("spec") or {}).get("taints") or ())
-        before, now = self._seen.get(name, {}), self._clock.now()
-        ids = [(taint["key"], str(taint.get("value") or "")) for taint in taints]
+        before, now = self._seen.get(name, {}), rfc3339_micro(self._clock.now())
+        ids = [taint_id(taint) for taint in taints]
         if not ids and not before:
             return []
         self._seen[name] = {identity: before.get(identity, now) for identity in ids}
@@ -56,10 +56,11 @@ class TaintEvictionController(KeyedController):
         pod = self._pods.get(namespace, name)
         node_name = pod["spec"].get("nodeName") if pod is not None else None
         if pod is None or not node_name:
+            self._ages.forget(key)
             self._waiting.discard(key)
             return None
         seen = self._seen.get(node_name, {})
-        seconds = plan_eviction(pod, self._nodes.get("", node_name), seen, self._clock.now())
+        seconds = plan_eviction(pod, self._nodes.get("", node_name), seen, self._ages.of(key))
         if seconds is None:
             if key in self._waiting:
                 self._waiting.discard(key)

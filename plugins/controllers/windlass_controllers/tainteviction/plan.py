@@ -5,23 +5,34 @@ from datetime import datetime
 from typing import Any
 
 from windlass import Obj
-from windlass.clock import rfc3339
+from windlass.clock import Age, rfc3339
 from windlass_controllers.pods import disrupted_status
-from windlass_controllers.taints import eviction_time
+from windlass_controllers.taints import Taint, eviction_seconds
+
+
+def taint_id(taint: Taint) -> tuple[str, str]:
+    """Return a taint's key and value."""
+    return taint["key"], str(taint.get("value") or "")
 
 
 def plan_eviction(
     pod: Mapping[str, Any],
     node: Mapping[str, Any] | None,
-    first_seen: Mapping[tuple[str, str], datetime],
-    now: datetime,
+    first_seen: Mapping[tuple[str, str], str],
+    age: Age,
 ) -> float | None:
-    """Return the seconds until the eviction: 0 for now, None for never. A terminating pod is not evicted."""
+    """Return the seconds until the eviction: 0 for now, None for never. A terminating pod is not evicted.
+
+    `first_seen` has the timestamp at which each `taint_id` appeared, for taints without `timeAdded`.
+    """
     if node is None or pod["metadata"].get("deletionTimestamp"):
         return None
-    taints = (node.get("spec") or {}).get("taints") or ()
-    due = eviction_time(taints, pod["spec"].get("tolerations") or (), first_seen)
-    return max(0.0, (due - now).total_seconds()) if due is not None else None
+    left = eviction_seconds(
+        (node.get("spec") or {}).get("taints") or (),
+        pod["spec"].get("tolerations") or (),
+        lambda taint: age(taint.get("timeAdded") or first_seen[taint_id(taint)]),
+    )
+    return None if left is None else max(0.0, left)
 
 
 def disruption_status(pod: Mapping[str, Any], now: datetime) -> Obj:

@@ -1,25 +1,24 @@
 """Deletes finished Jobs after their `ttlSecondsAfterFinished`."""
 
 from contextlib import suppress
-from datetime import datetime
 
 from windlass import ConflictError, Obj
 from windlass.apis.resources import JOBS
 from windlass.client import own_key, split_key
-from windlass.clock import parse_rfc3339
+from windlass.clock import Age
 from windlass.objects import is_being_deleted
 from windlass.plugin.interfaces.controller import ControllerContext
 from windlass_controllers.keyed import KeyedController, delete_existing
 
 
-def seconds_left(job: Obj, now: datetime) -> float | None:
+def seconds_left(job: Obj, age: Age) -> float | None:
     """Return the seconds until a finished Job expires, or None if it is unfinished or has no TTL. Pure."""
     ttl = job["spec"].get("ttlSecondsAfterFinished")
     if ttl is None or is_being_deleted(job):
         return None
     for condition in (job.get("status") or {}).get("conditions") or ():
         if condition["type"] in {"Complete", "Failed"} and condition.get("status") == "True":
-            return int(ttl) - (now - parse_rfc3339(condition["lastTransitionTime"])).total_seconds()
+            return int(ttl) - age(condition["lastTransitionTime"])
     return None
 
 
@@ -34,8 +33,9 @@ class TtlAfterFinishedController(KeyedController):
     async def reconcile(self, key: str) -> float | None:
         """Delete a Job whose TTL has expired, or requeue it for that time."""
         job = self._jobs.get(*split_key(key))
-        left = seconds_left(job, self._clock.now()) if job is not None else None
+        left = seconds_left(job, self._ages.of(key)) if job is not None else None
         if job is None or left is None:
+            self._ages.forget(key)
             return None
         if left > 0:
             return left

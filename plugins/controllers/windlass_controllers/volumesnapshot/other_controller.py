@@ -5,7 +5,7 @@ from typing import Any
 
 from windlass import Obj
 from windlass.apis.resources import DEPLOYMENTS, LEASES, STATEFULSETS
-from windlass.clock import parse_rfc3339
+from windlass.clock import Ages
 from windlass.plugin.interfaces.controller import ControllerContext
 
 NAME = "snapshot-controller"
@@ -26,7 +26,7 @@ class OtherController:
     """It is recognized by its Lease or, because leader election is optional, by its image."""
 
     def __init__(self, context: ControllerContext) -> None:
-        self._clock = context.clock
+        self._ages = Ages(context.clock)
         self._leases = context.informers.informer(LEASES, field_selector=f"metadata.name={LEASE}")
         self._workloads = [context.informers.informer(resource) for resource in (DEPLOYMENTS, STATEFULSETS)]
         for informer in self._workloads:
@@ -41,5 +41,5 @@ class OtherController:
         spec = lease.get("spec") or {}
         if not (spec.get("holderIdentity") and spec.get("renewTime")):
             return False
-        age = (self._clock.now() - parse_rfc3339(spec["renewTime"])).total_seconds()
+        age = self._ages.of(lease["metadata"]["namespace"])(spec["renewTime"])
         return bool(age < (spec.get("leaseDurationSeconds") or 0) + FAILOVER_SECONDS)

@@ -1,19 +1,17 @@
 """How far and how fast replicas change."""
 
-from datetime import UTC, datetime, timedelta
-
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
 from windlass_controllers.horizontalpodautoscaler.behavior import History, apply_behavior
 
-NOW = datetime(2026, 1, 1, 12, tzinfo=UTC)
+NOW = 43200.0
 BOUNDS = {"minReplicas": 1, "maxReplicas": 100}
 
 
 def ago(*pairs):
-    return [(NOW - timedelta(seconds=seconds), count) for seconds, count in pairs]
+    return [(NOW - seconds, count) for seconds, count in pairs]
 
 
 def rules(*policies, select="Max", window=0):
@@ -43,7 +41,7 @@ def test_scale_down_waits_for_the_stabilization_window():
     history = History(recommendations=ago((400, 20), (200, 8), (10, 4)))
     limited = apply_behavior(BOUNDS, 10, 3, history, NOW)
     assert (limited.replicas, limited.able[0]) == (8, "ScaleDownStabilized")
-    assert apply_behavior(BOUNDS, 10, 3, history, NOW + timedelta(seconds=299)).replicas == 3
+    assert apply_behavior(BOUNDS, 10, 3, history, NOW + 299).replicas == 3
 
 
 def test_scale_up_stabilization_window():

@@ -20,17 +20,17 @@ def conditions(decision):
 
 
 def test_the_largest_proposal_wins():
-    decision = decide(SPEC, 3, [wants(2), wants(5, "queue"), wants(4)], History(), NOW)
+    decision = decide(SPEC, 3, [wants(2), wants(5, "queue"), wants(4)], History(), 0.0)
     assert (decision.replicas, decision.reason) == (5, "queue above target")
     assert conditions(decision)["ScalingActive"] == ("True", "ValidMetricFound")
 
 
 def test_a_failed_metric_allows_scaling_up_but_not_down():
-    assert decide(SPEC, 3, [LOST, wants(5)], History(), NOW).replicas == 5
-    decision = decide(SPEC, 3, [wants(2), LOST], History(), NOW)
+    assert decide(SPEC, 3, [LOST, wants(5)], History(), 0.0).replicas == 5
+    decision = decide(SPEC, 3, [wants(2), LOST], History(), 0.0)
     assert decision.replicas is None
     assert conditions(decision)["ScalingActive"] == ("False", "FailedGetPodsMetric")
-    assert decide(SPEC, 3, [LOST], History(), NOW).replicas is None
+    assert decide(SPEC, 3, [LOST], History(), 0.0).replicas is None
 
 
 def test_replica_limits_apply_without_metrics():
@@ -42,7 +42,7 @@ def test_replica_limits_apply_without_metrics():
 
 
 def test_unchanged_input_gives_an_unchanged_status():
-    decision = decide(SPEC, 3, [wants(3)], History(), NOW)
+    decision = decide(SPEC, 3, [wants(3)], History(), 0.0)
     first = status_of({}, 3, decision, has_scaled=False, now=NOW)
     later = datetime(2026, 1, 2, tzinfo=UTC)
     assert status_of(first, 3, decision, has_scaled=False, now=later) == first

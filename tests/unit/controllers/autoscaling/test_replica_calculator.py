@@ -138,3 +138,7 @@ def test_the_proposed_replicas_meet_the_average_value(value, wanted):
     one = pods(1)
     replicas, _ = replicas_by_pods(one, {"p0": Sample(value)}, AverageValue(wanted), 1, NOW)
     assert value / replicas <= wanted * 1.1
+
+
+def test_a_pod_that_started_in_the_future_is_not_starting_until_then():
+    assert ask(pods(1, started=-86400, changed=-86410), [1000], 50) == ask(pods(1), [1000], 50)

@@ -68,9 +68,9 @@ async def test_a_job_sync_reads_only_open_pods(cluster, writes, monkeypatch):
     """Each pod is created once and released once; a status carries all that has ended since the last."""
     read, plan_job, total, parallel = [], job_controller.plan_job, 60, 4
 
-    def plan(job, pods, now):
+    def plan(job, pods, *times):
         read.append(len(pods))
-        return plan_job(job, pods, now)
+        return plan_job(job, pods, *times)
 
     monkeypatch.setattr(job_controller, "plan_job", plan)
     cluster.run_controllers(JobController)

@@ -4,7 +4,7 @@ from datetime import UTC, datetime, timedelta
 
 import pytest
 
-from windlass.clock import parse_rfc3339, rfc3339
+from windlass.clock import parse_rfc3339, rfc3339, wall_age
 from windlass.rules.cron_schedule import Schedule, ScheduleError, time_zone
 from windlass_controllers.cronjob.plan import SCHEDULED, job_name, last_due, plan_cron
 from windlass_controllers.ttlafterfinished.controller import seconds_left
@@ -204,6 +204,6 @@ def test_invalid_cron_jobs_are_rejected(spec, field):
 def test_time_to_live():
     ended = {"type": "Complete", "status": "True", "lastTransitionTime": rfc3339(NOW - timedelta(seconds=40))}
     made = {"metadata": {"name": "a"}, "spec": {"ttlSecondsAfterFinished": 100}, "status": {"conditions": [ended]}}
-    assert seconds_left(made, NOW) == 60
-    assert seconds_left({**made, "status": {}}, NOW) is None
-    assert seconds_left({**made, "spec": {}}, NOW) is None
+    assert seconds_left(made, wall_age(NOW)) == 60
+    assert seconds_left({**made, "status": {}}, wall_age(NOW)) is None
+    assert seconds_left({**made, "spec": {}}, wall_age(NOW)) is None

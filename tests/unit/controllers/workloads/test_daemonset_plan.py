@@ -8,7 +8,7 @@ from hypothesis import strategies as st
 
 from tests.support.pods import build_pod
 from tests.support.sizes import examples
-from windlass.clock import rfc3339
+from windlass.clock import rfc3339, wall_age
 from windlass_controllers.daemonset.nodes import daemon_tolerations, new_pod, node_eligibility, node_of
 from windlass_controllers.daemonset.plan import bounds, plan_daemons, plan_status, view_nodes
 
@@ -39,7 +39,7 @@ def pod(name, where, *, revision="new", ready=True, phase="Running", deleted=Fal
 
 
 def plan(made, nodes, pods):
-    found = plan_daemons(made, view_nodes(made, nodes, pods), "new", NOW)
+    found = plan_daemons(made, view_nodes(made, nodes, pods), "new", wall_age(NOW))
     return found.create, sorted(p["metadata"]["name"] for p in found.delete)
 
 
@@ -134,7 +134,7 @@ def test_bounds(rolling, expected):
 def test_status_counts_nodes():
     nodes = [node("a"), node("b"), node("c", taints=[{"key": "x", "effect": "NoSchedule"}])]
     pods = [pod("a1", "a"), pod("b1", "b", revision="old", ready=False), pod("c1", "c")]
-    status, again = plan_status(daemon_set(), view_nodes(daemon_set(), nodes, pods), "new", NOW)
+    status, again = plan_status(daemon_set(), view_nodes(daemon_set(), nodes, pods), "new", wall_age(NOW))
     assert again is None
     assert status == {
         "currentNumberScheduled": 2, "desiredNumberScheduled": 2, "numberMisscheduled": 1, "numberReady": 1,
@@ -164,7 +164,7 @@ def test_an_update_ends_with_one_new_pod_per_node_and_never_too_few(count, bound
 
     serial = len(pods)
     for _ in range(4 * count + 10):
-        found = plan_daemons(made, view_nodes(made, nodes, pods), "new", NOW)
+        found = plan_daemons(made, view_nodes(made, nodes, pods), "new", wall_age(NOW))
         if not found.create and not found.delete and all(ready(p) or of(p) == "old" for p in pods):
             break
         before = available(pods)

@@ -11,7 +11,7 @@ from hypothesis import strategies as st
 
 from tests.support.pods import build_pod
 from tests.support.sizes import examples
-from windlass.clock import rfc3339
+from windlass.clock import rfc3339, wall_age
 from windlass_controllers.job.failures import match_failure_policy
 from windlass_controllers.job.indexes import ANNOTATION, FAILURES, IGNORED, format_indexes, parse_indexes
 from windlass_controllers.job.plan import PodWanted, backoff_seconds, finished_as, plan_job
@@ -105,7 +105,7 @@ def test_a_failed_pod_is_replaced_after_a_backoff():
 
 @pytest.mark.parametrize(("failures", "seconds"), [(0, 0), (1, 10), (2, 20), (4, 80), (9, 600), (500, 600)])
 def test_backoff_doubles_to_ten_minutes(failures, seconds):
-    assert backoff_seconds(failures, rfc3339(NOW), NOW) == seconds
+    assert backoff_seconds(failures, rfc3339(NOW), wall_age(NOW)) == seconds
 
 
 def test_too_many_failures_fail_the_job_and_delete_its_pods():

@@ -8,7 +8,7 @@ from hypothesis import strategies as st
 
 from tests.support.pods import build_pod
 from tests.support.sizes import examples
-from windlass.clock import rfc3339
+from windlass.clock import rfc3339, wall_age
 from windlass_controllers.revisions import HASH_LABEL, hash_of, new_revision
 from windlass_controllers.statefulset.identity import new_pod, ordinal_of, revision_label
 from windlass_controllers.statefulset.plan import Revisions, plan_pods, plan_status
@@ -42,7 +42,7 @@ def pod(ordinal, revision=NEW, *, ready=True, phase="Running", deleted=False):
 
 
 def steps(made, pods, revisions=SAME):
-    plan = plan_pods(made, pods, revisions, NOW)
+    plan = plan_pods(made, pods, revisions, wall_age(NOW))
     return [(n, r["revision"]) for n, r in plan.create], [p["metadata"]["name"] for p in plan.delete]
 
 
@@ -122,12 +122,12 @@ def test_ordinal_of(name, expected):
 
 
 def test_status_and_the_end_of_an_update():
-    half = plan_status(stateful(), [pod(0, OLD), pod(1), pod(2, ready=False)], MOVING, 0, NOW)
+    half = plan_status(stateful(), [pod(0, OLD), pod(1), pod(2, ready=False)], MOVING, 0, wall_age(NOW))
     assert {k: half[k] for k in ("replicas", "readyReplicas", "currentReplicas", "updatedReplicas")} == {
         "replicas": 3, "readyReplicas": 2, "currentReplicas": 1, "updatedReplicas": 2,
     }  # fmt: skip
     assert half["currentRevision"] != half["updateRevision"]
-    done = plan_status(stateful(), [pod(n) for n in range(3)], MOVING, 0, NOW)
+    done = plan_status(stateful(), [pod(n) for n in range(3)], MOVING, 0, wall_age(NOW))
     assert done["currentRevision"] == done["updateRevision"] == NEW["metadata"]["name"]
     assert done["currentReplicas"] == 3
 
@@ -141,7 +141,7 @@ def test_it_converges_to_exactly_its_ordinals(replicas, parallel, start):
     made = stateful(replicas=replicas, podManagementPolicy=policy)
     pods = {n: pod(n, OLD if old else NEW, ready=ready) for n, old, ready in start}
     for _ in range(60):
-        plan = plan_pods(made, list(pods.values()), MOVING, NOW)
+        plan = plan_pods(made, list(pods.values()), MOVING, wall_age(NOW))
         if not parallel:
             assert len(plan.create) + len(plan.delete) <= 1
         for gone in plan.delete:

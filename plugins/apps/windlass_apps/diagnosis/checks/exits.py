@@ -39,7 +39,7 @@ def is_crashing(container: Container, cluster: ClusterReader) -> bool:
     if container.state("terminated"):
         is_done = container.is_init or container.pod["spec"].get("restartPolicy") != "Always"
         return container.restarts >= 1 and not (is_done and last["exitCode"] == 0)
-    last_run = cluster.seconds_since(last.get("startedAt")) - cluster.seconds_since(last.get("finishedAt"))
+    last_run = abs(cluster.seconds_since(last.get("startedAt")) - cluster.seconds_since(last.get("finishedAt")))
     this_run = cluster.seconds_since(container.state("running").get("startedAt"))
     is_loop = container.restarts >= 2 and last_run < OOM_SECONDS
     return is_loop and this_run < min(last_run + RECOVERY_SECONDS, MAX_RECOVERY_SECONDS)
@@ -71,7 +71,7 @@ async def explain(container: Container, cluster: ClusterReader) -> Problem:
     """Explain a container's last exit, with the end of its log."""
     problem = classify(container)
     last = container.last_exit
-    seconds = cluster.seconds_since(last.get("startedAt")) - cluster.seconds_since(last.get("finishedAt"))
+    seconds = abs(cluster.seconds_since(last.get("startedAt")) - cluster.seconds_since(last.get("finishedAt")))
     if problem.reason == "ExitsImmediately" and seconds >= WORK_SECONDS:
         fix = "If that is intended, a loop in the container or a CronJob avoids the growing delay between the runs."
         return replace(

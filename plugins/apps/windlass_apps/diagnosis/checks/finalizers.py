@@ -1,9 +1,11 @@
 """Deletions that do not finish."""
 
 from collections.abc import AsyncIterator
+from datetime import timedelta
 
 from windlass import Obj
 from windlass.apis.resources import PODS
+from windlass.clock import parse_rfc3339, rfc3339
 from windlass.objects.volumes import claims_of
 from windlass_apps.diagnosis.problem import Problem
 from windlass_apps.diagnosis.reader import ClusterReader
@@ -22,7 +24,9 @@ BUILT_IN = ("foregroundDeletion", "orphan", "kubernetes.io/", "batch.kubernetes.
 
 async def stuck_deletion(obj: Obj, cluster: ClusterReader) -> AsyncIterator[Problem]:
     """Yield what an object that is being deleted waits for."""
-    seconds = cluster.seconds_since(obj["metadata"]["deletionTimestamp"])
+    grace = obj["metadata"].get("deletionGracePeriodSeconds") or 0
+    requested = parse_rfc3339(obj["metadata"]["deletionTimestamp"]) - timedelta(seconds=grace)
+    seconds = cluster.seconds_since(rfc3339(requested)) - grace
     if seconds < STUCK_SECONDS:
         return
     subject, finalizers = f"{obj['kind']} {obj['metadata']['name']}", obj["metadata"].get("finalizers") or []

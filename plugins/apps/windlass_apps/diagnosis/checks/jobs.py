@@ -5,6 +5,7 @@ from contextlib import suppress
 from dataclasses import replace
 
 from windlass import Obj, ObjView
+from windlass.clock import chronological
 from windlass.objects import is_condition_true
 from windlass.objects.workloads import comparable_template
 from windlass_apps.diagnosis.checks.exits import explain_failed_pod
@@ -59,10 +60,14 @@ async def _is_superseded(job: Obj, cron_job: Obj, cluster: ClusterReader) -> boo
     own, current = (comparable_template(template_of(obj))["spec"] for obj in (job, cron_job))
     if cron_job["spec"].get("suspend") or own != current:
         return True
-    created = job["metadata"]["creationTimestamp"]
-    if cron_job.get("status", {}).get("lastSuccessfulTime", "") > job.get("status", {}).get("startTime", created):
+    created, succeeded = job["metadata"]["creationTimestamp"], cron_job.get("status", {}).get("lastSuccessfulTime", "")
+
+    def is_later(time: str, than: str) -> bool:
+        return chronological(time, cluster.now) > chronological(than, cluster.now)
+
+    if is_later(succeeded, job.get("status", {}).get("startTime", created)):
         return True  # the successful Job may have been deleted
-    later = [other for other in await jobs_of(cron_job, cluster) if other["metadata"]["creationTimestamp"] > created]
+    later = [one for one in await jobs_of(cron_job, cluster) if is_later(one["metadata"]["creationTimestamp"], created)]
     return any(_failure(other) or _is_complete(other) for other in later)
 
 

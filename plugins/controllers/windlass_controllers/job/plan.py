@@ -3,13 +3,14 @@
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from datetime import datetime
+from itertools import islice
 from typing import Any
 
 from windlass import Obj
 from windlass.clock import Age, rfc3339, wall_age
 from windlass.objects import is_condition_true, remove_condition, set_condition
 from windlass.objects.workloads import deadline_start, is_gated
-from windlass_controllers.job.indexes import index_of, parse_indexes
+from windlass_controllers.job.indexes import IndexSet, index_of, parse_indexes
 from windlass_controllers.job.tally import Tally, limit_uncounted, tally
 from windlass_controllers.replicaset.plan import rank_for_deletion, restarts
 
@@ -151,13 +152,14 @@ def _indexed_outcome(spec: Mapping[str, Any], counted: Tally) -> _Outcome | None
     if max_failed is not None and len(counted.failed_indexes) > int(max_failed):
         message = "Job has exceeded the specified maximal number of failed indexes"
         return _Outcome(failed=True, reason="MaxFailedIndexesExceeded", message=message)
-    if counted.failed_indexes and len(counted.completed | counted.failed_indexes) >= completions:
+    if counted.failed_indexes and len(counted.completed.union(counted.failed_indexes)) >= completions:
         return _Outcome(failed=True, reason="FailedIndexes", message="Job has failed indexes")
     for index, rule in enumerate((spec.get("successPolicy") or {}).get("rules") or ()):
         wanted = rule.get("succeededIndexes")
-        of = parse_indexes(wanted, completions) if wanted else set(range(completions))
+        of = parse_indexes(wanted, completions) if wanted else IndexSet([range(completions)])
         need = rule.get("succeededCount")
-        if len(of & counted.completed) >= (len(of) if need is None else int(need)):
+        succeeded = len(of) + len(counted.completed) - len(of.union(counted.completed))
+        if succeeded >= (len(of) if need is None else int(need)):
             return _Outcome(failed=False, reason="SuccessPolicy", message=f"Matched rules at index {index}")
     if len(counted.completed) >= completions:
         message = "Reached expected number of succeeded pods"
@@ -253,7 +255,7 @@ def _wanted_plain(plan: JobPlan, spec: Mapping[str, Any], counted: Tally, now: d
     if wait > 0:
         plan.again_seconds = wait
         return []
-    return [PodWanted()] * missing
+    return [PodWanted()] * min(missing, BURST)
 
 
 def _missing_indexes(
@@ -270,8 +272,10 @@ def _missing_indexes(
         elif index is not None:
             held[index] = pod
     plan.withdraw = surplus
-    closed = counted.completed | counted.failed_indexes | held.keys() | set(map(index_of, _awaited(spec, counted)))
-    missing = [index for index in range(completions) if index not in closed]
+    busy = held.keys() | set(map(index_of, _awaited(spec, counted)))
+    unfinished = counted.completed.union(counted.failed_indexes).complement(completions)
+    # Only the indexes that have failed may have to wait, so these suffice to fill a burst.
+    missing = list(islice((index for index in unfinished if index not in busy), BURST + len(counted.index_failures)))
     per_index = spec.get("backoffLimitPerIndex") is not None
     if not per_index:
         wait = backoff_seconds(counted.all_failed, counted.last_failure, age) if missing else 0.0

@@ -12,7 +12,7 @@ from windlass import Obj
 from windlass.apimachinery.meta import is_ready
 from windlass.objects import is_being_deleted
 from windlass_controllers.job.failures import FAIL_INDEX, FAIL_JOB, IGNORE, match_failure_policy
-from windlass_controllers.job.indexes import failures_of, format_indexes, index_of, parse_indexes
+from windlass_controllers.job.indexes import IndexSet, failures_of, format_indexes, index_of, parse_indexes
 from windlass_controllers.pods import is_active, phase_of
 
 FINALIZER = "batch.kubernetes.io/job-tracking"
@@ -49,8 +49,8 @@ class Tally:
     failed: int = 0
     uncounted_succeeded: set[str] = field(default_factory=set)
     uncounted_failed: set[str] = field(default_factory=set)
-    completed: set[int] = field(default_factory=set)
-    failed_indexes: set[int] = field(default_factory=set)
+    completed: IndexSet = field(default_factory=IndexSet)
+    failed_indexes: IndexSet = field(default_factory=IndexSet)
     release: list[Obj] = field(default_factory=list)
     """Pods whose finalizer may be removed once the status is written."""
     job_failure: str = ""
@@ -104,7 +104,8 @@ def tally(job: Mapping[str, Any], pods: Sequence[Obj]) -> Tally:
     _count_listed(counts, status.get("uncountedTerminatedPods") or {}, pods)
     for pod in pods:
         _take(counts, job, pod, indexed=indexed)
-    counts.failed_indexes = {index for index in counts.failed_indexes - counts.completed if index < completions}
+    not_failed = counts.failed_indexes.complement(completions).union(counts.completed)
+    counts.failed_indexes = not_failed.complement(completions)
     return counts
 
 

@@ -3,10 +3,13 @@
 In ordered mode, missing pods are created from the lowest ordinal up, and each must be available before the next. Then
 excess pods are deleted from the highest ordinal down. Then outdated pods are replaced from the highest ordinal down to
 the partition.
+
+A plan's cost depends on the pods that exist, and never on `replicas`, which may be 2**31 - 1.
 """
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
+from itertools import islice
 from typing import Any
 
 from windlass import Obj
@@ -14,6 +17,7 @@ from windlass.apimachinery.meta import is_ready
 from windlass.clock import Age
 from windlass.objects import is_being_deleted
 from windlass_controllers.pods import phase_of, pod_count, seconds_until_available
+from windlass_controllers.replicaset.plan import BURST
 from windlass_controllers.statefulset.identity import has_revision, ordinal_of, ordinals
 
 
@@ -57,6 +61,11 @@ class _Set:
     def rolling(self) -> bool:
         return bool((self.spec.get("updateStrategy") or {}).get("type", "RollingUpdate") == "RollingUpdate")
 
+    @property
+    def present(self) -> list[int]:
+        """The wanted ordinals that have a pod, in ascending order."""
+        return sorted(ordinal for ordinal in self.held if ordinal in self.wanted)
+
     def wait(self, pod: Mapping[str, Any]) -> float | None:
         return seconds_until_available(pod, int(self.spec.get("minReadySeconds") or 0), self.age)
 
@@ -87,7 +96,8 @@ def _revision_for(state: _Set, ordinal: int) -> Obj:
 
 def _fill(state: _Set, plan: StatefulPlan) -> bool:
     """Plan the pods that should exist. Return whether the next phase may start."""
-    for ordinal in state.wanted:
+    absent = islice((ordinal for ordinal in state.wanted if ordinal not in state.held), BURST)
+    for ordinal in sorted([*state.present, *absent]):
         pod = state.held.get(ordinal)
         if pod is None:
             plan.create.append((ordinal, _revision_for(state, ordinal)))
@@ -130,10 +140,11 @@ def _update(state: _Set, plan: StatefulPlan) -> None:
     rolling = (state.spec.get("updateStrategy") or {}).get("rollingUpdate") or {}
     allowed = max(1, pod_count(rolling.get("maxUnavailable", 1), len(state.wanted)))
     lowest = state.wanted.start + state.partition
-    missing = sum(not state.healthy(state.held[n]) for n in state.wanted if n in state.held) + len(plan.create)
-    for ordinal in reversed(range(lowest, state.wanted.stop)):
-        pod = state.held.get(ordinal)
-        if pod is None or pod in plan.delete:
+    missing = len(state.wanted) - sum(state.healthy(state.held[n]) for n in state.present)
+    failed = {pod["metadata"]["name"] for pod in plan.delete}
+    for ordinal in reversed(state.present):
+        pod = state.held[ordinal]
+        if ordinal < lowest or pod["metadata"]["name"] in failed:
             continue
         if state.is_updated(pod):
             if not state.healthy(pod) and allowed == 1:

@@ -12,6 +12,8 @@ PODS, CLAIMS = "pods", "persistentvolumeclaims"
 RESIZE = "resize"
 OPERATIONS = {(PODS, ""): ("CREATE",), (PODS, RESIZE): ("UPDATE",), (CLAIMS, ""): ("CREATE", "UPDATE")}
 """The writes that can change an object's resources, by resource and subresource."""
+MAX_CHECKS = 100_000
+"""The limit of a pod's containers times the amounts in its namespace's LimitRanges."""
 
 
 class LimitRanger:
@@ -44,4 +46,18 @@ class LimitRanger:
             return ()
         if request.obj["metadata"].get("deletionTimestamp"):
             return ()  # it is being deleted, so only finalizers change
-        return request.reader.list(RANGES, request.namespace)
+        ranges = request.reader.list(RANGES, request.namespace)
+        if _count_checks(request.obj, ranges) > MAX_CHECKS:
+            raise ForbiddenError(
+                f'{request.resource} "{request.name}" is forbidden: its containers and the namespace\'s LimitRanges '
+                f"need more than {MAX_CHECKS:,} checks; use fewer containers or limits",
+                details=ErrorDetails(kind=request.resource, name=request.name),
+            )
+        return ranges
+
+
+def _count_checks(obj: Mapping[str, Any], ranges: Sequence[Mapping[str, Any]]) -> int:
+    spec = obj.get("spec") or {}
+    containers = sum(len(spec.get(key) or ()) for key in ("initContainers", "containers"))
+    limits = (limit for limit_range in ranges for limit in (limit_range.get("spec") or {}).get("limits") or ())
+    return containers * sum(len(part) if isinstance(part, dict) else 1 for limit in limits for part in limit.values())

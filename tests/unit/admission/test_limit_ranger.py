@@ -146,3 +146,11 @@ def test_other_namespaces_updates_and_terminating_pods_are_ignored():
     ending = pod({})
     ending["metadata"]["deletionTimestamp"] = "2026-01-01T00:00:00Z"
     assert refusal(ending, bound) == ""
+
+
+def test_containers_times_limits_are_counted_before_any_default_is_set():
+    many = {"type": "Container", "default": {f"example.com/r{number}": "1" for number in range(1000)}}
+    made = pod(*[{}] * 100)
+    with pytest.raises(ForbiddenError, match="more than 100,000 checks"):
+        LimitRanger().admit(request(made, many))
+    assert not any(container["resources"] for container in made["spec"]["containers"])

@@ -10,7 +10,7 @@ from windlass_compose.translation.inputs import LocalReader, TranslationError
 from windlass_compose.translation.names import object_name
 
 MAX_VALUES = 200_000
-"""A usual service needs about 300, and each port about 15 more."""
+"""A usual service needs about 500, and each port about 15 more."""
 CHARACTERS_PER_VALUE = 32
 
 

@@ -7,7 +7,7 @@ import pytest
 
 from tests.support.move_states import NOW, Namespace, named
 from windlass import ForbiddenError, NotFoundError, UnavailableError
-from windlass.errors import TooManyRequestsError
+from windlass.errors import ErrorDetails, TooManyRequestsError
 from windlass.plugin.node_workers import holder_pod_spec
 from windlass_backups.moves import controller
 from windlass_backups.moves.admission import MoveAdmission
@@ -59,8 +59,12 @@ def test_only_the_claim_with_the_new_volume_may_take_the_name():
         admitted(state, "persistentvolumeclaims", {"metadata": named("data"), "spec": {}})
 
 
+def test_a_deletion_has_no_object_to_admit():
+    admitted(Namespace("Copying"), "pods", None).list.assert_not_called()
+
+
 async def reconcile(state, error=None):
-    """Return the delay and the statuses that are written, if the first write raises an error."""
+    """Return the delay and the statuses that are written, if every eviction and deletion raises an error."""
     client = AsyncMock()
     found = {"volumemoves": [state.move], "pods": state.pods, "persistentvolumeclaims": list(state.claims.values())}
     client.list.side_effect = lambda resource, *_, **__: {"items": found[resource.plural]}
@@ -99,6 +103,24 @@ async def test_neither_an_outage_nor_a_failed_cleanup_changes_the_result(phase, 
     state.add_pod("db", "data")
     with pytest.raises(type(error)):
         await reconcile(state, error)
+
+
+@pytest.mark.parametrize(
+    ("error", "message"), [(TooManyRequestsError, "denied: needs 2 pods"), (ForbiddenError, "denied:")]
+)
+async def test_only_a_disruption_budget_adds_its_causes_to_the_message(error, message):
+    state = Namespace("Stopping")
+    state.add_pod("db", "data")
+    _, (status,) = await reconcile(
+        state, error("denied:", details=ErrorDetails(causes=[MagicMock(message="needs 2 pods")]))
+    )
+    assert status["message"] == message
+
+
+async def test_an_object_is_created_with_one_request_before_the_new_volume_is_known():
+    state = Namespace("Preparing")
+    del state.entry["newVolume"], state.move["status"]["node"]
+    assert await reconcile(state) == (controller.RETRY_SECONDS, [])
 
 
 async def test_a_namespace_with_only_finished_moves_is_not_polled():

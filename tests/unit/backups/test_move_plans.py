@@ -7,7 +7,7 @@ import pytest
 from tests.support.move_states import NOW, Namespace, outcome, verbs
 from windlass.clock import rfc3339
 from windlass.objects.volumes import SELECTED_NODE
-from windlass_backups.moves import plan
+from windlass_backups.moves import objects, plan
 from windlass_backups.moves.model import GATE, MovePhase
 
 DELETED = {"deletionTimestamp": rfc3339(NOW)}
@@ -119,11 +119,53 @@ def test_the_new_volume_is_recorded_before_it_is_filled():
     assert state.plan()[0].obj["status"]["volumes"][0]["newVolume"] == "new"
 
 
-def test_a_move_from_a_backup_takes_none():
-    state = Namespace("Preparing", fromBackup=True)
+def test_a_live_move_stops_the_pods_only_after_a_first_backup_that_fits():
+    state = Namespace("Preparing")
+    assert verbs(state.plan()) == ["create volumebackups"]
+    state.add_backup(objects.name_for(state.move, "data", "first"), "Succeeded")
+    (write,) = state.plan()
+    assert write.obj["spec"]["checkOnly"]
+    for space, expected in (
+        (None, ("Failed", "NodeUnsupported")),
+        ({"device": "8:0", "neededBytes": 6, "spareBytes": 5}, ("Failed", "NodeFull")),
+        ({"device": "8:0", "neededBytes": 5, "spareBytes": 5}, ("Stopping", "")),
+    ):
+        state.restores[write.obj["metadata"]["name"]] = write.obj | {"status": {"phase": "Succeeded", "space": space}}
+        assert outcome(state.plan()) == expected
+
+
+def test_a_move_from_a_backup_restores_it_before_the_pods_stop():
+    state = Namespace("Preparing", fromBackup=True, nodeName="target")
+    state.add_pod("db", "data")
     assert verbs(state.plan()) == ["create pods"]
     state.add_placement()
+    assert verbs(state.plan()) == ["create volumerestores"]
+    state.add_restore("Succeeded")
     assert outcome(state.plan()) == ("Stopping", "")
+
+
+def test_a_move_from_a_backup_stops_the_pods_first_if_they_may_be_in_the_way():
+    state = Namespace("Preparing", fromBackup=True)
+    del state.move["status"]["node"]
+    placement = state.add_placement()
+    assert outcome(state.plan()) == ("Preparing", "Placing")
+    placement["status"]["conditions"] = [{"type": "PodScheduled", "status": "False"}]
+    assert outcome(state.plan()) == ("Stopping", "")
+
+
+def test_a_filled_target_is_used_only_once_the_scheduler_has_confirmed_it():
+    state = Namespace("Copying", fromBackup=True, nodeName="target")
+    state.add_restore("Succeeded")
+    placement = state.add_placement()
+    assert outcome(state.plan()) == ("Copying", "Placing")
+    placement["spec"]["nodeName"] = "target"
+    assert outcome(state.plan()) == ("Switching", "")
+
+
+def test_a_status_is_written_only_when_it_changes():
+    """The API server drops empty fields, so a status with one would be written again and again."""
+    state = Namespace("Copying")
+    assert state.view.wait("", "") == []
 
 
 def test_the_switch_follows_the_last_backup_and_its_restore():

@@ -5,11 +5,12 @@ import json
 import pytest
 
 from tests.support.move_states import NOW, Namespace, outcome, verbs
+from tests.support.volume_moves import mounting
 from windlass.clock import rfc3339
 from windlass.objects.volumes import BIND_COMPLETED, MADE_BY_NODE, SELECTED_NODE
 from windlass.plugin.node_workers import holder_pod_spec
 from windlass_backups.moves import objects
-from windlass_backups.moves.model import MOVED_FROM, OLD_COPY
+from windlass_backups.moves.model import MOVED_FROM, OLD_COPY, claim_names
 from windlass_backups.moves.switch import CLAIM_PROTECTION
 from windlass_backups.names import TEMPORARY
 
@@ -158,4 +159,5 @@ def test_a_statefulset_without_pods_stands_for_the_replicas_of_the_claims():
         {"persistentVolumeClaim": {"claimName": f"{name}-db-1"}} for name in ("data", "log")
     ]
     assert state.inventory.templates_of(["data-db-"]) == []
-    assert state.inventory.templates_of(["data-db-1", "2"]) == [pod]
+    workload["spec"]["template"]["spec"]["volumes"] = mounting("2")
+    assert [claim_names(pod) for pod in state.inventory.templates_of(["2"])] == [{"2"}]

@@ -4,7 +4,9 @@ import gc
 import os
 import shutil
 import subprocess
+from collections import defaultdict
 from collections.abc import Callable, Iterator
+from contextlib import nullcontext
 from pathlib import Path
 from unittest.mock import patch
 
@@ -19,6 +21,7 @@ from windlass.testing.netns import private_network
 pytest.register_assert_rewrite("tests.support")
 
 from tests.support.browser import find_chromium  # noqa: E402 - imported after its package is registered
+from tests.support.machine_state import neutral_settings  # noqa: E402
 from tests.support.sizes import examples  # noqa: E402
 
 # How long an example takes says how busy the machine is, not whether the code is right.
@@ -155,8 +158,20 @@ UPLINK = (
 )
 
 
+DOWNLOADING_FOLDERS = frozenset({"apps", "reference", "vm"})
+"""Their tests install programs, for which they need the user's proxy, mirrors and caches."""
+
+
 @pytest.fixture(scope="session", autouse=True)
-def isolated_network() -> Iterator[None]:
+def user_settings(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory) -> Iterator[None]:
+    """Hide the user's home, variables, time zone and umask. A test of one of them sets it itself."""
+    downloads = _folder(request.session.items[0]) in DOWNLOADING_FOLDERS
+    with nullcontext() if downloads else neutral_settings(tmp_path_factory.mktemp("home")):
+        yield
+
+
+@pytest.fixture(scope="session", autouse=True)
+def isolated_network(user_settings: None) -> Iterator[None]:
     """As root, run the tests in a network namespace of their own, with a link that leads nowhere.
 
     Ports, links and firewall rules then belong to one group of tests, and the machine's own stay untouched.
@@ -196,8 +211,12 @@ SLOW_FOLDERS = ("e2e", "integration", "conformance")
 LONGEST_GROUPS = ("process", "docker", "test_shop-process", "test_hosts-docker", "test_hosts-process", "hollow")
 
 
+def _folder(item: pytest.Item) -> str:
+    return item.path.relative_to(Path(__file__).parent).parts[0]
+
+
 def _rank(item: pytest.Item) -> int:
-    folder = item.path.relative_to(Path(__file__).parent).parts[0]
+    folder = _folder(item)
     return SLOW_FOLDERS.index(folder) if folder in SLOW_FOLDERS else len(SLOW_FOLDERS)
 
 
@@ -261,9 +280,20 @@ def supervised_processes() -> Iterator[None]:
 
 
 @pytest.fixture(scope="session", autouse=True)
-def log_root(tmp_path_factory):
+def log_root(user_settings, tmp_path_factory):
     """Keep the pods of test clusters out of the machine's /var/log."""
     root = tmp_path_factory.mktemp("var-log")
     with pytest.MonkeyPatch.context() as patch:
         patch.setenv("WINDLASS_LOG_ROOT", str(root))
         yield root
+
+
+def pytest_terminal_summary(terminalreporter: pytest.TerminalReporter) -> None:
+    """List why tests were skipped: one line for each reason, with the first of its files."""
+    files_by_reason = defaultdict(list)
+    for report in terminalreporter.stats.get("skipped", ()):
+        files_by_reason[report.longrepr[2].removeprefix("Skipped: ")].append(report.nodeid.partition("::")[0])
+    for reason, files in sorted(files_by_reason.items(), key=lambda item: -len(item[1])):
+        first, *others = sorted(set(files))
+        more = f" and {len(others)} more" if others else ""
+        terminalreporter.write_line(f"{len(files)} skipped: {reason} ({first}{more})")

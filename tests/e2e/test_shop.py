@@ -9,6 +9,7 @@ from pathlib import Path
 import pytest
 
 from tests.support.clients import Clients
+from tests.support.machine_state import REAL_ENVIRONMENT
 
 pytestmark = [
     pytest.mark.long,
@@ -87,7 +88,8 @@ class Shop:
 @pytest.fixture(scope="module")
 def shop(hosts_cluster, outside, tmp_path_factory):
     archive = tmp_path_factory.mktemp("images") / "shop.tar"
-    subprocess.run([*outside, SHOP / "build-images.sh", archive], check=True, stdout=subprocess.DEVNULL)
+    build = [*outside, SHOP / "build-images.sh", archive]
+    subprocess.run(build, check=True, stdout=subprocess.DEVNULL, env=REAL_ENVIRONMENT)
     hosts_cluster.windlass("images", "import", str(archive), "--data-dir", str(hosts_cluster.data_dir))
     archive.unlink()
     hosts_cluster.kubectl("apply", "-k", str(SHOP))

@@ -353,8 +353,8 @@ async def test_what_only_the_node_writes_is_measured_once(box, pod, monkeypatch)
     async with box.running():
         box.client.put("configmaps", "config", data={"k": "1"})
         await box.mount(pod(CONFIG, {"emptyDir": {}}))
-        first = await box.manager.usage()
-        assert await box.manager.usage() == first
+        (first, _), (second, _) = [(await box.manager.usage())["uid-1"] for _ in range(2)]
+        assert second["usedBytes"] == first["usedBytes"] > 0
         assert measured == ["configMap", "emptyDir", "emptyDir"]
         box.client.put("configmaps", "config", data={"k": "2" * 100_000})
         await box.until(lambda: (box.volume("configmap") / "k").stat().st_size == 100_000)

@@ -5,6 +5,7 @@ import base64
 import pytest
 
 from tests.support.pods import build_pod
+from tests.support.suites import OF_CONFINEMENT, OF_PERSISTENT_VOLUMES, without
 from windlass.config import PluginsConfig
 from windlass.plugin import hookspecs
 from windlass.plugin.interfaces.network import NodeNetworkConfig
@@ -26,14 +27,13 @@ def isolated(plugin, hook, name, told=None, **section):
     return manager.driver(hook, name, told or {})
 
 
+@without(*OF_CONFINEMENT)
 class TestRuntime(RuntimeConformance):
     image = "host"
     isolates = False
 
     @pytest.fixture
-    async def driver(self, tmp_path, request):
-        if request.function.__qualname__.startswith("RuntimeSecurity"):
-            pytest.skip("confines nothing: no process is started to find that out")
+    async def driver(self, tmp_path):
         told = {"state_dir": str(tmp_path), "node_name": "n", "isolated": False}
         driver = isolated("windlass-runtime-process", hookspecs.register_runtimes, "process", told)
         await driver.start()
@@ -43,6 +43,7 @@ class TestRuntime(RuntimeConformance):
 
 
 @pytest.mark.root
+@without(*OF_PERSISTENT_VOLUMES)
 class TestSecret(VolumeConformance):
     """The driver calls back for the Secret's content."""
 
@@ -71,6 +72,7 @@ class TestSecret(VolumeConformance):
 
 
 @pytest.mark.root
+@without("test_add_for_pod_has_the_contract_of_add")
 class TestBridge(NetworkConformance):
     @pytest.fixture
     async def driver(self, tmp_path):

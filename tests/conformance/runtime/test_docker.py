@@ -12,6 +12,7 @@ import pytest
 from tests.support.cdi import CdiOnRuntime
 from tests.support.compose_runtimes import ComposeFeatures
 from tests.support.saved_images import Saved, docker_archive, entry, layer
+from tests.support.suites import without
 from windlass.plugin.interfaces.runtime import ContainerState
 from windlass.testing.conformance.runtime import RuntimeConformance
 from windlass.testing.dockerd import PrivateDockerd
@@ -31,6 +32,7 @@ def dockerd():
         yield daemon
 
 
+@without("test_root_of_a_user_namespace", "test_another_user_of_a_user_namespace")
 class TestDocker(ComposeFeatures, CdiOnRuntime, RuntimeConformance):
     follows_runc = True
 

@@ -7,6 +7,7 @@ import pytest
 
 from tests.support.cdi import CdiOnRuntime
 from tests.support.compose_runtimes import ComposeFeatures
+from tests.support.suites import OF_CONFINEMENT, without
 from windlass.errors import RuntimeDriverError
 from windlass.plugin.hostfs.cdi import CdiEdits, CdiHook
 from windlass.plugin.interfaces.runtime import ContainerState
@@ -65,6 +66,7 @@ class TestIsolated(ComposeFeatures, CdiOnRuntime, RuntimeConformance):
             assert await self.executed(driver, container_id, "cat /proc/version") == ["cache"]
 
 
+@without(*OF_CONFINEMENT)
 class TestPlain(RuntimeConformance):
     image = "host"
     isolates = False

@@ -4,6 +4,7 @@ import itertools
 
 import pytest
 
+from tests.support.suites import without
 from windlass.store.interface import value_limit
 from windlass.store.memory import MemoryStore
 from windlass.store.sqlite import SqliteStore
@@ -29,6 +30,17 @@ class BuiltIn(StoreConformance):
         assert value_limit(store) > 1_010_000
 
 
+@without(
+    "test_others_that_open_it_later_agree",
+    "test_own_and_foreign_commits_interleave_in_order",
+    "test_two_watches_agree",
+    "test_barrier_covers_other_processes",
+    "test_a_watch_is_told_of_another_process",
+    "test_history_outlives_the_process",
+    "test_another_process_recreates_behind_our_back",
+    "test_concurrent_creators_of_one_name",
+    "test_increments_by_two_processes_lose_nothing",
+)
 class TestMemory(BuiltIn):
     is_shared = is_persistent = False
 

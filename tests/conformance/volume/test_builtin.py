@@ -7,6 +7,7 @@ from typing import ClassVar
 import pytest
 
 from tests.support.pods import build_pod
+from tests.support.suites import OF_PERSISTENT_VOLUMES, without
 from windlass.plugin.interfaces.volume import CreateVolumeRequest, VolumeAccess
 from windlass.testing.conformance.provisioner import ProvisionerConformance, persistent_volume_of
 from windlass.testing.conformance.volume import VolumeConformance
@@ -54,17 +55,22 @@ class Builtin(VolumeConformance):
         return {"name": "vol", **self.source}
 
 
-class TestEmptyDir(Builtin):
+@without(*OF_PERSISTENT_VOLUMES)
+class Inline(Builtin):
+    """Drivers of the volumes that a pod declares itself."""
+
+
+class TestEmptyDir(Inline):
     name = "empty-dir"
     source: ClassVar[dict] = {"emptyDir": {}}
 
 
-class TestEmptyDirInMemory(Builtin):
+class TestEmptyDirInMemory(Inline):
     name = "empty-dir"
     source: ClassVar[dict] = {"emptyDir": {"medium": "Memory", "sizeLimit": "1Mi"}}
 
 
-class TestHostPath(Builtin):
+class TestHostPath(Inline):
     name = "host-path"
     source: ClassVar[dict] = {}
     target_holds = False
@@ -74,24 +80,24 @@ class TestHostPath(Builtin):
         return {"name": "vol", "hostPath": {"path": str(tmp_path / "host"), "type": "DirectoryOrCreate"}}
 
 
-class TestConfigMap(Builtin):
+class TestConfigMap(Inline):
     name = "configmap"
     source: ClassVar[dict] = {"configMap": {"name": "data"}}
 
 
-class TestSecret(Builtin):
+class TestSecret(Inline):
     name = "secret"
     source: ClassVar[dict] = {"secret": {"secretName": "data"}}
 
 
-class TestDownwardApi(Builtin):
+class TestDownwardApi(Inline):
     name = "downward-api"
     source: ClassVar[dict] = {
         "downwardAPI": {"items": [{"path": "in/labels", "fieldRef": {"fieldPath": "metadata.labels"}}]}
     }
 
 
-class TestProjected(Builtin):
+class TestProjected(Inline):
     name = "projected"
     source: ClassVar[dict] = {
         "projected": {
@@ -134,6 +140,7 @@ class Made(Persistent, ProvisionerConformance):
         return persistent_volume_of("pv", await driver.create_volume(CreateVolumeRequest("pv", 8 << 20)))
 
 
+@without("test_a_staged_volume_is_not_deleted", "test_what_was_not_grown_in_use_is_larger_when_staged_again")
 class TestLocal(Made):
     name = "local"
 

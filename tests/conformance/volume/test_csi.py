@@ -4,6 +4,7 @@ import pytest
 
 from tests.support import csi_node
 from tests.support.pods import build_pod
+from tests.support.suites import OF_PERSISTENT_VOLUMES, without
 from windlass.testing.conformance.volume import VolumeConformance
 
 pytestmark = pytest.mark.root
@@ -42,6 +43,7 @@ class TestPersistent(Csi):
         return csi_node.persistent_volume()
 
 
+@without(*OF_PERSISTENT_VOLUMES)
 class TestInline(Csi):
     @pytest.fixture
     def volume(self):

@@ -9,6 +9,7 @@ from pathlib import Path
 
 import pytest
 
+from tests.support.suites import without
 from tests.support.waiting import wait_until
 from windlass.errors import NetworkDriverError, NetworkInUseError
 from windlass.plugin.interfaces.network import NodeNetworkConfig
@@ -61,6 +62,7 @@ async def driver(tmp_path, netns):
     await driver.teardown()
 
 
+@without("test_add_for_pod_has_the_contract_of_add")
 class TestBridge(NetworkConformance):
     @pytest.fixture
     async def driver(self, tmp_path, netns):

@@ -5,6 +5,7 @@ import subprocess
 import pytest
 
 from tests.support.links import without_carrier
+from tests.support.suites import without
 from tests.support.waiting import wait_until
 from windlass.errors import NetworkDriverError
 from windlass.plugin.interfaces.network import NodeNetworkConfig, NodePeer
@@ -175,6 +176,7 @@ def _state(path):
     return [sorted(without_carrier(run(path, *command).stdout).splitlines()) for command in shown]
 
 
+@without("test_add_for_pod_has_the_contract_of_add")
 class TestOnALink(NetworkConformance):
     """The suite of all networks, on a node that has a tunnel."""
 

@@ -4,6 +4,7 @@ import socket
 
 import pytest
 
+from tests.support.suites import without
 from windlass import Attributes, Credentials, Decision, UnauthorizedError, UserInfo
 from windlass.client.asgi import peer_certificate
 from windlass.clock import SystemClock
@@ -33,8 +34,7 @@ def pki(tmp_path_factory):
     return tmp_path_factory.mktemp("pki")
 
 
-@pytest.mark.parametrize("name", AUTHENTICATORS)
-class TestAuthenticators(AuthenticatorConformance):
+class BuiltIn(AuthenticatorConformance):
     @pytest.fixture
     def authenticator(self, name, reader, pki):
         (pki / "tokens.csv").write_text(f"{TOKEN},ada,1\n")
@@ -50,6 +50,17 @@ class TestAuthenticators(AuthenticatorConformance):
             token, _ = ServiceAccountTokens(pki, SystemClock()).issue("shop", "ci", claims, audiences=(), seconds=3600)
             return Credentials(bearer_token=token)
         return Credentials(peer_certificate("ada", ())) if name == "certificate" else Credentials(bearer_token=TOKEN)
+
+
+@pytest.mark.parametrize("name", [name for name in AUTHENTICATORS if name != "certificate"])
+class TestTokens(BuiltIn):
+    pass
+
+
+@pytest.mark.parametrize("name", ["certificate"])
+@without("test_altered_tokens_have_no_user")
+class TestCertificate(BuiltIn):
+    pass
 
 
 @pytest.mark.parametrize("name", AUTHORIZERS)

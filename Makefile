@@ -9,11 +9,11 @@ unexport PYTHONDONTWRITEBYTECODE
 CORES := $(shell getconf _NPROCESSORS_ONLN)
 JOBS ?= $(shell echo $$(( $(CORES) < 8 ? $(CORES) + 1 : 8 )))
 # A fixed order of sets gives the randomized tests the same examples in every run.
-PYTEST := PYTHONHASHSEED=0 $(BIN)/pytest --dist=loadgroup --no-loadscope-reorder
+PYTEST := PYTHONHASHSEED=0 $(BIN)/pytest --dist=loadgroup --no-loadscope-reorder --durations=10
 SLOW_TESTS := tests/e2e tests/integration tests/conformance
 FAST_TESTS := $(PYTEST) --numprocesses=$(JOBS) tests/unit tests/meta
 
-.PHONY: up down setup check compile-tests test test-long test-fast test-integration test-e2e test-apps test-reference test-reference-node test-vm bench docs
+.PHONY: up down setup check check-style check-types run-tests test test-long test-fast test-integration test-e2e test-apps test-reference test-reference-node test-vm bench docs
 up:
 	@.ci/setup up
 	@$(BIN)/windlass up $(if $(STORE),--store '$(STORE)')
@@ -25,20 +25,25 @@ down:
 setup:
 	@.ci/setup test
 
-check: setup
+check: check-style check-types
+
+check-style: setup
 	$(BIN)/ruff check .
 	$(BIN)/ruff format --check .
-	$(BIN)/mypy
 	$(BIN)/lint-imports
 
-# mypy uses one core. Meanwhile the other compiles the tests, which every worker would otherwise do at the same time.
-compile-tests: setup
-	@$(BIN)/pytest --collect-only >/dev/null || true  # the test runs report any error
+check-types: setup
+	nice $(BIN)/mypy
 
-test: setup
-	@$(MAKE) --no-print-directory --jobs=2 --assume-old=setup check compile-tests
+# The first run compiles the tests, which every worker would otherwise do at the same time.
+run-tests: setup
+	@$(BIN)/pytest --collect-only >/dev/null || true  # the next runs report any error
 	$(FAST_TESTS) -m 'not long'
 	$(PYTEST) --numprocesses=$(JOBS) -m 'not long' $(SLOW_TESTS)
+
+# mypy uses only one core, so the tests run beside it.
+test: check-style
+	@$(MAKE) --no-print-directory --jobs=2 --assume-old=setup check-types run-tests
 
 test-long: setup
 	$(PYTEST) --numprocesses=$(JOBS) -m long $(SLOW_TESTS) tests/unit tests/meta

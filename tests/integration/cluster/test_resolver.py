@@ -78,6 +78,7 @@ def test_markers_and_tags_are_the_targets(resolver, index):
     assert "environment has 3" in find_mismatch(build, linux("3.13", "aarch64", click="8.1", fast="3"))
 
 
+@pytest.mark.long
 def test_conflict_with_the_environment_is_explained(resolver, index):
     write_wheel(index, "click", "7.0")
     wheel = write_wheel(index, "demo", "1.0", "click<8")

@@ -86,5 +86,6 @@ def test_a_plugin_that_needs_another_version_is_rejected(install, name):
     assert "nothing was installed" in errors
 
 
+@pytest.mark.long
 def test_windlass_itself_is_not_upgraded(install):
     assert install("--upgrade", "windlass")[0] == []

@@ -1,5 +1,6 @@
 """The probes of a control plane, against a real API server, manager and scheduler."""
 
+import os
 import socket
 import sys
 from contextlib import ExitStack
@@ -66,7 +67,7 @@ def start(stack, directory, **options):
     (data_dir.run / "manager.identity").write_text(identity)
     wait_until(lambda: any(report["spec"]["process"] == "manager" for report in cluster.list("pluginreports")))
     machine = Cluster("sqlite", "hollow", urlsplit(cluster.server).port, "node1", "127.0.0.1", "")
-    host = Host(machine, data_dir, None, None, None)
+    host = Host(machine, data_dir, {"manager": SimpleNamespace(pid=os.getpid())}, None, None)
     return SimpleNamespace(cluster=cluster, faults=faults, host=host, probes=ControlPlane(host), identity=identity)
 
 
@@ -184,9 +185,16 @@ def test_an_object_that_another_client_deletes_is_no_failure(world):
 
 
 def test_another_managers_work_does_not_count(world):
-    (world.host.data_dir.run / "manager.identity").write_text("standby")
+    (world.host.data_dir.run / "manager.identity").write_text(f"standby_{os.getpid()}_0")
     with pytest.raises(RolloutError, match="lost the Lease"):
         world.probes.reconcile()
+
+
+def test_the_lease_is_not_offered_to_the_previous_manager(world, impatient):
+    (world.host.data_dir.run / "manager.identity").write_text("previous_0_0")
+    with pytest.raises(RolloutError, match="did not start"):
+        world.probes.lead()
+    assert world.cluster.get("leases", "windlass-manager", SYSTEM)["spec"]["holderIdentity"] == world.identity
 
 
 def test_a_standby_is_offered_the_lease_once(world, monkeypatch):

@@ -103,7 +103,8 @@ class ControlPlane:
 
     def lead(self) -> None:
         """Make this machine's manager the leader."""
-        identity = self._identity()
+        # `windlass restart` returns once any manager leads, and a Lease offered to the previous one would stay unused.
+        identity = poll(self._identity, f"it did not start within {PROBE_SECONDS:g} s")
 
         def is_leader() -> bool:
             lease = self._connection.request(MANAGER_LEASE)
@@ -147,7 +148,11 @@ class ControlPlane:
         return loops
 
     def _identity(self) -> str:
-        return (self._host.data_dir.run / "manager.identity").read_text()
+        """Return the identity of the manager that runs, or '' until it has written it."""
+        record, identity = self._host.processes.get("manager"), ""
+        with suppress(FileNotFoundError):
+            identity = (self._host.data_dir.run / "manager.identity").read_text()
+        return identity if record and f"_{record.pid}_" in identity else ""
 
     def _manager_reports(self) -> list[Obj]:
         with suppress(RequestError), closing(self._connection):  # the reports are optional

@@ -146,6 +146,20 @@ def test_restore_notices_a_claim_that_was_created_again(user):
     assert f"its predecessor has backup {good}" in user("volumes restore data-db-0 --to second --lazy").err
 
 
+def test_commands_reject_what_they_cannot_do_and_select_only_what_was_named(user):
+    node = start_database(user, "data", "log")
+    user.ok("volumes backup data-db-0")
+    assert [row[0] for row in user("volumes list log-db-0").rows] == ["CLAIM", "log-db-0"]
+    assert "apply only to a new claim" in user("volumes restore data-db-0 --to log-db-0 --overwrite --lazy").err
+    assert "either a claim or --from-node" in user(f"volumes move data-db-0 --from-node {node}").err
+    assert user.ok("volumes move --from-node small") == "node/small has no volume of a claim\n"
+    assert "is not the old copy" in user(f"volumes discard {volume_of(user)}").err
+    user.create(claim("unbound"))
+    assert "cannot be moved" in user("volumes move unbound").err
+    user.cluster.delete("backuprepositories", "main")
+    assert "volumes move through a backup repository" in user("volumes move data-db-0").err
+
+
 def test_move_from_an_empty_backup_needs_force(user):
     start_database(user)
     TASKS.data[volume_of(user)] = "rows"

@@ -1,0 +1,89 @@
+"""What `windlass volumes` rejects, and how it waits, with a client that returns prepared objects."""
+
+from types import SimpleNamespace
+from unittest.mock import AsyncMock
+
+import pytest
+
+from tests.support.backup_caches import mounting
+from windlass import ForbiddenError, NotFoundError, WindlassError
+from windlass.errors import UnavailableError
+from windlass_backups import names
+from windlass_backups.commands import move, moving, restore, session
+
+CLAIM = {
+    "kind": "PersistentVolumeClaim",
+    "metadata": {"name": "copy", "namespace": "default", "uid": "new"},
+    "spec": {},
+}
+BOUND = CLAIM | {"spec": {"volumeName": "pv"}, "status": {"phase": "Bound"}}
+
+
+@pytest.fixture(autouse=True)
+def no_delay(monkeypatch):
+    monkeypatch.setattr(session, "POLL_SECONDS", 0)
+
+
+def client_with(*responses, items=()):
+    return SimpleNamespace(
+        get=AsyncMock(side_effect=responses), list=AsyncMock(return_value={"items": list(items), "metadata": {}})
+    )
+
+
+def failed_restore(owner):
+    metadata = {"ownerReferences": [{"uid": owner, "controller": True}]}
+    return {"metadata": metadata, "status": {"phase": "Failed", "message": "no space"}}
+
+
+async def test_restore_waits_for_the_claim_and_fails_only_with_its_own_task():
+    await restore._wait_until_restored(client_with(CLAIM, BOUND, items=[failed_restore("earlier")]), CLAIM, None)
+    with pytest.raises(WindlassError, match=r"stays Pending.*no space"):
+        await restore._wait_until_restored(client_with(CLAIM, BOUND, items=[failed_restore("new")]), CLAIM, None)
+
+
+async def test_only_a_successful_backup_is_restored():
+    failed = {"spec": {"claimName": "data"}, "status": {"phase": "Failed"}}
+    with pytest.raises(WindlassError, match="is Failed, and cannot be restored"):
+        await restore._named_backup(client_with(failed), "default", "data", "failed")
+
+
+@pytest.mark.parametrize("response", [NotFoundError("gone"), BOUND | {"metadata": {"uid": "successor"}}])
+async def test_wait_ends_when_its_object_is_deleted(response):
+    with pytest.raises(WindlassError, match="was deleted before it finished"):
+        await restore._wait_until_restored(client_with(response), CLAIM, None)
+
+
+async def test_wait_outlasts_only_a_short_outage(monkeypatch):
+    await restore._wait_until_restored(client_with(UnavailableError("down"), BOUND), CLAIM, None)
+    monkeypatch.setattr(session, "OUTAGE_SECONDS", -1)
+    with pytest.raises(UnavailableError):
+        await restore._wait_until_restored(client_with(UnavailableError("down"), BOUND), CLAIM, None)
+
+
+def test_progress_is_printed_when_the_step_changes(capsys, monkeypatch):
+    monkeypatch.setattr(session, "PROGRESS_SECONDS", 3600)
+    follower = session.Follower(None, names.BACKUPS, CLAIM, None)
+    for state in ("1 of 9", "1 of 9", "2 of 9", "done"):
+        follower.show(state)
+    assert [line.partition(": ")[2] for line in capsys.readouterr().err.splitlines()] == ["1 of 9", "done"]
+
+
+async def test_only_pending_pods_of_the_moved_claims_get_a_warning(capsys, monkeypatch):
+    monkeypatch.setattr(moving, "POD_START_SECONDS", -1)
+    moved = {"metadata": {"namespace": "default"}, "status": {"volumes": [{"claimName": "data"}]}}
+    for claim in ("other", "data"):
+        pod = {"metadata": {"name": claim}, "spec": mounting(claim)}
+        await moving._wait_for_pods(client_with(items=[pod]), moved)
+    assert capsys.readouterr().err == "warning: a pod has not started; run `windlass why pod/data -n default`\n"
+
+
+async def test_rejected_move_is_a_failure():
+    client = SimpleNamespace(create=AsyncMock(side_effect=ForbiddenError("no")))
+    with pytest.raises(WindlassError, match="claim default/data: no"):
+        await moving.run_moves(client, [moving.move_request("default", {"claimName": "data"})], None)
+
+
+async def test_node_that_is_not_ready_is_not_probed():
+    client = SimpleNamespace(raw=AsyncMock())
+    await move._check_not_running(client, moving.Group("default", [], "node1", is_node_ready=False))
+    client.raw.assert_not_called()

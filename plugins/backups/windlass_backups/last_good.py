@@ -5,10 +5,10 @@ from dataclasses import dataclass
 from datetime import datetime
 
 from windlass import Obj, ObjView
+from windlass.clock import is_future
 from windlass.objects import annotations_of
-from windlass_backups.moves.model import MOVED_FROM
-from windlass_backups.names import GROUP, OTHER_WRITER, Phase, phase_of
-from windlass_backups.ordering import is_future, order_of, time_of
+from windlass_backups.names import GROUP, MOVED_FROM, OTHER_WRITER, Phase, phase_of
+from windlass_backups.ordering import order_of, time_of
 from windlass_backups.wording import describe_backup
 
 

@@ -32,6 +32,8 @@ FOR_CLAIM = f"{GROUP}/for-claim"
 """Annotation of a temporary object: the claim of its task."""
 NO_FREE_VOLUME = {"key": f"{GROUP}/restored", "operator": "Exists"}
 """Part of the selector of a claim that names a backup. No volume matches it, so only a reserved one is bound."""
+MOVED_FROM = f"{GROUP}/moved-from"
+"""Annotation of a claim that a move has created: the PersistentVolume that it had before."""
 METHOD = f"{GROUP}/method"
 """Annotation of a claim. `Copy` avoids its driver's snapshots."""
 RESTORE_NOW = f"{GROUP}/restore-now"

@@ -12,13 +12,6 @@ from windlass import ObjView
 from windlass.clock import parse_rfc3339
 from windlass_backups.names import Phase, phase_of
 
-MAX_CLOCK_SKEW = timedelta(minutes=5)
-
-
-def is_future(moment: datetime, now: datetime) -> bool:
-    """Return whether a stored time must come from a wrong clock, or the present one is wrong."""
-    return moment > now + MAX_CLOCK_SKEW
-
 
 def distance(moment: datetime, now: datetime) -> timedelta:
     """Return how long ago a stored time was. One in the future counts the same, so that no timeout waits for it."""

@@ -6,11 +6,12 @@ from datetime import datetime
 from typing import TypeVar
 
 from windlass import Obj, ObjView
+from windlass.clock import is_future
 from windlass.objects import from_label_selector, is_being_deleted, labels_of
 from windlass_backups.builtin_objects import is_short_lived
 from windlass_backups.last_good import LastGood, last_good
 from windlass_backups.names import FINISHED, Phase, phase_of
-from windlass_backups.ordering import is_future, order_of, time_of
+from windlass_backups.ordering import order_of, time_of
 
 View = TypeVar("View", bound=ObjView)
 

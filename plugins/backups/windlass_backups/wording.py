@@ -3,8 +3,9 @@
 from datetime import datetime
 
 from windlass import Obj, ObjView
+from windlass.clock import is_future
 from windlass_backups.names import Phase, phase_of
-from windlass_backups.ordering import is_future, time_of
+from windlass_backups.ordering import time_of
 
 UNITS = ((2 * 86400, 86400, "days"), (7200, 3600, "h"), (120, 60, "min"))
 DISCARD_ADVICE = "`windlass why -A` lists the old copies of moved claims, which `windlass volumes discard` deletes"

@@ -6,8 +6,7 @@ import pytest
 
 from windlass.clock import rfc3339
 from windlass_backups.last_good import last_good
-from windlass_backups.moves.model import MOVED_FROM
-from windlass_backups.names import GROUP, OTHER_WRITER
+from windlass_backups.names import GROUP, MOVED_FROM, OTHER_WRITER
 from windlass_backups.ordering import next_sequence
 from windlass_backups.state import backups_of, claim_state
 

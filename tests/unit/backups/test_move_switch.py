@@ -10,9 +10,9 @@ from windlass.clock import rfc3339
 from windlass.objects.volumes import BIND_COMPLETED, MADE_BY_NODE, SELECTED_NODE
 from windlass.plugin.node_workers import holder_pod_spec
 from windlass_backups.moves import objects
-from windlass_backups.moves.model import MOVED_FROM, OLD_COPY, claim_names
+from windlass_backups.moves.model import OLD_COPY, claim_names
 from windlass_backups.moves.switch import CLAIM_PROTECTION
-from windlass_backups.names import TEMPORARY
+from windlass_backups.names import MOVED_FROM, TEMPORARY
 
 DELETED = {"deletionTimestamp": rfc3339(NOW)}
 

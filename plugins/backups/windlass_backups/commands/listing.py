@@ -8,11 +8,12 @@ import click
 from windlass import Obj
 from windlass.apis.resources import PERSISTENTVOLUMECLAIMS
 from windlass.client import Client
+from windlass.clock import is_future
 from windlass.commands import Connection
 from windlass_backups.commands import session
 from windlass_backups.lookups import items
 from windlass_backups.names import BACKUPS, TEMPORARY, phase_of
-from windlass_backups.ordering import is_future, order_of, time_of
+from windlass_backups.ordering import order_of, time_of
 from windlass_backups.wording import age_text, mebibytes
 
 HEADER = ("NAMESPACE", "CLAIM", "BACKUP", "STATUS", "AGE", "SIZE", "MESSAGE")

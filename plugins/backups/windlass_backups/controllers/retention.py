@@ -4,9 +4,10 @@ from collections.abc import Iterable, Sequence
 from datetime import UTC, datetime, timedelta
 
 from windlass import Obj, ObjView
+from windlass.clock import is_future
 from windlass.objects import labels_of
 from windlass_backups.names import SCHEDULED
-from windlass_backups.ordering import is_future, order_of, time_of
+from windlass_backups.ordering import order_of, time_of
 
 PERIODS = {"hourly": "%Y%j%H", "daily": "%Y%j", "weekly": "%G%V", "monthly": "%Y%m"}
 KEPT_INCARNATIONS = 3

@@ -5,13 +5,12 @@ from datetime import datetime
 
 from windlass import AlreadyExistsError, Obj, ObjView
 from windlass.client import KeyedLoop, own_key
-from windlass.clock import parse_rfc3339, rfc3339
+from windlass.clock import is_future, parse_rfc3339, rfc3339
 from windlass.errors import ForbiddenError, InvalidError, NotFoundError
 from windlass.objects import annotations_of, is_being_deleted, labels_of
 from windlass.objects.schedules import Schedule
 from windlass_backups.controllers.cluster import BY_CLAIM, Cluster, status_of
 from windlass_backups.names import BACKUPS, FINISHED, IMPORTED, REPOSITORIES, SCHEDULED, phase_of
-from windlass_backups.ordering import MAX_CLOCK_SKEW, is_future
 from windlass_backups.state import is_scheduled
 
 MAX_PREFIX_LENGTH = 200
@@ -71,7 +70,8 @@ class Schedules:
             return False
         for backup in self._cluster.backups.by_index(BY_CLAIM, *own_key(claim)):
             # An interrupted round has served some of the claims already.
-            is_of_round = due <= parse_rfc3339(backup["metadata"]["creationTimestamp"]) <= now + MAX_CLOCK_SKEW
+            created = parse_rfc3339(backup["metadata"]["creationTimestamp"])
+            is_of_round = created >= due and not is_future(created, now)
             is_of_schedule = labels_of(backup).get(SCHEDULED) == repository["metadata"]["name"]
             is_ours = is_of_schedule and IMPORTED not in annotations_of(backup)
             if is_ours and (phase_of(backup) not in FINISHED or is_of_round):

@@ -11,8 +11,6 @@ from windlass_backups.names import GROUP
 GATE = f"{GROUP}/move"
 """The scheduling gate of a pod whose claim is being moved."""
 FINALIZER = f"{GROUP}/move"
-MOVED_FROM = f"{GROUP}/moved-from"
-"""Annotation of a claim that a move has created: the PersistentVolume that it had before."""
 OLD_COPY = f"{GROUP}/old-copy-on"
 """Annotation of the PersistentVolume that a claim had before a move. The value is its node."""
 

@@ -19,8 +19,8 @@ from windlass.objects.volumes import (
 )
 from windlass.plugin.node_workers import holder_pod_spec
 from windlass_backups.moves.groups import Inventory
-from windlass_backups.moves.model import MOVED_FROM, volumes_of
-from windlass_backups.names import BACKUPS, GROUP, TEMPORARY, own_selector
+from windlass_backups.moves.model import volumes_of
+from windlass_backups.names import BACKUPS, GROUP, MOVED_FROM, TEMPORARY, own_selector
 
 REQUIRED = "requiredDuringSchedulingIgnoredDuringExecution"
 SCHEDULING_FIELDS = ("nodeSelector", "tolerations", "priorityClassName", "schedulerName", "topologySpreadConstraints")

@@ -78,6 +78,7 @@ class FakeTasks:
             "phase": "Succeeded",
             "repository": "main",
             "sizeBytes": 5 if volume in self.data else 0,
+            "startTime": "2020-01-01T00:00:00Z",
             "pointInTime": f"2020-01-01T00:{minutes:02}:{seconds:02}Z",
             "claim": {"uid": found["metadata"]["uid"], "accessModes": ["ReadWriteOnce"], "storage": "1Mi"},
         }

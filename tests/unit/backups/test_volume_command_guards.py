@@ -1,15 +1,15 @@
 """What `windlass volumes` rejects, and how it waits, with a client that returns prepared objects."""
 
 from types import SimpleNamespace
-from unittest.mock import AsyncMock
+from unittest.mock import AsyncMock, Mock
 
 import pytest
 
-from tests.support.backup_caches import mounting
+from tests.support.backup_caches import Caches, mounting
 from windlass import ForbiddenError, NotFoundError, WindlassError
 from windlass.errors import UnavailableError
 from windlass_backups import names
-from windlass_backups.commands import move, moving, restore, session
+from windlass_backups.commands import backup, move, moving, restore, session
 
 CLAIM = {
     "kind": "PersistentVolumeClaim",
@@ -87,3 +87,36 @@ async def test_node_that_is_not_ready_is_not_probed():
     client = SimpleNamespace(raw=AsyncMock())
     await move._check_not_running(client, moving.Group("default", [], "node1", is_node_ready=False))
     client.raw.assert_not_called()
+
+
+@pytest.mark.parametrize(
+    ("is_due", "conditions", "printed"),
+    [
+        ([False], [], ""),
+        ([True, False], [{"type": "Ready", "status": "True"}], "backing up the cluster's objects and keys"),
+        ([True], [{"type": "Ready", "status": "False", "message": "full"}], "is not backed up: full"),
+    ],
+)
+async def test_backup_waits_until_the_cluster_s_backup_has_its_claim(capsys, monkeypatch, is_due, conditions, printed):
+    monkeypatch.setattr(backup, "is_due", Mock(side_effect=is_due))
+    repository = CLAIM | {"status": {"conditions": conditions}}
+    finished = CLAIM | {
+        "spec": {"claimName": "data"},
+        "status": {"repository": "main", "startTime": "2026-01-01T00:00:00Z"},
+    }
+    await backup._wait_for_cluster_backup(client_with(*[repository] * (len(is_due) + 1)), finished, None)
+    assert [line.endswith(printed) for line in capsys.readouterr().err.splitlines()] == [True] * bool(printed)
+
+
+async def test_claims_of_two_namespaces_never_move_together():
+    caches = Caches()
+    data = caches.cluster.claims.get("default", "data")
+    claims = [data, data | {"metadata": {**data["metadata"], "namespace": "other", "name": "log"}}]
+    listed = {"persistentvolumeclaims": claims, "persistentvolumes": caches.cluster.volumes.list()}
+    listed["nodes"] = caches.cluster.nodes.list()
+
+    async def list_(resource, *_, **_options):
+        return {"items": listed.get(resource.plural, []), "metadata": {}}
+
+    groups = await moving.find_groups(SimpleNamespace(list=list_))
+    assert [group.request(force=False)["spec"] for group in groups] == [{"claimName": "data"}, {"claimName": "log"}]

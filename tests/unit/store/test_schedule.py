@@ -2,6 +2,7 @@
 
 from types import SimpleNamespace
 
+import orjson
 import pytest
 
 from tests.support.api_server import serving
@@ -11,11 +12,12 @@ from windlass.errors import ConfigError
 from windlass.plugin.loading.config import validate_section
 from windlass.store.backup import encryption
 from windlass.store.backup.files import open_backup
-from windlass.store.backup.schedule import BackupSchedule, ScheduledBackups
+from windlass.store.backup.schedule import WRITER, BackupSchedule, ScheduledBackups
 from windlass.store.backup.transfer import verify
 from windlass.store.memory import MemoryStore
 from windlass.store.plugin import register_config_schema
 from windlass.testing.clock import FakeClock
+from windlass_backups.writers.identity import Writer
 
 
 def scheduled(directory, clock, **more):
@@ -46,6 +48,15 @@ async def test_a_failure_is_reported_and_deletes_nothing(tmp_path):
     await failing.sync()
     assert failing.error.startswith("cannot read the passphrase file")
     assert (names(tmp_path), failing.newest_timestamp) == (before, clock.now().timestamp() - 3600)
+
+
+@pytest.mark.parametrize("standby", ["Standby", ""])
+async def test_a_restored_cluster_leaves_the_directory_alone_until_it_takes_over(tmp_path, standby):
+    store = MemoryStore()
+    await store.create(WRITER, orjson.dumps(Writer("uid").successor(standby).to_config_map()))
+    backups = ScheduledBackups(BackupSchedule(str(tmp_path), 3600, keep=1), store, FakeClock(), tmp_path, None)
+    await backups.sync()
+    assert ("take-over" in backups.error, len(names(tmp_path))) == ((True, 0) if standby else (False, 1))
 
 
 async def test_the_api_server_takes_configured_backups(tmp_path, monkeypatch):

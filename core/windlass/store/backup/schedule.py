@@ -14,8 +14,10 @@ from dataclasses import dataclass
 from datetime import UTC, datetime
 from pathlib import Path
 
+import orjson
+
 from windlass.clock import Clock, is_future
-from windlass.errors import WindlassError
+from windlass.errors import BackupError, WindlassError
 from windlass.files import make_directories
 from windlass.logs import get_logger
 from windlass.store.backup.encryption import read_passphrase
@@ -25,6 +27,8 @@ from windlass.store.interface import Store
 NAME = "windlass-%Y%m%dT%H%M%SZ.backup"
 CHECK_SECONDS = 60
 """The longest pause between checks, and so the delay before a failed backup is retried."""
+WRITER = "core/configmaps/kube-system/backup-writer"
+"""A restored cluster has this ConfigMap. While it is on standby, the directory may belong to the original."""
 log = get_logger(__name__)
 
 
@@ -88,6 +92,9 @@ class ScheduledBackups:
         self.newest_timestamp = existing[-1][0].timestamp() if existing else 0.0
         if existing and now.timestamp() < self.newest_timestamp + self._schedule.interval_seconds:
             return
+        writer = await self._store.get(WRITER)
+        if writer is not None and orjson.loads(writer.value).get("data", {}).get("standby"):
+            raise BackupError("this cluster is on standby; see `windlass volumes take-over`")
         passphrase, keys = await asyncio.to_thread(self._secrets)
         path = self._directory / now.astimezone(UTC).strftime(NAME)
         summary = await save_backup(self._store, path, self._clock, passphrase=passphrase, keys=keys)

@@ -54,6 +54,7 @@ def reader(hour, repositories=(), backups=()):
         (3, [repository(schedule="@hourly")], [backup("Succeeded")], ["BackupAge", "BackupOverdue"]),
         (3, [repository(schedule="@hourly")], [backup("Succeeded"), backup("Pending")], ["BackupAge", "BackupOverdue"]),
         (3, [repository(schedule="@hourly")], [backup("Succeeded"), backup("Running")], ["BackupAge"]),
+        (3, [repository(schedule="@hourly", claimSelector={"matchLabels": {"a": "b"}})], [], ["BackupMissing"]),
         (3, [repository(schedule="@hourly", suspend=True)], [backup("Succeeded")], ["BackupAge"]),
         (1, [repository(schedule="@hourly")], [backup("Succeeded", 23)], ["BackupAge", "BackupFromFuture"]),
         (

@@ -257,10 +257,11 @@ def test_a_drill_shares_nothing_with_the_original(objects, routes):
 
 @pytest.mark.parametrize(("destination", "nodes"), [("0000F40A", 1), ("000200C0", 0)])
 def test_a_drill_on_the_originals_machine_gets_a_network_namespace(objects, routes, destination, nodes):
-    routes.write_text(f"Iface Destination\nbridge {destination}\n")
+    routes.write_text(f"Iface Destination\nbridge {destination}\nnodes 0000580A\n")
     options = {"nodes": 0, "port": 6443}
     isolate(objects, {}, options)
     assert (options["nodes"], options["port"] != 6443) == (nodes, bool(nodes))
+    assert options.get("underlay") == ("10.88.1.0/24" if nodes else None)
 
 
 @pytest.mark.parametrize("damage", [{STATUS: "["}, {STATUS: '{"claim": 1, "pointInTime": "now"}'}, {NAME: "a/b"}])

@@ -1,5 +1,6 @@
 """Chooses the cluster's backup that is restored, and the backups of volumes that belong to it. Pure."""
 
+from collections import defaultdict
 from collections.abc import Sequence
 from dataclasses import dataclass
 from datetime import datetime
@@ -28,19 +29,18 @@ def choose(snapshots: Sequence[Snapshot], wanted_id: str, standby: str, now: dat
     matching = [snapshot for snapshot in cluster_backups(snapshots) if snapshot.id.startswith(wanted_id)]
     if not matching:
         raise BackupError(f"the repository has no backup of a cluster {wanted_id}".strip())
-    origins = {origin_of(snapshot.tags[CLUSTER]): snapshot for snapshot in matching}
-    choices = [_choose_within(origin, matching, snapshots, standby, now) for origin in origins]
+    by_origin = defaultdict(list)
+    for snapshot in matching:
+        by_origin[origin_of(snapshot.tags[CLUSTER])].append(snapshot)
+    choices = [_choose_among(related, snapshots, standby, now) for related in by_origin.values()]
     if len(choices) > 1:
         listed = ", ".join(_describe(choice.snapshot) for choice in choices)
         raise BackupError(f"the repository has several clusters. Give the latest backup of one as --snapshot: {listed}")
     return choices[0]
 
 
-def _choose_within(
-    origin: str, matching: Sequence[Snapshot], snapshots: Sequence[Snapshot], standby: str, now: datetime
-) -> Choice:
-    related = [snapshot for snapshot in matching if origin_of(snapshot.tags[CLUSTER]) == origin]
-    writer = current_writer(origin, snapshots)
+def _choose_among(related: Sequence[Snapshot], snapshots: Sequence[Snapshot], standby: str, now: datetime) -> Choice:
+    writer = current_writer(related[0].tags[CLUSTER], snapshots)
     if not any(map(line_of(writer, snapshots).has, related)):
         writer = recorded_writer(related[-1].tags[CLUSTER], snapshots)
     line = line_of(writer, snapshots)

@@ -24,6 +24,8 @@ INHERITED_FILE = "inherited.json"
 OUTWARD_SECTIONS = ("windlass-network-acme", "windlass-network-loadbalancer")
 """They order certificates with the original's account, and announce its addresses."""
 DEFAULT_POD_RANGE = "10.244.0.0/16"
+UNDERLAYS = ipaddress.IPv4Network("10.88.0.0/16")
+"""The links of `windlass up --nodes`."""
 ROUTES = "/proc/net/route"
 
 
@@ -79,12 +81,16 @@ def _detach_storage(objects: Objects) -> Iterator[str]:
 
 def _avoid_original(options: Obj) -> Iterator[str]:
     """Both clusters have the same addresses for pods and Services, so they cannot share a network namespace."""
+    routes = list(_routed_addresses())
     ranges = [ipaddress.ip_network(text) for text in options.get("cluster_cidrs") or [DEFAULT_POD_RANGE]]
-    if not options.get("nodes") and not any(route in pods for route in _routed_addresses() for pods in ranges):
+    if not options.get("nodes") and not any(route in pods for route in routes for pods in ranges):
         return
+    underlay = next(
+        subnet for subnet in UNDERLAYS.subnets(new_prefix=24) if not any(route in subnet for route in routes)
+    )
     with socket.create_server(("127.0.0.1", 0)) as probe:
         port = probe.getsockname()[1]
-    options |= {"nodes": 1, "underlay": "", "port": port, "ingress": "", "store": "sqlite"}
+    options |= {"nodes": 1, "underlay": str(underlay), "port": port, "ingress": "", "store": "sqlite"}
     yield "this machine may run the original, so the drill's node is a network namespace, which reaches no other machine"
 
 

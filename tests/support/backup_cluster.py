@@ -9,11 +9,12 @@ from datetime import datetime, timedelta
 
 from tests.support.pods import pod_manifest
 from tests.support.volume_moves import CLAIM_SPEC, mounting
-from windlass_backups.commands.take_over import read_writer, take_over_repositories
+from windlass_backups.commands.take_over import take_over_repositories
 from windlass_backups.names import BACKUPS, GROUP, RESTORES, phase_of
 from windlass_backups.restic.errors import ResticError
 from windlass_backups.restic.repository import Listing, Snapshot
 from windlass_backups.tags import tags_of
+from windlass_backups.writers.home import read_writer
 from windlass_backups.writers.identity import STANDBY
 from windlass_backups.writers.line import line_of
 

@@ -44,7 +44,7 @@ def register_controllers() -> Sequence[ControllerRegistration]:
 def _build_home_recorder(server: Any) -> Any:
     from windlass_backups.writers.home import HomeRecorder  # noqa: PLC0415
 
-    return server.data_dir and HomeRecorder(server.data_dir)
+    return server.data_dir and HomeRecorder(server, server.data_dir)
 
 
 @hookimpl

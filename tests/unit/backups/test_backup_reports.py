@@ -91,7 +91,14 @@ def test_repository_reports_a_failed_or_overdue_check():
     (failed,) = examine_repository(repository({"conditions": [condition]}), reader(5))
     assert failed.cause == "The repository's last check failed (Damaged): a pack is missing."
     assert list(examine_repository(repository(), reader(4))) == []
+    assert list(examine_repository(repository(checkSchedule=""), reader(9))) == []
     assert [problem.reason for problem in examine_repository(repository(), reader(5))] == ["BackupCheckOverdue"]
+
+
+async def test_a_repository_that_a_fast_clock_has_dated_can_be_overdue():
+    dated = repository(schedule="@hourly")
+    dated["metadata"]["creationTimestamp"] = "2026-01-02T00:00:00Z"
+    assert "BackupOverdue" in [problem.reason async for problem in examine_claim(CLAIM, reader(5, [dated]))]
 
 
 def test_a_check_in_the_future_is_reported():

@@ -44,6 +44,10 @@ def test_a_schedule_does_not_push_out_manual_backups_or_those_of_a_former_claim(
     assert kept(backups) == ["03-04T12:27", "03-04T12:28", "03-04T12:30"]
 
 
+def test_a_manual_backup_does_not_take_the_place_of_a_scheduled_one():
+    assert kept([backup(0, is_scheduled=False), backup(1), backup(2)]) == ["03-04T12:29", "03-04T12:30"]
+
+
 def test_a_backup_from_the_future_does_not_replace_the_latest():
     assert kept([backup(-60), backup(0), backup(1)]) == ["03-04T12:30", "03-04T13:30"]
 

@@ -3,14 +3,13 @@
 import shutil
 from datetime import UTC, datetime, timedelta
 from types import SimpleNamespace
-from unittest.mock import AsyncMock
 
 import pytest
 
 from windlass.errors import BackupError
 from windlass_backups.cluster.choosing import choose
 from windlass_backups.cluster.snapshots import REPOSITORY, SEQUENCE
-from windlass_backups.controllers.writer import notice_copy
+from windlass_backups.controllers.writer import establish_writer
 from windlass_backups.restic.repository import Snapshot
 from windlass_backups.tags import CLUSTER
 from windlass_backups.writers import home
@@ -69,6 +68,7 @@ def test_what_the_original_writes_after_a_takeover_is_not_inherited(history):
     standby = ORIGINAL.successor(STANDBY)
     history.save("meanwhile", ORIGINAL)
     assert history.replaced(ORIGINAL, standby) == [False, False]
+    assert not line_of(ORIGINAL, history).needs_record
     second = history.take_over(standby, hour=-24)  # its clock is slow
     history.save("late", ORIGINAL)
     assert history.replaced(ORIGINAL, second) == [True, False]
@@ -145,36 +145,42 @@ def data_dir(tmp_path):
     return tmp_path / "original"
 
 
-def test_a_copy_of_the_data_directory_is_noticed_but_not_a_rename(data_dir, tmp_path, monkeypatch):
-    assert not home.is_copy(data_dir)
-    home.HomeRecorder(data_dir)._record_once()
-    copy = shutil.copytree(data_dir, tmp_path / "copy")
-    home.HomeRecorder(copy)._record_once()
-    renamed = data_dir.rename(tmp_path / "renamed")
-    assert (home.is_copy(copy), home.is_copy(renamed)) == (True, False)
+class Copy:
+    """A cluster whose API has only the writer's ConfigMap."""
+
+    def __init__(self, data_dir, writer=ORIGINAL, *, initialized=True):
+        self.data_dir, self.stored = data_dir, writer.to_config_map()
+        self.client = self.clock = self
+        self.reader = self.repositories = SimpleNamespace(list=lambda *_: [{"status": {"initialized": initialized}}])
+
+    async def get(self, *_arguments):
+        return self.stored
+
+    async def apply(self, _resource, config_map, **_options):
+        self.stored = config_map
+
+    def writer(self):
+        return Writer.of(self.stored, {})
+
+    async def start_api_server(self):
+        await home.HomeRecorder(self, self.data_dir).check()
+        return self.writer()
+
+
+async def test_a_copy_of_the_data_directory_is_put_on_standby_once_but_not_a_renamed_one(data_dir, tmp_path):
+    assert await Copy(data_dir).start_api_server() == ORIGINAL
+    used, drill = (shutil.copytree(data_dir, tmp_path / name) for name in ("used", "drill"))
+    assert await Copy(data_dir.rename(tmp_path / "renamed")).start_api_server() == ORIGINAL
+    assert (await Copy(used).start_api_server()).standby == STANDBY
+    assert await Copy(used).start_api_server() == ORIGINAL
+    assert (await Copy(drill, ORIGINAL.successor(DRILL)).start_api_server()).standby == DRILL
+
+
+async def test_the_manager_of_a_copy_without_backups_becomes_an_unrelated_writer(data_dir, tmp_path, monkeypatch):
+    home.record_home(data_dir)
     (tmp_path / "machine-id").write_text("another machine")
     monkeypatch.setattr(home, "MACHINE_ID", tmp_path / "machine-id")
-    assert home.is_copy(renamed)
-
-
-async def writer_after_start(data_dir, monkeypatch, writer=ORIGINAL, *, initialized=True):
     monkeypatch.setenv("WINDLASS_DATA_DIR", str(data_dir))
-    apply = AsyncMock()
-    cluster = SimpleNamespace(
-        writer=lambda: Writer.of(apply.call_args.args[1], {}) if apply.called else writer,
-        client=SimpleNamespace(apply=apply),
-        repositories=SimpleNamespace(list=lambda: [{"status": {"initialized": initialized}}]),
-    )
-    await notice_copy(cluster, "certificate")
-    return cluster.writer()
-
-
-async def test_a_copy_starts_on_standby_once(data_dir, tmp_path, monkeypatch):
-    home.record_home(data_dir)
-    used, unused, drill = (shutil.copytree(data_dir, tmp_path / name) for name in ("used", "unused", "drill"))
-    assert await writer_after_start(data_dir, monkeypatch) == ORIGINAL
-    assert (await writer_after_start(used, monkeypatch)).standby == STANDBY
-    assert await writer_after_start(used, monkeypatch) == ORIGINAL
-    assert (await writer_after_start(drill, monkeypatch, ORIGINAL.successor(DRILL))).standby == DRILL
-    unrelated = await writer_after_start(unused, monkeypatch, initialized=False)
-    assert (origin_of(unrelated.id) == ORIGINAL.id, unrelated.standby) == (False, "")
+    cluster = Copy(data_dir, initialized=False)
+    await establish_writer(cluster, "certificate")
+    assert (origin_of(cluster.writer().id) == ORIGINAL.id, cluster.writer().standby) == (False, "")

@@ -16,9 +16,10 @@ from windlass.errors import BackupError
 from windlass.plugin.hostfs.files import read_or_empty, write_atomically
 from windlass_backups.cluster.snapshots import PASSPHRASE_VARIABLE, WINDLASS
 from windlass_backups.commands.credentials import credential_options
-from windlass_backups.commands.take_over import read_writer, take_over_repositories
+from windlass_backups.commands.take_over import take_over_repositories
 from windlass_backups.restic.locations import PASSWORD
 from windlass_backups.restic.repository import Repository, Snapshot
+from windlass_backups.writers.home import read_writer
 from windlass_backups.writers.identity import DRILL, EXPLANATIONS, STANDBY
 
 STEP_SECONDS = 3600

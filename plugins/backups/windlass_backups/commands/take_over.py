@@ -5,14 +5,14 @@ import asyncio
 import click
 
 from windlass import Obj, WindlassError
-from windlass.apis.resources import CONFIGMAPS, NAMESPACES
 from windlass.client import Client
 from windlass.commands import Seconds
 from windlass.objects import find_condition
 from windlass_backups.commands import session
-from windlass_backups.lookups import find, items
-from windlass_backups.names import REPOSITORIES, SECRET_NAMESPACE
-from windlass_backups.writers.identity import CONDITION, CONFIG_MAP, DRILL, REPLACED, Writer
+from windlass_backups.lookups import items
+from windlass_backups.names import REPOSITORIES
+from windlass_backups.writers.home import read_writer, store_writer
+from windlass_backups.writers.identity import CONDITION, DRILL, REPLACED
 
 
 @click.command("take-over")
@@ -37,7 +37,7 @@ async def take_over_repositories(client: Client, timeout_seconds: float, *, forc
         )
     repositories = await items(client, REPOSITORIES)
     if writer.standby or any(_condition(found, CONDITION).get("reason") == REPLACED for found in repositories):
-        await client.apply(CONFIGMAPS, writer.successor().to_config_map(), field_manager="windlass-backups")
+        await store_writer(client, writer.successor())
     else:
         click.echo("this cluster is not on standby, and no other has replaced it", err=True)
     failures = []
@@ -55,12 +55,6 @@ async def take_over_repositories(client: Client, timeout_seconds: float, *, forc
             click.echo(f"backuprepository/{name}: this cluster writes its backups")
     if failures:
         raise WindlassError("\n".join(failures))
-
-
-async def read_writer(client: Client) -> Writer:
-    """Return the cluster's identity in its repositories."""
-    config_map = await find(client, CONFIGMAPS, CONFIG_MAP, SECRET_NAMESPACE)
-    return Writer.of(config_map, await client.get(NAMESPACES, SECRET_NAMESPACE))
 
 
 def _condition(repository: Obj, condition_type: str) -> Obj:

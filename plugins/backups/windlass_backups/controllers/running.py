@@ -10,7 +10,7 @@ from windlass_backups.controllers.metrics import exporting
 from windlass_backups.controllers.repositories import Repositories
 from windlass_backups.controllers.restores import Restores
 from windlass_backups.controllers.schedules import Schedules
-from windlass_backups.controllers.writer import notice_copy
+from windlass_backups.controllers.writer import establish_writer
 
 
 class BackupController:
@@ -23,7 +23,7 @@ class BackupController:
     async def run(self) -> None:
         """Run until cancelled."""
         await self._cluster.wait_synced()
-        await notice_copy(self._cluster, self._root_ca)
+        await establish_writer(self._cluster, self._root_ca)
         with exporting(self._cluster):
             async with asyncio.TaskGroup() as group:
                 for loop in (Repositories, Schedules, Backups, Restores):

@@ -3,19 +3,16 @@
 import asyncio
 import os
 import tempfile
-import uuid
 from collections.abc import Sequence
 from dataclasses import replace
 from pathlib import Path
 
 from windlass import Obj
-from windlass.apis.resources import CONFIGMAPS
 from windlass.plugin.hostfs.files import read_or_empty
-from windlass_backups.controllers.cluster import Cluster, status_of
+from windlass_backups.controllers.cluster import Cluster
 from windlass_backups.names import REPOSITORIES
 from windlass_backups.restic.repository import LOCK_WAIT_SECONDS, Repository, Snapshot
-from windlass_backups.writers.home import is_copy, record_home
-from windlass_backups.writers.identity import STANDBY, Writer
+from windlass_backups.writers.home import notice_copy, read_writer
 from windlass_backups.writers.line import Line, line_of
 
 POLL_SECONDS = 0.1
@@ -28,20 +25,12 @@ def own_data_dir(root_ca: str) -> Path | None:
     return Path(data_dir) if is_own else None
 
 
-async def notice_copy(cluster: Cluster, root_ca: str) -> None:
-    """Give a cluster whose data directory is a copy an identity of its own. Call it before the loops start."""
-    data_dir = await asyncio.to_thread(own_data_dir, root_ca)
-    if data_dir is None or not await asyncio.to_thread(is_copy, data_dir):
-        return
-    former = cluster.writer()
-    if not former.standby:
-        is_used = any(status_of(repository).get("initialized") for repository in cluster.repositories.list())
-        # Without backups there is nothing to take over, and the original may start to use the same repository.
-        writer = former.successor(STANDBY) if is_used else Writer(str(uuid.uuid4()))
-        await cluster.client.apply(CONFIGMAPS, writer.to_config_map(), field_manager="windlass-backups")
-        while cluster.writer() == former:
-            await cluster.clock.sleep(POLL_SECONDS)
-    await asyncio.to_thread(record_home, data_dir)
+async def establish_writer(cluster: Cluster, root_ca: str) -> None:
+    """Notice a copy, and wait until the cache has the cluster's identity. Call it before the loops start."""
+    if data_dir := await asyncio.to_thread(own_data_dir, root_ca):
+        await notice_copy(cluster.client, data_dir, cluster.repositories.list())
+    while cluster.writer() != await read_writer(cluster.client):
+        await cluster.clock.sleep(POLL_SECONDS)
 
 
 async def enter(cluster: Cluster, repository: Obj, restic: Repository, snapshots: Sequence[Snapshot]) -> Line:

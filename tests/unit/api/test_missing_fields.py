@@ -18,10 +18,15 @@ def paths_in(value, path=()):
         yield from paths_in(member, (*path, key))
 
 
+def is_own_variant(seed):
+    """Leave out the sampled ones, which repeat the variants of a pod in each template."""
+    return seed.role == "variants" and seed.sample == 1
+
+
 def variants_of(kind):
     """Yield a kind's valid objects, each with the paths that it is the first to have."""
     seen = set()
-    for edits in [(), *(seed.context + seed.edits for seed in kind.seeds if seed.role == "variants")]:
+    for edits in [(), *(seed.context + seed.edits for seed in kind.seeds if is_own_variant(seed))]:
         obj = edited(kind.base, edits)
         fresh = [path for path in paths_in(obj) if path not in seen]
         seen.update(fresh)

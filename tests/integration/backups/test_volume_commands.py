@@ -153,7 +153,7 @@ def test_commands_reject_what_they_cannot_do_and_select_only_what_was_named(user
     assert "apply only to a new claim" in user("volumes restore data-db-0 --to log-db-0 --overwrite --lazy").err
     assert "either a claim or --from-node" in user(f"volumes move data-db-0 --from-node {node}").err
     assert user.ok("volumes move --from-node small") == "node/small has no volume of a claim\n"
-    assert "is not the old copy" in user(f"volumes discard {volume_of(user)}").err
+    assert "is not the old copy" in user.run("volumes discard", volume_of(user)).err
     user.create(claim("unbound"))
     assert "cannot be moved" in user("volumes move unbound").err
     user.cluster.delete("backuprepositories", "main")

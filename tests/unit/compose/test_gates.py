@@ -1,5 +1,6 @@
 """What keeps a gate closed, in states that a simulated cluster does not reach."""
 
+import json
 from datetime import UTC, datetime
 
 import pytest
@@ -82,7 +83,10 @@ def test_a_task_waits_for_the_pod_of_its_previous_run():
     assert (plan.delete, decision(plan)) == (old, GATE_WAITING)
 
 
-@pytest.mark.parametrize("text", ["{", "1", "[1]", "[{}]"])
+DEPENDENCY = dict.fromkeys(("service", "kind", "name", "revision", "required"), "a") | {"condition": "service_started"}
+
+
+@pytest.mark.parametrize("text", ["{", "1", "[1]", "[{}]", json.dumps([DEPENDENCY] * 2)])
 def test_an_invalid_annotation_is_reported(text):
     workloads = workloads_of(db={"image": "db:1", "volumes": ["/data"]})
     workloads[0]["metadata"]["annotations"][DEPENDS_ON] = text

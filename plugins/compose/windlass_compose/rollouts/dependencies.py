@@ -62,7 +62,7 @@ class Observed:
 def unmet_dependencies(workload: Obj, observed: Observed) -> Iterator[Obstacle]:
     """Yield what a workload waits for. As in Compose, it goes on without an optional dependency that has failed."""
     try:
-        dependencies = [_parse(entry) for entry in json.loads(annotations_of(workload).get(DEPENDS_ON, "[]"))]
+        dependencies = _parse_all(annotations_of(workload).get(DEPENDS_ON, "[]"))
     except (ValueError, TypeError, LookupError, RecursionError):
         yield Obstacle(f"the annotation {DEPENDS_ON} is invalid; apply the Compose file again", is_failure=True)
         return
@@ -76,6 +76,14 @@ def unmet_dependencies(workload: Obj, observed: Observed) -> Iterator[Obstacle]:
             yield Obstacle(f"waiting for service {dependency.service} to {dependency.goal}{absence}")
         elif dependency.required:
             yield Obstacle(f"service {dependency.service}, which it depends on, {failure}", is_failure=True)
+
+
+def _parse_all(text: str) -> list[Dependency]:
+    """Raises ValueError for a repeated workload, whose pods would be checked each time."""
+    dependencies = [_parse(entry) for entry in json.loads(text)]
+    if len({dependency.workload for dependency in dependencies}) < len(dependencies):
+        raise ValueError("a workload is listed twice")
+    return dependencies
 
 
 def _parse(entry: Obj) -> Dependency:

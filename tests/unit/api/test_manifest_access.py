@@ -69,7 +69,15 @@ async def test_an_authorizer_that_cannot_list_its_rules_may_allow_the_objects(ap
     assert (await send(api, "anything", **EVE)).status == 200
 
 
-async def test_a_deleted_file_stands_for_its_whole_set(converter, api):
+@pytest.mark.usefixtures("converter")
+async def test_files_with_one_name_are_not_converted_as_one(api):
+    part = '--cut\r\nContent-Disposition: form-data; name="file"; filename="same"\r\n\r\nanything\r\n'
+    answer = await send(api, f"{part}{part}--cut--\r\n", headers={"content-type": "multipart/form-data; boundary=cut"})
+    assert (answer.status, "the same name" in answer.json["message"]) == (400, True)
+
+
+@pytest.mark.usefixtures("converter")
+async def test_a_deleted_file_stands_for_its_whole_set(api):
     await send(api, NAMESPACE)
     await send(api, "anything")
     await send(api, config_map("converted"), config_map("earlier"), query="applySet=converted&namespace=shop")

@@ -19,7 +19,7 @@ from tests.unit.api.test_manifest_pruning import (
     workload,
 )
 from tests.unit.api.test_manifests import CRD, NAMESPACE, allow, config_map, send
-from windlass.errors import UnavailableError
+from windlass.errors import ConflictError, ErrorDetails, FieldError, UnavailableError
 from windlass_api.manifests.applyset import CREATED, MARK, PART_OF, RECORDS, ApplySet
 from windlass_api.manifests.subrequests import Subrequests
 
@@ -215,6 +215,24 @@ async def test_another_field_manager_can_edit_the_files(api):
     assert await submit(api, ANCHOR, web(), query=f"{PRUNE}&fieldManager=ci") == {"old": "pruned"}
 
 
+async def test_another_field_manager_does_not_share_the_labels_of_a_set(api):
+    await submit(api, ANCHOR, query=APP)
+    await submit(api, ANCHOR, query="fieldManager=other")
+    entries = (await api.get(f"{MAPS}/anchor"))["metadata"]["managedFields"]
+    assert [entry["manager"] for entry in entries if PART_OF in json.dumps(entry)] == ["windlass-apply"]
+
+
+async def test_a_conflict_in_unknown_words_is_not_forced(api, intercept):
+    async def conflict(request):
+        if request.method == "PATCH" and ("force", "true") not in request.params:
+            cause = FieldError(".data.key", "owned by somebody", "FieldManagerConflict")
+            raise ConflictError("an aggregated API's conflict", details=ErrorDetails(causes=(cause,)))
+
+    intercept(conflict)
+    assert (await send(api, ANCHOR, query=APP)).status == 409
+    assert not await exists(api, "anchor")
+
+
 async def test_changing_the_object_of_other_files_is_reported(api):
     await submit(api, ANCHOR, query="applySet=other")
     assert await warnings(api, ANCHOR, query=APP) == ""
@@ -280,6 +298,12 @@ async def test_files_that_match_two_applications_equally_prune_neither(api):
     assert "too little in common" in await rejection(api, config_map("a"), config_map("b"))
 
 
+async def test_an_object_of_another_set_is_not_something_in_common(api):
+    await submit(api, ANCHOR, query="applySet=other")
+    await submit(api, config_map("first"), query=APP)
+    assert "default/first" in await rejection(api, ANCHOR)
+
+
 async def test_data_that_is_kept_anyway_does_not_stop_other_files(api):
     await submit(api, CLAIM)
     assert await warnings(api, ANCHOR) == ""
@@ -331,7 +355,6 @@ async def test_what_0_3_0_adopted_is_released(api, seconds, is_applied_again):
 
 
 async def test_a_node_is_never_assumed_to_be_created(api):
-    await api.ok("POST", "/api/v1/nodes", {"metadata": {"name": "node"}})
     await apply_as_0_3_0(api, "/api/v1/nodes", manifest("v1", "Node", "node", OURS))
     assert await submit(api, method="DELETE") == {"node": "kept"}
 
@@ -357,11 +380,11 @@ async def test_two_applications_of_0_3_0_stay_apart(api):
 
 
 @pytest.mark.parametrize("namespace", ["default", "shop"])
-@pytest.mark.parametrize("name", ["..", "a/b", "%"])
-async def test_an_odd_owner_reference_does_not_stop_pruning(api, namespace, name):
+async def test_odd_owner_references_do_not_stop_pruning(api, namespace):
     await submit(api, ANCHOR, NAMESPACE, config_map("old"), manifest("v1", "Node", "node"))
-    owner = {"ownerReferences": [{"apiVersion": "v1", "kind": "ConfigMap", "name": name, "uid": "1"}]}
-    claim = {"metadata": {"name": "odd", **owner}, "spec": CLAIM_SPEC}
+    odd = [("ConfigMap", ".."), ("ConfigMap", "a/b"), ("ConfigMap", "%"), ("Unknown", "name")]
+    owners = [{"apiVersion": "v1", "kind": kind, "name": name, "uid": name} for kind, name in odd]
+    claim = {"metadata": {"name": "odd", "ownerReferences": owners}, "spec": CLAIM_SPEC}
     await api.ok("POST", f"/api/v1/namespaces/{namespace}/persistentvolumeclaims", claim)
     assert await submit(api, ANCHOR, NAMESPACE) == {"old": "pruned", "node": "pruned"}
 
@@ -372,6 +395,40 @@ async def test_a_claim_in_another_namespace_has_no_say(api, intercept):
     await api.ok("POST", "/api/v1/namespaces/shop/persistentvolumeclaims", claim)
     intercept(failing(lambda request: "/namespaces/shop/" in request.path))
     assert await submit(api, ANCHOR, NAMESPACE) == {"old": "pruned", "node": "pruned"}
+
+    async def note(request):
+        paths.append(request.path)
+
+    paths = []
+    intercept(note)
+    await submit(api, ANCHOR, NAMESPACE, config_map("old"))
+    await submit(api, ANCHOR, NAMESPACE)
+    assert not [path for path in paths if "/namespaces/shop/" in path]
+
+
+async def test_nothing_is_pruned_while_a_group_of_the_set_is_unavailable(api, intercept):
+    await submit(api, ANCHOR, web(), config_map("old"))
+    intercept(failing(lambda request: request.path == "/apis/apps/v1"))
+    answer = await send(api, ANCHOR, query=PRUNE)
+    assert (answer.status, await exists(api, "old")) == (503, True)
+    assert "warnings" not in answer.json["results"][-1]
+    intercept(failing(lambda request: request.path == "/apis/batch/v1"))
+    assert await submit(api, ANCHOR) == {"web": "pruned", "old": "pruned"}
+
+
+async def test_an_object_with_an_owner_is_kept_with_the_secret_that_it_uses(api):
+    secret = manifest("v1", "Secret", "used", immutable=True)
+    spec = json.loads(workload("ReplicaSet", "any", "used"))["spec"]["template"]["spec"]
+    await submit(api, ANCHOR, secret, manifest("v1", "Pod", "adopted", spec=spec))
+    owner = owned_by(await api.get(f"{MAPS}/anchor"))
+    await api.patch("/api/v1/namespaces/default/pods/adopted", {"metadata": owner})
+    assert await submit(api, ANCHOR) == {"adopted": "kept", "used": "kept"}
+
+
+async def test_deleting_a_whole_set_takes_no_manifests(api):
+    await submit(api, ANCHOR, config_map("more"))
+    assert (await send(api, ANCHOR, query=PRUNE, method="DELETE")).status == 400
+    assert await exists(api, "anchor")
 
 
 async def test_nothing_is_pruned_while_an_owner_of_data_cannot_be_read(api, intercept):
@@ -442,6 +499,15 @@ async def test_projects_of_0_3_0_keep_their_objects(api):
     assert (await api.get(f"{MAPS}/data"))["metadata"]["uid"] == uid
     deleted = await submit(api, query=project("my_app", PRUNE), method="DELETE")
     assert deleted == dict.fromkeys(("data", "web", "old"), "deleted")
+
+
+async def test_a_project_with_other_services_does_not_get_the_data(api):
+    data = member("shop")
+    await submit(api, data, web("first"), query=project("shop"))
+    assert "other services" in await rejection(api, data, web("second"), query=project("shop"))
+    await api.ok("DELETE", f"{DEPLOYMENTS}/first")
+    query = project("shop", PRUNE, selector="service in (first)")
+    assert await submit(api, query=query, method="DELETE") == {"data": "deleted"}
 
 
 async def test_deleting_a_project_leaves_another_with_its_name(api):

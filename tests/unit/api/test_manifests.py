@@ -236,6 +236,22 @@ async def test_dry_run_authorizes_custom_resources_of_a_new_crd(api):
     assert (answer.status, actions(answer)[1]) == (403, ("Widget", "failed"))
 
 
+async def test_a_dry_run_checks_a_custom_resource_against_its_own_version(api):
+    schema = "schema: {openAPIV3Schema: {type: object}}"
+    others = f"  - {{name: v2, served: true, storage: false, {schema}}}\n"
+    others += f"  - {{name: v3, served: false, storage: false, {schema}}}\n"
+    documents = (CRD + others, NAMESPACE, *(widget().replace("/v1", version) for version in ("/v1", "/v2", "/v3")))
+    results = (await send(api, *documents, query="dryRun=All")).json["results"][2:]
+    assert [result.get("error", {}).get("code") for result in results] == [None, 422, 400]
+    assert 'no kind "Widget"' in results[2]["error"]["message"]
+
+
+async def test_a_dry_run_reports_that_custom_resources_are_turned_off(api, monkeypatch):
+    monkeypatch.setattr(type(api.server.registries.sources), "declared_by", lambda *_: [])
+    answer = await send(api, CRD, NAMESPACE, widget(), query="dryRun=All")
+    assert "custom resources are turned off" in answer.json["message"]
+
+
 async def test_curl_without_data_binary_gets_a_hint(api):
     answer = await send(api, config_map().replace("\n", ""))
     assert (answer.status, "--data-binary" in answer.json["message"]) == (400, True)

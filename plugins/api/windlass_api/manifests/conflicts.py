@@ -27,10 +27,9 @@ _OWNER = re.compile(r'conflict with "(?P<name>.*?)"(?P<scale> with subresource "
 def takeover_warnings(error: ApiError, *, overrides_edits: bool) -> list[str] | None:
     """Return a warning per editor if the file wins a conflict, otherwise None. The labels of its ApplySet always win."""
     by_owner = _by_owner(error)
-    is_conflict = any(cause.reason == CAUSE for cause in error.details.causes)
-    if not is_conflict or not all(
-        overrides_edits and owner["update"] and owner["name"] in EDITORS for owner, _ in by_owner
-    ):
+    causes = error.details.causes
+    edits = {owner.string for owner, _ in by_owner if overrides_edits and owner["update"] and owner["name"] in EDITORS}
+    if not causes or not all(_is_of_record(cause) or cause.message in edits for cause in causes):
         return None
     return [f"the file replaces what {EDITORS[owner['name']]} had set: {fields}" for owner, fields in by_owner]
 
@@ -51,9 +50,13 @@ def conflict_hints(error: ApiError) -> Iterator[str]:
 def _by_owner(error: ApiError) -> list[tuple[re.Match[str], str]]:
     causes: dict[str, list[FieldError]] = {}
     for cause in error.details.causes:
-        if cause.reason == CAUSE and cause.field.removeprefix(".metadata.labels.") not in RECORDS:
+        if cause.reason == CAUSE and not _is_of_record(cause):
             causes.setdefault(cause.message, []).append(cause)
     return [(owner, _listed(found)) for message, found in causes.items() if (owner := _OWNER.fullmatch(message))]
+
+
+def _is_of_record(cause: FieldError) -> bool:
+    return cause.reason == CAUSE and cause.field.removeprefix(".metadata.labels.") in RECORDS
 
 
 def _listed(causes: list[FieldError]) -> str:

@@ -138,8 +138,6 @@ class MemberSearch:
         try:
             pages = [await self._subrequests.get(path_of(resource), params)]
         except ForbiddenError:
-            if not resource.namespaced:
-                raise
             pages = [await self._subrequests.get(path_of(resource, name), params) for name in sorted(self._namespaces)]
         return [obj for page in pages for obj in page.get("items") or ()]
 

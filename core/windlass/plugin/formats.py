@@ -56,7 +56,7 @@ class Conversion:
     """Identifies a project, which is then rejected if it would overwrite another one's objects. All keys are optional.
 
     Two projects are the same if their `content` is equal. Otherwise the first of `name`, `repository` and `directory`
-    that both have decides. `label` is the `KEY=VALUE` of all its objects, and `selector` matches some of its workloads.
+    that both have decides. `label` is the `KEY=VALUE` of all its objects, and `selector` is `KEY in (...)` for its workloads.
     """
 
 

@@ -29,7 +29,7 @@ def origin_of(project: Project, request: FormatRequest, manifests: Sequence[Obj]
         "content": digest_of(manifests) if manifests else "",
         "name": name if _has_chosen_name(project, request) else "",
     }
-    if request.is_deletion and 0 < len(services) <= MAX_SELECTED_SERVICES:
+    if 0 < len(services) <= MAX_SELECTED_SERVICES:
         origin["selector"] = f"{SERVICE_LABEL} in ({','.join(map(service_label_value, services))})"
     if request.is_local:
         origin |= {"repository": _repository(project.directory), "directory": digest_of(project.directory)}

@@ -129,6 +129,14 @@ def test_a_repository_identifies_a_project(cluster):  # noqa: F811
     assert "another directory or repository" in error_of("apply", "-f", "ci/work")
 
 
+def test_profiles_without_a_common_service_are_one_project(cluster):  # noqa: F811
+    services = "".join(f"  {name}: {{image: db, profiles: [{name}], volumes: ['data:/data']}}\n" for name in ("a", "b"))
+    write("stages/compose.yaml", f"services:\n{services}volumes: {{data: {{}}}}")
+    for profile in ("a", "b"):
+        run("apply", "-f", "stages", "-O", f"profile={profile}", "--prune")
+    assert names(cluster, "deployments", "stages") == {"a", "b"}
+
+
 def test_projects_at_one_path_stay_apart(cluster):  # noqa: F811
     write("runner/compose.yaml", database("blog-db"))
     run("apply", "-f", "runner")

@@ -252,6 +252,12 @@ async def test_a_dry_run_reports_that_custom_resources_are_turned_off(api, monke
     assert "custom resources are turned off" in answer.json["message"]
 
 
+async def test_only_a_crd_defines_a_kind(api):
+    lookalike = CRD.replace("apiextensions.k8s.io/v1", "v1").replace("CustomResourceDefinition", "ConfigMap")
+    answer = await send(api, lookalike, widget(), method="DELETE")
+    assert actions(answer) == [("Widget", "failed"), ("ConfigMap", "absent")]
+
+
 async def test_curl_without_data_binary_gets_a_hint(api):
     answer = await send(api, config_map().replace("\n", ""))
     assert (answer.status, "--data-binary" in answer.json["message"]) == (400, True)

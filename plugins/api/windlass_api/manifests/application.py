@@ -77,11 +77,8 @@ def significance_of(identity: Identity) -> Significance:
     return _SIGNIFICANCE.get(identity.group_kind, Significance.SUPPORT)
 
 
-def recognize(
-    wanted: Collection[Identity], members: Mapping[Identity, Obj], *, is_confirmed: bool
-) -> tuple[Application, bool]:
+def recognize(files: Application, members: Mapping[Identity, Obj], *, is_confirmed: bool) -> tuple[Application, bool]:
     """Return the application of some files, and whether it exists. `members` are their objects that are in the set."""
-    files = _outline(wanted)
     recorded = ((identity, Application.of(obj)) for identity, obj in members.items())
     continued = [earlier for identity, earlier in recorded if is_confirmed or _continues(files, earlier, identity)]
     has_unrecorded = any(earlier.has_unrecorded for earlier in continued)
@@ -94,11 +91,13 @@ def recognize(
             return replace(files, id=ranked[0][0], has_unrecorded=has_unrecorded), True
 
 
-def _outline(wanted: Collection[Identity]) -> Application:
+def outline(wanted: Collection[Identity], services: Collection[str]) -> Application:
+    """Return a new application. A project's `services` stand for its workloads, and include those that are turned off."""
     names = {identity: "/".join(identity) for identity in wanted}
+    workloads = [name for identity, name in names.items() if significance_of(identity) is Significance.WORKLOAD]
     return Application(
         short_hash(*sorted(names.values()), length=10),
-        _hashes(name for identity, name in names.items() if significance_of(identity) is Significance.WORKLOAD),
+        _hashes(services or workloads),
         _hashes({identity.namespace for identity in wanted} - {""}),
         max(map(significance_of, wanted), default=Significance.CONTAINER),
         has_unrecorded=False,

@@ -38,6 +38,11 @@ class Origin:
         label, _, project = given.get("label", "").partition("=")
         return cls(record, label, project, parse_label_selector(given.get("selector", "")))
 
+    @property
+    def services(self) -> set[str]:
+        """The values that the selector lists."""
+        return {value for requirement in self.selector.requirements for value in requirement.values}
+
     def other_project(self, obj: Obj) -> str:
         """Return the name in an object's project label if it is another one, otherwise ''."""
         project = labels_of(obj).get(self.label, "")

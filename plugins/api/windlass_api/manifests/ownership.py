@@ -6,7 +6,7 @@ from typing import NamedTuple
 from windlass.apimachinery.types import Obj
 from windlass.errors import ConflictError
 from windlass.objects import labels_of
-from windlass_api.manifests.application import Application, Significance, recognize, significance_of
+from windlass_api.manifests.application import Application, Significance, outline, recognize, significance_of
 from windlass_api.manifests.applyset import (
     APPLICATION,
     MARK,
@@ -42,13 +42,14 @@ class Ownership:
         self.wanted = frozenset(stored)
         self.is_project = bool(origin.record)
         self._origin = origin
-        self._stored = {identity: obj for identity, obj in stored.items() if obj}
+        self._stored = stored
         members = {
             identity: obj
             for identity, obj in self._stored.items()
             if self._is_in_set(obj) and (apply_set.take_over or not self._is_of_other_project(obj))
         }
-        self._application, self.is_recognized = recognize(self.wanted, members, is_confirmed=apply_set.take_over)
+        files = outline(self.wanted, origin.services)
+        self._application, self.is_recognized = recognize(files, members, is_confirmed=apply_set.take_over)
 
     def check(self) -> None:
         """Raise 409 if a project would overwrite another one's objects. Projects may share a namespace."""

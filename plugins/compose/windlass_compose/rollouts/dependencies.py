@@ -79,7 +79,7 @@ def unmet_dependencies(workload: Obj, observed: Observed) -> Iterator[Obstacle]:
 
 
 def _parse_all(text: str) -> list[Dependency]:
-    """Raises ValueError for a repeated workload, whose pods would be checked each time."""
+    """Parse the annotation. Raises ValueError for a repeated workload, whose pods would be checked each time."""
     dependencies = [_parse(entry) for entry in json.loads(text)]
     if len({dependency.workload for dependency in dependencies}) < len(dependencies):
         raise ValueError("a workload is listed twice")

@@ -38,7 +38,7 @@ def test_the_database_survives_the_loss_of_all_machines(tmp_path):
 
         machines("create", 4)
         restored = machines(
-            "run", 4, "volumes", "restore-cluster", moved, *password, "--", "--node-ip", address_of(4)[0]
+            "run", 4, "volumes", "restore-cluster", moved, *password, "--take-over", "--", "--node-ip", address_of(4)[0]
         )
         print(restored.stderr, restored.stdout)
         machines("run", 4, "images", "import", image)

@@ -2,6 +2,7 @@
 
 import asyncio
 import os
+import shlex
 import subprocess
 import tempfile
 from collections.abc import Mapping, Sequence
@@ -66,7 +67,7 @@ def restore_cluster(  # noqa: PLR0913 - one per option
         if drill != (read_or_empty(data_dir.root / STORE_RESTORED) == DRILL):
             kind = "a cluster that is no drill" if drill else "a drill"
             raise BackupError(f"{data_dir.root} has {kind}, which was not changed. Use a new machine or --data-dir")
-        click.echo("the cluster's objects are restored already; to start over, run `windlass down --purge`", err=True)
+        click.echo(f"the cluster's objects are restored already; to start over, run {_purge(data_dir)}", err=True)
     elif has_cluster and not (data_dir.root / BEGUN).exists():
         raise BackupError(f"{data_dir.root} has a cluster, which was not changed. Use a new machine or --data-dir")
     else:
@@ -74,6 +75,11 @@ def restore_cluster(  # noqa: PLR0913 - one per option
         _restore_store(repository, snapshots, snapshot, standby, store or "", data_dir)
     _windlass(data_dir, "up", *(["--store", store] if store else []), *up_options)
     asyncio.run(_complete(repository, data_dir, timeout_seconds, is_drill=drill, takes_over=take_over))
+
+
+def _purge(data_dir: DataDir) -> str:
+    """Name the directory, because the default one may be the original's."""
+    return f"`windlass down --purge --data-dir {shlex.quote(str(data_dir.root))}`"
 
 
 def _list(repository: Repository, *, ignore_unreadable: bool) -> Sequence[Snapshot]:
@@ -100,7 +106,7 @@ async def _complete(
         if takes_over:
             await take_over_repositories(client, STEP_SECONDS)
         elif is_drill:
-            click.echo(f"the drill keeps running. To remove it: windlass down --purge --data-dir {data_dir.root}")
+            click.echo(f"the drill keeps running. To remove it, run {_purge(data_dir)}")
         elif (await read_writer(client)).standby:
             click.echo(f"warning: {EXPLANATIONS[STANDBY]}", err=True)
     finally:

@@ -16,7 +16,8 @@ TAKE_OVER = "`windlass volumes take-over`"
 EXPLANATIONS = {
     STANDBY: "this cluster was restored or copied, so it writes and deletes no backups. "
     f"If the original is gone for good, run {TAKE_OVER}",
-    DRILL: "this cluster is a drill, so it writes and deletes no backups. Remove it with `windlass down --purge`",
+    DRILL: "this cluster is a drill, so it writes and deletes no backups. "
+    "Remove it with `windlass down --purge --data-dir DIRECTORY_OF_THE_DRILL`",
     REPLACED: "a restored cluster has taken over, so this one writes and deletes no backups. "
     f"If that was a mistake, run {TAKE_OVER} here",
 }

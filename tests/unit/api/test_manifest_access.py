@@ -6,6 +6,7 @@ import pytest
 
 from tests.unit.api.test_manifests import NAMESPACE, RBAC, allow, config_map, send
 from windlass.plugin.formats import Conversion
+from windlass.plugin.interfaces.authn import Decision
 from windlass_api.manifests import handler
 
 EVE = {"user": "eve", "groups": ()}
@@ -60,12 +61,20 @@ async def test_a_role_in_the_namespace_of_the_result_is_enough(converter, api):
         assert (await send(api, "anything", query=query, **EVE)).status == 200
 
 
-@pytest.mark.usefixtures("converter")
-async def test_an_authorizer_that_cannot_list_its_rules_may_allow_the_objects(api, monkeypatch):
+async def test_a_role_for_any_resource_is_enough(converter, api):
+    await allow(api, "eve", ["patch"], "widgets", "example.org")
+    assert "results" in (await send(api, "anything", **EVE)).json
+    assert converter.calls == 1
+
+
+async def test_an_authorizer_that_cannot_list_its_rules_is_queried(converter, api, monkeypatch):
+    def authorize(attributes, _reader):
+        return Decision((attributes.user.name, attributes.namespace) == ("eve", "shop") or None)
+
     await send(api, NAMESPACE)
     chain = api.server.backend.access
-    allow_all = SimpleNamespace(authorize=lambda *_: SimpleNamespace(allowed=True, reason=""))
-    monkeypatch.setattr(chain, "_authorizers", (*chain._authorizers, allow_all))
+    monkeypatch.setattr(chain, "_authorizers", (*chain._authorizers, SimpleNamespace(authorize=authorize)))
+    assert ((await send(api, "anything", user="mallory", groups=())).status, converter.calls) == (403, 0)
     assert (await send(api, "anything", **EVE)).status == 200
 
 

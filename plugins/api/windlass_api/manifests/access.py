@@ -6,33 +6,33 @@ check needs just one permission anywhere. Each object is still authorized separa
 
 from collections.abc import Iterator
 
+from windlass.aio.fairness import on_loop
+from windlass.apis.resources import CONFIGMAPS, DEPLOYMENTS, SECRETS, SERVICES
 from windlass.apiserver.context import Server
 from windlass.errors import ForbiddenError
-from windlass.plugin.interfaces.authn import Attributes, Rules, UserInfo
+from windlass.plugin.interfaces.authn import Attributes, UserInfo
+
+PROBES = (DEPLOYMENTS, SERVICES, CONFIGMAPS, SECRETS)
+"""An authorizer that cannot list its rules is queried for these."""
 
 
 def check_may_write(server: Server, user: UserInfo, verb: str, namespace: str) -> None:
-    """Raise 403 unless the user has a verb for some resource in the namespace, or in any namespace if it is ''."""
-    authorizers = server.backend.access
-    assert authorizers is not None
-    if any(_may_allow(authorizers.rules(user, name), verb) for name in _namespaces(server, namespace)):
-        return
-    authorizers.decide(Attributes(user, verb))  # raises 503 while roles may be missing from the cache
-    where = f'the namespace "{namespace}"' if namespace else "any namespace"
-    raise ForbiddenError(f'User "{user.name}" cannot {verb} any resource in {where}; ask for a role such as `edit`')
+    """Raise 403 unless the user has a verb for some resource in the namespace, or in any if it is ''. Blocks."""
+    if not any(on_loop(_may_write, server, user, verb, name) for name in _namespaces(server, namespace)):
+        where = f'the namespace "{namespace}"' if namespace else "any namespace"
+        raise ForbiddenError(f'User "{user.name}" cannot {verb} any resource in {where}; ask for a role such as `edit`')
 
 
 def _namespaces(server: Server, required: str) -> Iterator[str]:
     yield required
     if not required:
-        yield from (namespace["metadata"]["name"] for namespace in server.reader.list("namespaces"))
+        yield from (namespace["metadata"]["name"] for namespace in on_loop(server.reader.list, "namespaces"))
 
 
-def _may_allow(rules: Rules, verb: str) -> bool:
-    # An authorizer that cannot list its rules may allow anything. A binding to a missing role allows nothing.
-    is_unknown = bool(rules.incomplete) and not all(map(_is_missing_role, rules.incomplete.split(", ")))
-    return is_unknown or any({verb, "*"} & set(rule.get("verbs") or ()) for rule in rules.resource)
-
-
-def _is_missing_role(reason: str) -> bool:
-    return reason.endswith('" not found')
+def _may_write(server: Server, user: UserInfo, verb: str, namespace: str) -> bool:
+    authorizers = server.backend.access
+    assert authorizers is not None
+    if any({verb, "*"} & set(rule.get("verbs") or ()) for rule in authorizers.rules(user, namespace).resource):
+        return True
+    probes = (Attributes(user, verb, probe.group, probe.version, probe.plural, namespace=namespace) for probe in PROBES)
+    return any(authorizers.decide(attributes).allowed for attributes in probes)

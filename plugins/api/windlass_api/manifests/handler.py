@@ -6,7 +6,7 @@ from functools import partial
 
 import orjson
 
-from windlass.aio.fairness import offload, on_loop
+from windlass.aio.fairness import offload
 from windlass.api.http.body import read_bytes
 from windlass.api.http.request import ApiRequest
 from windlass.api.http.response import ApiResponse
@@ -54,7 +54,7 @@ class ManifestsHandler:
         else:
             verb = "delete" if request.method == "DELETE" else "patch"
             check = partial(check_may_write, self._server, request.context.user, verb, request.value("namespace"))
-            converter = Converter(self._formats, _format_request(request), partial(on_loop, check))
+            converter = Converter(self._formats, _format_request(request), check)
             parsed = await offload(read_body, body, request.header(b"content-type"), self._max_bytes, converter)
             submission = Submission(request, *parsed)
         status, summary = await submission.run(self._server.registries.sources, deadline)

@@ -54,6 +54,14 @@ class Score:
 def register_scheduler_plugins():
     return [SchedulerPluginRegistration("misspelt", lambda options: Score())]
 """
+RAISING_CONTROLLER = """
+from windlass import ControllerRegistration, hookimpl
+
+
+@hookimpl
+def register_controllers():
+    return [ControllerRegistration("raising", lambda context: context.tyop)]
+"""
 BREAKS_SANDBOXES = """
 from windlass import hookimpl
 
@@ -133,12 +141,14 @@ def test_a_process_that_exits_some_time_after_its_start_is_rolled_back(machine, 
     ("source", "reason"),
     [
         (MISSPELT_SCORE, "manager cannot schedule a pod: scheduler plugin 'misspelt' failed in score"),
+        (RAISING_CONTROLLER, "manager cannot run raising, which keeps exiting"),
         (BREAKS_SANDBOXES, "hostagent cannot sync a pod: TypeError"),
     ],
-    ids=["score", "sync"],
+    ids=["score", "controller", "sync"],
 )
 def test_a_process_that_runs_but_does_not_work_is_rolled_back(machine, tmp_path, source, reason):
-    command = [sys.executable, "-m", "windlass.cli", *installation(write_wheel(tmp_path, "broken", "1", plugin=source))]
+    wheel = write_wheel(tmp_path, "broken", "1", plugin=source)
+    command = [sys.executable, "-m", "windlass.cli", *installation(wheel, settle_seconds=5)]
     assert subprocess.run(command, env=machine.environment, check=False).returncode
     assert reason in wait_rolled_back(machine)
     assert not machine.request("GET", "/api/v1/namespaces/kube-system/pods")["items"]

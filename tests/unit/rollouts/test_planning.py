@@ -2,6 +2,7 @@
 
 from dataclasses import replace
 from types import SimpleNamespace
+from unittest.mock import AsyncMock
 
 import pytest
 from packaging.requirements import Requirement
@@ -141,6 +142,16 @@ def test_only_a_plugins_own_kinds_and_chosen_drivers_are_obstacles():
     reports = [{"spec": {"process": "hostagent", "instance": "node", "plugins": [own, other]}}]
     found = removal._read_reports(reports, Plugin("demo", "1", entry_points=("demo",)))
     assert found == (["node uses runtimes/demo"], {"Thing"})
+
+
+async def test_only_objects_of_the_plugins_kinds_keep_it_installed(monkeypatch):
+    entry = {"name": "demo", "state": "loaded", "drivers": ["kinds/Thing"]}
+    client = AsyncMock()
+    client.list.return_value = {"items": [{"spec": {"process": "apiserver", "plugins": [entry]}}]}
+    served = [SimpleNamespace(kind="Thing", resource="things"), SimpleNamespace(kind="Pod", resource="pods")]
+    monkeypatch.setattr(removal, "discover", AsyncMock(return_value=SimpleNamespace(resources=served)))
+    monkeypatch.setattr(removal, "with_objects", AsyncMock(side_effect=lambda _client, resources: resources))
+    assert await removal.find_obstacles(client, Plugin("demo", "1", entry_points=("demo",))) == ["things"]
 
 
 def test_the_overview_shows_the_machines_that_exist_and_warns_once_the_rollout_has_ended():

@@ -182,7 +182,7 @@ async def test_a_restore_needs_its_namespaces_snapshot_and_an_empty_unused_volum
 @pytest.fixture
 def disk(node, monkeypatch):
     """A node's disk of 1,000 blocks of 4 KiB, of which 150 and 10 inodes must stay free. Tests set what is free."""
-    disk = SimpleNamespace(f_blocks=1000, f_frsize=4096, f_bavail=1000, f_files=1000, f_favail=1000)
+    disk = SimpleNamespace(f_blocks=1000, f_frsize=4096, f_bavail=1000, f_bfree=1000, f_files=1000, f_favail=1000)
     monkeypatch.setattr("windlass_backups.node.disks.os", SimpleNamespace(statvfs=lambda _path: disk))
     node.thresholds = (150 * 4096, 10)
     return disk
@@ -208,9 +208,10 @@ async def test_a_restore_starts_only_if_it_stays_above_the_eviction_thresholds(n
     assert (space["neededBytes"], space["spareBytes"]) == (20 * 4096, 20 * 4096)
     assert list((node.directory / "new").iterdir()) == []
 
-    node.thresholds, disk.f_bavail = (0, 0), 19  # a volume with its own file system
+    node.thresholds, disk.f_bavail, disk.f_bfree = (0, 0), 0, 17  # a volume with its own file system
     assert (await node.run("new", snapshot_id))["reason"] == "VolumeFull"
-    disk.f_bavail = 20
+    disk.f_bfree = 19  # close enough to try, but not to stop a pod for it
+    assert (await node.run("new", snapshot_id, spec={"checkOnly": True}))["reason"] == "VolumeFull"
     assert (await node.run("new", snapshot_id))["phase"] == "Succeeded"
 
 

@@ -119,13 +119,18 @@ def test_restore_overwrites_only_when_told_to(user):
     TASKS.data[old] = "rows"
     user.ok("volumes backup data-db-0")
     assert "has no backup other" in user("volumes restore data-db-0 --to copy --backup other").err
-    user.ok("volumes restore data-db-0 --to copy --lazy")
+    user.ok("volumes restore data-db-0 --to copy --lazy --size 2Mi")
+    assert user.get("persistentvolumeclaims", "copy")["spec"]["resources"]["requests"] == {"storage": "2Mi"}
     assert user.get("persistentvolumeclaims", "copy")["spec"]["dataSourceRef"]["kind"] == "VolumeBackup"
     assert "--overwrite" in user("volumes restore data-db-0 --to data-db-0").err
     assert volume_of(user) == old
     user.ok("volumes restore data-db-0 --to data-db-0 --overwrite")
     assert volume_of(user) != old
     assert (TASKS.data[volume_of(user)], volume_of(user, "log-db-0"), node_of(user)) == ("rows", log, node)
+    reference = {"name": "data-old", "uid": None, "resourceVersion": None}  # as the guide reads an old copy
+    user.cluster.patch("persistentvolumes", old, {"spec": {"claimRef": reference}})
+    user.create(claim("data-old"))
+    assert user.wait("persistentvolumeclaims", "data-old", is_bound)["spec"]["volumeName"] == old
 
 
 def test_restore_notices_a_claim_that_was_created_again(user):

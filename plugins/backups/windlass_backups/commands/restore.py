@@ -25,6 +25,7 @@ ADVICE = "`windlass volumes list -n {}` shows the backups"
 @click.option("--to", "target", required=True, metavar="NEW_CLAIM", help="The claim to create.")
 @click.option("--backup", "backup_name", default="", help="The VolumeBackup.  [default: the claim's last good one]")
 @click.option("--storage-class", default="", help="The new claim's StorageClass.  [default: that of CLAIM]")
+@click.option("--size", default="", help="The new claim's size, such as 20Gi.  [default: that of CLAIM]")
 @click.option("--lazy", is_flag=True, help="Do not wait: restore on the node of the first pod that uses the claim.")
 @click.option(
     "--overwrite", is_flag=True, help="If NEW_CLAIM exists, restart its pods on a new volume. The old one is kept."
@@ -40,6 +41,7 @@ async def restore(  # noqa: PLR0913 - one per option
     target: str,
     backup_name: str,
     storage_class: str,
+    size: str,
     lazy: bool,
     overwrite: bool,
     timeout_seconds: float | None,
@@ -54,14 +56,14 @@ async def restore(  # noqa: PLR0913 - one per option
     exists = await find(client, PERSISTENTVOLUMECLAIMS, target, namespace) is not None
     if exists and not overwrite:
         raise WindlassError(f"claim {target} exists, and was not changed; give another name, or use --overwrite")
-    if exists and (storage_class or lazy):
-        raise click.UsageError("--storage-class and --lazy apply only to a new claim")
+    if exists and (storage_class or size or lazy):
+        raise click.UsageError("--storage-class, --size and --lazy apply only to a new claim")
     click.echo(f"restoring {describe_backup(backup, datetime.now(UTC))}", err=True)
     if exists:
         spec = {"claimName": target, "backupName": backup["metadata"]["name"]}
         await run_moves(client, [move_request(namespace, spec)], timeout_seconds)
         return
-    created = await client.create(PERSISTENTVOLUMECLAIMS, _new_claim(backup, target, storage_class, lazy=lazy))
+    created = await client.create(PERSISTENTVOLUMECLAIMS, _new_claim(backup, target, storage_class, size, lazy=lazy))
     if lazy:
         click.echo(f"persistentvolumeclaim/{target} created")
         return
@@ -91,7 +93,7 @@ async def _named_backup(client: Client, namespace: str, claim: str, backup_name:
     return backup
 
 
-def _new_claim(backup: Obj, name: str, storage_class: str, *, lazy: bool) -> Obj:
+def _new_claim(backup: Obj, name: str, storage_class: str, size: str, *, lazy: bool) -> Obj:
     former = backup["status"]["claim"]
     metadata: Obj = {"name": name, "namespace": backup["metadata"]["namespace"]}
     if name == backup["spec"]["claimName"]:  # under another name, the labels could make it pass for the original
@@ -100,7 +102,7 @@ def _new_claim(backup: Obj, name: str, storage_class: str, *, lazy: bool) -> Obj
         metadata["annotations"] = {RESTORE_NOW: "true"}
     spec = {
         "accessModes": former["accessModes"],
-        "resources": {"requests": {"storage": former["storage"]}},
+        "resources": {"requests": {"storage": size or former["storage"]}},
         "dataSourceRef": {"apiGroup": GROUP, "kind": "VolumeBackup", "name": backup["metadata"]["name"]},
     }
     if class_name := storage_class or former.get("storageClassName"):

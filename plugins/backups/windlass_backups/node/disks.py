@@ -50,7 +50,8 @@ class Disk:
         margin_bytes = min(int(found.f_blocks * found.f_frsize * MARGIN_SHARE), MAX_MARGIN_BYTES)
         kept_bytes = self.reserved_bytes + margin_bytes if self.reserved_bytes else 0
         inodes = max(0, found.f_favail - self.reserved_inodes) if found.f_files else None
-        return max(0, found.f_bavail * found.f_frsize - kept_bytes), inodes
+        blocks = found.f_bavail if self.is_shared else found.f_bfree  # a pod that runs as root fills the reserved ones
+        return max(0, blocks * found.f_frsize - kept_bytes), inodes
 
     async def guard(self, work: Awaitable[Result], reason: str, what: str) -> Result:
         """Await work that writes to the disk. Cancel it and raise TaskError once a shared disk has nothing to spare."""

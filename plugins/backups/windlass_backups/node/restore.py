@@ -16,6 +16,9 @@ from windlass_backups.restic.repository import Repository, Snapshot
 from windlass_backups.wording import FREE_SPACE_ADVICE, mebibytes
 
 SYNC_SECONDS = 1800
+LARGER_CLAIM = "Expand the claim, or restore to a new one with a larger --size"
+CERTAIN_SHARE = 0.9
+"""A footprint is an estimate. It must not reject the backup of a full volume where an attempt evicts no pod."""
 
 
 async def restore(task: Task, repository: Repository) -> Obj:
@@ -31,10 +34,11 @@ async def restore(task: Task, repository: Repository) -> Obj:
         )
     disk = await Disk.of(task.node, directory)
     needed_bytes, needed_inodes = await _needs(repository, snapshot)
-    spare_bytes = await _check_space(disk, needed_bytes, needed_inodes)
     if task.obj["spec"].get("checkOnly"):
+        spare_bytes = await _check_space(disk, needed_bytes, needed_inodes)
         device = str((await in_own_thread(directory.stat)).st_dev)
         return {"space": {"device": device, "neededBytes": needed_bytes, "spareBytes": spare_bytes}}
+    await _check_space(disk, needed_bytes if disk.is_shared else int(needed_bytes * CERTAIN_SHARE), needed_inodes)
     # A container could redirect what restic writes as root, with a symbolic link.
     if task.is_volume_used() or 0 in await first(task.wait_until_used(), _fill(task, repository, snapshot, disk)):
         raise TaskError("VolumeInUse", f"a pod uses claim {task.claim()}, which is not filled yet. Delete that pod")
@@ -75,7 +79,7 @@ async def _check_space(disk: Disk, needed_bytes: int, needed_inodes: int) -> int
     if disk.is_shared:
         problem = f"the backup needs {needed}, but the node's disk can spare only {spare} without evicting pods"
         raise TaskError("NodeFull", f"{problem}. {FREE_SPACE_ADVICE}")
-    raise TaskError("VolumeFull", f"the backup needs {needed}, but the volume has only {spare}. Use a larger claim")
+    raise TaskError("VolumeFull", f"the backup needs {needed} or more, but the volume has {spare}. {LARGER_CLAIM}")
 
 
 def _is_empty(directory: Path) -> bool:
@@ -96,7 +100,7 @@ async def _fill(task: Task, repository: Repository, snapshot: Snapshot, disk: Di
         await in_own_thread(_empty, disk.path)
         if error.reason != "Full":
             raise
-        advice = FREE_SPACE_ADVICE if disk.is_shared else "Use a larger claim"
+        advice = FREE_SPACE_ADVICE if disk.is_shared else LARGER_CLAIM
         raise TaskError("VolumeFull", f"the volume has no space for the backup. {advice}") from error
     await in_own_thread(_sync_file_system, disk.path)
 

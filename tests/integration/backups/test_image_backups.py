@@ -31,6 +31,7 @@ async def registry(tmp_path, monkeypatch):
     """A registry with the same image in two namespaces, and another that shares its first layer."""
     monkeypatch.setattr(module, "SCRYPT_COST", 2)
     monkeypatch.setattr(module, "CHUNK_BYTES", 100)
+    monkeypatch.setattr(module, "RESERVED_SHARE", 0)
     storage = Storage()
     storage.keys = ["secret"]
     repository = FakeRepository(storage, "/backups", {"password": "secret"})
@@ -84,6 +85,14 @@ async def test_a_faulty_image_is_named_and_not_stored(registry, monkeypatch):
         path.write_bytes(b"damaged")
     assert "is damaged" in await error_of(image)
     assert registry.storage.snapshots == []
+
+
+@pytest.mark.parametrize(("free", "spare"), [(200, 40), (100, 50)])
+def test_a_copy_keeps_the_disk_above_the_eviction_threshold(tmp_path, monkeypatch, free, spare):
+    monkeypatch.setattr(shutil, "disk_usage", lambda _path: SimpleNamespace(total=1000, free=free))
+    module._prepare_staging(tmp_path / "staging", spare)
+    with pytest.raises(OSError, match="cannot spare"):
+        module._prepare_staging(tmp_path / "staging", spare + 1)
 
 
 def test_a_backup_with_too_many_images_to_list_keeps_all(monkeypatch):

@@ -127,6 +127,12 @@ async def test_a_result_is_not_reported_for_a_new_repository_of_the_same_name():
         await report(cluster, {"metadata": {"name": "main", "uid": "old"}}, "Checked", None)
 
 
+async def test_a_status_that_has_not_changed_is_not_written():
+    cluster = Cluster(Mock(client=AsyncMock()))
+    await cluster.write_status(None, {"status": {"phase": "Pending"}}, {"phase": "Pending", "reason": None})
+    assert not cluster.client.update.called
+
+
 def test_nothing_is_written_until_the_repository_was_listed_as_the_present_writer():
     cluster, repository = Cluster(Mock()), {"metadata": {"name": "main", "uid": "uid"}}
     cluster.writer = lambda: Writer("own.2", ("own",))

@@ -42,6 +42,8 @@ STAGING = "backup-images"
 CHUNK_BYTES = 1 << 20
 STALL_SECONDS = 600.0
 SCRYPT_COST = 2**15
+RESERVED_SHARE = 0.16
+"""By default, a node evicts pods once less than 15% of its disk is free."""
 
 
 class ImageError(WindlassError):
@@ -129,16 +131,16 @@ class Images:
             return
         if snapshot is None:
             raise ImageError(f"image {image.reference} is in no backup. Build or push it again")
-        async with self._staged(image):
+        async with self._staged(image, copies=2):  # the registry is on the same disk
             await self._repository.restore(snapshot, self._staging)
             for digest in missing:
                 await self._upload(image, digest)
 
     @asynccontextmanager
-    async def _staged(self, image: Image) -> AsyncIterator[None]:
+    async def _staged(self, image: Image, copies: int = 1) -> AsyncIterator[None]:
         try:
             with _naming(image):
-                await asyncio.to_thread(_prepare_staging, self._staging, image.size_bytes)
+                await asyncio.to_thread(_prepare_staging, self._staging, copies * image.size_bytes)
                 yield
         finally:
             await asyncio.to_thread(shutil.rmtree, self._staging, ignore_errors=True)
@@ -222,5 +224,7 @@ def _prepare_staging(directory: Path, size_bytes: int) -> None:
     shutil.rmtree(directory, ignore_errors=True)  # a process that was killed leaves it
     directory.mkdir(mode=0o700)
     disk = shutil.disk_usage(directory)
-    if size_bytes > max(disk.free - disk.total // 10, disk.free // 2):  # a full disk makes the node evict pods
+    reserved = int(disk.total * RESERVED_SHARE)
+    spare = disk.free - reserved if disk.free > reserved else disk.free // 2  # then the node has another threshold
+    if size_bytes > spare:
         raise OSError(f"{directory.parent} cannot spare {mebibytes(size_bytes)} for a copy. Free some space")

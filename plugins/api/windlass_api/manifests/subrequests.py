@@ -20,7 +20,7 @@ class Subrequests:
 
     def __init__(self, parent: ApiRequest) -> None:
         self._app = parent.context.subrequest
-        self._headers = {name: value for name in FORWARDED_HEADERS if (value := parent.header(name.encode()))}
+        self._headers = {name: parent.header(name.encode()) for name in FORWARDED_HEADERS}
 
     async def send(self, request: HttpRequest) -> HttpResponse:
         """Return a successful response. Raises the ApiError that any other response describes."""
